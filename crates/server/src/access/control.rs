@@ -24,6 +24,8 @@ use crate::clock::wall_time;
 use crate::error::WireError;
 use crate::registry::{Registries, Registry};
 
+const BEARER: &str = "Bearer ";
+
 /// The settings of a server with access control.
 #[derive(Debug, Clone, Default)]
 pub struct AccessOptions {
@@ -162,12 +164,15 @@ impl AccessControl {
             let principal = certificate_name.map(|name| format!("cert:{name}").into());
             return principal.map_or(Credential::NONE, Credential::Certificate);
         };
-        let parts = header.to_str().ok().and_then(|text| text.split_once(' '));
-        let Some((_, secret)) = parts.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
+        // Every call comes here, and `HeaderValue::to_str` would check one byte after the other.
+        let parts = str::from_utf8(header.as_bytes())
+            .ok()
+            .and_then(|text| text.split_at_checked(BEARER.len()));
+        let Some((_, secret)) = parts.filter(|(scheme, _)| scheme.eq_ignore_ascii_case(BEARER))
         else {
             return Credential::Invalid(Unknown::Scheme);
         };
-        let secret = secret.trim();
+        let secret = secret.trim_ascii();
         let digest = Digest::of(secret);
         // A JWT has three parts, and an API key has no dots.
         if !secret.contains('.') {

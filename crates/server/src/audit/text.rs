@@ -8,7 +8,8 @@ const VALUE_MAX: usize = 1000;
 /// At most about `bytes_max` bytes of a text, and "…" if that is not all. Characters that begin a line, control a terminal
 /// or turn the direction of writing are escaped as in Rust: `\n`, `\u{202e}`.
 pub(super) fn harmless(text: String, bytes_max: usize) -> String {
-    if text.len() <= bytes_max && !text.contains(is_harmful) {
+    let is_printable = text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
+    if text.len() <= bytes_max && (is_printable || !text.contains(is_harmful)) {
         return text;
     }
     let mut safe = String::new();

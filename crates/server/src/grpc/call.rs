@@ -154,22 +154,19 @@ impl Metadata {
         let mut read = Self::received_at(caller, now);
         // One loop over the few headers of a request costs less than a search for each of them.
         for (name, value) in headers {
-            let name = name.as_str();
             // Names and versions are short. A longer text would be kept in memory for the whole call.
-            let Some(text) = value.to_str().ok().filter(|text| text.len() <= TEXT_MAX) else {
-                continue;
-            };
-            match name {
-                "client-name" => text.clone_into(&mut read.client_name),
-                "client-version" => text.clone_into(&mut read.client_version),
+            let text = || value.to_str().ok().filter(|text| text.len() <= TEXT_MAX).unwrap_or("");
+            match name.as_str() {
+                "client-name" => text().clone_into(&mut read.client_name),
+                "client-version" => text().clone_into(&mut read.client_version),
                 "supported-server-versions" => {
-                    text.clone_into(&mut read.supported_server_versions);
+                    text().clone_into(&mut read.supported_server_versions);
                 }
                 "supported-features" => {
-                    let mut features = text.split(',');
+                    let mut features = text().split(',');
                     read.follows_next_run_id = features.any(|f| f.trim() == "follows-next-run-id");
                 }
-                GRPC_TIMEOUT => read.deadline = parse_timeout(text).map(|left| now + left),
+                GRPC_TIMEOUT => read.deadline = parse_timeout(text()).map(|left| now + left),
                 _ => {}
             }
         }
