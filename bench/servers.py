@@ -8,10 +8,13 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from contextlib import contextmanager
 from pathlib import Path
 
 START_SECONDS_MAX = 60
 STOP_SECONDS_MAX = 20
+# As long as the keys that the server makes.
+API_KEY = "steadfast_" + ("benchmark" * 5)[:43]
 
 # Both modes call fsync at each commit. The dev server ships with journal_mode=delete and
 # synchronous=FULL, which needs four fsyncs per commit (strace shows them). WAL needs one; Steadfast
@@ -58,6 +61,10 @@ class Server:
             time.sleep(0.2)
         log = (self._data / "server.log").read_text(errors="replace")[-2000:]
         raise RuntimeError(f"the server did not start; the end of its log:\n{log}")
+
+    def cpu_ns(self) -> int:
+        """The CPU that its threads have used. `/proc/PID/stat` would only count in steps of 10 ms."""
+        return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{self.pid}/task").glob("*/schedstat"))
 
     def stop(self) -> None:
         self._process.send_signal(signal.SIGTERM)
@@ -133,3 +140,18 @@ def build(repository: Path, packages: list[str]) -> Path:
     subprocess.run(command, cwd=repository, check=True)
     target = os.environ.get("CARGO_TARGET_DIR", "target")
     return repository / target / "release"
+
+
+def sql(url: str, statement: str) -> str:
+    return subprocess.run(["psql", url, "-Atc", statement], capture_output=True, text=True, check=True).stdout.strip()
+
+
+@contextmanager
+def postgres(binaries: Path):
+    """A new database that syncs each commit. Yields its URL."""
+    command = [binaries / "steadfast-test-postgres"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        url = process.stdout.readline().strip()
+        sql(url, "ALTER SYSTEM SET fsync = on")
+        sql(url, "SELECT pg_reload_conf()")
+        yield url

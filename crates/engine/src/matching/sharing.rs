@@ -18,8 +18,10 @@ const REPEAT_POLLED_NS: i64 = 3 * SECOND_NS;
 const VISITS_MAX: usize = 64;
 /// A queue is busy if its own pollers take more tasks in a second. A visit costs more than the exact order is worth then.
 const BUSY_FROM: u32 = 50;
-/// A busy queue keeps a task for its own pollers for this long.
+/// A busy queue keeps a task for its own pollers until they have taken none for this long.
 const BUSY_KEEP_NS: i64 = 20 * MILLISECOND_NS;
+/// A task that has waited for so long shows that they are too few.
+const BUSY_KEEP_MAX_NS: i64 = 250 * MILLISECOND_NS;
 /// The poller of a busy queue takes a local task, unless one of the same priority has waited this much longer elsewhere.
 const BUSY_LEAD_NS: i64 = 100 * MILLISECOND_NS;
 
@@ -108,6 +110,8 @@ pub struct Sharing {
     /// The present second, how many tasks local pollers have taken in it, and until when the queue counts as busy.
     second: (i64, u32),
     busy_until_ns: i64,
+    /// When a local poller last took a task.
+    taken_ns: i64,
 }
 
 impl Sharing {
@@ -125,6 +129,7 @@ impl Sharing {
         }
         *count += u32::from(is_local);
         if is_local && *count > BUSY_FROM {
+            self.taken_ns = now_ns;
             self.busy_until_ns = now_ns + SECOND_NS;
         }
     }
@@ -149,7 +154,9 @@ impl Sharing {
     /// What the others must hear now, if anything, and when this is due again.
     pub fn announce(&mut self, supply: Supply, now_ns: i64) -> (Option<Announcement>, Option<i64>) {
         let is_kept = |(next, _): &(Rank, usize)| {
-            self.is_busy(now_ns) && now_ns < next.created_at_ns + BUSY_KEEP_NS
+            let while_they_take = next.created_at_ns.max(self.taken_ns) + BUSY_KEEP_NS;
+            self.is_busy(now_ns)
+                && now_ns < while_they_take.min(next.created_at_ns + BUSY_KEEP_MAX_NS)
         };
         let kept = supply.ready.filter(is_kept);
         let ready = supply
@@ -290,6 +297,13 @@ mod tests {
         let (told, due_ns) = sharing.announce(supply(rank(3, 0)), NOW);
         assert_eq!(told, None);
         assert!(sharing.announce(supply(rank(3, 0)), due_ns.unwrap()).0.is_some());
+    }
+
+    #[test]
+    fn a_busy_queue_keeps_a_task_while_its_own_pollers_get_nearer() {
+        let is_told =
+            |age_ms| busy(Sharing::default()).announce(supply(rank(3, age_ms)), NOW).0.is_some();
+        assert_eq!([100, 300].map(is_told), [false, true]);
     }
 
     #[test]
