@@ -34,9 +34,10 @@ const LAG_MAX: Duration = Duration::from_secs(30);
 /// How long a fence counts as a problem, unless the caller needs it for longer.
 pub(crate) const FENCE_COUNTS_FOR: Duration = Duration::from_secs(10 * 60);
 
-/// The worst first, and a cause before its effects. Fences count since `fences_since`.
+/// The worst first, and a cause before its effects. `settings` is the result of [`of_settings`]. Fences count since `fences_since`.
 pub(crate) fn of(
     cluster: &DescribeClusterResponse,
+    settings: Option<ClusterProblem>,
     fences_since: Timestamp,
 ) -> Vec<ClusterProblem> {
     let mut all = cluster.replication.as_ref().map(of_standbys).unwrap_or_default();
@@ -44,6 +45,7 @@ pub(crate) fn of(
     all.extend(without_owner(cluster.shards_without_owner.len()));
     all.extend(cluster.nodes.iter().filter_map(|node| unreachable(node, &cluster.nodes)));
     all.extend(fences(cluster, fences_since));
+    all.extend(settings);
     all.sort_by_key(|problem| !problem.is_critical);
     all
 }
@@ -187,7 +189,7 @@ mod tests {
     use super::*;
 
     fn summaries(cluster: &DescribeClusterResponse) -> Vec<String> {
-        of(cluster, Timestamp(10)).into_iter().map(|problem| problem.summary).collect()
+        of(cluster, None, Timestamp(10)).into_iter().map(|problem| problem.summary).collect()
     }
 
     #[test]

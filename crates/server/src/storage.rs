@@ -12,7 +12,6 @@ use store::{
     PostgresError, PostgresStore, SqliteStore, Store,
 };
 use tokio::net::{TcpListener, UdpSocket};
-use tokio::time::Instant;
 
 use crate::clock::wall_time;
 use crate::cluster::ClusterOptions;
@@ -94,8 +93,7 @@ impl Storage {
             }
             Durability::Replicated => "all acknowledged work is on its disk and on a standby",
         };
-        // A node that was killed has left its row behind.
-        let runs = |it: &&Member| it.id != store.id() && it.promise_end > Instant::now();
+        let runs = |it: &&Member| it.id != store.id() && it.is_promised();
         let others = match store.views().borrow().members.iter().filter(runs).count() {
             0 => "no other node yet".to_owned(),
             1 => "1 other node".to_owned(),
@@ -116,7 +114,7 @@ impl Storage {
 
 /// A node that has died does not count: the operator may start the whole cluster again without access control.
 fn has_access_control(member: &Member) -> bool {
-    Instant::now() < member.promise_end && Contact::of(member).settings.contains_key(AUTH)
+    member.is_promised() && Contact::of(member).settings.contains_key(AUTH)
 }
 
 /// The inner error says that this machine's clock differs too much from the database's.

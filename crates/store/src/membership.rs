@@ -75,6 +75,13 @@ pub struct Member {
     pub promise_end: Instant,
 }
 
+impl Member {
+    /// Whether its promise holds. A node that was killed stays a member until another one fences it.
+    pub fn is_promised(&self) -> bool {
+        Instant::now() < self.promise_end
+    }
+}
+
 /// A node's promise: "I commit again within this time, or I answer nothing from memory." Each commit renews it.
 ///
 /// A busy node promises little, so that others replace it soon. An idle one promises more, so that it need not commit often.

@@ -19,7 +19,7 @@ pub(super) async fn watch(peers: Arc<Peers>) {
     loop {
         sleep(CHECK_EVERY).await;
         let is_late = !peers.membership.is_promised();
-        failed = if is_late || peers.is_apart() { failed + 1 } else { 0 };
+        failed = if is_late || peers.reaches_few_shards() { failed + 1 } else { 0 };
         if failed == CHECKS {
             // Those that come back to this node are sent away again.
             failed = 0;
@@ -27,7 +27,7 @@ pub(super) async fn watch(peers: Arc<Peers>) {
             if is_late && late.is_none() {
                 late = Some(Instant::now() - CHECKS * CHECK_EVERY);
                 tracing::warn!(
-                    "commits do not end; the database is away, or waits for a lock or a standby (steadfast runbook failing-node)"
+                    "commits hang; the database is away, or waits for a lock or a standby (steadfast runbook failing-node)"
                 );
             }
         }

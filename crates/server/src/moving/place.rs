@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use store::{PostgresAddress, PostgresError, PostgresStore, Sink, SqliteStore, StoreError, View};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::error::MoveError;
 
@@ -81,7 +81,7 @@ impl Place {
     /// A node that was killed leaves its row behind. It is dead if it breaks its promise, which takes a few seconds.
     async fn wait_until_unused(&self, address: &PostgresAddress) -> Result<View, MoveError> {
         let view = PostgresStore::view(address).await.map_err(self.failed())?;
-        while view.members.iter().any(|member| member.promise_end > Instant::now()) {
+        while view.members.iter().any(store::Member::is_promised) {
             sleep(LOOK_AGAIN_AFTER).await;
             self.check_unused_since(address, &view).await?;
         }

@@ -73,10 +73,7 @@ impl Node {
         cluster: &DescribeClusterResponse,
         fences_since: Timestamp,
     ) -> Vec<ClusterProblem> {
-        let mut problems = cluster_problems::of(cluster, fences_since);
-        problems.extend(self.different_settings());
-        problems.sort_by_key(|problem| !problem.is_critical);
-        problems
+        cluster_problems::of(cluster, self.different_settings(), fences_since)
     }
 
     pub(crate) fn different_settings(&self) -> Option<ClusterProblem> {

@@ -65,7 +65,11 @@ impl Node {
             return Err(Fault::Stopping);
         }
         // Peers also refuse a node that has lost its database, once they have fenced it.
-        if self.peers.as_ref().is_some_and(|it| it.is_apart() && it.membership.is_promised()) {
+        if self
+            .peers
+            .as_ref()
+            .is_some_and(|it| it.reaches_few_shards() && it.membership.is_promised())
+        {
             return Err(Fault::Apart);
         }
         let until = Instant::now() + PATIENCE;

@@ -211,7 +211,7 @@ impl Peers {
     }
 
     /// Whether clients should use other nodes, because most shards or their tasks are out of this one's reach.
-    pub(crate) fn is_apart(&self) -> bool {
+    pub(crate) fn reaches_few_shards(&self) -> bool {
         let (view, now) = (self.view(), Instant::now());
         let is_near = |owner: Uuid| {
             let is_lost = self.silent_since(owner).is_some_and(|since| since + GIVE_UP_AFTER < now);

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use tokio::time::Instant;
-
 use super::address::PostgresAddress;
 use super::connection::{Connection, Purpose};
 use super::failure::Failure;
@@ -51,7 +49,7 @@ impl PostgresStore {
                     return Err(PostgresError::OtherCluster(other));
                 }
                 let members = Self::view(address).await?.members.into_iter();
-                let running = members.filter(|member| member.promise_end > Instant::now());
+                let running = members.filter(crate::Member::is_promised);
                 match Vec::from_iter(running.map(|member| member.name)) {
                     names if names.is_empty() => {
                         Tables::Read(lists.read(point::check()).await.map(|check| check.damage()))
