@@ -136,8 +136,14 @@ fn signal(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
         header: a.header.clone(),
         ..SignalWorkflowExecutionRequest::default()
     };
+    let mut earlier = state.external_signals.before(&id);
+    let earlier =
+        earlier.find(|earlier| earlier.initiated.workflow_execution == a.workflow_execution);
+    let follows = earlier.map(|earlier| earlier.request_id.to_string());
     let to = (&a.workflow_execution, a.child_workflow_only);
-    command(state, seq, id, to, |from| Message::Signal(Box::new(SignalExternal { from, signal })))
+    command(state, seq, id, to, |from| {
+        Message::Signal(Box::new(SignalExternal { from, signal, follows }))
+    })
 }
 
 fn request_cancel(state: &State, seq: u64, id: EventId) -> Option<Envelope> {

@@ -1,7 +1,8 @@
 //! Starting runs: for clients, and for other executions.
 
 use engine::execution::{
-    Input, Reply, StartInput, StartOutcome, StartReply, start, start_answer, start_message,
+    Input, MessageAnswer, Reply, StartInput, StartOutcome, StartReply, start, start_answer,
+    start_message,
 };
 use engine::rejection::Rejection;
 use uuid::Uuid;
@@ -107,6 +108,7 @@ impl Shard {
                 let (outcome, commit) =
                     self.handle(&target.namespace, run_id, Input::Message(message));
                 let answer = match outcome {
+                    Ok(Reply::MessageAnswer(MessageAnswer::TooEarly(()))) => None,
                     Ok(Reply::MessageAnswer(answer)) => Some(answer),
                     Err(CallError::Rejected(Rejection::Internal(_))) => None,
                     Ok(_) | Err(CallError::Rejected(_)) => Some(missing),

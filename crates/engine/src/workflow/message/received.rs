@@ -1,11 +1,9 @@
 //! Handles a message from another execution. A message that arrives twice is recognised: a signal by its request id, a
 //! child's close by the pending child, and the others because they can only happen once.
 
-use proto::temporal::api::workflowservice::v1::SignalWorkflowExecutionRequest;
-
 use super::{action, child_closed};
 use crate::machine::failure::SERVER_IDENTITY;
-use crate::machine::{ChildAwaits, Message, MessageAnswer, Origin, Reply, Sender};
+use crate::machine::{ChildAwaits, Message, MessageAnswer, Origin, Reply, Sender, SignalExternal};
 use crate::rejection::Rejection;
 use crate::workflow::client::{request_cancel, signal, terminate, update};
 use crate::workflow::input::RequestCancel;
@@ -25,7 +23,7 @@ pub(crate) fn received(step: &mut Step<'_>, message: Message) -> Result<Reply, R
             parent_ready(step);
             MessageAnswer::Taken(())
         }
-        Message::Signal(signal) => take_signal(step, signal.from, signal.signal),
+        Message::Signal(signal) => take_signal(step, *signal),
         Message::RequestCancel(request) => take_cancel(step, request.from, request.reason),
         Message::ParentClosedTerminate(from) => {
             if step.state.is_open() && is_for(step.state, &from) {
@@ -136,11 +134,8 @@ fn is_self(step: &Step<'_>, from: &Sender) -> bool {
         && from.execution.run_id == step.state.run_id.to_string()
 }
 
-fn take_signal(
-    step: &mut Step<'_>,
-    from: Sender,
-    request: SignalWorkflowExecutionRequest,
-) -> MessageAnswer {
+fn take_signal(step: &mut Step<'_>, signal: SignalExternal) -> MessageAnswer {
+    let SignalExternal { from, signal: request, follows } = signal;
     if step.state.request_ids.contains(request.request_id.as_str()) {
         return MessageAnswer::Taken(());
     }
@@ -154,6 +149,10 @@ fn take_signal(
             return MessageAnswer::NotFound(());
         }
         Err(_) => return MessageAnswer::SignalLimit(()),
+    }
+    // The earlier one has failed on its way, and comes again. If this run has refused it, this one comes again without it.
+    if follows.is_some_and(|earlier| !step.state.request_ids.contains(earlier.as_str())) {
+        return MessageAnswer::TooEarly(());
     }
     let attributes = signal::attributes(&request, Some(from.execution));
     signal::record(step, attributes, request.links);

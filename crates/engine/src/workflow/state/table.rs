@@ -81,6 +81,11 @@ impl<K: Ord + Clone, V: Clone + Entry> Table<K, V> {
         self.entries.iter()
     }
 
+    /// Entries before a key, the nearest first.
+    pub(crate) fn before(&self, key: &K) -> impl Iterator<Item = &V> + use<'_, K, V> {
+        self.entries.range(..key).rev().map(|(_, value)| value)
+    }
+
     /// Entries from a key on, in key order.
     pub(crate) fn starting_at(&self, key: &K) -> impl Iterator<Item = (&K, &V)> + use<'_, K, V> {
         self.entries.range(key..)

@@ -439,11 +439,13 @@ impl World {
                 let answer = self.receive(*sent)?;
                 let read = MessageAnswer::from_bytes(answer.to_bytes());
                 let answer = read.ok_or("an answer cannot be read")?;
-                self.deliveries.push_back(Delivery::Answer {
-                    to: from,
-                    seq,
-                    answer: answer.clone(),
-                });
+                if answer != MessageAnswer::TooEarly(()) {
+                    self.deliveries.push_back(Delivery::Answer {
+                        to: from,
+                        seq,
+                        answer: answer.clone(),
+                    });
+                }
                 Ok(Delivered::Message(answer))
             }
             Delivery::Answer { to, seq, answer } => {
