@@ -10,7 +10,7 @@ use bytes::Bytes;
 use crate::audit::AuditEntry;
 use crate::model::{ExecutionKey, NewRecord, Row, Snapshot};
 
-/// One part of a dump. The kinds come in this order, except that each execution is followed by its records.
+/// One part of a dump. The kinds come in this order, except that each execution is followed by its records and the rows that it owns.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Part {
     Note(String, Bytes),
@@ -23,6 +23,8 @@ pub enum Part {
     Execution(Box<Dumped>),
     /// The next record of the last execution.
     Record(NewRecord),
+    /// The key and the value of a row that the last execution owns.
+    OwnedRow(Bytes, Bytes),
 }
 
 /// An execution without its journal.
@@ -59,5 +61,13 @@ impl<E> Stop<E> {
 }
 
 /// The tables that have data, except that of the notes.
-pub(crate) const TABLES: [&str; 7] =
-    ["executions", "journal", "snapshots", "attributes", "counts", "registry", "audit"];
+pub(crate) const TABLES: [&str; 8] = [
+    "executions",
+    "journal",
+    "snapshots",
+    "owned_rows",
+    "attributes",
+    "counts",
+    "registry",
+    "audit",
+];

@@ -80,7 +80,11 @@ impl Item {
                 let deletion = if write.delete { DELETION_BYTES } else { 0 };
                 let record = write.record.as_ref().map_or(0, |record| record.bytes.len());
                 let snapshot = write.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes.len());
-                sum + deletion + record + snapshot
+                let rows = write
+                    .owned_rows
+                    .iter()
+                    .map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len));
+                sum + deletion + record + snapshot + rows.sum::<usize>()
             }),
             Self::MetaPut { writes, .. } | Self::RegistryWrite { writes, .. } => {
                 writes.iter().filter_map(|(_, value)| value.as_ref()).map(Bytes::len).sum()

@@ -37,8 +37,8 @@ pub use filter::{
 pub use membership::{Member, Membership, Promise, View};
 pub use memory::MemoryStore;
 pub use model::{
-    AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, Loaded, NewRecord, Page,
-    RecordRange, Row, Snapshot, Stats, Wake, WakeCursor, Write,
+    AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,
+    RecordRange, Row, RowQuery, Snapshot, Stats, Wake, WakeCursor, Write,
 };
 pub use postgres::{
     Durability, Ended, Joining, Migration, PostgresAddress, PostgresError, PostgresExamination,
@@ -108,6 +108,9 @@ pub trait Store: Send + Sync {
     /// Records of one run, by sequence number, for pages of history. If the range has any records, at least one is
     /// returned, even if it is too large.
     fn records(&self, key: &ExecutionKey, range: RecordRange) -> StoreFuture<Vec<(u64, Bytes)>>;
+
+    /// Rows that an execution owns, as they are at one moment. An execution that does not exist has none.
+    fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows>;
 
     /// Executions of these slots that must be loaded before `before` (nanoseconds since the epoch), ordered by
     /// `(wake_at, run_id)`, after the cursor `after`.

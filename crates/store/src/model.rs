@@ -1,5 +1,6 @@
 //! The data that callers give to the store and get from it.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -51,6 +52,8 @@ pub struct Write {
     /// it need not be loaded. `None`: no change. Separate from the row, because it changes more often. Only the
     /// earliest reason counts: a deadline, a ready task or an undelivered message (0), or the end of retention.
     pub wake_at: Option<Option<i64>>,
+    /// Rows that the execution owns: a key of at most 2,000 bytes, and its new value. `None` removes the row, if there is one.
+    pub owned_rows: Vec<(Bytes, Option<Bytes>)>,
     /// Deletes the execution and all of its rows. The other parts must be empty.
     pub delete: bool,
 }
@@ -58,7 +61,15 @@ pub struct Write {
 impl Write {
     #[must_use]
     pub fn new(key: ExecutionKey) -> Self {
-        Self { key, record: None, snapshot: None, row: None, wake_at: None, delete: false }
+        Self {
+            key,
+            record: None,
+            snapshot: None,
+            row: None,
+            wake_at: None,
+            owned_rows: Vec::new(),
+            delete: false,
+        }
     }
 
     /// Whether the execution begins with this write.
@@ -180,6 +191,29 @@ pub struct RecordRange {
     pub bytes_max: usize,
     /// Reads from `to` downwards.
     pub reverse: bool,
+}
+
+/// Which of the rows that an execution owns to read. Keys are ordered by their bytes. The limits hold for each range.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RowQuery {
+    pub ranges: Vec<Range<Bytes>>,
+    /// Reads from the end of a range downwards.
+    pub reverse: bool,
+    /// How many rows to leave out first. The cost grows with it.
+    pub skip: u64,
+    pub count_max: usize,
+    /// The reading stops after the row with which the values reach this size.
+    pub bytes_max: usize,
+}
+
+/// The keys and values that a [`RowQuery`] has found, for each of its ranges.
+pub type FoundRows = Vec<Vec<(Bytes, Bytes)>>;
+
+impl RowQuery {
+    /// Whether it takes about a millisecond at most, unless the values are large.
+    pub(crate) fn is_short(&self) -> bool {
+        self.skip == 0 && self.ranges.len().saturating_mul(self.count_max) <= 512
+    }
 }
 
 /// A position in the list of wakes.

@@ -24,7 +24,7 @@ pub(crate) struct Counts {
 impl Counts {
     pub(super) fn add(&mut self, part: &Part) {
         match part {
-            Part::Note(..) | Part::Epoch(..) => {}
+            Part::Note(..) | Part::Epoch(..) | Part::OwnedRow(..) => {}
             Part::Entry(key, _) => match key.strip_prefix(namespaces::Entry::PREFIX) {
                 // Nobody has created the system's namespace, so nobody expects it in the count.
                 Some(id) if id.parse() != Ok(namespaces::SYSTEM_ID) => self.namespaces += 1,
@@ -55,6 +55,7 @@ impl fmt::Display for Counts {
                 Some(Kind::Schedule) => "schedules",
                 Some(Kind::NexusOperation) => "Nexus operations",
                 Some(Kind::BatchOperation) => "batch operations",
+                Some(Kind::QueueSet) => "sets of job queues",
                 None => "of a newer version",
             };
             line(name, &format_args!("{open} open, {closed} closed"))?;

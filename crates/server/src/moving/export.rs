@@ -77,7 +77,11 @@ impl Journal {
                 self.last += 1;
                 self.check(record.seq == self.last)?;
             }
-            Part::Note(..) | Part::Epoch(..) | Part::Entry(..) | Part::Audit(_) => {}
+            Part::Note(..)
+            | Part::Epoch(..)
+            | Part::Entry(..)
+            | Part::Audit(_)
+            | Part::OwnedRow(..) => {}
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 const NAME: &str = "steadfast export ";
 /// Grows when older programs would misread an export. A new field that they may ignore needs no new version.
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
 
 /// A block ends with the part that passes this size.
 const BLOCK_BYTES: usize = 1 << 20;
@@ -102,7 +102,7 @@ impl<R: BufRead> Reader<R> {
             .ok()
             .and_then(|line| line.strip_prefix(NAME)?.strip_suffix('\n')?.parse().ok());
         match version {
-            Some(VERSION) => {
+            Some(1..=VERSION) => {
                 Ok(Self { input, position: line.len() as u64, sum: Vec::new(), has_ended: false })
             }
             Some(newer) if newer > VERSION => Err(FormatError::Newer(newer)),
@@ -159,7 +159,7 @@ struct Block {
 
 #[derive(Message)]
 struct StoredPart {
-    #[prost(oneof = "PartKind", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "PartKind", tags = "1, 2, 3, 4, 5, 6, 7")]
     kind: Option<PartKind>,
 }
 
@@ -178,6 +178,16 @@ enum PartKind {
     Execution(Box<Execution>),
     #[prost(message, tag = "6")]
     Record(Numbered),
+    #[prost(message, tag = "7")]
+    OwnedRow(OwnedRow),
+}
+
+#[derive(Message)]
+struct OwnedRow {
+    #[prost(bytes = "bytes", tag = "1")]
+    key: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    value: Bytes,
 }
 
 #[derive(Message)]
@@ -289,6 +299,7 @@ impl From<Part> for PartKind {
             }
             Part::Execution(dumped) => Self::Execution(Box::new((*dumped).into())),
             Part::Record(NewRecord { seq, bytes }) => Self::Record(Numbered { seq, bytes }),
+            Part::OwnedRow(key, value) => Self::OwnedRow(OwnedRow { key, value }),
         }
     }
 }
@@ -321,6 +332,7 @@ impl PartKind {
             }
             Self::Execution(execution) => Part::Execution(Box::new(execution.into_dumped()?)),
             Self::Record(Numbered { seq, bytes }) => Part::Record(NewRecord { seq, bytes }),
+            Self::OwnedRow(OwnedRow { key, value }) => Part::OwnedRow(key, value),
         })
     }
 }

@@ -168,6 +168,7 @@ impl<'a> Import<'a> {
                 self.execution = Some(Unfinished { dumped: *dumped, tail: Vec::new(), last: 0 });
             }
             Part::Record(record) => self.take_record(record),
+            Part::OwnedRow(key, value) => self.take_owned_row(key, value),
         }
         Ok(())
     }
@@ -184,6 +185,15 @@ impl<'a> Import<'a> {
             row,
             ..Write::new(dumped.key.clone())
         });
+    }
+
+    fn take_owned_row(&mut self, key: Bytes, value: Bytes) {
+        let Some(Unfinished { dumped, .. }) = &self.execution else { return };
+        // The last write is one of this execution, because its records come first.
+        let mut write =
+            self.gathered.writes.pop().unwrap_or_else(|| Write::new(dumped.key.clone()));
+        write.owned_rows.push((key, Some(value)));
+        self.gathered.writes.push(write);
     }
 
     /// Adds what needs the whole journal. Filters use attributes that only the state has, so this folds it.

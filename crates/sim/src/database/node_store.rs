@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
 use store::{
-    AuditEntry, AuditPage, AuditQuery, Batch, Changes, Check, Column, ExecutionKey, Filter, Loaded,
-    Membership, OrderBy, Page, RecordRange, Stats, Store, StoreError, StoreFuture, Value, View,
-    Wake, WakeCursor,
+    AuditEntry, AuditPage, AuditQuery, Batch, Changes, Check, Column, ExecutionKey, Filter,
+    FoundRows, Loaded, Membership, OrderBy, Page, RecordRange, RowQuery, Stats, Store, StoreError,
+    StoreFuture, Value, View, Wake, WakeCursor,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -130,6 +130,11 @@ impl Store for NodeStore {
     fn records(&self, key: &ExecutionKey, range: RecordRange) -> StoreFuture<Vec<(u64, Bytes)>> {
         let key = key.clone();
         self.read(move |data| data.records(&key, range))
+    }
+
+    fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows> {
+        let key = key.clone();
+        self.read(move |data| data.owned_rows(&key, query))
     }
 
     fn wakes(

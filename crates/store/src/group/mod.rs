@@ -11,8 +11,10 @@ mod shards;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use hashbrown::HashMap;
 use uuid::Uuid;
 
@@ -31,6 +33,8 @@ pub(crate) struct Group<'a> {
     pub(crate) changes: Vec<Change<'a>>,
     /// New records, each with the index of its execution in `changes`.
     records: Vec<(usize, &'a NewRecord)>,
+    /// The last value of each owned row, by the index of its execution in `changes` and its key.
+    owned_rows: BTreeMap<(usize, &'a [u8]), Option<&'a Bytes>>,
     /// By how much the number of rows of each kind changes.
     pub(crate) counts: HashMap<Counted, i64>,
 }
@@ -106,6 +110,7 @@ impl<'a> Group<'a> {
             marks: Vec::new(),
             changes: Vec::with_capacity(count),
             records: Vec::with_capacity(count),
+            owned_rows: BTreeMap::new(),
             counts: HashMap::new(),
         };
         for Write { key, row, .. } in batches.flat_map(|batch| &batch.writes) {
@@ -179,6 +184,8 @@ impl<'a> Group<'a> {
             run.last = record.seq;
             self.records.push((run.change, record));
         }
+        let rows = write.owned_rows.iter();
+        self.owned_rows.extend(rows.map(|(key, value)| ((run.change, &key[..]), value.as_ref())));
     }
 
     fn begin<'r>(
@@ -282,7 +289,18 @@ impl<'a> Group<'a> {
     /// The new records of executions that still exist after the group, in their order.
     pub(crate) fn records(&self) -> impl Iterator<Item = (&Change<'a>, &'a NewRecord)> {
         let records = self.records.iter().map(|(change, record)| (&self.changes[*change], *record));
-        records.filter(|(change, _)| !matches!(change.kind, Kind::Delete | Kind::Nothing))
+        records.filter(|(change, _)| change.remains())
+    }
+
+    /// The changed rows of executions that still exist after the group, in the order of their keys. `None` removes a row.
+    pub(crate) fn owned_rows(
+        &self,
+    ) -> impl Iterator<Item = (&Change<'a>, &'a [u8], Option<&'a Bytes>)> {
+        let rows = self
+            .owned_rows
+            .iter()
+            .map(|((change, key), value)| (&self.changes[*change], *key, *value));
+        rows.filter(|(change, ..)| change.remains())
     }
 }
 
@@ -298,6 +316,10 @@ impl<'a> Change<'a> {
             snapshot: None,
             attributes: None,
         }
+    }
+
+    fn remains(&self) -> bool {
+        !matches!(self.kind, Kind::Delete | Kind::Nothing)
     }
 
     fn touch(&mut self, columns: Columns) {

@@ -126,7 +126,8 @@ fn check_write(write: &Write, stored: Stored<'_>) -> Result<Option<u64>, StoreEr
     let parts = write.record.is_some()
         || write.snapshot.is_some()
         || write.row.is_some()
-        || write.wake_at.is_some();
+        || write.wake_at.is_some()
+        || !write.owned_rows.is_empty();
     if write.delete && parts {
         return refuse("a deletion with other parts");
     }

@@ -1,5 +1,6 @@
 //! Commits: an admitted batch is applied at once.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -47,6 +48,7 @@ impl Tables {
                 attributes: Attributes::default(),
                 snapshot: None,
                 records: Vec::new(),
+                owned_rows: BTreeMap::new(),
                 wake_at: None,
             };
             self.listing.insert(execution.listing());
@@ -68,6 +70,12 @@ impl Tables {
         }
         if let Some(snapshot) = write.snapshot {
             execution.snapshot = Some(snapshot);
+        }
+        for (key, value) in write.owned_rows {
+            match value {
+                Some(value) => execution.owned_rows.insert(key, value),
+                None => execution.owned_rows.remove(&key),
+            };
         }
         if let Some(wake_at) = write.wake_at {
             execution.wake_at.map(|at| self.wakes.remove(&(at, run_id)));

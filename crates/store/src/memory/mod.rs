@@ -19,8 +19,8 @@ use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
 use crate::group::Shards;
 use crate::model::{
-    Batch, Changes, Check, ExecutionKey, Loaded, Page, RecordRange, Row, Snapshot, Stats, Wake,
-    WakeCursor,
+    Batch, Changes, Check, ExecutionKey, FoundRows, Loaded, Page, RecordRange, Row, RowQuery,
+    Snapshot, Stats, Wake, WakeCursor,
 };
 use crate::{Store, StoreFuture, ready};
 use filter::{Column, Filter, OrderBy, Value};
@@ -66,6 +66,7 @@ struct Execution {
     snapshot: Option<Snapshot>,
     /// Record `seq` is at index `seq - 1`.
     records: Vec<Bytes>,
+    owned_rows: BTreeMap<Bytes, Bytes>,
     wake_at: Option<i64>,
 }
 
@@ -174,6 +175,19 @@ impl Store for MemoryStore {
             } else {
                 page(seqs.filter_map(at), range)
             })
+        })
+    }
+
+    fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows> {
+        self.read(|tables| {
+            let found = query.ranges.iter().map(|range| match tables.execution(key) {
+                Some(execution) if !range.is_empty() => {
+                    let rows = execution.owned_rows.range(range.clone());
+                    if query.reverse { limited(rows.rev(), &query) } else { limited(rows, &query) }
+                }
+                _ => Vec::new(),
+            });
+            Ok(found.collect())
         })
     }
 
@@ -297,6 +311,21 @@ impl Store for MemoryStore {
     fn close(&self) -> StoreFuture<()> {
         ready(self.tables().map(|mut tables| tables.closed = true))
     }
+}
+
+fn limited<'a>(
+    rows: impl Iterator<Item = (&'a Bytes, &'a Bytes)>,
+    query: &RowQuery,
+) -> Vec<(Bytes, Bytes)> {
+    let mut size = 0;
+    rows.skip(query.skip.try_into().unwrap_or(usize::MAX))
+        .take(query.count_max)
+        .take_while(|(_, value)| {
+            size += value.len();
+            size - value.len() < query.bytes_max
+        })
+        .map(|(key, value)| (key.clone(), value.clone()))
+        .collect()
 }
 
 fn page<'a>(

@@ -50,6 +50,7 @@ pub(super) fn statement<'a>(
     parts.write_flags(group);
     parts.take_marks(group);
     parts.write_journals(group);
+    parts.write_owned_rows(group);
     parts.write_attributes(group);
     parts.write_counts(group);
     parts.write_maps(others);
@@ -106,13 +107,14 @@ impl<'a> Parts<'a> {
             return;
         }
         let run_ids = self.commit.parameters.array(run_ids);
-        for table in ["executions", "journal", "snapshots", "attributes"] {
+        for table in ["executions", "journal", "snapshots", "owned_rows", "attributes"] {
             let statement =
                 format!("DELETE FROM {table} WHERE run_id = ANY({run_ids}) RETURNING 1");
             self.add(&format!("deleted_{table}"), &statement);
         }
         self.after_deletions = " WHERE (SELECT count(*) FROM deleted_executions) \
-            + (SELECT count(*) FROM deleted_journal) + (SELECT count(*) FROM deleted_snapshots) >= 0";
+            + (SELECT count(*) FROM deleted_journal) + (SELECT count(*) FROM deleted_snapshots) \
+            + (SELECT count(*) FROM deleted_owned_rows) >= 0";
     }
 
     fn write_rows(&mut self, group: &Group<'a>) {
@@ -190,6 +192,27 @@ impl<'a> Parts<'a> {
             table.insert_into("snapshots")
                 + after
                 + " ON CONFLICT (run_id) DO UPDATE SET seq = excluded.seq, bytes = excluded.bytes"
+        });
+    }
+
+    fn write_owned_rows(&mut self, group: &Group<'a>) {
+        let after = self.after_deletions;
+        let put = group
+            .owned_rows()
+            .filter_map(|(change, key, value)| Some((change.run_id, key, value?)));
+        self.add_for("put_rows", put, |table| {
+            let table = table
+                .column("run_id", |(run_id, ..)| *run_id)
+                .column("key", |(_, key, _)| *key)
+                .column("value", |(.., value)| &value[..]);
+            table.insert_into("owned_rows")
+                + after
+                + " ON CONFLICT (run_id, key) DO UPDATE SET value = excluded.value"
+        });
+        let removed = group.owned_rows().filter(|(.., value)| value.is_none());
+        self.add_for("removed_rows", removed, |table| {
+            let source = table.column("run_id", |(change, ..)| change.run_id).column("key", |(_, key, _)| *key).source();
+            format!("DELETE FROM owned_rows AS r USING {source} WHERE r.run_id = t.run_id AND r.key = t.key")
         });
     }
 

@@ -127,6 +127,11 @@ async fn parts(connection: &mut Connection, sink: Sink<'_>) -> Result<(), Stop<F
         &[RUN, ("seq", "bigint")],
         "length(bytes)",
     );
+    let mut owned_rows = Pages::new(
+        "SELECT run_id, key, value FROM owned_rows",
+        &[RUN, ("key", "bytea")],
+        "length(value)",
+    );
     let run_of = |row: &Row| row.try_get::<_, Uuid>(0).unwrap_or_default();
     while let Some(found) = executions.next_if(connection, |_| true).await? {
         let (key, row, wake_at) = read(&found)?;
@@ -140,6 +145,11 @@ async fn parts(connection: &mut Connection, sink: Sink<'_>) -> Result<(), Stop<F
             if run_of(&row) == run_id {
                 let record = NewRecord { seq: unsigned(&row, 1)?, bytes: bytes(&row, 2)? };
                 Stop::give(sink, Part::Record(record))?;
+            }
+        }
+        while let Some(row) = owned_rows.next_if(connection, |row| run_of(row) <= run_id).await? {
+            if run_of(&row) == run_id {
+                Stop::give(sink, Part::OwnedRow(bytes(&row, 1)?, bytes(&row, 2)?))?;
             }
         }
     }

@@ -49,7 +49,8 @@ use crate::error::StoreError;
 use crate::item::{Counters, Item, Reply, reply};
 use crate::membership::{Membership, View};
 use crate::model::{
-    Batch, Changes, Check, ExecutionKey, Loaded, Page, RecordRange, Stats, Wake, WakeCursor,
+    Batch, Changes, Check, ExecutionKey, FoundRows, Loaded, Page, RecordRange, RowQuery, Stats,
+    Wake, WakeCursor,
 };
 use crate::replication::Replication;
 use crate::sql::is_counted;
@@ -209,6 +210,13 @@ impl Store for PostgresStore {
 
     fn records(&self, key: &ExecutionKey, range: RecordRange) -> StoreFuture<Vec<(u64, Bytes)>> {
         self.points.read(point::records(key, range))
+    }
+
+    fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows> {
+        match query.is_short() {
+            true => self.points.read(point::owned_rows(key, query)),
+            false => self.lists.read_in_turn(key.namespace, point::owned_rows(key, query)),
+        }
     }
 
     fn wakes(

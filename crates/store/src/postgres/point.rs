@@ -9,7 +9,10 @@ use super::encoding::escape_owned;
 use super::pool::Read;
 use super::row::{self, COLUMN_COUNT, COLUMNS, KEY, KEY_COUNT, bytes, read_key, unsigned};
 use super::statement::{Parameters, bigint};
-use crate::model::{Changes, Check, ExecutionKey, Loaded, RecordRange, Snapshot, Wake, WakeCursor};
+use crate::model::{
+    Changes, Check, ExecutionKey, FoundRows, Loaded, RecordRange, RowQuery, Snapshot, Wake,
+    WakeCursor,
+};
 use crate::sql::{OPEN, behind_prefix};
 
 /// The condition for all runs of an id.
@@ -95,6 +98,35 @@ pub(super) fn records(key: &ExecutionKey, range: RecordRange) -> Read<Vec<(u64, 
     })
 }
 
+pub(super) fn owned_rows(owner: &ExecutionKey, query: RowQuery) -> Read<FoundRows> {
+    let mut parameters = Parameters::default();
+    let order = if query.reverse { "ORDER BY key DESC" } else { "ORDER BY key" };
+    let text = format!(
+        "SELECT t.place, r.key, r.value FROM unnest({}, {}) WITH ORDINALITY AS t(first, behind, place), \
+         LATERAL (SELECT key, value, sum(octet_length(value)) OVER ({order} ROWS UNBOUNDED PRECEDING) AS size \
+         FROM (SELECT key, value FROM owned_rows WHERE run_id = (SELECT e.run_id FROM executions AS e WHERE {}) \
+         AND key >= t.first AND key < t.behind {order} OFFSET {} LIMIT {}) AS page) AS r \
+         WHERE r.size - octet_length(r.value) < {} {order}",
+        parameters.array(query.ranges.iter().map(|range| range.start.to_vec())),
+        parameters.array(query.ranges.iter().map(|range| range.end.to_vec())),
+        of_run(&mut parameters, owner),
+        parameters.bind(bigint(query.skip)),
+        parameters.bind(bigint(query.count_max)),
+        parameters.bind(bigint(query.bytes_max)),
+    );
+    let count = query.ranges.len();
+    Read::new(text, parameters, move |rows| {
+        let mut found = vec![Vec::new(); count];
+        for row in rows {
+            let index = usize::try_from(unsigned(&row, 0)? - 1).unwrap_or(usize::MAX);
+            if let Some(of_range) = found.get_mut(index) {
+                of_range.push((bytes(&row, 1)?, bytes(&row, 2)?));
+            }
+        }
+        Ok(found)
+    })
+}
+
 pub(super) fn wakes(
     slots: Range<u16>,
     before: i64,
@@ -173,7 +205,7 @@ fn has_prefix(parameters: &mut Parameters<'_>, prefix: &str) -> String {
 }
 
 pub(super) fn check() -> Read<Check> {
-    let orphans = ["journal", "snapshots", "attributes"].map(|table| {
+    let orphans = ["journal", "snapshots", "owned_rows", "attributes"].map(|table| {
         format!("(SELECT count(*) FROM {table} AS t WHERE NOT EXISTS (SELECT FROM executions WHERE run_id = t.run_id))")
     });
     let counted = "namespace, division, workflow_type, task_queue, status";

@@ -10,7 +10,7 @@ use super::failure::Failure;
 
 /// Each entry upgrades the tables from the version of its index to the next. They run one after the other, so an upgrade
 /// may skip any number of releases. Never change an entry that was released.
-const MIGRATIONS: &[&str] = &[V1];
+const MIGRATIONS: &[&str] = &[V1, V2];
 
 /// The newest version that this program knows.
 pub(super) const VERSION: u32 = MIGRATIONS.len() as u32;
@@ -156,6 +156,16 @@ CREATE TABLE audit (
 CREATE INDEX audit_namespace ON audit (namespace, time);
 CREATE INDEX audit_refusals ON audit (time) WHERE refusal;
 "#;
+
+// Rows that executions own. Most of them live for a short time only.
+const V2: &str = "
+CREATE TABLE owned_rows (
+    run_id uuid,
+    key bytea,
+    value bytea NOT NULL,
+    PRIMARY KEY (run_id, key)
+) WITH (fillfactor = 85, autovacuum_vacuum_scale_factor = 0.02);
+";
 
 const PERMISSIONS: &str = "connect as the owner, or see docs/postgresql.md#permissions";
 

@@ -67,6 +67,7 @@ pub(super) fn write(conn: &Connection, group: &Group<'_>) -> rusqlite::Result<()
     delete(conn, group)?;
     write_executions(conn, group)?;
     write_journals(conn, group)?;
+    write_owned_rows(conn, group)?;
     write_attributes(conn, group)?;
     write_counts(conn, group)
 }
@@ -80,6 +81,7 @@ fn delete(conn: &Connection, group: &Group<'_>) -> rusqlite::Result<()> {
     let mut statements = [
         "DELETE FROM journal WHERE execution = ?1",
         "DELETE FROM snapshots WHERE execution = ?1",
+        "DELETE FROM owned_rows WHERE execution = ?1",
         "DELETE FROM attributes WHERE execution = ?1",
         "DELETE FROM executions WHERE number = ?1",
     ]
@@ -195,6 +197,20 @@ fn write_journals(conn: &Connection, group: &Group<'_>) -> rusqlite::Result<()> 
         }
     }
     Ok(())
+}
+
+fn write_owned_rows(conn: &Connection, group: &Group<'_>) -> rusqlite::Result<()> {
+    let mut put = Statement::new(
+        conn,
+        "INSERT INTO owned_rows (execution, key, value) VALUES (?1, ?2, ?3) \
+         ON CONFLICT (execution, key) DO UPDATE SET value = ?3",
+    );
+    let mut remove =
+        Statement::new(conn, "DELETE FROM owned_rows WHERE execution = ?1 AND key = ?2");
+    group.owned_rows().try_for_each(|(change, key, value)| match value {
+        Some(value) => put.execute(params![change.number, key, &value[..]]),
+        None => remove.execute(params![change.number, key]),
+    })
 }
 
 /// Writes only the attributes that differ, because each is on two pages.

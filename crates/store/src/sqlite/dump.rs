@@ -81,6 +81,8 @@ fn parts(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>>
     }
     let mut journal =
         conn.prepare("SELECT seq, bytes FROM journal WHERE execution = ?1 ORDER BY seq")?;
+    let mut owned_rows =
+        conn.prepare("SELECT key, value FROM owned_rows WHERE execution = ?1 ORDER BY key")?;
     let mut executions = conn.prepare(&format!(
         "SELECT {COLUMNS}, s.seq, s.bytes FROM executions AS e \
          LEFT JOIN snapshots AS s ON s.execution = e.number ORDER BY e.number"
@@ -95,6 +97,10 @@ fn parts(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>>
         while let Some(record) = records.next()? {
             let record = NewRecord { seq: unsigned(record, 0)?, bytes: blob(record, 1)? };
             Stop::give(sink, Part::Record(record))?;
+        }
+        let mut rows = owned_rows.query([found.get::<_, i64>(NUMBER)?])?;
+        while let Some(row) = rows.next()? {
+            Stop::give(sink, Part::OwnedRow(blob(row, 0)?, blob(row, 1)?))?;
         }
     }
     Ok(())

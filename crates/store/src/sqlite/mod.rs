@@ -47,7 +47,8 @@ use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
 use crate::item::{Counters, Item, Reply, reply};
 use crate::model::{
-    Batch, Changes, Check, Disk, ExecutionKey, Loaded, Page, RecordRange, Stats, Wake, WakeCursor,
+    Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, Page, RecordRange, RowQuery,
+    Stats, Wake, WakeCursor,
 };
 use crate::{Store, StoreFuture, ready};
 use filter::{Column, Filter, OrderBy, Value};
@@ -186,6 +187,16 @@ impl Store for SqliteStore {
 
     fn records(&self, key: &ExecutionKey, range: RecordRange) -> StoreFuture<Vec<(u64, Bytes)>> {
         self.point(|conn| point::records(conn, key, range))
+    }
+
+    fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows> {
+        if query.is_short() {
+            return self.point(|conn| point::owned_rows(conn, key, &query));
+        }
+        let key = key.clone();
+        self.readers.scan(Lane::Lists(key.namespace), move |conn| {
+            Ok(point::owned_rows(conn, &key, &query)?)
+        })
     }
 
     fn wakes(

@@ -8,7 +8,9 @@ use uuid::Uuid;
 
 use super::row::{COLUMNS, NUMBER, blob, read, read_key, unsigned};
 use super::unreadable::Unreadable;
-use crate::model::{Check, ExecutionKey, Loaded, RecordRange, Snapshot, Wake, WakeCursor};
+use crate::model::{
+    Check, ExecutionKey, FoundRows, Loaded, RecordRange, RowQuery, Snapshot, Wake, WakeCursor,
+};
 use crate::sql::OPEN;
 
 pub(super) fn current(
@@ -74,6 +76,11 @@ pub(super) fn records(
     wanted: &ExecutionKey,
     range: RecordRange,
 ) -> rusqlite::Result<Vec<(u64, Bytes)>> {
+    number_of(conn, wanted)?.map_or(Ok(Vec::new()), |number| records_of(conn, number, range))
+}
+
+/// The number of the execution with exactly this key.
+fn number_of(conn: &Connection, wanted: &ExecutionKey) -> rusqlite::Result<Option<i64>> {
     let execution = conn
         .prepare_cached(
             "SELECT run_id, namespace, workflow_id, slot, kind, number FROM executions \
@@ -83,10 +90,40 @@ pub(super) fn records(
             Ok((read_key(row, Some(wanted))?, row.get(5)?))
         })
         .optional()?;
-    match execution {
-        Some((key, number)) if key == *wanted => records_of(conn, number, range),
-        _ => Ok(Vec::new()),
-    }
+    Ok(execution.filter(|(key, _)| key == wanted).map(|(_, number)| number))
+}
+
+pub(super) fn owned_rows(
+    conn: &Connection,
+    owner: &ExecutionKey,
+    query: &RowQuery,
+) -> rusqlite::Result<FoundRows> {
+    let Some(number) = number_of(conn, owner)? else {
+        return Ok(vec![Vec::new(); query.ranges.len()]);
+    };
+    // With a parameter for the limit, SQLite would plan the statement again for each value.
+    let mut statement = conn.prepare_cached(if query.reverse {
+        "SELECT key, value FROM owned_rows WHERE execution = ?1 AND key >= ?2 AND key < ?3 \
+         ORDER BY key DESC LIMIT -1 OFFSET ?4"
+    } else {
+        "SELECT key, value FROM owned_rows WHERE execution = ?1 AND key >= ?2 AND key < ?3 \
+         ORDER BY key LIMIT -1 OFFSET ?4"
+    })?;
+    let skip = i64::try_from(query.skip).unwrap_or(i64::MAX);
+    let read = |range: &Range<Bytes>| {
+        let mut rows = statement.query(params![number, &range.start[..], &range.end[..], skip])?;
+        let (mut found, mut size) = (Vec::new(), 0);
+        while found.len() < query.count_max
+            && size < query.bytes_max
+            && let Some(row) = rows.next()?
+        {
+            let value = blob(row, 1)?;
+            size += value.len();
+            found.push((blob(row, 0)?, value));
+        }
+        Ok(found)
+    };
+    query.ranges.iter().map(read).collect()
 }
 
 fn records_of(
@@ -202,6 +239,7 @@ pub(super) fn check(conn: &Connection) -> rusqlite::Result<Check> {
         records: count("SELECT count(*) FROM journal")?,
         orphans: orphans("journal")?
             + orphans("snapshots")?
+            + orphans("owned_rows")?
             + orphans("attributes")?
             + count(MISCOUNTED)?,
         gaps: count(

@@ -12,6 +12,7 @@ mod examine;
 mod files;
 mod filters;
 mod lists;
+mod owned_rows;
 mod postgres;
 mod reads;
 mod registry;
@@ -78,6 +79,11 @@ suite! {
         a_wake_moves_and_goes,
         meta_is_a_small_ordered_map,
         a_closed_store_says_so;
+    owned_rows:
+        owned_rows_come_in_the_order_of_their_bytes,
+        the_last_write_of_an_owned_row_counts,
+        owned_rows_belong_to_one_execution_and_go_with_it,
+        a_refused_batch_writes_no_owned_row;
     registry:
         of_two_writers_that_know_the_same_one_is_behind,
         a_reader_gets_what_came_after,

@@ -406,7 +406,7 @@ fn epochs_go_on_above_all_those_of_earlier_versions() {
     // The first version had a shard per core. Here, four cores were followed by one.
     conn.execute_batch(
         "DELETE FROM shards; INSERT INTO shards VALUES (0, 7), (3, 2); DROP TABLE registry; \
-         CREATE TABLE attribute_names (id, namespace, name, type); DROP TABLE audit; PRAGMA user_version = 1",
+         CREATE TABLE attribute_names (id, namespace, name, type); DROP TABLE audit; DROP TABLE owned_rows; PRAGMA user_version = 1",
     )
     .unwrap();
     drop(conn);
@@ -423,7 +423,7 @@ fn the_registry_of_earlier_versions_has_a_revision() {
     let conn = Connection::open(folder.file()).unwrap();
     conn.execute_batch(
         "DROP TABLE registry; CREATE TABLE attribute_names (id, namespace, name, type); \
-         DROP TABLE audit; PRAGMA user_version = 2; INSERT INTO meta VALUES \
+         DROP TABLE audit; DROP TABLE owned_rows; PRAGMA user_version = 2; INSERT INTO meta VALUES \
          ('cluster/id', x'01'), ('namespace/n', x'02'), ('task-queue/q', x'03'), \
          ('task-queue-limit/q', x'04'), ('clock', x'05')",
     )
