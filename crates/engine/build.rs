@@ -5,6 +5,7 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs, io};
 
+use prost_types::FileDescriptorProto;
 use prost_types::field_descriptor_proto::{Label, Type};
 use protox::Compiler;
 use protox::file::{ChainFileResolver, DescriptorSetFileResolver, IncludeFileResolver};
@@ -39,7 +40,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     let boxed = option("steadfast.boxed")?;
     let encoded = option("steadfast.encoded")?;
     let required = option("steadfast.required")?;
-    for file in set.file.iter_mut().filter(|file| file.package().starts_with("steadfast")) {
+    let is_own = |file: &&mut FileDescriptorProto| {
+        file.package().starts_with("steadfast") && !file.name().contains('/')
+    };
+    for file in set.file.iter_mut().filter(is_own) {
         let package = file.package().to_owned();
         for message in &mut file.message_type {
             let name = format!("{package}.{}", message.name());
@@ -71,6 +75,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(["."])
         .btree_map(["."])
         .extern_path(".temporal", "::proto::temporal")
+        .extern_path(".steadfast.jobs", "::proto::steadfast::jobs")
         .extern_path(".google.protobuf.Timestamp", "::proto::Timestamp")
         .extern_path(".steadfast.nexus.NexusOutcome", "crate::machine::NexusOutcome");
     config.include_file("formats.rs").compile_fds(set)?;

@@ -12,7 +12,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use prost::Message;
-use prost_types::field_descriptor_proto::Label;
+use prost_types::field_descriptor_proto::{Label, Type as FieldType};
 use prost_types::{DescriptorProto, FileDescriptorSet, ServiceDescriptorProto};
 use protox::Compiler;
 
@@ -128,13 +128,69 @@ fn main() -> Result<(), Box<dyn Error>> {
     for file in &mut set.file {
         file.service.clear();
     }
-    prost_build::Config::new()
+    with_json(&set)
         .bytes(["."])
         .btree_map(["."])
         .enable_type_names()
         .include_file("api.rs")
         .compile_fds(set)?;
     Ok(())
+}
+
+/// A configuration in which the messages of job queues have serde's derives. Their JSON is the hot path of their protocol, and
+/// the reflection that serves all other messages is too slow for it.
+fn with_json(set: &FileDescriptorSet) -> prost_build::Config {
+    const JOBS: &str = "steadfast.jobs.v1";
+    const BOTH: &str = "#[derive(serde::Serialize, serde::Deserialize)]";
+    let mut config = prost_build::Config::new();
+    config.enum_attribute(
+        format!(".{JOBS}.Operation.kind"),
+        "#[derive(serde::Deserialize)] #[serde(rename_all = \"camelCase\")]",
+    );
+    config.enum_attribute(
+        format!(".{JOBS}.Outcome.kind"),
+        "#[derive(serde::Serialize)] #[serde(untagged)]",
+    );
+    for file in set.file.iter().filter(|file| file.package() == JOBS) {
+        for known in &file.enum_type {
+            config.enum_attribute(
+                format!(".{JOBS}.{}", known.name()),
+                format!("{BOTH} #[serde(rename_all = \"kebab-case\")]"),
+            );
+        }
+        let is_derived = |message: &&DescriptorProto| {
+            !["Batch", "Operation", "Outcome", "Json"].contains(&message.name())
+        };
+        for message in file.message_type.iter().filter(is_derived) {
+            let path = format!(".{JOBS}.{}", message.name());
+            config.message_attribute(
+                &path,
+                format!(
+                    "{BOTH} #[serde(default, deny_unknown_fields, rename_all = \"camelCase\")]"
+                ),
+            );
+            for field in &message.field {
+                let of_type = field.type_name().rsplit('.').next().unwrap_or_default();
+                let named = format!("with = \"crate::json::Named::<{of_type}>\"");
+                let attribute = match field.r#type() {
+                    _ if field.label() == Label::Repeated => continue,
+                    FieldType::Enum if of_type == "JobState" => {
+                        format!("{named}, skip_serializing_if = \"crate::json::is_unspecified\"")
+                    }
+                    FieldType::Enum => named,
+                    kind if kind == FieldType::Message || field.proto3_optional() => {
+                        "skip_serializing_if = \"Option::is_none\"".to_owned()
+                    }
+                    _ => continue,
+                };
+                config.field_attribute(
+                    format!("{path}.{}", field.name()),
+                    format!("#[serde({attribute})]"),
+                );
+            }
+        }
+    }
+    config
 }
 
 /// The folder of the package with the definitions. Cargo downloads the package if it is missing.

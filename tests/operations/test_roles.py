@@ -28,7 +28,7 @@ ALLOWS = {
 }
 # Their handlers have rules of their own: see test_principals.py.
 DECIDED_BY_HANDLER = {"EndSessions", "ListPrincipals", "SetPassword"}
-READING = "Count Describe Explain Fetch Get List Poll Query Scan Summarize Validate".split()
+READING = "Count Describe Explain Fetch Get List Poll Query Read Scan Summarize Validate".split()
 
 
 def documented_rules():
@@ -147,6 +147,8 @@ def test_no_rpc_shows_whether_a_namespace_exists(ours, theirs, methods):
 def test_every_http_route_with_every_role(secured, methods):
     routes = {}
     for path, operations in secured.stranger.http("GET", "/swagger.json").json["paths"].items():
+        if path.startswith("/jobs/"):  # test_jobs.py tries these.
+            continue
         for verb, operation in operations.items():
             rpc = operation["operationId"].split("_")[-1].rstrip("0123456789")
             routes.setdefault(rpc, []).append((verb.upper(), path))

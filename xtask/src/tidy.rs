@@ -12,7 +12,7 @@ const BANNED: &[(&str, &[&str])] = &[
         &["tokio", "async fn", "std::fs", "std::net", "SystemTime", "Instant::now", "tracing::"],
     ),
     ("crates/store/src", &["engine::", "proto::", "steadfast_engine", "steadfast_proto"]),
-    ("crates/proto/src", &["fn "]),
+    ("crates/proto/src/lib.rs", &["fn "]),
 ];
 
 /// Marks of unfinished work. They are split so that the check does not find them in this file.

@@ -7,6 +7,7 @@
 //! - `machine`: what all machines take and return. It knows none of them.
 //! - `formats`: what is stored and sent, generated from schemas.
 //! - [`workflow`]: the workflow machine, the largest part. [`activity`]: standalone activities.
+//! - [`jobs`]: job queues.
 //! - [`schedule`]: the schedule machine: when to start which workflow.
 //! - [`deployment`]: worker deployments: their versions, and which of them a task goes to.
 //! - [`matching`]: pairs ready tasks with waiting pollers.
@@ -37,6 +38,7 @@ pub mod execution;
 pub mod explain;
 mod formats;
 pub mod ids;
+pub mod jobs;
 pub mod limits;
 mod machine;
 pub mod matching;

@@ -15,7 +15,7 @@ use crate::machine::{
     NexusAnswer, NexusCompletion,
 };
 use crate::rejection::Rejection;
-use crate::{Env, activity, batch, machine, nexus_operation, schedule, workflow};
+use crate::{Env, activity, batch, jobs, machine, nexus_operation, schedule, workflow};
 
 /// The state of an execution of any kind.
 #[expect(
@@ -29,6 +29,7 @@ pub enum Execution {
     Schedule(Box<schedule::State>),
     NexusOperation(Box<nexus_operation::State>),
     BatchOperation(Box<batch::State>),
+    QueueSet(Box<jobs::State>),
 }
 
 /// The inputs of an existing execution.
@@ -79,12 +80,17 @@ pub fn nexus_answered(
             nexus_operation::Input::CancelAnswered(attempt, answer).into()
         }
         // Of these, only workflows call handlers.
-        (Kind::Workflow | Kind::Activity | Kind::Schedule | Kind::BatchOperation, cancel) => {
-            match cancel {
-                false => workflow::Input::NexusStartAnswered(id, attempt, answer).into(),
-                true => workflow::Input::NexusCancelAnswered(id, attempt, answer).into(),
-            }
-        }
+        (
+            Kind::Workflow
+            | Kind::Activity
+            | Kind::Schedule
+            | Kind::BatchOperation
+            | Kind::QueueSet,
+            cancel,
+        ) => match cancel {
+            false => workflow::Input::NexusStartAnswered(id, attempt, answer).into(),
+            true => workflow::Input::NexusCancelAnswered(id, attempt, answer).into(),
+        },
     }
 }
 
@@ -93,9 +99,11 @@ pub fn callback_answered(kind: Kind, index: u64, attempt: i32, answer: CallbackA
     match kind {
         Kind::Activity => activity::Input::CallbackAnswered(index, attempt, answer).into(),
         // Of these, only workflows have callbacks.
-        Kind::Workflow | Kind::Schedule | Kind::NexusOperation | Kind::BatchOperation => {
-            workflow::Input::CallbackAnswered(index, attempt, answer).into()
-        }
+        Kind::Workflow
+        | Kind::Schedule
+        | Kind::NexusOperation
+        | Kind::BatchOperation
+        | Kind::QueueSet => workflow::Input::CallbackAnswered(index, attempt, answer).into(),
     }
 }
 
@@ -104,9 +112,11 @@ pub fn completed(kind: Kind, completion: Box<NexusCompletion>) -> Input {
     match kind {
         Kind::NexusOperation => nexus_operation::Input::Completed(completion).into(),
         // Of these, only workflows wait for operations.
-        Kind::Workflow | Kind::Activity | Kind::Schedule | Kind::BatchOperation => {
-            workflow::Input::NexusOperationCompleted(completion).into()
-        }
+        Kind::Workflow
+        | Kind::Activity
+        | Kind::Schedule
+        | Kind::BatchOperation
+        | Kind::QueueSet => workflow::Input::NexusOperationCompleted(completion).into(),
     }
 }
 
@@ -192,6 +202,7 @@ impl Deref for Execution {
             Self::Schedule(state) => &**state,
             Self::NexusOperation(state) => &**state,
             Self::BatchOperation(state) => &**state,
+            Self::QueueSet(state) => &**state,
         }
     }
 }
@@ -204,6 +215,7 @@ impl DerefMut for Execution {
             Self::Schedule(state) => &mut **state,
             Self::NexusOperation(state) => &mut **state,
             Self::BatchOperation(state) => &mut **state,
+            Self::QueueSet(state) => &mut **state,
         }
     }
 }
@@ -281,6 +293,15 @@ impl Execution {
                 };
                 machine::handle(&mut **state, input, now, env).map(Transition::from)
             }
+            // Its operations are not inputs: see `jobs::State::submit`.
+            Self::QueueSet(state) => {
+                if !matches!(input, Input::Deadline | Input::Delete) {
+                    return Err(of_another_kind());
+                }
+                state.handle(matches!(input, Input::Delete), now.time);
+                let (reply, effects) = (machine::Reply::Done, Vec::new());
+                Ok(machine::Transition { record: None, reply, effects, row_changed: false }.into())
+            }
         }
     }
 
@@ -306,6 +327,8 @@ impl Execution {
                 .map(|state| Self::NexusOperation(Box::new(state))),
             Kind::BatchOperation => machine::load(id, run_id, snapshot, records)
                 .map(|state| Self::BatchOperation(Box::new(state))),
+            Kind::QueueSet => machine::load(id, run_id, snapshot, records)
+                .map(|state| Self::QueueSet(Box::new(state))),
         }
     }
 
@@ -317,6 +340,7 @@ impl Execution {
             Self::Schedule(state) => machine::snapshot(&**state),
             Self::NexusOperation(state) => machine::snapshot(&**state),
             Self::BatchOperation(state) => machine::snapshot(&**state),
+            Self::QueueSet(_) => None,
         }
     }
 
@@ -328,8 +352,17 @@ impl Execution {
             (Self::Schedule(one), Self::Schedule(other)) => one.same_durable(other),
             (Self::NexusOperation(one), Self::NexusOperation(other)) => one.same_durable(other),
             (Self::BatchOperation(one), Self::BatchOperation(other)) => one.same_durable(other),
+            (Self::QueueSet(one), Self::QueueSet(other)) => one.same_durable(other),
             _ => false,
         }
+    }
+
+    pub fn queue_set(&self) -> Option<&jobs::State> {
+        if let Self::QueueSet(state) = self { Some(state) } else { None }
+    }
+
+    pub fn queue_set_mut(&mut self) -> Option<&mut jobs::State> {
+        if let Self::QueueSet(state) = self { Some(state) } else { None }
     }
 
     pub fn workflow(&self) -> Option<&workflow::State> {

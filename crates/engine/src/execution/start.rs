@@ -1,6 +1,7 @@
 //! Starts of executions. The id may already have a run.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use proto::temporal::api::workflowservice::v1::{
     CreateScheduleRequest, StartActivityExecutionRequest,
@@ -13,7 +14,7 @@ use crate::Env;
 use crate::ids::Now;
 use crate::machine::{Effect, Kind, Message, MessageAnswer, UpdateStage, WorkflowTask};
 use crate::rejection::Rejection;
-use crate::{activity, batch, machine, nexus_operation, schedule, workflow};
+use crate::{activity, batch, jobs, machine, nexus_operation, schedule, workflow};
 
 #[derive(Clone, Debug)]
 pub enum StartInput {
@@ -23,6 +24,8 @@ pub enum StartInput {
     NexusOperation(Box<nexus_operation::Start>),
     /// Validated. An older version may have stored the job with its progress.
     BatchOperation(Box<(batch::Job, batch::Progress)>),
+    /// Its id and its run id. The id must have no run yet.
+    QueueSet(Arc<str>, Uuid),
 }
 
 /// A new execution with its first record applied.
@@ -60,6 +63,7 @@ impl StartInput {
             Self::Schedule(_) => Kind::Schedule,
             Self::NexusOperation(_) => Kind::NexusOperation,
             Self::BatchOperation(_) => Kind::BatchOperation,
+            Self::QueueSet(..) => Kind::QueueSet,
         }
     }
 
@@ -71,6 +75,7 @@ impl StartInput {
             Self::Schedule(request) => schedule::workflow_id(&request.schedule_id).into(),
             Self::NexusOperation(start) => start.request.operation_id.as_str().into(),
             Self::BatchOperation(start) => start.0.id().into(),
+            Self::QueueSet(id, _) => (**id).into(),
         }
     }
 
@@ -219,6 +224,11 @@ pub fn start(
             };
             let outcome = batch::start(current, *job, now, env)?;
             Ok(StartOutcome::of(outcome, |state| Execution::BatchOperation(Box::new(state))))
+        }
+        StartInput::QueueSet(id, run_id) => {
+            Ok(StartOutcome::of(jobs::start((id, run_id), now, env), |state| {
+                Execution::QueueSet(Box::new(state))
+            }))
         }
     }
 }

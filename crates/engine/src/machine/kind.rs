@@ -13,15 +13,17 @@ pub enum Kind {
     Schedule = 2,
     NexusOperation = 3,
     BatchOperation = 4,
+    QueueSet = 5,
 }
 
 impl Kind {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 6] = [
         Self::Workflow,
         Self::Activity,
         Self::Schedule,
         Self::NexusOperation,
         Self::BatchOperation,
+        Self::QueueSet,
     ];
 
     /// The number in the store.
@@ -42,6 +44,7 @@ impl Kind {
             Self::Schedule => Some("TemporalScheduler"),
             Self::NexusOperation => Some("TemporalNexusOperation"),
             Self::BatchOperation => Some("TemporalBatcher"),
+            Self::QueueSet => Some("SteadfastQueueSet"),
         }
     }
 }
@@ -52,9 +55,13 @@ pub fn missing(kind: u8, id: &str, run_id: Option<Uuid>) -> Rejection {
     match Kind::of(kind) {
         Some(Kind::Activity) => Rejection::StandaloneActivityNotFound { activity_id: id },
         Some(Kind::NexusOperation) => Rejection::NexusOperationNotFound { operation_id: id },
-        Some(Kind::Workflow | Kind::Schedule | Kind::BatchOperation) | None => match run_id {
-            Some(run_id) => Rejection::RunNotFound { workflow_id: id, run_id: run_id.to_string() },
-            None => Rejection::WorkflowNotFound { workflow_id: id },
-        },
+        Some(Kind::Workflow | Kind::Schedule | Kind::BatchOperation | Kind::QueueSet) | None => {
+            match run_id {
+                Some(run_id) => {
+                    Rejection::RunNotFound { workflow_id: id, run_id: run_id.to_string() }
+                }
+                None => Rejection::WorkflowNotFound { workflow_id: id },
+            }
+        }
     }
 }

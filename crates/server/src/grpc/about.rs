@@ -3,6 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 
 use engine::execution::Kind;
+use engine::jobs::api::Batch;
 use proto::steadfast::api::v1::{self as own, ExplainExecutionRequest};
 use proto::temporal::api::operatorservice::v1::DeleteNamespaceRequest;
 use proto::temporal::api::workflowservice::v1::execute_multi_operation_request::operation::Operation;
@@ -24,6 +25,7 @@ pub(crate) enum About<'r> {
     NamespaceId(&'r str),
     Execution(Kind, &'r str),
     TaskQueue(&'r str),
+    JobQueue(&'r str),
     /// A principal, whose name is `kind` and `name` together. The call concerns its roles in `namespace`, or in all
     /// namespaces if that is empty.
     Principal {
@@ -41,6 +43,7 @@ impl Display for About<'_> {
             Self::NamespaceId(id) => write!(formatter, "namespace {id}"),
             Self::Execution(kind, id) => write!(formatter, "{kind:?} {id}"),
             Self::TaskQueue(name) => write!(formatter, "task queue {name}"),
+            Self::JobQueue(name) => write!(formatter, "job queue {name}"),
             Self::Principal { kind, name, .. } => write!(formatter, "{kind}{name}"),
             Self::Endpoint(name) => write!(formatter, "Nexus endpoint {name}"),
         }
@@ -90,6 +93,34 @@ pub(super) fn schedule_id<R: NamesSchedule>(request: &R) -> About<'_> {
 pub(super) fn task_queue<R: NamesTaskQueue>(request: &R) -> About<'_> {
     About::TaskQueue(request.task_queue())
 }
+
+/// The queue of a batch's first operation.
+pub(super) fn job_queue<R: HasBatch>(request: &R) -> About<'_> {
+    let first = request.batch().and_then(|batch| batch.operations.first());
+    first.map_or(About::Nothing, |operation| About::JobQueue(&operation.queue))
+}
+
+/// A request with operations on job queues.
+pub(super) trait HasBatch {
+    fn batch(&self) -> Option<&Batch>;
+}
+
+macro_rules! has_batch {
+    ($($request:ty),*) => {$(
+        impl HasBatch for $request {
+            fn batch(&self) -> Option<&Batch> {
+                self.batch.as_ref()
+            }
+        }
+    )*};
+}
+
+has_batch!(
+    own::ChangeJobsRequest,
+    own::ProcessJobsRequest,
+    own::PollJobsRequest,
+    own::ReadJobsRequest
+);
 
 /// A workflow or an activity of it, a standalone activity, or a schedule.
 pub(super) fn explained(request: &ExplainExecutionRequest) -> About<'_> {

@@ -48,6 +48,7 @@ mod batch;
 mod cluster;
 mod deployment;
 mod explain;
+pub(crate) mod jobs;
 mod namespace;
 mod nexus;
 mod quota;

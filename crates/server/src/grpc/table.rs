@@ -26,7 +26,7 @@ use super::schedule::*;
 use super::task_queue::*;
 use super::worker::*;
 use super::workflow::*;
-use super::{api, off};
+use super::{api, jobs, off};
 use crate::error::WireError;
 use crate::hash::HashMap;
 
@@ -128,6 +128,12 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(list_schedule_matching_times::handle,             Namespace,  schedule_id,         Read),
         rpc(list_schedules::list,                             Namespace,  nothing,             Read),
         rpc(list_schedules::count,                            Namespace,  nothing,             Read),
+
+        // Job queues
+        rpc(jobs::change,                                     Namespace,  job_queue,           Write),
+        rpc(jobs::process,                                    Namespace,  job_queue,           Worker).report(),
+        rpc(jobs::poll,                                       Namespace,  job_queue,           Worker).small(),
+        rpc(jobs::read,                                       Namespace,  job_queue,           ReadOrWork).waits(),
 
         // Why something is not progressing
         rpc(explain_execution::handle,                        Namespace,  explained,           Read).waits(),

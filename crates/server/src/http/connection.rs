@@ -13,11 +13,12 @@ use axum::http::{HeaderValue, Request, Response, StatusCode, header};
 use axum::response::IntoResponse;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use http_body::Body as _;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tower_service::Service;
 
 use super::strangers::{Strangers, Unread};
@@ -34,6 +35,23 @@ const BODY_TIME: Duration = Duration::from_secs(60);
 /// The paths that need no client certificate, because the probes of Kubernetes cannot show one.
 const PROBES: [&str; 3] = ["/health", "/healthz", "/readyz"];
 
+/// The extension of each request by which a route changes the protocol of its connection.
+#[derive(Clone)]
+pub(super) struct Upgrade(mpsc::UnboundedSender<Protocol>);
+
+type Protocol = Box<dyn FnOnce(Arc<Connection>) -> BoxFuture<'static, ()> + Send>;
+
+impl Upgrade {
+    /// Runs `serve` after the answer, in the connection's own task. So the limits for connections still apply.
+    pub(super) fn then<F>(self, serve: impl FnOnce(Arc<Connection>) -> F + Send + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        // The connection may have ended.
+        let _ = self.0.send(Box::new(|connection| Box::pin(serve(connection))));
+    }
+}
+
 /// Serves until the client disconnects, or until `stopping` is true and the last answer is sent. Without access
 /// control, there are no `strangers`.
 pub(super) async fn serve(
@@ -44,8 +62,11 @@ pub(super) async fn serve(
 ) {
     let counted = stream.connection().clone();
     let caller = Caller::Client(stream.peer(), counted.client().clone());
+    let (upgrades, mut upgrade) = mpsc::unbounded_channel();
+    let upgraded = Arc::clone(&counted);
     let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(caller.clone());
+        request.extensions_mut().insert(Upgrade(upgrades.clone()));
         let (router, strangers, connection) = (router.clone(), strangers.clone(), counted.clone());
         async move {
             Ok::<_, Infallible>(answer(router, strangers.as_deref(), &connection, request).await)
@@ -53,11 +74,19 @@ pub(super) async fn serve(
     });
     let mut builder = hyper::server::conn::http1::Builder::new();
     builder.max_buf_size(HEAD_MAX);
-    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let mut connection =
+        pin!(builder.serve_connection(TokioIo::new(stream), service).with_upgrades());
     tokio::select! {
         // Disconnected clients are normal.
-        _ = connection.as_mut() => return,
-        _ = stopping.wait_for(|stopping| *stopping) => {}
+        _ = connection.as_mut() => {
+            if let Ok(serve) = upgrade.try_recv() {
+                // It is never idle: its protocol finds out whether the client is still there.
+                let _call = upgraded.call();
+                serve(upgraded).await;
+            }
+            return;
+        }
+        () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => {}
     }
     connection.as_mut().graceful_shutdown();
     let _ = tokio::time::timeout(STOP_GRACE, connection).await;

@@ -1,10 +1,11 @@
-//! The HTTP ports: the API as JSON, its documents, the Nexus protocol, health, readiness and metrics. One of them also
+//! The HTTP ports: the API as JSON, its documents, the job protocol, the Nexus protocol, health, readiness and metrics. One of them also
 //! serves the web UI. May depend on `grpc`.
 
 mod api;
 mod callers;
 mod codec;
 mod connection;
+mod jobs;
 mod metrics;
 mod nexus;
 mod pages;
@@ -14,7 +15,7 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, Request, StatusCode, header};
+use axum::http::{HeaderMap, Method, Request, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -36,7 +37,7 @@ use crate::node::Fault;
 pub(crate) enum PortKind {
     /// Nothing.
     Metrics,
-    /// The API as JSON, its documents, and the Nexus protocol.
+    /// The API as JSON, its documents, the job protocol, and the Nexus protocol.
     Api,
     /// The web UI, and the Nexus protocol and documents of `Api`.
     Pages(PageOptions),
@@ -68,7 +69,10 @@ async fn guard_pages(
     request: Request<Body>,
     next: Next,
 ) -> Response {
-    let (method, headers) = (request.method(), request.headers());
+    let headers = request.headers();
+    // A WebSocket begins with a GET, but it can change things, and a browser opens one for any page.
+    let method =
+        if headers.contains_key(header::UPGRADE) { &Method::POST } else { request.method() };
     let connection = request.extensions().get().and_then(Caller::connection);
     let has_certificate = connection.is_some_and(ClientConnection::has_certificate);
     match callers.page_refusal(method, headers, has_certificate) {
@@ -141,7 +145,7 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         PortKind::Pages(options) => {
             documents_and_nexus().merge(pages::router(frontend.clone(), options.clone()))
         }
-        PortKind::Api => documents_and_nexus().fallback({
+        PortKind::Api => documents_and_nexus().merge(jobs::router(frontend.clone())).fallback({
             let frontend = frontend.clone();
             move |Extension(caller), request| api::serve(frontend.clone(), caller, request)
         }),

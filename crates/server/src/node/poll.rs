@@ -179,7 +179,13 @@ impl Node {
         let claim: execution::Input = match Kind::of(task.key.kind) {
             Some(Kind::Activity) => activity::Input::StartActivityTask(claim).into(),
             // Of these, only workflows have activity tasks.
-            Some(Kind::Workflow | Kind::Schedule | Kind::NexusOperation | Kind::BatchOperation)
+            Some(
+                Kind::Workflow
+                | Kind::Schedule
+                | Kind::NexusOperation
+                | Kind::BatchOperation
+                | Kind::QueueSet,
+            )
             | None => Input::StartActivityTask(claim).into(),
         };
         match self.claim(namespace, task, claim).await?.reply {

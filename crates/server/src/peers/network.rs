@@ -61,9 +61,20 @@ pub(crate) struct Contact {
     /// Digests of the settings that all nodes should have in common, by their names.
     #[prost(btree_map = "string, string", tag = "5")]
     pub(crate) settings: BTreeMap<String, String>,
+    /// Which kinds of executions it knows.
+    #[prost(uint32, tag = "6")]
+    level: u32,
 }
 
+/// The level of a node that knows queue sets.
+pub(crate) const JOBS_LEVEL: u32 = 1;
+
 impl Contact {
+    /// Whether the member can own shards, and has a lower level.
+    pub(crate) fn is_below(&self, level: u32) -> bool {
+        !self.address.is_empty() && self.level < level
+    }
+
     /// Empty for a member that takes no requests, such as an import.
     pub(crate) fn of(member: &Member) -> Self {
         Self::decode(member.contact.clone()).unwrap_or_default()
@@ -97,6 +108,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
+            level: JOBS_LEVEL,
         }
         .encode_to_vec()
         .into()

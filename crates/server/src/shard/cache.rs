@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use engine::execution::Execution;
+use engine::execution::{Execution, Kind};
 use engine::time::Timestamp;
 use store::ExecutionKey;
 use uuid::Uuid;
@@ -323,6 +323,14 @@ impl Cache {
     pub(super) fn into_cells(self) -> impl Iterator<Item = Box<Cell>> {
         self.attempts.clear();
         self.cells.into_values()
+    }
+
+    pub(super) fn runs_of(&self, kind: Kind) -> Vec<Uuid> {
+        self.cells
+            .values()
+            .filter(|cell| cell.state.kind() == kind)
+            .map(|cell| cell.key.run_id)
+            .collect()
     }
 
     pub(super) fn states(&self) -> impl Iterator<Item = &Execution> + '_ {

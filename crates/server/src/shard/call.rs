@@ -6,6 +6,7 @@ use engine::Namespace;
 use engine::execution::{
     Input, Message, MessageAnswer, Reply, Reset, StartInput, StartReply, UpdateStage, missing,
 };
+use engine::jobs::api::{Batch, Outcome};
 use engine::rejection::Rejection;
 use engine::time::Timestamp;
 use engine::workflow::UpdateWorkflow;
@@ -96,6 +97,7 @@ pub(super) enum Call {
     Update(Box<UpdateCall>),
     Delete(AnswerTo<()>),
     Reset(Box<ResetCall>),
+    Jobs(Box<JobsCall>),
     Message(Box<MessageCall>),
     /// The answer to a message that this execution sent.
     MessageAnswered(u64, MessageAnswer),
@@ -124,7 +126,11 @@ impl Call {
 
     /// Whether a worker reports on its task. If the report had to wait, the task could time out.
     pub(super) fn is_report(&self) -> bool {
-        matches!(self, Self::Step(input, _) if input.is_report())
+        match self {
+            Self::Step(input, _) => input.is_report(),
+            Self::Jobs(call) => call.is_report,
+            _ => false,
+        }
     }
 
     /// Whether its run must stay in memory afterwards, for a started workflow task or a reader that waits.
@@ -156,12 +162,20 @@ impl Call {
             Self::Update(call) => drop(call.answer.send(Err(error))),
             Self::Delete(answer) => drop(answer.send(Err(error))),
             Self::Reset(call) => drop(call.answer.send(Err(error))),
+            Self::Jobs(call) => drop(call.answer.send(Err(error))),
             Self::Message(_)
             | Self::MessageAnswered(..)
             | Self::MessageFailed(_)
             | Self::WakeUp(_) => {}
         }
     }
+}
+
+pub(super) struct JobsCall {
+    pub(super) batch: Batch,
+    /// It has only operations of workers.
+    pub(super) is_report: bool,
+    pub(super) answer: AnswerTo<Vec<Outcome>>,
 }
 
 /// A message on its way to its receiver.

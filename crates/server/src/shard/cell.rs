@@ -1,19 +1,23 @@
 //! One cached execution: its state and what the shard keeps beside it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use engine::execution::{Execution, Record};
 use engine::ids::EventId;
+use engine::jobs::Ticket;
+use engine::jobs::api::Outcome;
 use engine::time::Timestamp;
 use proto::temporal::api::query::v1::WorkflowQuery;
-use store::{ExecutionKey, NewRecord};
+use store::{ExecutionKey, FoundRows, NewRecord, StoreFuture};
 use tokio::sync::mpsc;
 
 use super::answer::{Answer, AnswerTo, News, QueryAnswer};
 use super::tail::Tail;
 use super::{CallError, When, events};
 use crate::audit::PendingEntry;
+use crate::call_context::CallContext;
 use crate::memory_budget::{MemoryBudget, Share};
 
 /// Number of a commit of this shard; everything up to 0 is durable.
@@ -64,11 +68,27 @@ pub(super) struct Cell {
     pub(super) snapshot_bytes: usize,
     /// Callers that wait for it. Few cells have any.
     pub(super) waiting: Option<Box<Waiting>>,
+    /// Only a queue set has this.
+    pub(super) jobs: Option<Box<Jobs>>,
     /// The audit entries of updates that are not accepted yet, by the ids of the updates.
     pub(super) update_entries: Vec<(Arc<str>, Arc<PendingEntry>)>,
     /// A whole short journal, for [`Cell::check_fold`].
     #[cfg(debug_assertions)]
     pub(super) journal: Option<Vec<bytes::Bytes>>,
+}
+
+/// What a shard keeps beside a queue set. It leaves memory with the set, so no read can reach a set that was loaded later.
+#[derive(Default)]
+pub(super) struct Jobs {
+    pub(super) callers: BTreeMap<Ticket, JobCaller>,
+    pub(super) read: Option<StoreFuture<Vec<FoundRows>>>,
+    /// It is among the shard's busy sets.
+    pub(super) is_listed: bool,
+}
+
+pub(super) struct JobCaller {
+    pub(super) answer: AnswerTo<Vec<Outcome>>,
+    pub(super) context: CallContext,
 }
 
 #[derive(Default)]
@@ -157,6 +177,7 @@ impl Cell {
             bytes_since: 0,
             snapshot_bytes: 0,
             waiting: None,
+            jobs: None,
             #[cfg(debug_assertions)]
             journal: Some(Vec::new()),
         }
@@ -296,6 +317,23 @@ impl Cell {
         bring(&mut self.waiting_share, waiting, self.state.size_waiting());
         let is_pinned = self.weight > LARGE && (self.waiting.is_some() || self.state.is_volatile());
         bring(&mut self.pinned_share, pinned, if is_pinned { self.weight } else { 0 });
+    }
+
+    /// Refuses the batches that a set has not answered.
+    pub(super) fn refuse_job_callers(&mut self, error: &CallError) {
+        let (Some(jobs), Some(set)) = (self.jobs.take(), self.state.queue_set()) else { return };
+        let begun = Vec::from_iter(set.begun());
+        for (ticket, caller) in jobs.callers {
+            let error = match error {
+                // The frontend would pass the whole batch on to the next owner.
+                CallError::ShardNotHere(_) if begun.contains(&ticket) => CallError::Unavailable(
+                    "the queue has moved to another node during the batch".to_owned(),
+                ),
+                error => error.clone(),
+            };
+            // The caller may have disconnected.
+            let _ = caller.answer.send(Err(error));
+        }
     }
 
     /// The callers that wait, to add one.

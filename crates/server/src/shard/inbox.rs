@@ -355,6 +355,7 @@ impl Shard {
             Call::Update(call) => self.update(&target.namespace, run_id, *call),
             Call::Delete(answer) => self.delete(&target.namespace, run_id, answer),
             Call::Reset(call) => self.reset(&target, Some(run_id), *call),
+            Call::Jobs(call) => self.submit_jobs(run_id, *call),
             Call::Message(call) => self.message(&target, Some(run_id), *call),
             Call::MessageAnswered(seq, answer) => {
                 let input = Input::MessageAnswered(seq, answer);
@@ -383,6 +384,7 @@ impl Shard {
         match call {
             Call::Start(input, answer) => self.start(target, None, *input, answer),
             Call::Reset(call) => self.reset(target, None, *call),
+            Call::Jobs(call) => self.create_queue_set(target, *call),
             Call::Message(call) => self.message(target, None, *call),
             Call::MessageAnswered(..) | Call::MessageFailed(_) | Call::WakeUp(_) => {}
             call => {

@@ -2,11 +2,12 @@
 //!
 //! A call goes into a shard's inbox. Its answer comes back once everything that it rests on is durable. There are no locks
 //! around the state of executions: a shard is one task that owns them. It loads, commits, and answers callers; the engine
-//! decides everything else. A shard does not know the kinds of executions.
+//! decides everything else. A shard does not know the kinds of executions, except for queue sets.
 //!
-//! - [`shards`]: how others reach the shards. [`shard`]: the loop of a shard. [`inbox`]: what it does with a call.
+//! - [`shards`]: how others reach the shards. [`shard`], [`sleep`]: the loop of a shard. [`inbox`]: what it does with a call.
 //! - [`step`], [`start`], [`update`], [`query`], [`reset`], [`outbox`]: what is done to an execution.
 //!   [`remote_messages`]: messages to executions on other nodes.
+//! - [`jobs`]: how others reach job queues. [`queue_sets`]: how a shard runs them. [`job_rows`]: their reads.
 //! - [`cell`], [`cache`], [`tail`]: executions in memory. [`load`]: how they get there. [`deadlines`]: when they have work.
 //!   [`wake_ups`], [`wake_times`]: when executions that are not in memory have work.
 //! - [`pipeline`], [`release`]: writes, and what waits until they are durable.
@@ -27,12 +28,15 @@ mod eviction;
 mod history;
 mod inbox;
 mod inboxes;
+mod job_rows;
+mod jobs;
 mod load;
 mod look;
 mod outbox;
 mod pipeline;
 mod quarantine;
 mod query;
+mod queue_sets;
 mod release;
 mod remote_messages;
 mod reset;
@@ -41,6 +45,7 @@ mod running_attempts;
 #[expect(clippy::module_inception, reason = "it has the type of that name")]
 mod shard;
 mod shards;
+mod sleep;
 mod slot;
 mod start;
 mod step;

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use bytes::Bytes;
 use store::{AuditEntry, Batch, Store, StoreError, StoreFuture, Write};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -74,7 +75,14 @@ impl Totals {
         let snapshot = write.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes.len());
         Self {
             writes: 1,
-            bytes: record + snapshot,
+            bytes: record
+                + snapshot
+                + write
+                    .owned_rows
+                    .iter()
+                    .flat_map(|(_, value)| value)
+                    .map(Bytes::len)
+                    .sum::<usize>(),
             deletions: write.delete.into(),
             due: is_due.into(),
         }
@@ -128,6 +136,11 @@ impl Pipeline {
         self.next - 1 - self.flying.len() as u64
     }
 
+    /// The commit that gets the next write.
+    pub(super) fn next(&self) -> CommitId {
+        self.next
+    }
+
     pub(super) fn deletions(&self) -> usize {
         self.pending.deletions
     }
@@ -170,6 +183,12 @@ impl Pipeline {
             self.audit(&entry);
         }
         self.next
+    }
+
+    /// Says that the next batch has a write of an earlier call.
+    pub(super) fn add_context(&mut self, context: CallContext) {
+        context.trace.inspect(|call| self.spans.add(call));
+        context.audit.inspect(|entry| self.audit(entry));
     }
 
     /// The span of the present call, for the tasks that it makes ready.

@@ -33,7 +33,7 @@ use super::running_attempts::RunningAttempts;
 use super::steps::Steps;
 use super::wake_ups::Note;
 use super::{CallError, NamespaceLookup};
-use crate::clock::{Clock, Waits};
+use crate::clock::Clock;
 use crate::hash::HashMap;
 use crate::memory_budget::MemoryBudget;
 use crate::turns::Turns;
@@ -53,15 +53,11 @@ const WAKE_MAX: usize = 4;
 /// Runs whose retention is over that a shard deletes with one commit. Callers of all shards wait for that commit.
 const DELETIONS_MAX: usize = 1;
 /// How many such runs may wait in memory. The shard loads no more of them.
-const EXPIRED_MAX: usize = 16;
-/// How long the shard waits before it looks again for runs that can leave a full cache.
-const EVICT_AGAIN: Duration = Duration::from_secs(1);
+pub(super) const EXPIRED_MAX: usize = 16;
 /// The longest sleep while the shard has a deadline. The wall clock may jump, and a sleep does not notice that.
-const SLEEP_MAX: Duration = Duration::from_secs(30);
+pub(super) const SLEEP_MAX: Duration = Duration::from_secs(30);
 /// The shard does not notice a smaller step of the wall clock.
 const SET_BACK_MIN: Duration = Duration::from_secs(1);
-/// A timer is no more exact than this, so it is not set again for less.
-const SLEEP_PRECISION: Duration = Duration::from_millis(1);
 /// If the first deadline fires so late, the process was frozen, or the machine slept.
 const FROZEN_MIN: Duration = Duration::from_secs(5);
 /// How long the shard waits after the store has failed: the first time, and at most.
@@ -96,14 +92,14 @@ pub(super) struct Shard {
     pub(super) pipeline: Pipeline,
     pub(super) loads: Loads,
     /// Requests that wait until there is room in the pipeline.
-    requests: Turns<Uuid, (Target, Call)>,
+    pub(super) requests: Turns<Uuid, (Target, Call)>,
     pub(super) deadlines: Deadlines,
     /// Deadlines that have come, and their runs.
-    due: Turns<Uuid, (Timestamp, Uuid)>,
+    pub(super) due: Turns<Uuid, (Timestamp, Uuid)>,
     /// Open runs to load.
-    waking: VecDeque<WakeUp>,
+    pub(super) waking: VecDeque<WakeUp>,
     /// Closed runs to load because their retention is over.
-    expiring: VecDeque<WakeUp>,
+    pub(super) expiring: VecDeque<WakeUp>,
     recovering: Option<mpsc::Sender<()>>,
     pub(super) steps: Steps,
     /// Runs in memory whose retention is over.
@@ -117,6 +113,10 @@ pub(super) struct Shard {
     pub(super) broken: HashMap<Uuid, Broken>,
     /// When this shard began to serve, or went on after the process was frozen.
     pub(super) server_back: Timestamp,
+    /// When it last opened an epoch.
+    pub(super) store_back: Timestamp,
+    /// The queue sets that have tasks or wait for rows, in the order of their turns.
+    pub(super) busy_sets: VecDeque<Uuid>,
     /// When the shard last looked at deadlines.
     fired_at: Timestamp,
     /// How far the server's time was ahead of the wall clock then.
@@ -126,7 +126,7 @@ pub(super) struct Shard {
     backoff: Duration,
     /// Why the shard may not write now.
     refused: Option<StoreError>,
-    kept: Vec<(Target, Call)>,
+    pub(super) kept: Vec<(Target, Call)>,
     /// The shard is about to move to another node.
     pub(super) is_draining: bool,
     /// Dropped when no worker has a workflow task any more.
@@ -173,6 +173,8 @@ impl Shard {
             offered_until: HashMap::default(),
             broken: HashMap::default(),
             server_back: parts.clock.now(),
+            store_back: Timestamp::MIN,
+            busy_sets: VecDeque::new(),
             fired_at: Timestamp::MIN,
             ahead: Duration::ZERO,
             phase: Phase::Opening(opening),
@@ -233,6 +235,7 @@ impl Shard {
             let time = self.clock.read();
             now = time.time();
             self.fire(now, time.ahead());
+            self.advance_sets();
             self.delete_some(now);
             self.wake_some();
             self.evict_some(now);
@@ -271,7 +274,8 @@ impl Shard {
         }
         let evicted = self.offered_until.into_keys();
         evicted.for_each(|run_id| self.outside.matching.withdraw_all(run_id));
-        for cell in self.cache.into_cells() {
+        for mut cell in self.cache.into_cells() {
+            cell.refuse_job_callers(&CallError::ShardNotHere(self.id));
             self.outside.matching.withdraw_all(cell.key.run_id);
             cell.waiting.into_iter().for_each(|waiting| waiting.shard_closes(self.id));
         }
@@ -331,6 +335,7 @@ impl Shard {
             woken = true;
             self.loaded(ended);
         }
+        woken |= self.poll_job_rows(context);
         woken |= alarm.is_some_and(|alarm| alarm.poll(context).is_ready());
         match inbox.poll_recv_many(context, entries, RECEIVED_MAX) {
             Poll::Ready(count) => Poll::Ready(count > 0),
@@ -482,6 +487,7 @@ impl Shard {
             self.phase = Phase::Lost;
             return;
         }
+        self.drop_queue_sets(&unavailable);
         for cell in self.cache.drop_undurable(durable) {
             self.refuse_waiting(cell.waiting, durable, &unavailable);
         }
@@ -536,6 +542,7 @@ impl Shard {
         self.pipeline.set_epoch(epoch);
         self.steps = Steps::new(self.seed ^ epoch, epoch);
         self.backoff = Duration::ZERO;
+        self.store_back = self.now();
         self.refused = None;
         self.counters.recovered();
         self.phase = Phase::Open;
@@ -631,63 +638,5 @@ impl Shard {
         {
             self.expire(run_id, now);
         }
-    }
-
-    /// Whether the shard has work that nothing from outside will wake it for.
-    fn is_hurried(&self, now: Timestamp) -> bool {
-        if !self.is_at_work() {
-            return false;
-        }
-        self.first_deadline().is_some_and(|at| at <= now)
-            || !self.waking.is_empty() && self.pipeline.has_room_for_due()
-            || !self.expiring.is_empty() && self.expired.len() < EXPIRED_MAX
-            || !self.due.is_empty() && self.pipeline.has_room_for_due()
-            || !self.requests.is_empty() && self.pipeline.has_room()
-    }
-
-    fn first_deadline(&self) -> Option<Timestamp> {
-        // Without room, the shard looks again when a commit is durable.
-        let resend = self.resend.front().filter(|_| self.pipeline.has_room_for_due());
-        self.deadlines.first().into_iter().chain(resend.map(|(at, ..)| *at)).min()
-    }
-
-    /// Sets the alarm to the next deadline. Returns false if there is none, or the shard could not fire it.
-    fn set_alarm(&self, alarm: Pin<&mut Sleep>, now: Timestamp) -> bool {
-        if !self.is_at_work() {
-            return false;
-        }
-        // A run can leave a full cache when its callers have disconnected, and nothing tells the shard of that.
-        let evict = self.cache.is_too_full().then(|| now.after(EVICT_AGAIN));
-        let Some(first) = self.first_deadline().into_iter().chain(evict).min() else {
-            return false;
-        };
-        let rest = first.since(now).min(SLEEP_MAX);
-        let at = Instant::now() + rest;
-        // An alarm that is too early only wakes the loop once more.
-        if alarm.is_elapsed() || alarm.deadline() > at + SLEEP_PRECISION {
-            alarm.reset(at);
-        }
-        true
-    }
-
-    /// What this shard waits for, for a clock that may jump. This looks at every execution in memory.
-    fn waits(&self) -> Waits {
-        let now = self.now();
-        let is_quiet = self.may_write()
-            && self.pipeline.is_idle()
-            && self.loads.is_idle()
-            && self.waking.is_empty()
-            && self.expiring.is_empty()
-            && self.expired.is_empty()
-            && self.requests.is_empty()
-            && self.due.is_empty()
-            && self.kept.is_empty();
-        if !is_quiet {
-            return Waits::Busy;
-        }
-        let at_work = self.cache.states().map(|state| state.at_work(now)).sum();
-        let open = self.cache.states().filter(|state| state.is_open());
-        let next = open.filter_map(|state| state.next_deadline()).min();
-        Waits::Idle { at_work, next }
     }
 }

@@ -41,7 +41,7 @@ impl Shard {
     }
 
     /// Lets the engine decide a start, and writes that.
-    fn decide_start(
+    pub(super) fn decide_start(
         &mut self,
         target: &Target,
         current: Option<Uuid>,

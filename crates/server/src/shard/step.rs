@@ -216,6 +216,7 @@ impl Shard {
             return;
         };
         let is_deleted = cell.state.is_deleting() && !cell.state.is_open();
+        let is_queue_set = cell.state.queue_set().is_some();
         if cell.waiting.is_some() {
             let has_task = cell.state.has_task_for_query();
             for look in cell.take_satisfied() {
@@ -224,6 +225,9 @@ impl Shard {
             if !has_task {
                 self.return_query(run_id, commit);
             }
+        }
+        if is_queue_set {
+            self.list_if_busy(run_id);
         }
         self.cache.recount(run_id);
         self.rearm(run_id);

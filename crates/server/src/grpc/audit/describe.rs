@@ -17,6 +17,7 @@ use proto::temporal::api::operatorservice::v1 as operator;
 use proto::temporal::api::schedule::v1::{Schedule, SchedulePatch, schedule_action};
 use proto::temporal::api::workflowservice::v1 as api;
 
+use super::describe_jobs::describe_jobs;
 use crate::access::normal_name;
 use crate::audit::Detail;
 use crate::grpc::Frontend;
@@ -133,6 +134,8 @@ describers! { |r, to, frontend|
     api::UpdateScheduleRequest => schedule(&mut to.detail, &r.schedule);
     api::PatchScheduleRequest => patch(&mut to.detail, &r.patch);
     api::DeleteScheduleRequest => {};
+
+    own::ChangeJobsRequest => describe_jobs(&mut to.detail, r);
 
     api::StartBatchOperationRequest => batch(&mut to.detail, r);
     api::StopBatchOperationRequest => to.detail.text("reason", &r.reason);

@@ -4,6 +4,7 @@
 //! - [`describe`]: which RPCs are recorded, and what their entries say.
 
 mod describe;
+mod describe_jobs;
 pub(super) mod list_audit_entries;
 mod record;
 

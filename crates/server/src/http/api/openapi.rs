@@ -13,6 +13,7 @@ use crate::grpc::SERVER_VERSION;
 /// Query parameters may be fields of nested messages, up to this depth.
 const QUERY_DEPTH_MAX: usize = 3;
 const STATUS: &str = "google.rpc.Status";
+const JOBS: &str = "steadfast.jobs.v1";
 
 pub(super) fn v3(definition: &Definition) -> String {
     let mut text = String::from("# Made from the definition that this server serves.\n");
@@ -48,6 +49,9 @@ impl<'d> Document<'d> {
             let operation = document.operation(route);
             let verb = route.verb.as_str().to_ascii_lowercase();
             paths.entry(route.template()).or_default().insert(verb, operation);
+        }
+        for (path, operation) in document.job_operations() {
+            paths.entry(path).or_default().insert("post".to_owned(), operation);
         }
         let schemas = document.schemas();
         let info = json!({"title": "Temporal API", "version": SERVER_VERSION});
@@ -86,17 +90,7 @@ impl<'d> Document<'d> {
             .find(|id| self.operation_ids.insert(id.clone()));
         operation.insert("operationId".to_owned(), json!(id));
         if route.has_body {
-            let schema = self.reference(&method.input());
-            match self.version {
-                Version::V2 => parameters.push(
-                    json!({"name": "body", "in": "body", "required": true, "schema": schema}),
-                ),
-                Version::V3 => {
-                    let content = json!({"application/json": {"schema": schema}});
-                    let body = json!({"required": true, "content": content});
-                    operation.insert("requestBody".to_owned(), body);
-                }
-            }
+            self.add_body(&method.input(), &mut operation, &mut parameters);
         } else {
             self.query(&method.input(), route, &mut Vec::new(), &mut parameters);
         }
@@ -112,6 +106,71 @@ impl<'d> Document<'d> {
         });
         operation.insert("responses".to_owned(), responses);
         Value::Object(operation)
+    }
+
+    /// The paths of the job protocol. They have no annotations, because their JSON is not the canonical one.
+    fn job_operations(&mut self) -> Vec<(String, Value)> {
+        let message =
+            |name: &str| self.definition.pool.get_message_by_name(&format!("{JOBS}.{name}"));
+        let kinds = message("Operation")
+            .into_iter()
+            .flat_map(|operation| Vec::from_iter(operation.fields()));
+        let messages = kinds.filter_map(|field| {
+            let name = field.json_name().to_owned();
+            Some((
+                field.kind().as_message()?.clone(),
+                message(job_outcome(&name))?,
+                message("Refusal")?,
+                name,
+            ))
+        });
+        let operation = |(input, outcome, refusal, name): (_, _, _, String)| {
+            let names = if name == "queues" { &["namespace"][..] } else { &["namespace", "queue"] };
+            let path = format!("/jobs/v1/{{{}}}/{name}", names.join("}/{"));
+            let in_path = names
+                .iter()
+                .map(|name| self.parameter(name, "path", true, json!({"type": "string"})));
+            let mut parameters = Vec::from_iter(in_path);
+            parameters.push(self.parameter(
+                "Idempotency-Key",
+                "header",
+                false,
+                json!({"type": "string"}),
+            ));
+            let mut operation = Map::from_iter([
+                ("tags".to_owned(), json!(["Jobs"])),
+                ("operationId".to_owned(), json!(format!("jobs.{name}"))),
+            ]);
+            self.add_body(&input, &mut operation, &mut parameters);
+            let [outcome, refusal] = [outcome, refusal].map(|message| self.reference(&message));
+            let responses = json!({"200": self.response("OK", outcome), "default": self.response("A refusal", refusal)});
+            operation.extend([
+                ("parameters".to_owned(), parameters.into()),
+                ("responses".to_owned(), responses),
+            ]);
+            (path, Value::Object(operation))
+        };
+        Vec::from_iter(messages).into_iter().map(operation).collect()
+    }
+
+    fn add_body(
+        &mut self,
+        message: &MessageDescriptor,
+        operation: &mut Map<String, Value>,
+        parameters: &mut Vec<Value>,
+    ) {
+        let schema = self.reference(message);
+        match self.version {
+            Version::V2 => parameters
+                .push(json!({"name": "body", "in": "body", "required": true, "schema": schema})),
+            Version::V3 => {
+                let content = json!({"application/json": {"schema": schema}});
+                operation.insert(
+                    "requestBody".to_owned(),
+                    json!({"required": true, "content": content}),
+                );
+            }
+        }
     }
 
     fn response(&self, description: &str, schema: Value) -> Value {
@@ -194,7 +253,18 @@ impl<'d> Document<'d> {
             };
             return json!({"type": "object", "additionalProperties": value});
         }
-        let one = self.kind(&field.kind());
+        let one = match field.kind() {
+            kind if field.parent_file().package_name() != JOBS => self.kind(&kind),
+            Kind::Int64 | Kind::Uint64 => json!({"type": "integer", "format": "int64"}),
+            Kind::Enum(known) => {
+                // Each has a prefix of two words, such as `JOB_STATE_`.
+                let names = known.values().filter_map(|value| {
+                    Some(value.name().splitn(3, '_').nth(2)?.to_lowercase().replace('_', "-"))
+                });
+                json!({"type": "string", "enum": Vec::from_iter(names)})
+            }
+            kind => self.kind(&kind),
+        };
         if field.is_list() {
             return json!({"type": "array", "items": one});
         }
@@ -236,7 +306,7 @@ impl<'d> Document<'d> {
                 json!({"type": "object", "properties": kind, "additionalProperties": true})
             }
             // Any JSON, or the long form with metadata and data.
-            "temporal.api.common.v1.Payload" => json!({}),
+            "temporal.api.common.v1.Payload" | "steadfast.jobs.v1.Json" => json!({}),
             name if name.starts_with("google.protobuf.") => json!({}),
             name => {
                 self.messages.entry(name.to_owned()).or_insert(None);
@@ -247,6 +317,32 @@ impl<'d> Document<'d> {
                 json!({"$ref": format!("#/{place}/{name}")})
             }
         }
+    }
+}
+
+/// The message that an operation of the job protocol answers with.
+#[rustfmt::skip]
+fn job_outcome(operation: &str) -> &'static str {
+    match operation {
+        "add" => "JobId",
+        "addMany" | "extend" | "recoverStalled" | "deduplication" => "Ids",
+        "remove" | "detach" | "drain" | "clean" | "retryAll" | "promoteAll" | "obliterate" | "holdBack"
+        | "removeScheduler" | "trimEvents" | "awaitChildren" | "endDeduplication" => "Changed",
+        "log" | "count" => "Counted",
+        "take" | "release" => "Taken",
+        "complete" | "fail" => "Ended",
+        "upsertScheduler" | "advanceScheduler" => "Scheduled",
+        "get" | "list" | "search" => "Jobs",
+        "publish" | "events" | "attend" => "Events",
+        "describe" => "Queue",
+        "queues" => "Queues",
+        "groups" => "Groups",
+        "logs" => "Logs",
+        "children" => "Children",
+        "schedulers" => "Schedulers",
+        "metrics" => "Metrics",
+        "clients" => "Clients",
+        _ => "Nothing",
     }
 }
 

@@ -270,6 +270,12 @@ fn the_documents_name_every_path() {
         assert!(v2["paths"][&path][&verb].is_object(), "{path}");
         assert!(v3.contains(&format!("  \"{path}\":\n")), "{path}");
     }
+    let answer = &v2["paths"]["/jobs/v1/{namespace}/{queue}/take"]["post"]["responses"]["200"];
+    assert_eq!(answer["schema"]["$ref"], "#/definitions/steadfast.jobs.v1.Taken");
+    assert_eq!(
+        v2["definitions"]["steadfast.jobs.v1.Job"]["properties"]["state"]["enum"][4],
+        "waiting-children"
+    );
     // Every reference has a definition.
     let text = v2.to_string();
     for reference in text.split("\"$ref\":\"#/definitions/").skip(1) {

@@ -148,6 +148,14 @@ impl Store for FaultyStore {
     fn load(&self, key: &ExecutionKey) -> StoreFuture<Option<Loaded>> {
         later(self.inner.load(key))
     }
+    fn owned_rows(
+        &self,
+        key: &ExecutionKey,
+        query: store::RowQuery,
+    ) -> StoreFuture<store::FoundRows> {
+        self.inner.owned_rows(key, query)
+    }
+
     fn records(&self, key: &ExecutionKey, range: RecordRange) -> StoreFuture<Vec<(u64, Bytes)>> {
         let missing = self.missing.load(Ordering::SeqCst);
         let records = self.inner.records(key, range);

@@ -1,0 +1,37 @@
+//! What an operation does, as far as the server must know: that decides on its role, and on where it runs.
+
+use proto::steadfast::jobs::v1::operation::Kind;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    /// A change that needs the role `write`.
+    Change,
+    /// A change that a worker may make.
+    Process,
+    /// A `take` that waits for a job.
+    Poll,
+    /// A read that needs the set's memory.
+    Watch,
+    /// A read that needs only the store.
+    Read,
+}
+
+impl Class {
+    #[rustfmt::skip]
+    pub fn of(operation: &Kind) -> Self {
+        use Kind::*;
+        match operation {
+            Add(_) | AddMany(_) | Promote(_) | ChangeDelay(_) | ChangePriority(_) | Retry(_) | Remove(_)
+            | RemoveChildren(_) | Detach(_) | Pause(_) | Resume(_) | Drain(_) | Clean(_) | RetryAll(_)
+            | PromoteAll(_) | Obliterate(_) | Configure(_) | ConfigureGroup(_) | UpsertScheduler(_)
+            | RemoveScheduler(_) | Publish(_) | TrimEvents(_) => Self::Change,
+            Take(take) if take.wait_ms > 0 => Self::Poll,
+            Take(_) | EndWait(_) | Complete(_) | Fail(_) | Postpone(_) | Release(_) | AwaitChildren(_)
+            | Extend(_) | RecoverStalled(_) | Progress(_) | Log(_) | ClearLogs(_) | ChangeData(_)
+            | HoldBack(_) | AdvanceScheduler(_) | EndDeduplication(_) => Self::Process,
+            Events(_) | Attend(_) | Clients(_) => Self::Watch,
+            Get(_) | List(_) | Search(_) | Count(_) | Describe(_) | Queues(_) | Groups(_) | Logs(_)
+            | Children(_) | Deduplication(_) | Schedulers(_) | Metrics(_) => Self::Read,
+        }
+    }
+}

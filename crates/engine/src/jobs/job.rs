@@ -1,0 +1,376 @@
+//! A job in a transaction: how it is found, and how it moves from one line to another.
+//!
+//! A rule takes a job out of its line, changes it, and puts it into another line. That saves it. A rule that calls another one
+//! must have saved its job before, because the other one may load the job again.
+
+use std::ops::{Deref, DerefMut, Range};
+
+use bytes::Bytes;
+use prost::Message as _;
+use proto::steadfast::jobs::v1::{Event, Job, JobState};
+
+use super::keys::{self, Key};
+use super::refusal::Refusal;
+use super::transaction::{Decided, Queue, Stop, Transaction, at_latest, decode, job_event, later};
+use crate::formats::queue_set::{JobNumber, LineEntry, Lock, StoredGroup, StoredJob};
+
+/// If the first job of a line must be read, so many are.
+const READ_AHEAD: usize = if cfg!(test) { 2 } else { 64 };
+/// Jobs are loaded together until their data has this size.
+const TOGETHER_BYTES: u64 = 1 << 20;
+
+pub(super) struct OpenJob {
+    pub(super) queue: Queue,
+    pub(super) number: u64,
+    pub(super) stored: StoredJob,
+    /// While it is active.
+    pub(super) lock: Option<Lock>,
+}
+
+impl Deref for OpenJob {
+    type Target = Job;
+
+    fn deref(&self) -> &Job {
+        &self.stored.job
+    }
+}
+
+impl DerefMut for OpenJob {
+    fn deref_mut(&mut self) -> &mut Job {
+        &mut self.stored.job
+    }
+}
+
+impl OpenJob {
+    pub(super) fn event(&self, name: &str, previous: JobState) -> Event {
+        Event { previous: previous.into(), ..job_event(name, &self.id) }
+    }
+
+    pub(super) fn expect(&self, state: JobState) -> Result<(), Refusal> {
+        if self.state() == state {
+            Ok(())
+        } else {
+            Err(Refusal::WrongState(self.id.clone(), state))
+        }
+    }
+
+    fn entry(&self) -> LineEntry {
+        LineEntry {
+            job: self.number,
+            id: if keys::number_in(&self.id).is_some() { String::new() } else { self.id.clone() },
+            size: self.data.as_ref().map_or(0, |data| data.text.len() as u64),
+            lock: self.lock.clone(),
+        }
+    }
+}
+
+impl LineEntry {
+    pub(super) fn job_id(&self) -> String {
+        if self.id.is_empty() { self.job.to_string() } else { self.id.clone() }
+    }
+}
+
+/// Whether a job may have a lock, as far as its row says.
+pub(super) fn may_be_active(job: &Job) -> bool {
+    matches!(job.state(), JobState::Waiting | JobState::Prioritized | JobState::Active)
+}
+
+/// Adds what only the lock of an active job says. So a worker can take a job without a write of its data.
+pub(super) fn show_lock(job: &mut Job, lock: &Lock) {
+    if job.state() != JobState::Active {
+        job.set_state(JobState::Active);
+        job.attempts_started = job.attempts_started.saturating_add(1);
+        job.started_at = Some(lock.started_at);
+        job.worker.clone_from(&lock.worker);
+    }
+    job.locked_until = Some(lock.end);
+}
+
+/// Where a job joins those that wait.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Side {
+    Front,
+    Back,
+}
+
+impl Side {
+    pub(super) fn of_lifo(lifo: bool) -> Self {
+        if lifo { Self::Front } else { Self::Back }
+    }
+}
+
+impl Transaction<'_> {
+    /// The job with this id in the queue of the operation.
+    pub(super) fn job(&mut self, id: &str) -> Decided<OpenJob> {
+        let name = &self.operation.queue;
+        self.find_in(name, id)?.ok_or_else(|| Refusal::JobNotFound(id.to_owned()).into())
+    }
+
+    pub(super) fn find_in(&mut self, queue: &str, id: &str) -> Decided<Option<OpenJob>> {
+        self.queue(queue)?.map_or(Ok(None), |queue| self.find(queue, id))
+    }
+
+    pub(super) fn find(&mut self, queue: Queue, id: &str) -> Decided<Option<OpenJob>> {
+        let number = match keys::number_in(id) {
+            Some(number) => Some(number),
+            None => self.get::<JobNumber>(&self.keys(queue).id(id))?.map(|named| named.number),
+        };
+        let Some(number) = number else { return Ok(None) };
+        Ok(self.load(queue, number)?.filter(|job| job.id == id))
+    }
+
+    pub(super) fn load(&mut self, queue: Queue, number: u64) -> Decided<Option<OpenJob>> {
+        let Some(mut job) = self.load_row(queue, number)? else { return Ok(None) };
+        if may_be_active(&job) && self[queue].counts.active > 0 {
+            job.lock =
+                self.get::<LineEntry>(&self.keys(queue).lock(number))?.and_then(|entry| entry.lock);
+        }
+        if let Some(lock) = &job.lock {
+            show_lock(&mut job.stored.job, lock);
+        }
+        Ok(Some(job))
+    }
+
+    fn load_row(&mut self, queue: Queue, number: u64) -> Decided<Option<OpenJob>> {
+        let stored = self.get(&self.keys(queue).job(number))?;
+        Ok(stored.map(|stored| OpenJob { queue, number, stored, lock: None }))
+    }
+
+    /// The job of an entry that is in its line now.
+    pub(super) fn load_entry(&mut self, queue: Queue, entry: &LineEntry) -> Decided<OpenJob> {
+        let mut job = self.load_row(queue, entry.job)?.ok_or(Refusal::Damaged)?;
+        if let Some(lock) = &entry.lock {
+            show_lock(&mut job, lock);
+            job.lock = Some(lock.clone());
+        }
+        Ok(job)
+    }
+
+    /// The first entries of a range in a line, with their keys. They are fewer than `count` if the range ends, or if their jobs
+    /// are large.
+    pub(super) fn entries(
+        &mut self,
+        range: Range<Bytes>,
+        count: usize,
+    ) -> Decided<Vec<(Bytes, LineEntry)>> {
+        let (mut entries, mut size) = (Vec::new(), 0);
+        for (key, value) in self.rows.scan(range, count)? {
+            let entry: LineEntry = decode(value)?;
+            size += entry.size;
+            entries.push((key, entry));
+            if size >= TOGETHER_BYTES {
+                break;
+            }
+        }
+        Ok(entries)
+    }
+
+    /// The first job in a range of a line.
+    pub(super) fn first_job(
+        &mut self,
+        queue: Queue,
+        range: Range<Bytes>,
+    ) -> Decided<Option<OpenJob>> {
+        let Some((_, entry)) = self.entries(range.clone(), 1)?.pop() else { return Ok(None) };
+        match self.load_entry(queue, &entry) {
+            Err(Stop::Missing) => {
+                let next = self.entries(range, READ_AHEAD)?;
+                self.each(next, |this, (_, entry)| this.load_entry(queue, &entry).map(drop))?;
+                Err(Stop::Missing)
+            }
+            loaded => loaded.map(Some),
+        }
+    }
+
+    pub(super) fn save(&mut self, job: &mut OpenJob) {
+        let locked_until = job.locked_until.take();
+        self.put(self.keys(job.queue).job(job.number), &job.stored);
+        job.locked_until = locked_until;
+    }
+
+    /// Takes a job out of its line. The caller must put it into another one, or delete it.
+    pub(super) fn take_out(&mut self, job: &mut OpenJob) -> Decided<()> {
+        let (queue, state) = (job.queue, job.state());
+        let key = match job.lock.take() {
+            Some(_) => self.keys(queue).lock(job.number),
+            None => job.stored.place.clone(),
+        };
+        self.remove(key);
+        (job.locked_until, job.due_at) = (None, None);
+        self.count(job, state, -1)
+    }
+
+    fn count(&mut self, job: &OpenJob, state: JobState, by: i64) -> Decided<()> {
+        let add = |count: &mut u64| *count = count.saturating_add_signed(by);
+        let now = self.time.now;
+        let head = &mut self[job.queue];
+        add(head.count(state));
+        head.waiting_since = (head.ready() > 0).then(|| head.waiting_since.unwrap_or(now));
+        match (&job.group, state) {
+            (Some(group), JobState::Waiting) => {
+                add(&mut head.grouped);
+                self.change_group(job.queue, group, |group| add(&mut group.waiting))
+            }
+            (Some(group), JobState::Active) => {
+                self.change_group(job.queue, group, |group| add(&mut group.active))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn put_in(
+        &mut self,
+        job: &mut OpenJob,
+        state: JobState,
+        place: Key,
+        side: Side,
+    ) -> Decided<()> {
+        let position = self.next_position(job.queue);
+        job.set_state(state);
+        job.stored.place =
+            place.signed(if side == Side::Front { -position } else { position }).done();
+        self.put(job.stored.place.clone(), &job.entry());
+        self.save(job);
+        self.count(job, state, 1)
+    }
+
+    /// Lets a job wait for a worker.
+    pub(super) fn put_in_wait(&mut self, job: &mut OpenJob, side: Side) -> Decided<()> {
+        let keys = self.keys(job.queue);
+        let (state, place) = match (&job.group, job.priority) {
+            (Some(group), priority) => (JobState::Waiting, keys.of_group(group).priority(priority)),
+            (None, 0) => (JobState::Waiting, keys.ungrouped()),
+            (None, priority) => {
+                (JobState::Prioritized, keys.line(JobState::Prioritized).priority(priority))
+            }
+        };
+        self.put_in(job, state, place, side)
+    }
+
+    /// Moves a job to those that wait, with its event.
+    pub(super) fn move_to_wait(&mut self, job: &mut OpenJob, side: Side) -> Decided<()> {
+        let previous = job.state();
+        self.take_out(job)?;
+        if previous == JobState::Delayed {
+            job.delay_ms = 0;
+        }
+        self.emit(job.queue, &job.event("waiting", previous));
+        self.put_in_wait(job, side)
+    }
+
+    /// Lets a job wait for `delay_ms` after a time, with its event.
+    pub(super) fn put_in_delay(
+        &mut self,
+        job: &mut OpenJob,
+        from: i64,
+        delay_ms: u64,
+    ) -> Decided<()> {
+        let due_at = later(from, delay_ms);
+        (job.delay_ms, job.due_at) = (delay_ms, Some(due_at));
+        at_latest(&mut self[job.queue].next_due, due_at);
+        self.emit(job.queue, &Event { due_at: Some(due_at), ..job_event("delayed", &job.id) });
+        self.put_in_by_time(job, JobState::Delayed, due_at)
+    }
+
+    pub(super) fn put_in_by_time(
+        &mut self,
+        job: &mut OpenJob,
+        state: JobState,
+        time: i64,
+    ) -> Decided<()> {
+        self.put_in(job, state, self.keys(job.queue).line(state).signed(time), Side::Back)
+    }
+
+    /// Makes a job active. Its row stays as it is.
+    pub(super) fn put_in_active(&mut self, job: &mut OpenJob, lock: Lock) -> Decided<()> {
+        if keys::number_in(&job.id).is_none() {
+            // The worker's report names the id.
+            let number = JobNumber { number: job.number }.encode_to_vec().into();
+            self.rows.know(self.keys(job.queue).id(&job.id), Some(number));
+        }
+        self.set_lock(job, lock);
+        self.count(job, JobState::Active, 1)
+    }
+
+    pub(super) fn set_lock(&mut self, job: &mut OpenJob, lock: Lock) {
+        show_lock(job, &lock);
+        at_latest(&mut self[job.queue].next_stall, later(lock.end, lock.grace_ms));
+        job.lock = Some(lock);
+        self.put(self.keys(job.queue).lock(job.number), &job.entry());
+    }
+
+    /// When a lock ends. After a restart it has its full time again, so that a restart stalls no job.
+    pub(super) fn end_of(&self, lock: &Lock) -> i64 {
+        lock.end.max(later(self.time.server_back, lock.lock_ms))
+    }
+
+    /// The lock of a job, unless it has ended.
+    pub(super) fn valid_lock<'j>(&self, job: &'j OpenJob) -> Option<&'j Lock> {
+        job.lock.as_ref().filter(|lock| self.time.now < self.end_of(lock))
+    }
+
+    /// Deletes the rows of a job that is in no line.
+    pub(super) fn delete(&mut self, job: &OpenJob) -> Decided<()> {
+        let keys = self.keys(job.queue);
+        self.remove(keys.job(job.number));
+        if keys::number_in(&job.id).is_none() {
+            self.remove(keys.id(&job.id));
+        }
+        if job.stored.end_line > 0 {
+            self.remove_all(keys.log(job.number).done())?;
+        }
+        if job.children.is_some() {
+            self.remove_all(keys.children(job.number).done())?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn group(&mut self, queue: Queue, id: &str) -> Decided<StoredGroup> {
+        Ok(self.get(&self.keys(queue).groups().text(id).done())?.unwrap_or_default())
+    }
+
+    /// Changes a group. If it has no place afterwards although it has jobs, its turn comes after that of all others.
+    pub(super) fn change_group(
+        &mut self,
+        queue: Queue,
+        id: &str,
+        change: impl FnOnce(&mut StoredGroup),
+    ) -> Decided<()> {
+        let mut group = self.group(queue, id)?;
+        let place = group.place.clone();
+        change(&mut group);
+        let wants_turn = group.waiting > 0 && !group.paused;
+        if !wants_turn {
+            group.place.clear();
+        }
+        if group.place.is_empty() && !place.is_empty() {
+            self.remove(place);
+        }
+        if wants_turn && group.place.is_empty() {
+            group.place = self.keys(queue).turns().signed(self.next_position(queue)).done();
+            self.put_text(group.place.clone(), id);
+        }
+        self.save_group(queue, id, group)
+    }
+
+    pub(super) fn save_group(
+        &mut self,
+        queue: Queue,
+        id: &str,
+        mut group: StoredGroup,
+    ) -> Decided<()> {
+        let key = self.keys(queue).groups().text(id).done();
+        let is_unused =
+            group.waiting + group.active == 0 && group.limits.is_none() && !group.paused;
+        group.expires_at = is_unused.then_some(group.window.end);
+        match group.expires_at {
+            Some(at) if at <= self.time.now => self.remove(key),
+            Some(at) => {
+                self.expire(&key, at)?;
+                self.put(key, &group);
+            }
+            None => self.put(key, &group),
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,254 @@
+//! The keys of the rows that a set owns, and the message in each (`proto/jobs.proto`). Keys are stored, so they never change.
+//!
+//! A *line* is a range of keys that has things in the order of their turns.
+
+use std::ops::Range;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::Bytes;
+use prost::Message as _;
+use proto::steadfast::jobs::v1::{ChildState, JobState};
+
+use super::refusal::Refusal;
+use crate::formats::queue_set::{Cursor, EventId};
+
+/// A key, or the beginning of several.
+#[derive(Clone)]
+pub(super) struct Key(Vec<u8>);
+
+impl Key {
+    fn new(tag: u8) -> Self {
+        let mut bytes = Vec::with_capacity(32);
+        bytes.push(tag);
+        Self(bytes)
+    }
+
+    pub(super) fn bytes(mut self, bytes: &[u8]) -> Self {
+        self.0.extend_from_slice(bytes);
+        self
+    }
+
+    pub(super) fn number(self, number: u64) -> Self {
+        self.bytes(&number.to_be_bytes())
+    }
+
+    /// Negative numbers come first.
+    pub(super) fn signed(self, number: i64) -> Self {
+        self.number(number.cast_unsigned() ^ (1 << 63))
+    }
+
+    pub(super) fn priority(self, priority: u32) -> Self {
+        self.bytes(&priority.to_be_bytes())
+    }
+
+    pub(super) fn text(self, text: &str) -> Self {
+        self.bytes(text.as_bytes())
+    }
+
+    pub(super) fn done(self) -> Bytes {
+        self.0.into()
+    }
+
+    /// All keys that begin with this one.
+    pub(super) fn range(self) -> Range<Bytes> {
+        with_prefix(self.done())
+    }
+}
+
+/// The prefix must have a byte other than 0xFF, as all tags are.
+pub(super) fn with_prefix(prefix: Bytes) -> Range<Bytes> {
+    let mut end = prefix.to_vec();
+    while end.pop_if(|last| *last == 0xFF).is_some() {}
+    if let Some(last) = end.last_mut() {
+        *last += 1;
+    }
+    prefix..end.into()
+}
+
+/// The next possible key.
+pub(super) fn after(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}
+
+pub(super) fn just(key: &Bytes) -> Range<Bytes> {
+    key.clone()..after(key)
+}
+
+/// The [`Key::number`] at this index. 0 if the key is too short.
+pub(super) fn number_at(key: &[u8], index: usize) -> u64 {
+    let bytes = key.get(index..).and_then(|rest| rest.first_chunk());
+    bytes.map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
+
+/// The [`Key::signed`] at this index.
+pub(super) fn signed_at(key: &[u8], index: usize) -> i64 {
+    (number_at(key, index) ^ (1 << 63)).cast_signed()
+}
+
+pub(super) fn everything() -> Range<Bytes> {
+    Bytes::new()..Bytes::from_static(&[0xFF])
+}
+
+/// A `SetHead`.
+pub(super) fn set_head() -> Bytes {
+    Bytes::from_static(&[0])
+}
+
+/// By name: a `QueueHead`.
+pub(super) fn queues() -> Key {
+    Key::new(1)
+}
+
+/// By id: a `Session`.
+pub(super) fn sessions() -> Key {
+    Key::new(2)
+}
+
+/// By time and the key of a row that may have expired then. If the value is not empty, all rows with this prefix have.
+pub(super) fn expiries() -> Key {
+    Key::new(3)
+}
+
+/// The keys of the queue with this number.
+#[derive(Clone, Copy)]
+pub(super) struct Keys(pub(super) u32);
+
+impl Keys {
+    pub(super) fn all(self) -> Key {
+        Key::new(4).bytes(&self.0.to_be_bytes())
+    }
+
+    fn of(self, tag: u8) -> Key {
+        self.all().bytes(&[tag])
+    }
+
+    /// Each job is in the line of its state, with a `LineEntry`. The key of an active job ends with its number, and all others
+    /// end with a position. Before that, they have the priority or the time by which they are sorted.
+    pub(super) fn line(self, state: JobState) -> Key {
+        self.lines().bytes(&[state as u8])
+    }
+
+    pub(super) fn lines(self) -> Key {
+        self.of(0)
+    }
+
+    /// The first part of the line of waiting jobs.
+    pub(super) fn ungrouped(self) -> Key {
+        self.line(JobState::Waiting).bytes(&[0])
+    }
+
+    /// One of its other parts, by priority.
+    pub(super) fn of_group(self, id: &str) -> Key {
+        // No text has this byte.
+        self.line(JobState::Waiting).bytes(&[1]).text(id).bytes(&[0xFF])
+    }
+
+    pub(super) fn lock(self, job: u64) -> Bytes {
+        self.line(JobState::Active).number(job).done()
+    }
+
+    /// By number: a `StoredJob`.
+    pub(super) fn jobs(self) -> Key {
+        self.of(1)
+    }
+
+    pub(super) fn job(self, number: u64) -> Bytes {
+        self.jobs().number(number).done()
+    }
+
+    /// A `JobNumber`, for ids that callers have chosen.
+    pub(super) fn id(self, id: &str) -> Bytes {
+        self.of(2).text(id).done()
+    }
+
+    /// By number: the text of a line.
+    pub(super) fn log(self, job: u64) -> Key {
+        self.of(3).number(job)
+    }
+
+    /// By state, and the numbers of the child's queue and of the child: a `Child`.
+    pub(super) fn children(self, job: u64) -> Key {
+        self.of(4).number(job)
+    }
+
+    pub(super) fn children_in(self, job: u64, state: ChildState) -> Key {
+        self.children(job).bytes(&[state as u8])
+    }
+
+    /// The `Holder` of a deduplication id.
+    pub(super) fn holder(self, id: &str) -> Bytes {
+        self.of(5).text(id).done()
+    }
+
+    /// By id: a `StoredGroup`.
+    pub(super) fn groups(self) -> Key {
+        self.of(6)
+    }
+
+    /// By position: the id of a group that may have a job for a worker.
+    pub(super) fn turns(self) -> Key {
+        self.of(7)
+    }
+
+    /// By time and position: the id of a group whose rate limit ends then.
+    pub(super) fn limited(self) -> Key {
+        self.of(8)
+    }
+
+    /// A `Scheduler`.
+    pub(super) fn scheduler(self, id: &str) -> Bytes {
+        self.of(9).text(id).done()
+    }
+
+    /// By its next time and its id: the id of a scheduler.
+    pub(super) fn scheduler_times(self) -> Key {
+        self.of(10)
+    }
+
+    /// By the id of its last event: an `EventBatch`.
+    pub(super) fn events(self) -> Key {
+        self.of(11)
+    }
+
+    pub(super) fn events_to(self, last: EventId) -> Bytes {
+        self.events().signed(last.time).number(last.number).done()
+    }
+
+    /// `Metrics` with nothing but the minutes.
+    pub(super) fn minutes(self, state: JobState) -> Bytes {
+        self.of(12).bytes(&[state as u8]).done()
+    }
+}
+
+/// The number of a job whose id is its number. Longer numbers are ids like any other: JavaScript cannot count so far, so BullMQ
+/// lets callers choose them.
+pub(super) fn number_in(id: &str) -> Option<u64> {
+    let is_plain = id.starts_with(|first| matches!(first, '1'..='9'));
+    id.parse().ok().filter(|number| is_plain && *number < 1 << 53)
+}
+
+impl Cursor {
+    pub(super) fn read(text: Option<&str>) -> Result<Option<Self>, Refusal> {
+        let read = |text| Self::decode(&*URL_SAFE_NO_PAD.decode(text).ok()?).ok();
+        text.map(|text| read(text).ok_or_else(|| Refusal::invalid("the cursor is not valid")))
+            .transpose()
+    }
+
+    pub(super) fn at(key: Bytes) -> Self {
+        Self { key, ..Self::default() }
+    }
+
+    pub(super) fn text(&self) -> String {
+        URL_SAFE_NO_PAD.encode(self.encode_to_vec())
+    }
+
+    /// What is left of a range after its key. A forged cursor leads nowhere outside the range.
+    pub(super) fn rest(cursor: Option<&Self>, range: Range<Bytes>, reverse: bool) -> Range<Bytes> {
+        match cursor {
+            None => range,
+            Some(cursor) if reverse => range.start..range.end.min(cursor.key.clone()),
+            Some(cursor) => range.start.max(after(&cursor.key))..range.end,
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! `add` and `addMany`.
+
+use std::collections::BTreeSet;
+
+use proto::steadfast::jobs::v1::{Event, Job, JobState, NewJob};
+
+use crate::formats::queue_set::{JobNumber, StoredJob};
+use crate::jobs::job::{OpenJob, Side};
+use crate::jobs::keys;
+use crate::jobs::refusal::Refusal;
+use crate::jobs::transaction::{Decided, Queue, Transaction, job_event};
+
+/// What has become of a new job.
+enum Added {
+    /// It exists with this id, perhaps from before.
+    As(String),
+    /// The job with this id stands for it.
+    Deduplicated(String),
+}
+
+impl Transaction<'_> {
+    pub(super) fn add_one(&mut self, job: &NewJob) -> Decided<String> {
+        Ok(self.add_many(std::slice::from_ref(job))?.pop().unwrap_or_default())
+    }
+
+    pub(super) fn add_many(&mut self, jobs: &[NewJob]) -> Decided<Vec<String>> {
+        let own_queue = &self.operation.queue;
+        // The parents that were not added. Their children are not, either.
+        let mut left_out = BTreeSet::new();
+        let mut parents = BTreeSet::new();
+        let ids = self.each(jobs, |this, job| {
+            let queue = job.queue.as_ref().unwrap_or(own_queue);
+            let parent = job.parent.as_ref().map(|parent| (&parent.queue, &parent.id));
+            let added = match parent.is_some_and(|parent| left_out.contains(&parent)) {
+                true => Added::Deduplicated(job.id.clone().unwrap_or_default()),
+                false => this.add(queue, job)?,
+            };
+            Ok(match added {
+                Added::As(id) => {
+                    parents.extend(parent);
+                    id
+                }
+                Added::Deduplicated(id) => {
+                    left_out.extend(job.id.as_ref().map(|id| (queue, id)));
+                    id
+                }
+            })
+        })?;
+        // All children of a parent may have completed before.
+        for (queue, id) in parents {
+            if let Some(mut parent) = self.find_in(queue, id)? {
+                self.wake_if_childless(&mut parent)?;
+            }
+        }
+        Ok(ids)
+    }
+
+    fn add(&mut self, queue: &str, new: &NewJob) -> Decided<Added> {
+        let queue = self.queue_or_new(queue)?;
+        let number = self.next_number(queue);
+        let id = new.id.clone().unwrap_or_else(|| number.to_string());
+        if new.id.is_some()
+            && let Some(mut existing) = self.find(queue, &id)?
+        {
+            if let Some(parent) = &new.parent {
+                self.adopt(&mut existing, parent)?;
+                self.save(&mut existing);
+            }
+            self.emit(queue, &job_event("duplicated", &id));
+            return Ok(Added::As(id));
+        }
+        if let Some(holder) = self.deduplicate(queue, (number, &id), new)? {
+            return Ok(Added::Deduplicated(holder));
+        }
+        if let (Some(group), Some(max)) = (&new.group, new.group_size_max)
+            && self.group(queue, group)?.waiting >= max
+        {
+            return Err(Refusal::GroupFull(group.clone()).into());
+        }
+        self.insert(self.new_job(queue, (number, id.clone()), new), new)?;
+        Ok(Added::As(id))
+    }
+
+    pub(super) fn next_number(&mut self, queue: Queue) -> u64 {
+        self[queue].last_job += 1;
+        self[queue].last_job
+    }
+
+    pub(super) fn new_job(
+        &self,
+        queue: Queue,
+        (number, id): (u64, String),
+        new: &NewJob,
+    ) -> OpenJob {
+        let job = Job {
+            id,
+            name: new.name.clone(),
+            data: new.data.clone(),
+            options: new.options.clone(),
+            priority: new.priority,
+            delay_ms: new.delay_ms,
+            lifo: new.lifo,
+            attempts: new.attempts,
+            backoff: new.backoff,
+            keep_completed: new.keep_completed,
+            keep_failed: new.keep_failed,
+            group: new.group.clone(),
+            deduplication_id: new
+                .deduplication
+                .as_ref()
+                .map(|deduplication| deduplication.id.clone()),
+            added_at: new.added_at.unwrap_or(self.time.of_jobs),
+            ..Job::default()
+        };
+        OpenJob { queue, number, stored: StoredJob { job, ..StoredJob::default() }, lock: None }
+    }
+
+    /// Puts a job that [`Self::new_job`] has made into its first line.
+    pub(super) fn insert(&mut self, mut job: OpenJob, new: &NewJob) -> Decided<()> {
+        let (queue, added_at, delay_ms) = (job.queue, job.added_at, job.delay_ms);
+        if keys::number_in(&job.id).is_none() {
+            self.put(self.keys(queue).id(&job.id), &JobNumber { number: job.number });
+        }
+        if let Some(parent) = &new.parent {
+            self.adopt(&mut job, parent)?;
+        }
+        self.emit(queue, &Event { name: Some(job.name.clone()), ..job_event("added", &job.id) });
+        if new.waits_for_children {
+            self.emit(queue, &job_event("waiting-children", &job.id));
+            self.put_in_by_time(&mut job, JobState::WaitingChildren, added_at)
+        } else if delay_ms > 0 {
+            self.put_in_delay(&mut job, added_at, delay_ms)
+        } else {
+            self.emit(queue, &job_event("waiting", &job.id));
+            let side = Side::of_lifo(job.lifo && job.priority == 0);
+            self.put_in_wait(&mut job, side)
+        }
+    }
+}

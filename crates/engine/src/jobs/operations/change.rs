@@ -1,0 +1,81 @@
+//! Changes of one job that need no lock.
+
+use proto::steadfast::jobs::v1::{
+    ChangeData, ChangeDelay, ChangePriority, Event, JobState, Progress, Retry,
+};
+
+use crate::jobs::job::{OpenJob, Side};
+use crate::jobs::transaction::{Decided, Transaction, job_event};
+
+impl Transaction<'_> {
+    pub(super) fn promote(&mut self, id: &str) -> Decided<()> {
+        let mut job = self.job(id)?;
+        job.expect(JobState::Delayed)?;
+        self.move_to_wait(&mut job, Side::Back)
+    }
+
+    pub(super) fn change_delay(&mut self, change: &ChangeDelay) -> Decided<()> {
+        let mut job = self.job(&change.id)?;
+        job.expect(JobState::Delayed)?;
+        self.take_out(&mut job)?;
+        self.put_in_delay(&mut job, self.time.of_jobs, change.delay_ms)
+    }
+
+    pub(super) fn change_priority(&mut self, change: &ChangePriority) -> Decided<()> {
+        let mut job = self.job(&change.id)?;
+        job.priority = change.priority;
+        if !matches!(job.state(), JobState::Waiting | JobState::Prioritized) {
+            self.save(&mut job);
+            return Ok(());
+        }
+        self.take_out(&mut job)?;
+        self.put_in_wait(&mut job, Side::of_lifo(change.lifo))
+    }
+
+    pub(super) fn change_data(&mut self, change: &ChangeData) -> Decided<()> {
+        let mut job = self.job(&change.id)?;
+        job.data.clone_from(&change.data);
+        self.save(&mut job);
+        Ok(())
+    }
+
+    pub(super) fn progress(&mut self, progress: &Progress) -> Decided<()> {
+        let mut job = self.job(&progress.id)?;
+        job.progress.clone_from(&progress.progress);
+        self.save(&mut job);
+        self.emit(
+            job.queue,
+            &Event { data: job.progress.take(), ..job_event("progress", &job.id) },
+        );
+        Ok(())
+    }
+
+    pub(super) fn retry(&mut self, retry: &Retry) -> Decided<()> {
+        let mut job = self.job(&retry.id)?;
+        job.expect(finished_state(retry.state()))?;
+        if retry.reset_attempts_made {
+            job.attempts_made = 0;
+        }
+        if retry.reset_attempts_started {
+            job.attempts_started = 0;
+        }
+        let side = Side::of_lifo(job.lifo && job.priority == 0);
+        self.run_again(&mut job, side)
+    }
+
+    /// Lets a finished job wait again.
+    pub(super) fn run_again(&mut self, job: &mut OpenJob, side: Side) -> Decided<()> {
+        (job.started_at, job.finished_at) = (None, None);
+        match job.state() {
+            JobState::Completed => job.result = None,
+            _ => job.error = None,
+        }
+        self.await_again(job)?;
+        self.move_to_wait(job, side)
+    }
+}
+
+/// The state of the jobs that a retry is for.
+pub(super) fn finished_state(named: JobState) -> JobState {
+    if named == JobState::Unspecified { JobState::Failed } else { named }
+}

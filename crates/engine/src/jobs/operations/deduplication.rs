@@ -1,0 +1,134 @@
+//! Deduplication: while a job holds an id, further jobs with this id are not added.
+
+use proto::steadfast::jobs::v1::{Deduplication, EndDeduplication, Event, JobState, NewJob};
+
+use crate::formats::queue_set::Holder;
+use crate::jobs::job::OpenJob;
+use crate::jobs::transaction::{Decided, Queue, Transaction, job_event, later};
+
+impl Transaction<'_> {
+    /// The id of the job that stands for a new one. Without one, the new job now holds its deduplication id.
+    pub(super) fn deduplicate(
+        &mut self,
+        queue: Queue,
+        (number, id): (u64, &str),
+        new: &NewJob,
+    ) -> Decided<Option<String>> {
+        let Some(rule) = &new.deduplication else { return Ok(None) };
+        let now = self.time.now;
+        let own =
+            Holder { expires_at: end_of(rule, now), job_id: id.to_owned(), ..Holder::default() };
+        let Some(mut holder) = self.holder(queue, &rule.id)? else {
+            return self.set_holder(queue, &rule.id, &own).map(|()| None);
+        };
+        let deduplicated = |kept: &str, dropped: &str| Event {
+            deduplication_id: Some(rule.id.clone()),
+            deduplicated_job_id: Some(dropped.to_owned()),
+            ..job_event("deduplicated", kept)
+        };
+        let needs_job = rule.replace || rule.reschedule || rule.keep_last_if_active;
+        let job = if needs_job { self.find(queue, &holder.job_id)? } else { None };
+        match job.map(|job| (job.state(), job)) {
+            Some((JobState::Delayed, mut job)) if rule.replace => {
+                self.take_out(&mut job)?;
+                self.delete(&job)?;
+                self.emit(queue, &job.event("removed", JobState::Delayed));
+                self.emit(queue, &deduplicated(id, &job.id));
+                let expires_at = own
+                    .expires_at
+                    .and_then(|end| if rule.extend { Some(end) } else { holder.expires_at });
+                return self
+                    .set_holder(queue, &rule.id, &Holder { expires_at, ..own })
+                    .map(|()| None);
+            }
+            Some((JobState::Delayed, mut job)) if rule.reschedule => {
+                self.take_out(&mut job)?;
+                self.put_in_delay(
+                    &mut job,
+                    new.added_at.unwrap_or(self.time.of_jobs),
+                    new.delay_ms,
+                )?;
+            }
+            Some((JobState::Active, _)) if rule.keep_last_if_active => {
+                holder.next =
+                    Some(NewJob { id: Some(id.to_owned()), added_at: None, ..new.clone() });
+                (holder.next_number, holder.expires_at) = (number, None);
+                self.set_holder(queue, &rule.id, &holder)?;
+            }
+            // BullMQ has no event for this case.
+            _ if rule.replace => return Ok(Some(holder.job_id)),
+            _ => {}
+        }
+        if rule.extend && rule.ttl_ms > 0 && !rule.replace {
+            holder.expires_at = own.expires_at;
+            self.set_holder(queue, &rule.id, &holder)?;
+        }
+        self.emit(queue, &deduplicated(&holder.job_id, id));
+        Ok(Some(holder.job_id))
+    }
+
+    /// A job has ended. It gives its id up, unless it holds it for a time. The job that has waited for this is added.
+    pub(super) fn release_deduplication(&mut self, job: &OpenJob) -> Decided<()> {
+        let Some((id, holder)) =
+            self.held_by(job)?.filter(|(_, holder)| holder.expires_at.is_none())
+        else {
+            return Ok(());
+        };
+        self.remove(self.keys(job.queue).holder(id));
+        let Some(next) = holder.next else { return Ok(()) };
+        let job_id = next.id.clone().unwrap_or_default();
+        // Somebody may have added a job with the same id meanwhile.
+        if self.find(job.queue, &job_id)?.is_some() {
+            return Ok(());
+        }
+        self.set_holder(job.queue, id, &Holder { job_id: job_id.clone(), ..Holder::default() })?;
+        self.insert(self.new_job(job.queue, (holder.next_number, job_id), &next), &next)
+    }
+
+    /// A job is removed, and with it its hold on its id.
+    pub(super) fn forget_deduplication(&mut self, job: &OpenJob) -> Decided<()> {
+        if let Some((id, _)) = self.held_by(job)? {
+            self.remove(self.keys(job.queue).holder(id));
+        }
+        Ok(())
+    }
+
+    pub(super) fn end_deduplication(&mut self, end: &EndDeduplication) -> Decided<bool> {
+        let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(false) };
+        let holder = self.holder(queue, &end.id)?;
+        let ends =
+            holder.is_some_and(|holder| end.job_id.as_ref().is_none_or(|id| *id == holder.job_id));
+        if ends {
+            self.remove(self.keys(queue).holder(&end.id));
+        }
+        Ok(ends)
+    }
+
+    fn held_by<'j>(&mut self, job: &'j OpenJob) -> Decided<Option<(&'j str, Holder)>> {
+        let Some(id) = &job.deduplication_id else { return Ok(None) };
+        Ok(self
+            .holder(job.queue, id)?
+            .filter(|holder| holder.job_id == job.id)
+            .map(|holder| (&**id, holder)))
+    }
+
+    fn holder(&mut self, queue: Queue, id: &str) -> Decided<Option<Holder>> {
+        let holder: Option<Holder> = self.get(&self.keys(queue).holder(id))?;
+        Ok(holder.filter(|holder| holder.expires_at.is_none_or(|end| self.time.now < end)))
+    }
+
+    fn set_holder(&mut self, queue: Queue, id: &str, holder: &Holder) -> Decided<()> {
+        let key = self.keys(queue).holder(id);
+        let expires_anyway =
+            self.get::<Holder>(&key)?.is_some_and(|before| before.expires_at.is_some());
+        if let Some(at) = holder.expires_at.filter(|_| !expires_anyway) {
+            self.expire(&key, at)?;
+        }
+        self.put(key, holder);
+        Ok(())
+    }
+}
+
+fn end_of(rule: &Deduplication, now: i64) -> Option<i64> {
+    (rule.ttl_ms > 0 && !rule.keep_last_if_active).then(|| later(now, rule.ttl_ms))
+}

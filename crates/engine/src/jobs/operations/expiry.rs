@@ -1,0 +1,63 @@
+//! Removes rows whose time is over, and those of jobs and queues that are gone.
+
+use crate::formats::queue_set::Expiring;
+use crate::jobs::keys;
+use crate::jobs::transaction::{Decided, PAGE, Transaction};
+
+/// After a restart, callers have so long to send their operations again, however long the server was away.
+const SESSIONS_STAY_MS: i64 = 10 * 60 * 1000;
+
+impl Transaction<'_> {
+    pub(super) fn remove_expired(&mut self) -> Decided<()> {
+        let (now, all) = (self.time.now, keys::expiries().range());
+        let (time_at, mut removed) = (all.start.len(), 0);
+        if self.set_head()?.next_expiry.is_some_and(|at| at <= now) {
+            let due =
+                self.rows.scan(all.start.clone()..keys::expiries().signed(now + 1).done(), PAGE)?;
+            self.each(due, |this, (entry, is_prefix)| {
+                let key = entry.slice((time_at + 8).min(entry.len())..);
+                if is_prefix.is_empty() {
+                    this.remove(entry);
+                    return this.remove_if_expired(key);
+                }
+                if removed < 2 * PAGE {
+                    let rows = this.rows.scan(keys::with_prefix(key), PAGE)?;
+                    removed += rows.len();
+                    // The next round finds out whether these were all.
+                    if rows.is_empty() {
+                        this.remove(entry);
+                    }
+                    rows.into_iter().for_each(|(key, _)| this.remove(key));
+                }
+                Ok(())
+            })?;
+            let next =
+                self.rows.scan(all, 1)?.first().map(|(key, _)| keys::signed_at(key, time_at));
+            return self.set_next_expiry(next);
+        }
+        self.next_expiry = Some(self.set_head()?.next_expiry);
+        Ok(())
+    }
+
+    fn remove_if_expired(&mut self, key: bytes::Bytes) -> Decided<()> {
+        let Some(mut at) = self.get::<Expiring>(&key)?.and_then(|row| row.expires_at) else {
+            return Ok(());
+        };
+        if keys::sessions().range().contains(&key) {
+            at = at.max(self.time.server_back + SESSIONS_STAY_MS);
+        }
+        if at > self.time.now {
+            return self.expire(&key, at);
+        }
+        self.remove(key);
+        Ok(())
+    }
+
+    /// Removes some rows of a set that is deleted. Returns whether there were any.
+    pub(in crate::jobs) fn remove_some(&mut self) -> Decided<bool> {
+        let rows = self.rows.scan(keys::everything(), 2 * PAGE)?;
+        let has_any = !rows.is_empty();
+        rows.into_iter().for_each(|(key, _)| self.remove(key));
+        Ok(has_any)
+    }
+}

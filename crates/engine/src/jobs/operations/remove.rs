@@ -1,0 +1,130 @@
+//! `remove` and `removeChildren`.
+
+use std::collections::BTreeSet;
+
+use proto::steadfast::jobs::v1::{Child, ChildState, JobState, Remove};
+
+use crate::jobs::job::OpenJob;
+use crate::jobs::keys;
+use crate::jobs::refusal::Refusal;
+use crate::jobs::transaction::{Decided, Queue, Transaction, decode};
+
+/// A job by its queue and its number. Its removal may change others, so each is loaded when its turn comes.
+type Member = (Queue, u64);
+
+impl Transaction<'_> {
+    /// Returns whether the job has existed.
+    pub(super) fn remove_job(&mut self, remove: &Remove) -> Decided<bool> {
+        let queue = &self.operation.queue;
+        let Some(job) = self.find_in(queue, &remove.id)? else { return Ok(false) };
+        if self.is_next_of_scheduler(&job)? {
+            return Err(Refusal::OfScheduler(remove.id.clone()).into());
+        }
+        let unless_locked = |this: &Self, job: &OpenJob| match this.valid_lock(job) {
+            Some(_) => Err(Refusal::Locked(job.id.clone())),
+            None => Ok(true),
+        };
+        unless_locked(self, &job)?;
+        let mut tree = vec![(job.queue, job.number)];
+        if !remove.keep_children {
+            tree.extend(self.descendants(job, None, unless_locked)?);
+        }
+        self.remove_tree(tree).map(|()| true)
+    }
+
+    /// Removes the children that have neither begun nor ended, with their own such children.
+    pub(super) fn remove_children(&mut self, id: &str) -> Decided<()> {
+        let queue = &self.operation.queue;
+        let Some(job) = self.find_in(queue, id)? else { return Ok(()) };
+        let is_untouched = |this: &Self, job: &OpenJob| {
+            Ok(this.valid_lock(job).is_none() && job.state() != JobState::Failed)
+        };
+        let tree = self.descendants(job, Some(ChildState::Pending), is_untouched)?;
+        self.remove_tree(tree)
+    }
+
+    /// The descendants that are `wanted`, level by level. `state` selects among the children of each job.
+    fn descendants(
+        &mut self,
+        root: OpenJob,
+        state: Option<ChildState>,
+        wanted: impl Fn(&Self, &OpenJob) -> Result<bool, Refusal>,
+    ) -> Decided<Vec<Member>> {
+        // A job can become the child of its own descendant.
+        let mut seen = BTreeSet::from([(self[root.queue].number, root.number)]);
+        let (mut all, mut level) = (Vec::new(), vec![root]);
+        while !level.is_empty() {
+            let children = self.each(&level, |this, parent| this.children_of(parent, state))?;
+            let children = self.each(children.into_iter().flatten(), |this, (parent, child)| {
+                // The child may have been removed, and another job may have its id now.
+                let job = this.find_in(&child.queue, &child.id)?;
+                Ok(job.filter(|job| {
+                    job.stored.link.is_some_and(|link| (link.queue, link.job) == parent)
+                }))
+            })?;
+            level.clear();
+            for job in children.into_iter().flatten() {
+                if seen.insert((self[job.queue].number, job.number)) && wanted(self, &job)? {
+                    all.push((job.queue, job.number));
+                    level.extend(job.children.is_some().then_some(job));
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// Each with the numbers of the parent.
+    fn children_of(
+        &mut self,
+        parent: &OpenJob,
+        state: Option<ChildState>,
+    ) -> Decided<Vec<((u32, u64), Child)>> {
+        let (keys, mut children) = (self.keys(parent.queue), Vec::new());
+        let prefix = state
+            .map_or(keys.children(parent.number), |state| keys.children_in(parent.number, state));
+        let mut rest = prefix.range();
+        while parent.children.is_some() {
+            let rows = self.rows.scan(rest.clone(), 10_000)?;
+            let Some((last, _)) = rows.last() else { break };
+            rest.start = keys::after(last);
+            for (_, value) in rows {
+                children.push(((keys.0, parent.number), decode(value)?));
+            }
+        }
+        Ok(children)
+    }
+
+    /// Removes jobs, of which parents come first. Each parent loses its children before it is removed.
+    fn remove_tree(&mut self, tree: Vec<Member>) -> Decided<()> {
+        self.each(tree.into_iter().rev(), |this, (queue, number)| {
+            let Some(mut job) = this.load(queue, number)? else { return Ok(()) };
+            this.emit(queue, &job.event("removed", job.state()));
+            this.take_out(&mut job)?;
+            this.leave_parent(&mut job)?;
+            this.forget_deduplication(&job)?;
+            this.delete(&job)
+        })?;
+        Ok(())
+    }
+
+    /// Removes a job without an event. A parent in the same queue that has only waited for this job goes with it.
+    pub(super) fn discard(&mut self, job: OpenJob) -> Decided<()> {
+        let mut next = Some(job);
+        while let Some(mut job) = next.take() {
+            self.take_out(&mut job)?;
+            self.forget_deduplication(&job)?;
+            self.delete(&job)?;
+            match self.disown(&mut job)? {
+                Some(parent) if parent.child_counts().pending > 0 => {}
+                Some(parent)
+                    if parent.queue == job.queue && parent.state() == JobState::WaitingChildren =>
+                {
+                    next = Some(parent)
+                }
+                Some(mut parent) => self.wake_if_childless(&mut parent)?,
+                None => {}
+            }
+        }
+        Ok(())
+    }
+}

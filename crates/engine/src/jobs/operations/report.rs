@@ -1,0 +1,262 @@
+//! The reports of workers that end an attempt.
+
+use std::time::Duration;
+
+use proto::steadfast::jobs::v1::{
+    AwaitChildren, Backoff, ChildState, Complete, Ended, Event, Fail, JobState, Keep, Metrics,
+    Postpone, Release, Take, Taken,
+};
+use proto::temporal::api::common::v1::RetryPolicy;
+
+use crate::jobs::job::{OpenJob, Side};
+use crate::jobs::refusal::Refusal;
+use crate::jobs::transaction::{Decided, PAGE, Queue, Transaction, event, job_event, until};
+use crate::retry;
+use crate::time::wire;
+
+/// A longer error is cut: a worker must always be able to report a failure.
+const ERROR_BYTES: usize = 64 << 10;
+/// Older stack traces are dropped beyond this size.
+const TRACES_BYTES: usize = 256 << 10;
+const MINUTE_MS: i64 = 60_000;
+
+/// How a job ends.
+pub(super) struct End {
+    state: JobState,
+    /// In place of the job's own.
+    keep: Option<Keep>,
+    metrics_minutes: u32,
+}
+
+impl End {
+    pub(super) fn of(state: JobState) -> Self {
+        Self { state, keep: None, metrics_minutes: 0 }
+    }
+}
+
+impl Transaction<'_> {
+    pub(super) fn complete(&mut self, complete: &Complete) -> Decided<Ended> {
+        let mut job = self.job(&complete.id)?;
+        if job.child_counts().pending > 0 {
+            return Err(Refusal::PendingChildren(complete.id.clone()).into());
+        } else if job.child_counts().failed > 0 {
+            return Err(Refusal::FailedChildren(complete.id.clone()).into());
+        }
+        self.check_lock(&job, complete.token.as_deref())?;
+        self.take_out(&mut job)?;
+        job.result.clone_from(&complete.result);
+        let (queue, state) = (job.queue, JobState::Completed);
+        self.finish_job(
+            job,
+            End { state, keep: complete.keep, metrics_minutes: complete.metrics_minutes },
+        )?;
+        self.ended(queue, state, complete.next.as_ref())
+    }
+
+    pub(super) fn fail(&mut self, fail: &Fail) -> Decided<Ended> {
+        let mut job = self.job(&fail.id)?;
+        self.check_lock(&job, fail.token.as_deref())?;
+        job.error = Some(cut(&fail.error).to_owned());
+        job.stack_traces = latest(&fail.stack_traces);
+        if fail.options.is_some() {
+            job.options.clone_from(&fail.options);
+        }
+        let queue = job.queue;
+        let Some(delay_ms) = self.retry_delay(&job, fail) else {
+            self.take_out(&mut job)?;
+            let state = JobState::Failed;
+            self.finish_job(
+                job,
+                End { state, keep: fail.keep, metrics_minutes: fail.metrics_minutes },
+            )?;
+            return self.ended(queue, state, fail.next.as_ref());
+        };
+        job.attempts_made = job.attempts_made.saturating_add(1);
+        if delay_ms > 0 {
+            self.take_out(&mut job)?;
+            self.put_in_delay(&mut job, self.time.of_jobs, delay_ms)?;
+        } else {
+            // Otherwise a job that keeps failing would stay ahead of those that are due.
+            self.promote_due(queue)?;
+            let side = Side::of_lifo(job.lifo && job.priority == 0);
+            self.move_to_wait(&mut job, side)?;
+        }
+        self.ended(queue, job.state(), fail.next.as_ref())
+    }
+
+    /// In milliseconds. `None` if the job has failed for good.
+    fn retry_delay(&mut self, job: &OpenJob, fail: &Fail) -> Option<u64> {
+        let attempt = job.attempts_made.saturating_add(1);
+        if fail.no_retry || fail.retry_in_ms.is_some() || attempt >= job.attempts {
+            return fail.retry_in_ms.filter(|_| !fail.no_retry);
+        }
+        let Backoff { delay_ms, exponential, jitter } = job.backoff.unwrap_or_default();
+        let policy = RetryPolicy {
+            initial_interval: Some(wire(Duration::from_millis(delay_ms))),
+            backoff_coefficient: if exponential { 2.0 } else { 1.0 },
+            ..RetryPolicy::default()
+        };
+        let interval = retry::next_interval(&policy, attempt.try_into().unwrap_or(i32::MAX), None);
+        interval.mul_f64(1.0 - jitter * self.chance.fraction()).as_millis().try_into().ok()
+    }
+
+    pub(super) fn postpone(&mut self, postpone: &Postpone) -> Decided<()> {
+        let mut job = self.job(&postpone.id)?;
+        self.check_lock(&job, postpone.token.as_deref())?;
+        self.take_out(&mut job)?;
+        self.put_in_delay(&mut job, self.time.of_jobs, postpone.delay_ms)
+    }
+
+    pub(super) fn release(&mut self, release: &Release) -> Decided<Taken> {
+        let mut job = self.job(&release.id)?;
+        self.check_lock(&job, release.token.as_deref())?;
+        if release.untouched {
+            job.attempts_started = job.attempts_started.saturating_sub(1);
+            job.started_at = job.started_at.filter(|_| job.attempts_started > 0);
+        }
+        self.move_to_wait(&mut job, Side::Front)?;
+        Ok(Taken { jobs: Vec::new(), limited_ms: until(self[job.queue].window.end, self.time.now) })
+    }
+
+    /// Returns whether the job waits.
+    pub(super) fn await_children(&mut self, wait: &AwaitChildren) -> Decided<bool> {
+        let mut job = self.job(&wait.id)?;
+        if job.child_counts().failed > 0 {
+            return Err(Refusal::FailedChildren(wait.id.clone()).into());
+        }
+        let is_pending = match &wait.child {
+            None => job.child_counts().pending > 0,
+            Some(child) => self.find_in(&child.queue, &child.id)?.is_some_and(|child| {
+                let parent = child.stored.link.map(|link| (link.queue, link.job));
+                parent == Some((self[job.queue].number, job.number))
+                    && child.child_state() == Some(ChildState::Pending)
+            }),
+        };
+        if is_pending {
+            self.check_lock(&job, wait.token.as_deref())?;
+            self.take_out(&mut job)?;
+            self.emit(job.queue, &job.event("waiting-children", JobState::Active));
+            self.put_in_by_time(&mut job, JobState::WaitingChildren, self.time.of_jobs)?;
+        }
+        Ok(is_pending)
+    }
+
+    fn check_lock(&self, job: &OpenJob, token: Option<&str>) -> Result<(), Refusal> {
+        match (token, self.valid_lock(job)) {
+            (None, _) => job.expect(JobState::Active),
+            (Some(token), Some(lock)) if lock.token == token => Ok(()),
+            (Some(_), Some(_)) => Err(Refusal::LockMismatch(job.id.clone())),
+            (Some(_), None) => Err(Refusal::LockLost(job.id.clone())),
+        }
+    }
+
+    /// Ends a job that is in no line. It has its result or its error.
+    pub(super) fn finish_job(&mut self, mut job: OpenJob, end: End) -> Decided<()> {
+        let (queue, time, is_completed) =
+            (job.queue, self.time.of_jobs, end.state == JobState::Completed);
+        job.attempts_made = job.attempts_made.saturating_add(1);
+        (job.finished_at, job.deferred_error, job.failed_child) = (Some(time), None, None);
+        self.release_deduplication(&job)?;
+        self.tell_parent(&mut job, end.state)?;
+        let keep = end
+            .keep
+            .or(if is_completed { job.keep_completed } else { job.keep_failed })
+            .unwrap_or_default();
+        if keep.count == Some(0) {
+            self.leave_parent(&mut job)?;
+            self.delete(&job)?;
+        } else {
+            self.put_in_by_time(&mut job, end.state, time)?;
+            self.keep_only(queue, end.state, keep)?;
+        }
+        if is_completed {
+            self.emit(
+                queue,
+                &Event { data: job.result.take(), ..job.event("completed", JobState::Active) },
+            );
+        } else {
+            self.emit(
+                queue,
+                &Event { error: job.error.take(), ..job.event("failed", JobState::Active) },
+            );
+        }
+        if !is_completed && job.attempts_made >= job.attempts {
+            let count = Some(job.attempts_made.into());
+            self.emit(queue, &Event { count, ..job_event("retries-exhausted", &job.id) });
+        }
+        self.count_end(queue, &end)
+    }
+
+    /// Removes the oldest finished jobs beyond the limits. If they are many, the ends of later jobs remove the rest.
+    fn keep_only(&mut self, queue: Queue, state: JobState, keep: Keep) -> Decided<()> {
+        let line = self.keys(queue).line(state);
+        let all = line.clone().range();
+        let oldest_kept =
+            keep.age_ms.map(|age| self.time.of_jobs.saturating_sub_unsigned(age).saturating_add(1));
+        let too_old = oldest_kept.map(|time| all.start.clone()..line.signed(time).done());
+        for removed in 0..PAGE {
+            let range = match &too_old {
+                _ if keep.count.is_some_and(|max| *self[queue].count(state) > max) => &all,
+                Some(too_old) if keep.limit.is_none_or(|limit| removed < limit as usize) => too_old,
+                _ => break,
+            };
+            let Some(mut job) = self.first_job(queue, range.clone())? else { break };
+            self.take_out(&mut job)?;
+            self.leave_parent(&mut job)?;
+            self.delete(&job)?;
+        }
+        Ok(())
+    }
+
+    fn count_end(&mut self, queue: Queue, end: &End) -> Decided<()> {
+        let (time, kept) = (self.time.of_jobs, end.metrics_minutes as usize);
+        if kept == 0 {
+            return Ok(());
+        }
+        let head = &mut self[queue];
+        let metrics =
+            if end.state == JobState::Completed { &mut head.completed } else { &mut head.failed };
+        let metrics =
+            metrics.get_or_insert_with(|| Metrics { closed_at: time, ..Metrics::default() });
+        let (before, passed) =
+            (metrics.count, until(time / MINUTE_MS, metrics.closed_at / MINUTE_MS));
+        metrics.count += 1;
+        if passed == 0 {
+            return Ok(());
+        }
+        let last = before - std::mem::replace(&mut metrics.closed_count, before);
+        metrics.closed_at = time;
+        let key = self.keys(queue).minutes(end.state);
+        let earlier = self.get::<Metrics>(&key)?.unwrap_or_default().minutes;
+        let minutes =
+            (1..passed).map(|_| 0).take(kept - 1).chain([last]).chain(earlier).take(kept).collect();
+        self.put(key, &Metrics { minutes, ..Metrics::default() });
+        Ok(())
+    }
+
+    fn ended(&mut self, queue: Queue, state: JobState, next: Option<&Take>) -> Decided<Ended> {
+        let next = next.map(|take| self.take(take)).transpose()?;
+        let head = &self[queue];
+        let expects_more = next
+            .as_ref()
+            .is_some_and(|next| next.limited_ms > 0 || head.paused || head.counts.delayed > 0);
+        if head.ready() + head.counts.active == 0 && !expects_more && state != JobState::Delayed {
+            self.emit(queue, &event("drained"));
+        }
+        Ok(Ended { state: state.into(), at: self.time.of_jobs, next })
+    }
+}
+
+fn cut(text: &str) -> &str {
+    &text[..text.floor_char_boundary(ERROR_BYTES)]
+}
+
+fn latest(traces: &[String]) -> Vec<String> {
+    let mut size = 0;
+    let fits = |trace: &&String| {
+        size += cut(trace).len() + 2;
+        size <= TRACES_BYTES
+    };
+    let count = traces.iter().rev().take_while(fits).count();
+    traces[traces.len() - count..].iter().map(|trace| cut(trace).to_owned()).collect()
+}

@@ -1,0 +1,228 @@
+//! Schedulers. Each has one job that waits for its time. When a worker takes that job, the next one is added.
+//!
+//! BullMQ's workers compute the next time themselves, because users can replace their rule for it. They then send
+//! `advanceScheduler`. The server advances all other schedulers, in the transaction of the `take`.
+
+use proto::steadfast::jobs::v1::{AdvanceScheduler, JobState, Json, NewJob, Scheduled, Scheduler};
+
+use crate::cron::Cron;
+use crate::jobs::job::OpenJob;
+use crate::jobs::refusal::Refusal;
+use crate::jobs::transaction::{Decided, Queue, Transaction, job_event, later, until};
+
+/// How many times of an interval are tried if their jobs exist already.
+const TIMES_TRIED: usize = 32;
+
+/// The pattern of a scheduler, if the server must read it.
+pub(in crate::jobs) fn cron_of(scheduler: &Scheduler) -> Result<Option<Cron>, Refusal> {
+    let Some(pattern) = scheduler.pattern.as_ref().filter(|_| scheduler.next_options.is_none())
+    else {
+        return Ok(None);
+    };
+    let zone = scheduler.time_zone.as_deref().unwrap_or("UTC");
+    let invalid = |_| {
+        Refusal::invalid(format!(
+            "{pattern:?} in {zone} is no cron expression of five fields in a known time zone"
+        ))
+    };
+    Cron::parse(&format!("CRON_TZ={zone} {pattern}")).map(Some).map_err(invalid)
+}
+
+/// The form of BullMQ, whose workers rely on it.
+fn job_id(scheduler: &Scheduler, at: i64) -> String {
+    format!("repeat:{}:{at}", scheduler.id)
+}
+
+fn last_job_id(scheduler: &Scheduler) -> Option<String> {
+    scheduler.next_at.map(|at| job_id(scheduler, at))
+}
+
+/// The time after `last`, or the first one. Times that have passed are left out.
+fn next_time(scheduler: &Scheduler, last: Option<i64>, now: i64) -> Result<Option<i64>, Refusal> {
+    let start = scheduler.start_at.map(|start| start.max(now));
+    let Some(every) = scheduler.every_ms else {
+        let after = start.map_or(now, |start| now.max(start - 1)).max(last.unwrap_or(0));
+        let next =
+            cron_of(scheduler)?.and_then(|cron| cron.next_after(after.saturating_mul(1_000_000)));
+        return Ok(next.map(|next| next / 1_000_000));
+    };
+    let offset = scheduler.offset_ms.unwrap_or(0);
+    let in_this_interval = later(now - now.rem_euclid(every.cast_signed()), offset);
+    let aligned =
+        if in_this_interval <= now { later(in_this_interval, every) } else { in_this_interval };
+    Ok(Some(match last.map(|last| later(last, every)) {
+        Some(next) if next >= now => next,
+        Some(_) => aligned,
+        None => start.unwrap_or(if offset > 0 { aligned } else { now }),
+    }))
+}
+
+impl Transaction<'_> {
+    pub(super) fn upsert_scheduler(&mut self, wanted: &Scheduler) -> Decided<Scheduled> {
+        let (queue, now) = (self.queue_or_new(&self.operation.queue)?, self.time.of_jobs);
+        let before = self.take_scheduler(queue, &wanted.id)?;
+        // A paused queue keeps the job of a pattern that has become due, as in BullMQ.
+        let keeps_due = self[queue].paused && wanted.pattern.is_some();
+        let states = [JobState::Delayed, JobState::Prioritized, JobState::Waiting];
+        let has_removed = match &before {
+            Some(before) => {
+                self.remove_next_job(queue, before, &states[..if keeps_due { 2 } else { 3 }])?
+            }
+            None => false,
+        };
+        let last = before
+            .as_ref()
+            .filter(|before| before.every_ms == wanted.every_ms)
+            .and_then(|before| before.next_at);
+        let mut scheduler =
+            Scheduler { count: before.as_ref().map_or(1, |before| before.count), ..wanted.clone() };
+        let options = scheduler.next_options.as_mut().map(std::mem::take);
+        let at = match (wanted.every_ms, last) {
+            // An upsert at each start of a program must not shift the times.
+            (Some(_), Some(last)) if has_removed => Some(last),
+            (Some(_), last) => next_time(wanted, last, now)?,
+            (None, _) if options.is_some() => wanted.next_at,
+            (None, _) => next_time(wanted, None, now)?,
+        };
+        let mut at = at.ok_or_else(|| Refusal::invalid("the scheduler has no next time"))?;
+        if let Some(every) = wanted.every_ms.filter(|_| wanted.offset_ms.unwrap_or(0) == 0) {
+            let own = at.rem_euclid(every.cast_signed()).cast_unsigned();
+            scheduler.offset_ms =
+                before.filter(|_| has_removed).map_or(Some(own), |before| before.offset_ms);
+        }
+        let due = at;
+        for tried in 0.. {
+            match (self.find(queue, &job_id(&scheduler, at))?, wanted.every_ms) {
+                (None, _) => break,
+                (Some(_), None) if !has_removed => return Err(Refusal::SchedulerCollision.into()),
+                (Some(_), _) if tried == TIMES_TRIED => return Err(Refusal::SchedulerBusy.into()),
+                // The job of this time was promoted. The new one is due at the same time, and only needs another id.
+                (Some(_), None) => at += 1,
+                (Some(_), Some(every)) => at = later(at, every),
+            }
+        }
+        let due = if wanted.every_ms.is_some() { at } else { due };
+        self.schedule(queue, scheduler, (at, due), options)
+    }
+
+    pub(super) fn advance_scheduler(&mut self, advance: &AdvanceScheduler) -> Decided<Scheduled> {
+        let Some(queue) = self.queue(&self.operation.queue)? else {
+            return Ok(Scheduled::default());
+        };
+        let scheduler: Option<Scheduler> = self.get(&self.keys(queue).scheduler(&advance.id))?;
+        let Some(scheduler) =
+            scheduler.filter(|it| last_job_id(it).as_ref() == Some(&advance.job_id))
+        else {
+            return Ok(Scheduled::default());
+        };
+        let at = match scheduler.every_ms {
+            Some(_) => next_time(&scheduler, scheduler.next_at, self.time.of_jobs)?,
+            None => advance.next_at,
+        };
+        at.map_or(Ok(Scheduled::default()), |at| {
+            self.advance_to(queue, scheduler, at, advance.options.clone())
+        })
+    }
+
+    /// Adds the job after this one, if it is of a scheduler that the server advances.
+    pub(super) fn follow_up(&mut self, job: &OpenJob) -> Decided<()> {
+        let is_due = |it: &Scheduler| {
+            it.next_options.is_none()
+                && last_job_id(it).as_ref() == Some(&job.id)
+                && it.limit.is_none_or(|limit| it.count < limit)
+        };
+        let Some(scheduler) = self.scheduler_of(job)?.filter(is_due) else { return Ok(()) };
+        match next_time(&scheduler, scheduler.next_at, self.time.of_jobs)? {
+            Some(at) if scheduler.end_at.is_none_or(|end| at <= end) => {
+                self.advance_to(job.queue, scheduler, at, None).map(drop)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn advance_to(
+        &mut self,
+        queue: Queue,
+        mut scheduler: Scheduler,
+        at: i64,
+        options: Option<Json>,
+    ) -> Decided<Scheduled> {
+        let id = job_id(&scheduler, at);
+        if self.find(queue, &id)?.is_some() {
+            self.emit(queue, &job_event("duplicated", &id));
+            return Ok(Scheduled::default());
+        }
+        self.take_scheduler(queue, &scheduler.id)?;
+        scheduler.count += 1;
+        self.schedule(queue, scheduler, (at, at), options)
+    }
+
+    pub(super) fn remove_scheduler(&mut self, id: &str) -> Decided<bool> {
+        let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(false) };
+        let Some(scheduler) = self.take_scheduler(queue, id)? else { return Ok(false) };
+        if self.remove_next_job(queue, &scheduler, &[JobState::Delayed])? {
+            let mut removed = job_event("removed", &last_job_id(&scheduler).unwrap_or_default());
+            removed.set_previous(JobState::Delayed);
+            self.emit(queue, &removed);
+        }
+        Ok(true)
+    }
+
+    /// Stores a scheduler, and adds its job. `at` is the time in the id of the job.
+    fn schedule(
+        &mut self,
+        queue: Queue,
+        mut scheduler: Scheduler,
+        (at, due): (i64, i64),
+        options: Option<Json>,
+    ) -> Decided<Scheduled> {
+        let (id, delay_ms) = (job_id(&scheduler, at), until(due, self.time.of_jobs));
+        let template = scheduler.job.clone().unwrap_or_default();
+        let new = NewJob { delay_ms, options: options.or(template.options.clone()), ..template };
+        let number = self.next_number(queue);
+        let mut job = self.new_job(queue, (number, id.clone()), &new);
+        job.scheduler_id = Some(scheduler.id.clone());
+        self.insert(job, &new)?;
+        scheduler.next_at = Some(at);
+        let keys = self.keys(queue);
+        self.put_text(keys.scheduler_times().signed(at).text(&scheduler.id).done(), &scheduler.id);
+        self.put(keys.scheduler(&scheduler.id), &scheduler);
+        self[queue].schedulers += 1;
+        Ok(Scheduled { id: Some(id), delay_ms })
+    }
+
+    /// Removes the rows of a scheduler, and returns it.
+    fn take_scheduler(&mut self, queue: Queue, id: &str) -> Decided<Option<Scheduler>> {
+        let keys = self.keys(queue);
+        let Some(scheduler) = self.get::<Scheduler>(&keys.scheduler(id))? else { return Ok(None) };
+        self.remove(keys.scheduler(id));
+        self.remove(keys.scheduler_times().signed(scheduler.next_at()).text(id).done());
+        self[queue].schedulers = self[queue].schedulers.saturating_sub(1);
+        Ok(Some(scheduler))
+    }
+
+    /// Returns whether it had one of these states.
+    fn remove_next_job(
+        &mut self,
+        queue: Queue,
+        scheduler: &Scheduler,
+        states: &[JobState],
+    ) -> Decided<bool> {
+        let job = self.find(queue, &last_job_id(scheduler).unwrap_or_default())?;
+        job.filter(|job| states.contains(&job.state()))
+            .map_or(Ok(false), |job| self.discard(job).map(|()| true))
+    }
+
+    pub(super) fn scheduler_of(&mut self, job: &OpenJob) -> Decided<Option<Scheduler>> {
+        job.scheduler_id
+            .as_ref()
+            .map_or(Ok(None), |id| self.get(&self.keys(job.queue).scheduler(id)))
+    }
+
+    /// Without such a job, its scheduler would never add another one.
+    pub(super) fn is_next_of_scheduler(&mut self, job: &OpenJob) -> Decided<bool> {
+        Ok(self
+            .scheduler_of(job)?
+            .is_some_and(|scheduler| last_job_id(&scheduler).as_ref() == Some(&job.id)))
+    }
+}

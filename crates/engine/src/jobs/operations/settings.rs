@@ -1,0 +1,74 @@
+//! What holds for a whole queue or group.
+
+use prost::Message as _;
+use proto::steadfast::jobs::v1::{Configure, ConfigureGroup, HoldBack};
+
+use crate::formats::queue_set::Window;
+use crate::jobs::refusal::Refusal;
+use crate::jobs::transaction::{Decided, Transaction, event, later};
+
+/// Each commit of the queue writes them.
+const SETTINGS_BYTES: usize = 2 << 10;
+
+impl Transaction<'_> {
+    pub(super) fn set_paused(&mut self, paused: bool) -> Decided<()> {
+        let queue = self.queue_or_new(&self.operation.queue)?;
+        self[queue].paused = paused;
+        self.emit(queue, &event(if paused { "paused" } else { "resumed" }));
+        Ok(())
+    }
+
+    pub(super) fn configure(&mut self, configure: &Configure) -> Decided<()> {
+        let queue = self.queue_or_new(&self.operation.queue)?;
+        let settings = &mut self[queue].settings;
+        for name in &configure.unset {
+            match &**name {
+                "concurrency" => settings.concurrency = None,
+                "rateLimit" => settings.rate_limit = None,
+                "groupLimits" => settings.group_limits = None,
+                "eventsMax" => settings.events_max = None,
+                label => drop(settings.labels.remove(label)),
+            }
+        }
+        let set = configure.set.clone().unwrap_or_default();
+        settings.concurrency = set.concurrency.or(settings.concurrency);
+        settings.rate_limit = set.rate_limit.or(settings.rate_limit);
+        settings.group_limits = set.group_limits.or(settings.group_limits);
+        settings.events_max = set.events_max.or(settings.events_max);
+        settings.labels.extend(set.labels);
+        match settings.encoded_len() {
+            size if size > SETTINGS_BYTES => Err(Refusal::TooLarge {
+                what: "the queue's labels".to_owned(),
+                size,
+                max: SETTINGS_BYTES,
+            }
+            .into()),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn configure_group(&mut self, configure: &ConfigureGroup) -> Decided<()> {
+        let queue = self.queue_or_new(&self.operation.queue)?;
+        // Workers that wait must look at the group again, also if it stays where it is.
+        self.next_position(queue);
+        self.change_group(queue, &configure.id, |group| {
+            (group.limits, group.paused) = (configure.limits, configure.paused);
+            group.place.clear();
+        })
+    }
+
+    /// Returns whether it has ended a window.
+    pub(super) fn hold_back(&mut self, hold: &HoldBack) -> Decided<bool> {
+        let (queue, now) = (self.queue_or_new(&self.operation.queue)?, self.time.now);
+        let window = Window { count: u64::MAX, end: later(now, hold.duration_ms) };
+        let mut before = Window::default();
+        match &hold.group {
+            None => before = std::mem::replace(&mut self[queue].window, window),
+            Some(id) => self.change_group(queue, id, |group| {
+                before = std::mem::replace(&mut group.window, window);
+                group.place.clear();
+            })?,
+        }
+        Ok(now < before.end)
+    }
+}

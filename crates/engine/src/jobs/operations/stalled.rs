@@ -1,0 +1,98 @@
+//! Locks: workers extend them, and a job whose lock has ended waits for another worker.
+
+use proto::steadfast::jobs::v1::{Extend, JobState, RecoverStalled};
+
+use crate::formats::queue_set::{LineEntry, Lock};
+use crate::jobs::job::Side;
+use crate::jobs::keys;
+use crate::jobs::transaction::{
+    Decided, PAGE, Queue, Transaction, at_latest, decode, job_event, later,
+};
+
+/// The text of BullMQ, which users match on.
+const STALLED_TOO_OFTEN: &str = "job stalled more than allowable limit";
+
+impl Transaction<'_> {
+    /// Returns the ids of the jobs whose locks are lost.
+    pub(super) fn extend(&mut self, extend: &Extend) -> Decided<Vec<String>> {
+        let queue = &self.operation.queue;
+        let lost = self.each(&extend.locks, |this, wanted| {
+            let job = this.find_in(queue, &wanted.id)?;
+            let token = wanted.new_token.as_ref().unwrap_or(&wanted.token);
+            // The lock has the new token already if this is a repeat.
+            let is_own = |lock: &&Lock| lock.token == wanted.token || lock.token == *token;
+            let lock = job.as_ref().and_then(|job| this.valid_lock(job)).filter(is_own).cloned();
+            let Some((mut job, lock)) = job.zip(lock) else { return Ok(Some(wanted.id.clone())) };
+            let lock_ms = if extend.lock_ms == 0 { lock.lock_ms } else { extend.lock_ms };
+            let only_renames = extend.lock_ms == 0 && wanted.new_token.is_some();
+            let end = if only_renames { lock.end } else { later(this.time.now, lock_ms) };
+            this.set_lock(&mut job, Lock { token: token.clone(), end, lock_ms, ..lock });
+            Ok(None)
+        })?;
+        Ok(lost.into_iter().flatten().collect())
+    }
+
+    pub(super) fn recover_stalled(&mut self, recover: &RecoverStalled) -> Decided<Vec<String>> {
+        match self.queue(&self.operation.queue)? {
+            Some(queue) => self.recover(queue, Some(recover)),
+            None => Ok(Vec::new()),
+        }
+    }
+
+    /// Lets stalled jobs wait again, and returns their ids. Unless a worker has `asked`, each has its grace.
+    pub(super) fn recover(
+        &mut self,
+        queue: Queue,
+        asked: Option<&RecoverStalled>,
+    ) -> Decided<Vec<String>> {
+        let (mut stalled, mut next) = (Vec::new(), None);
+        for entry in self.active(queue)? {
+            let Some(lock) = &entry.lock else { continue };
+            let (end, position) = (self.end_of(lock), lock.position);
+            let grace_end = later(end, lock.grace_ms);
+            if stalled.len() < PAGE
+                && self.time.now >= if asked.is_some() { end } else { grace_end }
+            {
+                stalled.push((
+                    position,
+                    asked.and_then(|asked| asked.stalled_max).unwrap_or(lock.stalled_max),
+                    entry,
+                ));
+            } else {
+                at_latest(&mut next, grace_end);
+            }
+        }
+        if asked.is_none() {
+            self[queue].next_stall = next;
+        }
+        // Each goes to the front, so they end up in the order in which they were taken.
+        stalled.sort_by_key(|(position, ..)| -position);
+        let mut ids = self.each(stalled, |this, (_, stalled_max, entry)| {
+            let mut job = this.load_entry(queue, &entry)?;
+            job.stalled_count = job.stalled_count.saturating_add(1);
+            if job.stalled_count > stalled_max && this.scheduler_of(&job)?.is_none() {
+                (job.deferred_error, job.failed_child) = (Some(STALLED_TOO_OFTEN.to_owned()), None);
+            }
+            this.move_to_wait(&mut job, Side::Front)?;
+            this.emit(queue, &job_event("stalled", &job.id));
+            Ok(job.stored.job.id)
+        })?;
+        ids.reverse();
+        Ok(ids)
+    }
+
+    /// The entries of all active jobs.
+    pub(super) fn active(&mut self, queue: Queue) -> Decided<Vec<LineEntry>> {
+        let (mut rest, mut entries) = (self.keys(queue).line(JobState::Active).range(), Vec::new());
+        let count = usize::try_from(self[queue].counts.active).unwrap_or(usize::MAX);
+        while entries.len() < count {
+            let rows = self.rows.scan(rest.clone(), count - entries.len())?;
+            let Some((last, _)) = rows.last() else { break };
+            rest.start = keys::after(last);
+            for (_, value) in rows {
+                entries.push(decode(value)?);
+            }
+        }
+        Ok(entries)
+    }
+}

@@ -1,0 +1,241 @@
+//! `take`: which job goes next, and the limits that hold it back.
+//!
+//! Jobs without a priority go first, then those with one, and then the groups take turns.
+
+use proto::steadfast::jobs::v1::{Job, JobState, Limits, RateLimit, Take, Taken};
+
+use super::report::End;
+use crate::formats::queue_set::{LineEntry, Lock, Window};
+use crate::jobs::job::{OpenJob, Side};
+use crate::jobs::keys;
+use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, at_latest, later, until};
+
+const LOCK_MS: u64 = 30_000;
+const STALLED_MAX: u32 = 1;
+/// One operation takes no further job when it has so many bytes of data.
+const TAKEN_BYTES: usize = 2 << 20;
+/// If the rows of the next group must be read, those of so many groups are.
+const GROUPS_AHEAD: usize = 32;
+
+impl Window {
+    /// Until when no job may begin, if the window is full.
+    pub(super) fn full_until(self, limit: Option<RateLimit>, now: i64) -> Option<i64> {
+        (now < self.end && self.count >= limit.map_or(u64::MAX, |limit| limit.max))
+            .then_some(self.end)
+    }
+
+    fn add(&mut self, limit: Option<RateLimit>, now: i64) {
+        let Some(limit) = limit else { return };
+        if self.end <= now {
+            *self = Self { count: 0, end: later(now, limit.duration_ms) };
+        }
+        self.count = self.count.saturating_add(1);
+    }
+}
+
+impl Transaction<'_> {
+    pub(in crate::jobs) fn take(&mut self, take: &Take) -> Decided<Taken> {
+        let mut taken = Taken::default();
+        let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(taken) };
+        if self.operation.is_repeat {
+            taken.jobs = self.taken_before(queue)?;
+            if !taken.jobs.is_empty() {
+                return Ok(taken);
+            }
+        }
+        self.catch_up(queue)?;
+        let (now, rate_limit) =
+            (self.time.now, self[queue].settings.rate_limit.or(take.rate_limit));
+        let gathered_at = self[queue].waiting_since.map(|since| later(since, take.gather_ms));
+        if let Some(at) =
+            gathered_at.filter(|at| now < *at && self[queue].ready() < take.count_min.into())
+        {
+            at_latest(&mut self.again_at, at);
+            return Ok(taken);
+        }
+        let (mut size, mut steps) = (0, 0);
+        while taken.jobs.len() < take.count.max(1) as usize && size < TAKEN_BYTES {
+            let head = &self[queue];
+            if let Some(end) = head.window.full_until(rate_limit, now) {
+                taken.limited_ms = if taken.jobs.is_empty() { until(end, now) } else { 0 };
+                at_latest(&mut self.again_at, end);
+                break;
+            }
+            if head.paused || head.settings.concurrency.is_some_and(|max| head.counts.active >= max)
+            {
+                break;
+            }
+            let Some(mut job) = self.next_job(queue, take, &mut steps)? else { break };
+            self.take_out(&mut job)?;
+            if let Some(error) = job.deferred_error.clone().filter(|_| !take.takes_deferred_errors)
+            {
+                job.error = Some(error);
+                self.finish_job(job, End::of(JobState::Failed))?;
+                steps += 1;
+                continue;
+            }
+            // It only goes to a worker to fail there.
+            if job.deferred_error.is_none() {
+                self[queue].window.add(rate_limit, now);
+            }
+            size += job.data.as_ref().map_or(0, |data| data.text.len());
+            taken.jobs.push(self.start(job, take)?);
+        }
+        Ok(taken)
+    }
+
+    /// The jobs that this operation has got when the server had it for the first time.
+    fn taken_before(&mut self, queue: Queue) -> Decided<Vec<Job>> {
+        let (session, number) = (self.session, self.operation.number);
+        let is_own = |entry: &LineEntry| {
+            entry
+                .lock
+                .as_ref()
+                .is_some_and(|lock| lock.session == session && lock.operation == number)
+        };
+        let mut own = self.active(queue)?;
+        own.retain(|entry| !session.is_empty() && is_own(entry));
+        own.sort_by_key(|entry| entry.lock.as_ref().map(|lock| lock.position));
+        self.each(own, |this, entry| Ok(this.load_entry(queue, &entry)?.stored.job))
+    }
+
+    /// Does what has become due. Nobody does that earlier, because it only matters to workers.
+    fn catch_up(&mut self, queue: Queue) -> Decided<()> {
+        let now = self.time.now;
+        if self[queue].next_stall.is_some_and(|at| at <= now) {
+            self.recover(queue, None)?;
+        }
+        self.promote_due(queue)?;
+        if self[queue].next_group.is_some_and(|at| at <= now) {
+            self.end_group_limits(queue)?;
+        }
+        let head = &self[queue];
+        let due = head.next_due.filter(|_| self.time.of_jobs == now);
+        self.again_at = [due, head.next_group, head.next_stall].into_iter().flatten().min();
+        Ok(())
+    }
+
+    pub(super) fn promote_due(&mut self, queue: Queue) -> Decided<()> {
+        let time = self.time.of_jobs;
+        if self[queue].next_due.is_none_or(|at| time < at) {
+            return Ok(());
+        }
+        let line = self.keys(queue).line(JobState::Delayed);
+        let all = line.clone().range();
+        let due =
+            self.entries(all.start.clone()..line.signed(time.saturating_add(1)).done(), PAGE)?;
+        self.each(due, |this, (_, entry)| {
+            let mut job = this.load_entry(queue, &entry)?;
+            this.move_to_wait(&mut job, Side::Back)
+        })?;
+        let time_at = all.start.len();
+        self[queue].next_due =
+            self.rows.scan(all, 1)?.first().map(|(key, _)| keys::signed_at(key, time_at));
+        Ok(())
+    }
+
+    fn end_group_limits(&mut self, queue: Queue) -> Decided<()> {
+        let limited = self.keys(queue).limited();
+        let all = limited.clone().range();
+        let ended =
+            self.texts(all.start.clone()..limited.signed(self.time.now + 1).done(), PAGE)?;
+        self.each(ended, |this, (_, id)| {
+            this.change_group(queue, &id, |group| group.place.clear())
+        })?;
+        let time_at = all.start.len();
+        self[queue].next_group =
+            self.rows.scan(all, 1)?.first().map(|(key, _)| keys::signed_at(key, time_at));
+        Ok(())
+    }
+
+    /// `steps` counts the work that has led to no job.
+    fn next_job(
+        &mut self,
+        queue: Queue,
+        take: &Take,
+        steps: &mut usize,
+    ) -> Decided<Option<OpenJob>> {
+        let keys = self.keys(queue);
+        while *steps < PAGE {
+            let head = &self[queue];
+            if head.counts.waiting > head.grouped {
+                return self.first_job(queue, keys.ungrouped().range());
+            } else if head.counts.prioritized > 0 {
+                return self.first_job(queue, keys.line(JobState::Prioritized).range());
+            } else if head.grouped == 0 {
+                return Ok(None);
+            }
+            let Some((_, id)) = self.texts(keys.turns().range(), 1)?.pop() else { return Ok(None) };
+            match self.turn_of(queue, &id, take) {
+                Ok(None) => *steps += 1,
+                Err(Stop::Missing) => return self.read_groups_ahead(queue).and(Err(Stop::Missing)),
+                job => return job,
+            }
+        }
+        self.again_at = Some(self.time.now);
+        Ok(None)
+    }
+
+    /// The next job of a group, which then goes behind the others. If a limit holds it back, it leaves them.
+    fn turn_of(&mut self, queue: Queue, id: &str, take: &Take) -> Decided<Option<OpenJob>> {
+        let (now, keys, mut group) = (self.time.now, self.keys(queue), self.group(queue, id)?);
+        let all = [group.limits, self[queue].settings.group_limits, take.group_limits];
+        let limits = Limits {
+            concurrency: all.iter().flatten().find_map(|limits| limits.concurrency),
+            rate_limit: all.iter().flatten().find_map(|limits| limits.rate_limit),
+        };
+        let limited_until = group.window.full_until(limits.rate_limit, now);
+        if limited_until.is_none() && limits.concurrency.is_none_or(|max| group.active < max) {
+            let job = self.first_job(queue, keys.of_group(id).range())?;
+            self.change_group(queue, id, |group| {
+                group.window.add(limits.rate_limit, now);
+                group.place.clear();
+            })?;
+            return Ok(job);
+        }
+        // Without a place, it comes back with its next change, such as the end of a job.
+        self.remove(std::mem::take(&mut group.place));
+        if let Some(end) = limited_until {
+            group.place = keys.limited().signed(end).signed(self.next_position(queue)).done();
+            self.put_text(group.place.clone(), id);
+            at_latest(&mut self[queue].next_group, end);
+            at_latest(&mut self.again_at, end);
+        }
+        self.save_group(queue, id, group).map(|()| None)
+    }
+
+    fn read_groups_ahead(&mut self, queue: Queue) -> Decided<()> {
+        let keys = self.keys(queue);
+        let next = self.texts(keys.turns().range(), GROUPS_AHEAD)?;
+        self.each(next, |this, (_, id)| {
+            let group = this.group(queue, &id);
+            for (_, entry) in this.entries(keys.of_group(&id).range(), 1)? {
+                this.load_entry(queue, &entry)?;
+            }
+            group.map(drop)
+        })?;
+        Ok(())
+    }
+
+    fn start(&mut self, mut job: OpenJob, take: &Take) -> Decided<Job> {
+        let (queue, now) = (job.queue, self.time.now);
+        let lock_ms = if take.lock_ms == 0 { LOCK_MS } else { take.lock_ms };
+        let lock = Lock {
+            token: take.token.clone(),
+            end: later(now, lock_ms),
+            lock_ms,
+            grace_ms: take.grace_ms,
+            stalled_max: take.stalled_max.unwrap_or(STALLED_MAX),
+            started_at: self.time.of_jobs,
+            worker: take.worker.clone(),
+            position: self.next_position(queue),
+            session: self.session.to_owned(),
+            operation: self.operation.number,
+        };
+        self.put_in_active(&mut job, lock)?;
+        self[queue].waiting_since = self[queue].waiting_since.map(|_| now);
+        self.emit(queue, &job.event("active", JobState::Waiting));
+        self.follow_up(&job)?;
+        Ok(job.stored.job)
+    }
+}

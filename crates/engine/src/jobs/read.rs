@@ -1,0 +1,439 @@
+//! The operations that need nothing but the store. All that was acknowledged is there, so any node can answer them, and a long
+//! list delays no worker.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use bytes::Bytes;
+use prost::Message;
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{
+    self as api, ChildState, Job, JobState, Jobs, Operation, Outcome, outcome,
+};
+
+use super::job::{may_be_active, show_lock};
+use super::keys::{self, Keys};
+use super::refusal::Refusal;
+use super::rows::{FoundRows, RowQuery};
+use super::set::millis;
+use super::transaction::{decode, until};
+use crate::formats::queue_set::{
+    Cursor, Holder, JobNumber, LineEntry, QueueHead, StoredGroup, StoredJob,
+};
+use crate::time::Timestamp;
+
+/// The length of a page: the default, and the most. A page of ids may be ten times as long.
+const LIMIT: (usize, usize) = (100, 1000);
+/// Jobs are read so many at a time, until they have so many bytes.
+const CHUNK: usize = 50;
+const JOBS_BYTES: usize = 4 << 20;
+/// How many jobs one call searches.
+const SEARCHED: usize = 1000;
+/// How many entries one call counts.
+const COUNTED: usize = 10_000;
+
+/// Carries out a [valid](super::validate) operation of the class `Read`. `found` has the results of its queries so far.
+///
+/// # Errors
+/// The next query. The caller adds its result to `found`, and calls again.
+pub fn read(
+    operation: &Operation,
+    found: &[FoundRows],
+    now: Timestamp,
+) -> Result<Outcome, RowQuery> {
+    let mut reader = Reader { found: found.iter(), now: millis(now) };
+    match reader.carry_out(operation) {
+        Ok(kind) => Ok(Outcome { kind: Some(kind) }),
+        Err(Stop::Refused(refusal)) => Ok(refusal.into()),
+        Err(Stop::Missing(query)) => Err(query),
+    }
+}
+
+enum Stop {
+    Missing(RowQuery),
+    Refused(Refusal),
+}
+
+impl From<Refusal> for Stop {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+type Read<T> = Result<T, Stop>;
+
+/// Which rows of a range a caller wants.
+#[derive(Clone, Copy, Default)]
+struct Paging<'p> {
+    reverse: bool,
+    skip: u64,
+    limit: usize,
+    cursor: Option<&'p str>,
+}
+
+struct Page<'r> {
+    rows: &'r [(Bytes, Bytes)],
+    cursor: Option<String>,
+}
+
+fn limit(asked: u32, max: usize) -> usize {
+    if asked == 0 { LIMIT.0 } else { (asked as usize).min(max) }
+}
+
+fn cursor_at(key: &Bytes) -> String {
+    Cursor::at(key.clone()).text()
+}
+
+struct Reader<'r> {
+    found: std::slice::Iter<'r, FoundRows>,
+    now: i64,
+}
+
+impl<'r> Reader<'r> {
+    fn carry_out(&mut self, operation: &Operation) -> Read<outcome::Kind> {
+        use outcome::Kind as Out;
+        if let Some(Kind::Queues(page)) = &operation.kind {
+            return self.queues(page.cursor.as_deref()).map(Out::Queues);
+        }
+        // No queue has the number 0, so one that does not exist is like an empty one.
+        let head: QueueHead =
+            self.row(keys::queues().text(&operation.queue).done())?.unwrap_or_default();
+        let keys = Keys(head.number);
+        match operation.kind.as_ref() {
+            Some(Kind::Describe(_)) => Ok(Out::Queue(self.describe(operation.queue.clone(), head))),
+            Some(Kind::Get(get)) => self.get(keys, &get.ids).map(Out::Jobs),
+            Some(Kind::List(list)) => self.list(keys, list).map(Out::Jobs),
+            Some(Kind::Search(search)) => self.search(keys, search).map(Out::Jobs),
+            Some(Kind::Count(count)) => self.count(&head, count).map(Out::Counted),
+            Some(Kind::Groups(page)) => self.groups(keys, page.cursor.as_deref()).map(Out::Groups),
+            Some(Kind::Logs(list)) => self.logs(keys, list).map(Out::Logs),
+            Some(Kind::Children(list)) => self.children(keys, list).map(Out::Children),
+            Some(Kind::Schedulers(list)) => self.schedulers(keys, list).map(Out::Schedulers),
+            Some(Kind::Deduplication(id)) => {
+                let holder: Option<Holder> = self.row(keys.holder(&id.id))?;
+                let holder =
+                    holder.filter(|holder| holder.expires_at.is_none_or(|end| self.now < end));
+                Ok(Out::Ids(api::Ids { ids: Vec::from_iter(holder.map(|holder| holder.job_id)) }))
+            }
+            Some(Kind::Metrics(get)) => {
+                let counts =
+                    if get.state() == JobState::Completed { head.completed } else { head.failed };
+                let api::Metrics { minutes, .. } =
+                    self.row(keys.minutes(get.state()))?.unwrap_or_default();
+                Ok(Out::Metrics(api::Metrics { minutes, ..counts.unwrap_or_default() }))
+            }
+            _ => Err(Refusal::invalid("this operation is no read").into()),
+        }
+    }
+
+    fn query(&mut self, query: RowQuery) -> Read<&'r FoundRows> {
+        self.found.next().ok_or(Stop::Missing(query))
+    }
+
+    /// The values of rows at one moment, by their keys.
+    fn values(
+        &mut self,
+        keys: impl IntoIterator<Item = Bytes>,
+    ) -> Read<BTreeMap<&'r Bytes, &'r Bytes>> {
+        let ranges = Vec::from_iter(keys.into_iter().map(|key| keys::just(&key)));
+        if ranges.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        Ok(self
+            .query(RowQuery::of(ranges, 1))?
+            .iter()
+            .flatten()
+            .map(|(key, value)| (key, value))
+            .collect())
+    }
+
+    fn row<M: Message + Default>(&mut self, key: Bytes) -> Read<Option<M>> {
+        Ok(self.values([key])?.into_values().next().cloned().map(decode).transpose()?)
+    }
+
+    fn page(&mut self, range: Range<Bytes>, paging: Paging<'_>) -> Read<Page<'r>> {
+        let cursor = Cursor::read(paging.cursor)?;
+        let skip = if cursor.is_some() { 0 } else { paging.skip };
+        let range = Cursor::rest(cursor.as_ref(), range, paging.reverse);
+        let query =
+            RowQuery { reverse: paging.reverse, skip, ..RowQuery::of(vec![range], paging.limit) };
+        let rows = self.query(query.clone())?.first().map_or(&[][..], Vec::as_slice);
+        Ok(Page {
+            rows,
+            cursor: rows.last().filter(|_| query.is_cut(rows)).map(|(key, _)| cursor_at(key)),
+        })
+    }
+
+    fn describe(&self, name: String, head: QueueHead) -> api::Queue {
+        let window_ms = until(head.window.end, self.now);
+        api::Queue {
+            name,
+            counts: Some(head.counts),
+            paused: head.paused,
+            settings: Some(head.settings),
+            window_count: shown_count(head.window.count, window_ms),
+            window_ms,
+            schedulers: head.schedulers,
+            waiting_since: head.waiting_since,
+        }
+    }
+
+    /// The cursor is the last name, so that it holds for all sets of a namespace.
+    fn queues(&mut self, after: Option<&str>) -> Read<api::Queues> {
+        let all = keys::queues().range();
+        let cursor = after.map(|name| cursor_at(&keys::queues().text(name).done()));
+        let name_at = all.start.len();
+        let page = self
+            .page(all, Paging { limit: LIMIT.1, cursor: cursor.as_deref(), ..Paging::default() })?;
+        let describe = |(key, value): &(Bytes, Bytes)| {
+            Ok(self.describe(text(&key[name_at..]), decode(value.clone())?))
+        };
+        let queues: Vec<_> = page.rows.iter().map(describe).collect::<Read<_>>()?;
+        Ok(api::Queues {
+            cursor: page.cursor.and(queues.last().map(|queue| queue.name.clone())),
+            queues,
+        })
+    }
+
+    fn groups(&mut self, keys: Keys, cursor: Option<&str>) -> Read<api::Groups> {
+        let all = keys.groups().range();
+        let id_at = all.start.len();
+        let page = self.page(all, Paging { limit: LIMIT.1, cursor, ..Paging::default() })?;
+        let group = |(key, value): &(Bytes, Bytes)| {
+            let StoredGroup { waiting, active, limits, paused, window, .. } =
+                decode(value.clone())?;
+            let (id, window_ms) = (text(&key[id_at..]), until(window.end, self.now));
+            Ok(api::Group {
+                id,
+                waiting,
+                active,
+                limits,
+                paused,
+                window_count: shown_count(window.count, window_ms),
+                window_ms,
+            })
+        };
+        Ok(api::Groups {
+            groups: page.rows.iter().map(group).collect::<Read<_>>()?,
+            cursor: page.cursor,
+        })
+    }
+
+    /// The number of each id. 0, which no job has, for one that is unknown.
+    fn numbers(&mut self, keys: Keys, ids: &[String]) -> Read<Vec<u64>> {
+        let chosen = ids.iter().filter(|id| keys::number_in(id).is_none());
+        let named = self.values(chosen.map(|id| keys.id(id)))?;
+        let number = |id: &String| match (keys::number_in(id), named.get(&keys.id(id))) {
+            (None, Some(&value)) => Ok(decode::<JobNumber>(value.clone())?.number),
+            (number, _) => Ok(number.unwrap_or(0)),
+        };
+        ids.iter().map(number).collect()
+    }
+
+    /// The jobs with these numbers. They are fewer if they are large.
+    fn jobs(&mut self, keys: Keys, numbers: &[u64]) -> Read<Vec<Option<Job>>> {
+        let (mut chunks, mut size) = (Vec::new(), 0);
+        // Nothing is decoded before all is read, because each read begins the operation again.
+        for chunk in numbers.chunks(CHUNK) {
+            let values = self
+                .values(chunk.iter().flat_map(|number| [keys.job(*number), keys.lock(*number)]))?;
+            size += values.values().map(|value| value.len()).sum::<usize>();
+            chunks.push((chunk, values));
+            if size >= JOBS_BYTES {
+                break;
+            }
+        }
+        let mut jobs = Vec::new();
+        for (number, values) in chunks
+            .iter()
+            .flat_map(|(chunk, values)| chunk.iter().map(move |number| (*number, values)))
+        {
+            let value = |key| values.get(&key).copied().cloned();
+            let mut job = value(keys.job(number))
+                .map(decode::<StoredJob>)
+                .transpose()?
+                .map(|stored| stored.job);
+            let lock = value(keys.lock(number))
+                .map(decode::<LineEntry>)
+                .transpose()?
+                .and_then(|entry| entry.lock);
+            if let (Some(job), Some(lock)) = (&mut job, lock) {
+                show_lock(job, &lock);
+            }
+            jobs.push(job);
+        }
+        Ok(jobs)
+    }
+
+    fn get(&mut self, keys: Keys, ids: &[String]) -> Read<Jobs> {
+        let numbers = self.numbers(keys, ids)?;
+        let found = self.jobs(keys, &numbers)?;
+        let rest = ids[found.len()..].to_vec();
+        let jobs =
+            found.into_iter().zip(ids).filter_map(|(job, id)| job.filter(|job| job.id == *id));
+        Ok(Jobs { jobs: jobs.collect(), cursor: None, rest })
+    }
+
+    /// A job's number and its row.
+    fn stored(&mut self, keys: Keys, id: &String) -> Read<(u64, StoredJob)> {
+        let number = self.numbers(keys, std::slice::from_ref(id))?.pop().unwrap_or(0);
+        let stored = self.row::<StoredJob>(keys.job(number))?.filter(|stored| stored.job.id == *id);
+        Ok(stored.map_or_else(Default::default, |stored| (number, stored)))
+    }
+
+    fn list(&mut self, keys: Keys, list: &api::List) -> Read<Jobs> {
+        let limit = limit(list.limit, if list.ids_only { 10 * LIMIT.1 } else { LIMIT.1 });
+        let paging = Paging {
+            reverse: list.reverse,
+            skip: list.skip,
+            limit,
+            cursor: list.cursor.as_deref(),
+        };
+        let Page { rows, mut cursor } = self.page(keys.line(list.state()).range(), paging)?;
+        let entries = rows
+            .iter()
+            .map(|(_, value)| decode::<LineEntry>(value.clone()))
+            .collect::<Result<Vec<_>, _>>()?;
+        if list.ids_only {
+            let jobs = entries.iter().map(|entry| Job { id: entry.job_id(), ..Job::default() });
+            return Ok(Jobs { jobs: jobs.collect(), cursor, rest: Vec::new() });
+        }
+        let jobs = self.jobs(keys, &Vec::from_iter(entries.iter().map(|entry| entry.job)))?;
+        if jobs.len() < rows.len() {
+            cursor = rows[..jobs.len()].last().map(|(key, _)| cursor_at(key));
+        }
+        // A job may have moved on since the line was read.
+        let jobs = jobs.into_iter().flatten().filter(|job| job.state == list.state);
+        Ok(Jobs { jobs: jobs.collect(), cursor, rest: Vec::new() })
+    }
+
+    fn search(&mut self, keys: Keys, search: &api::Search) -> Read<Jobs> {
+        let all = keys.jobs().range();
+        let (number_at, wanted, limit) =
+            (all.start.len(), search.text.to_lowercase(), limit(search.limit, LIMIT.1));
+        let paging =
+            Paging { reverse: true, skip: 0, limit: SEARCHED, cursor: search.cursor.as_deref() };
+        let Page { rows, mut cursor } = self.page(all, paging)?;
+        let mut found = Vec::new();
+        for (key, value) in rows {
+            let job = decode::<StoredJob>(value.clone())?.job;
+            let texts =
+                [&*job.id, &job.name, job.data.as_ref().map_or("", |data| &data.text), job.error()];
+            let may_have_state = [0, job.state].contains(&search.state)
+                || (search.state() == JobState::Active && may_be_active(&job));
+            if may_have_state && texts.iter().any(|text| text.to_lowercase().contains(&wanted)) {
+                found.push((keys.lock(keys::number_at(key, number_at)), job));
+            }
+            if found.len() == limit {
+                cursor = Some(cursor_at(key));
+                break;
+            }
+        }
+        let locks = self.values(
+            found.iter().filter(|(_, job)| may_be_active(job)).map(|(lock, _)| lock.clone()),
+        )?;
+        let mut jobs = Vec::new();
+        for (key, mut job) in found {
+            if let Some(lock) = locks
+                .get(&key)
+                .map(|&value| decode::<LineEntry>(value.clone()))
+                .transpose()?
+                .and_then(|it| it.lock)
+            {
+                show_lock(&mut job, &lock);
+            }
+            jobs.extend([0, job.state].contains(&search.state).then_some(job));
+        }
+        Ok(Jobs { jobs, cursor, rest: Vec::new() })
+    }
+
+    fn count(&mut self, head: &QueueHead, count: &api::Count) -> Read<api::Counted> {
+        let keys = Keys(head.number);
+        let range = match (count.due_before, count.priority) {
+            (Some(time), _) => {
+                keys.line(JobState::Delayed).done()
+                    ..keys.line(JobState::Delayed).signed(time).done()
+            }
+            (None, 0) => return Ok(api::Counted { count: head.counts.waiting, cursor: None }),
+            (None, priority) => keys.line(JobState::Prioritized).priority(priority).range(),
+        };
+        let page = self.page(
+            range,
+            Paging { limit: COUNTED, cursor: count.cursor.as_deref(), ..Paging::default() },
+        )?;
+        Ok(api::Counted { count: page.rows.len() as u64, cursor: page.cursor })
+    }
+
+    fn logs(&mut self, keys: Keys, list: &api::ListLogs) -> Read<api::Logs> {
+        let (number, StoredJob { first_line, end_line, .. }) = self.stored(keys, &list.id)?;
+        let (first, end) = match list.reverse {
+            false => (first_line.saturating_add(list.skip), end_line),
+            true => (first_line, end_line.saturating_sub(list.skip)),
+        };
+        let range = keys.log(number).number(first).done()..keys.log(number).number(end).done();
+        let page = self.page(
+            range,
+            Paging {
+                reverse: list.reverse,
+                limit: limit(list.limit, LIMIT.1),
+                ..Paging::default()
+            },
+        )?;
+        Ok(api::Logs {
+            lines: page.rows.iter().map(|(_, line)| text(line)).collect(),
+            count: end_line - first_line,
+        })
+    }
+
+    fn children(&mut self, keys: Keys, list: &api::ListChildren) -> Read<api::Children> {
+        let (number, stored) = self.stored(keys, &list.id)?;
+        let counts = stored.job.children.unwrap_or_default();
+        let count = match list.state() {
+            ChildState::Pending => counts.pending,
+            ChildState::Completed => counts.completed,
+            ChildState::Ignored => counts.ignored,
+            ChildState::Failed => counts.failed,
+        };
+        let paging = Paging {
+            reverse: false,
+            skip: list.skip,
+            limit: limit(list.limit, LIMIT.1),
+            cursor: list.cursor.as_deref(),
+        };
+        let page = self.page(keys.children_in(number, list.state()).range(), paging)?;
+        let children =
+            page.rows.iter().map(|(_, value)| decode(value.clone())).collect::<Result<_, _>>()?;
+        Ok(api::Children { children, count, cursor: page.cursor })
+    }
+
+    fn schedulers(&mut self, keys: Keys, list: &api::ListSchedulers) -> Read<api::Schedulers> {
+        let (ids, cursor) = match &list.id {
+            Some(id) => (vec![id.clone()], None),
+            None => {
+                let paging = Paging {
+                    reverse: list.reverse,
+                    skip: list.skip,
+                    limit: limit(list.limit, LIMIT.0),
+                    cursor: list.cursor.as_deref(),
+                };
+                let page = self.page(keys.scheduler_times().range(), paging)?;
+                (page.rows.iter().map(|(_, id)| text(id)).collect(), page.cursor)
+            }
+        };
+        let values = self.values(ids.iter().map(|id| keys.scheduler(id)))?;
+        let found = ids.iter().filter_map(|id| values.get(&keys.scheduler(id)));
+        // The empty `next_options` of a stored scheduler only says who advances it.
+        let shown =
+            |&value: &&Bytes| Ok(api::Scheduler { next_options: None, ..decode(value.clone())? });
+        Ok(api::Schedulers { schedulers: found.map(shown).collect::<Read<_>>()?, cursor })
+    }
+}
+
+/// The count of a window that lasts for so long. One that is held back has the largest integer of JavaScript.
+fn shown_count(count: u64, window_ms: u64) -> u64 {
+    if window_ms == 0 { 0 } else { count.min((1 << 53) - 1) }
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}

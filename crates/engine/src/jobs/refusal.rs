@@ -1,0 +1,85 @@
+//! Why an operation has changed nothing (docs/job-protocol.md#errors).
+
+use proto::steadfast::jobs::v1::{self as api, JobState, Outcome, outcome};
+
+/// `Display` is the message on the wire.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum Refusal {
+    #[error("{0}")]
+    Invalid(String),
+    #[error("{what} has {size} bytes, but at most {max} are allowed")]
+    TooLarge { what: String, size: usize, max: usize },
+    #[error("the queue has no job {0}")]
+    JobNotFound(String),
+    #[error("the lock of job {0} has ended")]
+    LockLost(String),
+    #[error("another worker has job {0}")]
+    LockMismatch(String),
+    #[error("job {0} is not {state}", state = name_of(*.1))]
+    WrongState(String, JobState),
+    #[error("a worker has job {0}")]
+    Locked(String),
+    #[error("job {0} has pending children")]
+    PendingChildren(String),
+    #[error("a child of job {0} has failed")]
+    FailedChildren(String),
+    #[error("the queue {queue} has no job {id} that could be the parent")]
+    ParentNotFound { queue: String, id: String },
+    #[error("job {0} exists, and has another parent")]
+    ParentTaken(String),
+    #[error("job {0} is the next one of a scheduler; remove the scheduler")]
+    OfScheduler(String),
+    #[error("the job for the scheduler's next time exists already")]
+    SchedulerCollision,
+    #[error("the jobs for the scheduler's next times exist already")]
+    SchedulerBusy,
+    #[error("the group {0} is full")]
+    GroupFull(String),
+    #[error("the queue has active jobs")]
+    ActiveJobs,
+    #[error("the session has confirmed this operation, so its outcome is gone")]
+    Confirmed,
+    #[error("a row of the queue is damaged; restore a backup, or obliterate the queue")]
+    Damaged,
+    #[error("the operation has failed in the server; its log says why")]
+    Panicked,
+}
+
+impl Refusal {
+    pub(super) fn invalid(message: impl Into<String>) -> Self {
+        Self::Invalid(message.into())
+    }
+
+    fn code(&self) -> &'static str {
+        match self {
+            Self::Invalid(_) | Self::Confirmed => "invalid",
+            Self::TooLarge { .. } => "too-large",
+            Self::JobNotFound(_) => "job-not-found",
+            Self::LockLost(_) => "lock-lost",
+            Self::LockMismatch(_) => "lock-mismatch",
+            Self::WrongState(..) => "wrong-state",
+            Self::Locked(_) => "locked",
+            Self::PendingChildren(_) => "pending-children",
+            Self::FailedChildren(_) => "failed-children",
+            Self::ParentNotFound { .. } => "parent-not-found",
+            Self::ParentTaken(_) => "parent-taken",
+            Self::OfScheduler(_) => "of-scheduler",
+            Self::SchedulerCollision => "scheduler-collision",
+            Self::SchedulerBusy => "scheduler-busy",
+            Self::GroupFull(_) => "group-full",
+            Self::ActiveJobs => "active-jobs",
+            Self::Damaged | Self::Panicked => "internal",
+        }
+    }
+}
+
+impl From<Refusal> for Outcome {
+    fn from(refusal: Refusal) -> Self {
+        let (code, message) = (refusal.code().to_owned(), refusal.to_string());
+        Self { kind: Some(outcome::Kind::Refusal(api::Refusal { code, message })) }
+    }
+}
+
+fn name_of(state: JobState) -> String {
+    state.as_str_name().trim_start_matches("JOB_STATE_").to_lowercase().replace('_', "-")
+}

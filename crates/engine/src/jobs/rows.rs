@@ -1,0 +1,289 @@
+//! What a set knows of its rows: those that it has read, and its changes. It can undo the changes of one transaction.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use super::keys;
+
+/// Above this size, all rows leave that the store has.
+const CACHE_BYTES: usize = if cfg!(test) { 16 << 10 } else { 4 << 20 };
+/// The memory of a row besides its key and its value.
+const ROW_BYTES: usize = 160;
+/// A scan ends with the row that reaches this size.
+const SCAN_BYTES: usize = 1 << 20;
+/// So many rows are read for scans at a time, although they may need fewer.
+const READ_AHEAD: usize = if cfg!(test) { 4 } else { 128 };
+/// How many empty ranges stay known when the rows leave.
+const GAPS_MAX: usize = 1024;
+const UNWRITTEN: u64 = u64::MAX;
+
+/// Rows to read from the store. The limits hold for each range, and the reading stops after the row that reaches one.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowQuery {
+    pub ranges: Vec<Range<Bytes>>,
+    pub reverse: bool,
+    pub skip: u64,
+    pub count_max: usize,
+    pub bytes_max: usize,
+}
+
+/// The keys and values in each range of a [`RowQuery`].
+pub type FoundRows = Vec<Vec<(Bytes, Bytes)>>;
+
+impl RowQuery {
+    pub(super) fn of(ranges: Vec<Range<Bytes>>, count_max: usize) -> Self {
+        Self { ranges, reverse: false, skip: 0, count_max, bytes_max: SCAN_BYTES }
+    }
+
+    /// Whether a range may have more rows than these.
+    pub(super) fn is_cut(&self, rows: &[(Bytes, Bytes)]) -> bool {
+        rows.len() >= self.count_max
+            || rows.iter().map(|(_, value)| value.len()).sum::<usize>() >= self.bytes_max
+    }
+}
+
+/// The cache lacks a row, and has noted that.
+#[derive(Debug)]
+pub(super) struct Missing;
+
+#[derive(Clone, Debug)]
+struct Slot {
+    /// `None` if there is no such row.
+    value: Option<Bytes>,
+    /// The commit that writes it. 0 if the store has it.
+    commit: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Rows {
+    slots: BTreeMap<Bytes, Slot>,
+    /// Ranges in which there is no row besides those in `slots`: the end of each, by its start. They do not touch.
+    complete: BTreeMap<Bytes, Bytes>,
+    bytes: usize,
+    undo: Vec<(Bytes, Option<Slot>)>,
+    unwritten: Vec<Bytes>,
+    /// The keys of each commit that is not known to be durable.
+    written: VecDeque<(u64, Vec<Bytes>)>,
+    durable: u64,
+    wanted_keys: BTreeSet<Bytes>,
+    /// The end and the number of rows, by the start.
+    wanted_ranges: BTreeMap<Bytes, (Bytes, usize)>,
+    reading: Option<Vec<RowQuery>>,
+    /// How often rows were used. The caller limits its work by this.
+    pub(super) uses: usize,
+}
+
+impl Rows {
+    pub(super) fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, Missing> {
+        self.uses += 1;
+        match self.slots.get(key) {
+            Some(slot) => Ok(slot.value.clone()),
+            None if self.complete_until(key).is_some() => Ok(None),
+            None => {
+                self.wanted_keys.insert(key.clone());
+                Err(Missing)
+            }
+        }
+    }
+
+    /// The first `count` rows of a range. They are fewer if the range ends, or if they are large.
+    pub(super) fn scan(
+        &mut self,
+        range: Range<Bytes>,
+        count: usize,
+    ) -> Result<Vec<(Bytes, Bytes)>, Missing> {
+        let (mut rows, mut size) = (Vec::new(), 0);
+        if range.is_empty() {
+            return Ok(rows);
+        }
+        let known_end =
+            self.complete_until(&range.start).unwrap_or(&range.start).min(&range.end).clone();
+        for (key, slot) in self.slots.range::<Bytes, _>(&range.start..&known_end) {
+            let Some(value) = &slot.value else { continue };
+            self.uses += 1;
+            size += value.len();
+            rows.push((key.clone(), value.clone()));
+            if rows.len() >= count || size >= SCAN_BYTES {
+                return Ok(rows);
+            }
+        }
+        if known_end == range.end {
+            return Ok(rows);
+        }
+        self.wanted_ranges.insert(known_end, (range.end, count - rows.len()));
+        Err(Missing)
+    }
+
+    /// The end of the complete range that has this key.
+    fn complete_until(&self, key: &Bytes) -> Option<&Bytes> {
+        let (_, end) = self.complete.range::<Bytes, _>(..=key).next_back()?;
+        (key < end).then_some(end)
+    }
+
+    /// `None` removes the row.
+    pub(super) fn set(&mut self, key: Bytes, value: Option<Bytes>) {
+        self.uses += 1;
+        let before = self.replace(key.clone(), Some(Slot { value, commit: UNWRITTEN }));
+        self.undo.push((key, before));
+    }
+
+    /// Notes a row that follows from another one, so that nobody has to read it.
+    pub(super) fn know(&mut self, key: Bytes, value: Option<Bytes>) {
+        if !self.slots.contains_key(&key) {
+            self.replace(key, Some(Slot { value, commit: 0 }));
+        }
+    }
+
+    fn replace(&mut self, key: Bytes, slot: Option<Slot>) -> Option<Slot> {
+        let fixed = ROW_BYTES + key.len();
+        let size = |slot: Option<&Slot>| {
+            slot.map_or(0, |slot| fixed + slot.value.as_ref().map_or(0, Bytes::len))
+        };
+        self.bytes += size(slot.as_ref());
+        let before = match slot {
+            Some(slot) => self.slots.insert(key, slot),
+            None => self.slots.remove(&key),
+        };
+        self.bytes -= size(before.as_ref());
+        before
+    }
+
+    /// Whether the present transaction has changed a row.
+    pub(super) fn is_changed(&self) -> bool {
+        !self.undo.is_empty()
+    }
+
+    /// Ends a transaction, and keeps its changes.
+    pub(super) fn keep(&mut self) {
+        let is_first =
+            |before: &Option<Slot>| before.as_ref().is_none_or(|slot| slot.commit != UNWRITTEN);
+        self.unwritten
+            .extend(self.undo.drain(..).filter(|(_, before)| is_first(before)).map(|(key, _)| key));
+    }
+
+    /// Ends a transaction, and takes its changes back.
+    pub(super) fn undo(&mut self) {
+        while let Some((key, before)) = self.undo.pop() {
+            self.replace(key, before);
+        }
+    }
+
+    /// The changes since the last call. The caller writes them with this commit.
+    pub(super) fn write(&mut self, commit: u64) -> Vec<(Bytes, Option<Bytes>)> {
+        let keys = std::mem::take(&mut self.unwritten);
+        let write = |key: &Bytes| {
+            let slot = self.slots.get_mut(key)?;
+            slot.commit = commit;
+            Some((key.clone(), slot.value.clone()))
+        };
+        let changes = keys.iter().filter_map(write).collect();
+        if !keys.is_empty() {
+            self.written.push_back((commit, keys));
+        }
+        changes
+    }
+
+    /// How many changes are not durable yet.
+    pub(super) fn pending(&self, durable: u64) -> usize {
+        self.written
+            .iter()
+            .filter(|(commit, _)| *commit > durable)
+            .map(|(_, keys)| keys.len())
+            .sum()
+    }
+
+    /// Notes that the store has all commits up to this one.
+    pub(super) fn set_durable(&mut self, durable: u64) {
+        self.durable = durable;
+        // A read that has begun earlier may find the rows as they were. Only the slots say that this is out of date.
+        while self.reading.is_none()
+            && self.written.front().is_some_and(|(commit, _)| *commit <= durable)
+        {
+            let (commit, keys) = self.written.pop_front().unwrap_or_default();
+            for key in keys {
+                match self.slots.get_mut(&key).filter(|slot| slot.commit == commit) {
+                    Some(Slot { value: None, .. }) => drop(self.replace(key, None)),
+                    Some(slot) => slot.commit = 0,
+                    None => {}
+                }
+            }
+        }
+    }
+
+    /// Begins to read the rows that were missing, unless a read is under way.
+    pub(super) fn begin_read(&mut self) -> Option<Vec<RowQuery>> {
+        if self.reading.is_some() || (self.wanted_keys.is_empty() && self.wanted_ranges.is_empty())
+        {
+            return None;
+        }
+        let keys = Vec::from_iter(std::mem::take(&mut self.wanted_keys).iter().map(keys::just));
+        let ranges = std::mem::take(&mut self.wanted_ranges);
+        let count = ranges.values().map(|(_, count)| (*count).max(READ_AHEAD / ranges.len())).max();
+        let ranges = Vec::from_iter(ranges.into_iter().map(|(start, (end, _))| start..end));
+        let mut queries =
+            vec![RowQuery::of(keys, 1), RowQuery::of(ranges, count.unwrap_or_default().max(2))];
+        queries.retain(|query| !query.ranges.is_empty());
+        Some(self.reading.insert(queries).clone())
+    }
+
+    /// Takes the results of [`Self::begin_read`].
+    pub(super) fn end_read(&mut self, results: Vec<FoundRows>) {
+        for (query, found) in self.reading.take().unwrap_or_default().into_iter().zip(results) {
+            for (range, rows) in query.ranges.iter().zip(found) {
+                match rows.last() {
+                    // Only a query for keys has this limit.
+                    None if query.count_max == 1 => self.know(range.start.clone(), None),
+                    Some(_) if query.count_max == 1 => {}
+                    Some((last, _)) if query.is_cut(&rows) => {
+                        self.add_complete(range.start.clone()..keys::after(last))
+                    }
+                    _ => self.add_complete(range.clone()),
+                }
+                rows.into_iter().for_each(|(key, value)| self.know(key, Some(value)));
+            }
+        }
+        self.set_durable(self.durable);
+    }
+
+    fn add_complete(&mut self, Range { mut start, mut end }: Range<Bytes>) {
+        while let Some((first, last)) = self.complete.range::<Bytes, _>(..=&end).next_back()
+            && *last >= start
+        {
+            let (first, last) = (first.clone(), last.clone());
+            self.complete.remove(&first);
+            (start, end) = (start.min(first), end.max(last));
+        }
+        self.complete.insert(start, end);
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes + self.complete.len() * ROW_BYTES
+    }
+
+    /// Forgets the rows that the store has, if they are too many.
+    pub(super) fn evict_if_full(&mut self) {
+        if self.bytes() <= CACHE_BYTES {
+            return;
+        }
+        // The start of a line stays known as empty. On PostgreSQL, a read there would pass all rows that were ever deleted.
+        let gap = |(start, end): (&Bytes, &Bytes)| {
+            let mut rows = self.slots.range::<Bytes, _>(start..end);
+            let first = rows.find(|(_, slot)| slot.commit == 0 && slot.value.is_some());
+            let end = first.map_or(end, |(key, _)| key);
+            (start < end).then(|| (start.clone(), end.clone()))
+        };
+        self.complete = self
+            .complete
+            .iter()
+            .filter_map(gap)
+            .take(GAPS_MAX.min(CACHE_BYTES / ROW_BYTES / 4))
+            .collect();
+        let slots = std::mem::take(&mut self.slots);
+        self.bytes = 0;
+        for (key, slot) in slots.into_iter().filter(|(_, slot)| slot.commit != 0) {
+            self.replace(key, Some(slot));
+        }
+    }
+}

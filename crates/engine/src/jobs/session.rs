@@ -1,0 +1,89 @@
+//! Sessions: a change that is sent again takes effect only once, and gets the same outcome (docs/job-protocol.md#sessions).
+//!
+//! The session's row has the outcomes that the caller has not confirmed. It is written with the changes.
+
+use prost::Message as _;
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{Batch, Ended, Outcome, outcome};
+
+use super::class::Class;
+use super::keys;
+use super::refusal::Refusal;
+use super::transaction::{Decided, Transaction, decode};
+use crate::formats::queue_set::{Receipt, Session};
+
+/// How long a session lasts after its last change.
+const LIFETIME_MS: i64 = 60 * 60 * 1000;
+/// Beyond so many bytes, the oldest outcomes count as confirmed. A caller with 1,000 open calls needs far fewer.
+const RECEIPTS_BYTES: usize = 4 << 20;
+
+/// Whether an operation needs a receipt. The lock of a job says who has taken it, and a lock may be extended twice.
+pub(super) fn needs_receipt(kind: &Kind) -> bool {
+    matches!(Class::of(kind), Class::Change | Class::Process)
+        && !matches!(kind, Kind::Take(_) | Kind::Extend(_) | Kind::EndWait(_))
+}
+
+impl Session {
+    /// Keeps the outcome of a change. The jobs that it has taken are found by their locks.
+    pub(super) fn remember(&mut self, operation: u64, outcome: &outcome::Kind) {
+        let kind = match outcome {
+            outcome::Kind::Ended(Ended { state, at, .. }) => {
+                outcome::Kind::Ended(Ended { state: *state, at: *at, next: None })
+            }
+            outcome => outcome.clone(),
+        };
+        self.receipts.push(Receipt {
+            operation,
+            outcome: Outcome { kind: Some(kind) }.encode_to_vec().into(),
+        });
+    }
+}
+
+impl Transaction<'_> {
+    pub(super) fn open_session(&mut self, batch: &Batch) -> Decided<Session> {
+        // The end of the session needs it, and must not find it missing.
+        self.set_head()?;
+        let mut session: Session =
+            self.get(&keys::sessions().text(&batch.session).done())?.unwrap_or_default();
+        session.confirmed = session.confirmed.max(batch.confirmed);
+        session.receipts.retain(|receipt| receipt.operation > session.confirmed);
+        Ok(session)
+    }
+
+    /// The outcome of the operation, if the session has had it before.
+    pub(super) fn recall(&mut self, session: &Session) -> Decided<Option<outcome::Kind>> {
+        let number = self.operation.number;
+        if number <= session.confirmed {
+            return Err(Refusal::Confirmed.into());
+        }
+        let Some(receipt) = session.receipts.iter().find(|receipt| receipt.operation == number)
+        else {
+            return Ok(None);
+        };
+        let mut outcome = decode::<Outcome>(receipt.outcome.clone())?.kind;
+        if let Some(outcome::Kind::Ended(ended)) = &mut outcome {
+            let next = match &self.operation.kind {
+                Some(Kind::Complete(complete)) => complete.next.as_ref(),
+                Some(Kind::Fail(fail)) => fail.next.as_ref(),
+                _ => None,
+            };
+            ended.next = next.map(|take| self.take(take)).transpose()?;
+        }
+        Ok(outcome)
+    }
+
+    pub(super) fn save_session(&mut self, mut session: Session) -> Decided<()> {
+        let (key, expires_at) =
+            (keys::sessions().text(self.session).done(), self.time.now + LIFETIME_MS);
+        if session.expires_at.replace(expires_at).is_none() {
+            self.expire(&key, expires_at)?;
+        }
+        while session.encoded_len() > RECEIPTS_BYTES && session.receipts.len() > 1 {
+            let dropped = session.receipts.drain(..session.receipts.len() / 2);
+            session.confirmed =
+                dropped.map(|receipt| receipt.operation).fold(session.confirmed, u64::max);
+        }
+        self.put(key, &session);
+        Ok(())
+    }
+}

@@ -1,0 +1,496 @@
+//! A queue set in memory. The shard gives it batches of operations, and lets it advance. It then says which rows to write and
+//! to read, and which batches are done.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use prost::Message as _;
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{
+    Batch, Client, Clients, Nothing, Operation, Outcome, TrimEvents, outcome,
+};
+use uuid::Uuid;
+
+use super::keys::Keys;
+use super::operations::events_max;
+use super::refusal::Refusal;
+use super::rows::{FoundRows, RowQuery, Rows};
+use super::session::needs_receipt;
+use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, later};
+use super::waits::{Awaited, Task, Ticket, Waits};
+use crate::formats::queue_set::{EventBatch, EventId, Session};
+use crate::ids::Now;
+use crate::time::Timestamp;
+
+/// After so many uses of rows, the set begins no further operation in this round. They take about a millisecond.
+const ROUND_USES: usize = if cfg!(test) { 64 } else { 2_000 };
+/// While so many changes wait for the disk, the set makes no further ones.
+const PENDING_MAX: usize = 1_500;
+const WAIT_MAX_MS: u64 = 60_000;
+/// How long a client counts after `attend`, and how many clients a set remembers.
+const ATTENDANCE_MS: i64 = 30_000;
+const CLIENTS_MAX: usize = 50_000;
+
+#[derive(Clone, Debug)]
+pub struct State {
+    pub(super) id: Arc<str>,
+    pub(super) run_id: Uuid,
+    pub(super) namespace_id: Uuid,
+    pub(super) created: Timestamp,
+    pub(super) seq: u64,
+    /// Set while its rows are removed, because its namespace is deleted. Then it closes. Both are in memory only.
+    pub(super) is_deleting: bool,
+    pub(super) close_time: Option<Timestamp>,
+    pub(super) server_back: Timestamp,
+    pub(super) rows: Rows,
+    /// The tasks that do not wait for a job or an event, in the order of their turns.
+    pub(super) tasks: VecDeque<Task>,
+    pub(super) waits: Waits,
+    /// When rows may expire. It is 0 until the set has read that.
+    pub(super) next_expiry: Option<i64>,
+    /// The queues of the chores among the tasks. An empty name stands for the removal of what has expired.
+    chores: BTreeSet<String>,
+    /// By queue and id, each with the time at which it no longer counts.
+    clients: BTreeMap<(String, String), (i64, Client)>,
+    /// When none of them counts any more.
+    pub(super) attended_until: Option<i64>,
+    last_ticket: Ticket,
+    reads_begun: u64,
+    reads_ended: u64,
+}
+
+/// What the shard must do after [`State::advance`].
+#[derive(Debug, Default)]
+pub struct Advanced {
+    /// Rows to write with the next commit. `None` removes a row.
+    pub writes: Vec<(Bytes, Option<Bytes>)>,
+    /// The batches that have caused them.
+    pub writers: Vec<Ticket>,
+    /// For the callers, when all writes so far are durable.
+    pub answers: Vec<(Ticket, Vec<Outcome>)>,
+    /// Rows to read. Their results go to [`State::rows_read`].
+    pub reads: Option<Vec<RowQuery>>,
+}
+
+/// One call of [`State::advance`].
+struct Round<'r> {
+    now: &'r mut Now,
+    is_gone: &'r dyn Fn(Ticket) -> bool,
+    /// The new events by the name of their queue, with its number and the id of the last event.
+    events: BTreeMap<String, (Keys, EventId, EventBatch)>,
+    advanced: Advanced,
+}
+
+/// Why a task stops.
+enum Pause {
+    /// It is done, or the round is.
+    None,
+    Missing,
+    /// It has found no job or no event, and may find one at this time.
+    Waits(i64),
+}
+
+pub(super) fn millis(time: Timestamp) -> i64 {
+    time.0.div_euclid(1_000_000)
+}
+
+impl State {
+    pub(super) fn new(id: Arc<str>, run_id: Uuid, namespace_id: Uuid, created: Timestamp) -> Self {
+        Self {
+            id,
+            run_id,
+            namespace_id,
+            created,
+            seq: 0,
+            is_deleting: false,
+            close_time: None,
+            server_back: Timestamp::MIN,
+            rows: Rows::default(),
+            tasks: VecDeque::new(),
+            waits: Waits::default(),
+            next_expiry: Some(0),
+            chores: BTreeSet::new(),
+            clients: BTreeMap::new(),
+            attended_until: None,
+            last_ticket: 0,
+            reads_begun: 0,
+            reads_ended: 0,
+        }
+    }
+
+    /// Takes a batch of [valid](super::validate) operations. Only an operation that is alone in its batch can wait.
+    pub fn submit(&mut self, batch: Batch, now: Timestamp) -> Ticket {
+        let mut task = Task { batch, ..Task::default() };
+        let wait_ms = match task.first() {
+            _ if task.batch.operations.len() > 1 => 0,
+            (_, Some(Kind::Take(take))) => take.wait_ms,
+            (_, Some(Kind::Events(list))) => list.wait_ms,
+            _ => 0,
+        };
+        task.until = later(millis(now), wait_ms.min(WAIT_MAX_MS));
+        self.push(task)
+    }
+
+    fn push(&mut self, task: Task) -> Ticket {
+        self.last_ticket += 1;
+        self.tasks.push_back(Task { ticket: self.last_ticket, ..task });
+        self.last_ticket
+    }
+
+    fn add_chore(&mut self, queue: &str, kind: Option<Kind>) {
+        if self.chores.insert(queue.to_owned()) {
+            let operations =
+                vec![Operation { queue: queue.to_owned(), kind, ..Operation::default() }];
+            self.push(Task {
+                batch: Batch { operations, ..Batch::default() },
+                is_chore: true,
+                ..Task::default()
+            });
+        }
+    }
+
+    /// When [`Self::wake`] has something to do, in milliseconds since the epoch.
+    pub(super) fn next_wake(&self) -> Option<i64> {
+        let expiry = self.next_expiry.filter(|_| !self.chores.contains(""));
+        [expiry, self.waits.first_time(), self.attended_until].into_iter().flatten().min()
+    }
+
+    /// Turns what has become due into tasks.
+    pub(super) fn wake(&mut self, now: Timestamp) {
+        let now = millis(now);
+        self.tasks.extend(std::iter::from_fn(|| self.waits.pop_due(now)));
+        if self.attended_until.take_if(|until| *until <= now).is_some() {
+            self.clients.clear();
+        }
+        if self.is_deleting || self.next_expiry.is_some_and(|at| at <= now) {
+            self.add_chore("", None);
+        }
+    }
+
+    /// Whether [`Self::advance`] has something to do, now that the commits up to `durable` are.
+    pub fn can_advance(&self, durable: u64) -> bool {
+        self.next_task().is_some() && self.rows.pending(durable) < PENDING_MAX
+    }
+
+    /// Whether it has tasks that wait for nothing but the store.
+    pub fn has_tasks(&self) -> bool {
+        !self.tasks.is_empty()
+    }
+
+    /// The batches of which an operation has been carried out, and another one not yet.
+    pub fn begun(&self) -> impl Iterator<Item = Ticket> {
+        self.tasks.iter().filter(|task| !task.outcomes.is_empty()).map(|task| task.ticket)
+    }
+
+    fn next_task(&self) -> Option<usize> {
+        self.tasks.iter().position(|task| task.needs_reads <= self.reads_ended)
+    }
+
+    /// Takes the results of [`Advanced::reads`], in their order.
+    pub fn rows_read(&mut self, results: Vec<FoundRows>) {
+        self.rows.end_read(results);
+        self.reads_ended += 1;
+    }
+
+    /// Carries out operations for about a millisecond. `commits` are the last durable one, and the one that gets the writes.
+    /// `is_gone` says whether the caller of a batch has disconnected.
+    pub fn advance(
+        &mut self,
+        now: &mut Now,
+        commits: (u64, u64),
+        is_gone: &dyn Fn(Ticket) -> bool,
+    ) -> Advanced {
+        self.rows.set_durable(commits.0);
+        self.rows.uses = 0;
+        let mut round =
+            Round { now, is_gone, events: BTreeMap::new(), advanced: Advanced::default() };
+        let mut first_has_moved = false;
+        loop {
+            while self.rows.uses < ROUND_USES
+                && let Some(index) = self.next_task()
+            {
+                first_has_moved |= self.run_task(index, &mut round) && index == 0;
+            }
+            if round.events.is_empty() {
+                break;
+            }
+            self.write_events(&mut round);
+        }
+        // An operation may need several reads. The first task keeps what it has read, so that one always gets on.
+        if first_has_moved || self.tasks.front().is_none_or(|task| task.needs_reads == 0) {
+            self.rows.evict_if_full();
+        }
+        let reads = self.rows.begin_read();
+        self.reads_begun += u64::from(reads.is_some());
+        Advanced { writes: self.rows.write(commits.1), reads, ..round.advanced }
+    }
+
+    fn write_events(&mut self, round: &mut Round<'_>) {
+        for (queue, (keys, last, batch)) in std::mem::take(&mut round.events) {
+            self.rows.set(keys.events_to(last), Some(batch.encode_to_vec().into()));
+            self.tasks.extend(std::iter::from_fn(|| self.waits.pop(&queue, Awaited::Event)));
+        }
+        self.rows.keep();
+    }
+
+    /// Returns whether an operation has got all rows that it needs.
+    fn run_task(&mut self, index: usize, round: &mut Round<'_>) -> bool {
+        let Some(mut task) = self.tasks.remove(index) else { return false };
+        let before = task.outcomes.len();
+        let takes = matches!(task.first(), (_, Some(Kind::Take(take))) if take.wait_ms > 0);
+        // Nobody would work on the job.
+        let is_gone = takes && (round.is_gone)(task.ticket);
+        let pause = if is_gone { Pause::None } else { self.run_operations(&mut task, round) };
+        let has_moved = task.outcomes.len() > before || !matches!(pause, Pause::Missing);
+        task.needs_reads = 0;
+        match pause {
+            Pause::Missing => {
+                self.tasks.insert(index, Task { needs_reads: self.reads_begun + 1, ..task })
+            }
+            Pause::Waits(again_at) => self.waits.add(task, again_at),
+            Pause::None if !is_gone && task.outcomes.len() < task.batch.operations.len() => {
+                self.tasks.push_back(task)
+            }
+            Pause::None if task.is_chore => {
+                self.chores.remove(task.first().0);
+                if self.is_deleting && self.close_time.is_none() {
+                    self.add_chore("", None);
+                }
+            }
+            Pause::None => {
+                // Only the first worker that waits knows when the queue will have a job.
+                self.tasks
+                    .extend(takes.then(|| self.waits.pop(task.first().0, Awaited::Job)).flatten());
+                round.advanced.answers.push((task.ticket, task.outcomes));
+            }
+        }
+        has_moved
+    }
+
+    fn run_operations(&mut self, task: &mut Task, round: &mut Round<'_>) -> Pause {
+        let Task { batch, outcomes, .. } = task;
+        let uses_session = |operation: &Operation| {
+            !batch.session.is_empty() && operation.kind.as_ref().is_some_and(needs_receipt)
+        };
+        let none = Operation::default();
+        let mut session = None;
+        if batch.operations.iter().any(uses_session) {
+            match self.transact(batch, &none, round, |transaction| transaction.open_session(batch))
+            {
+                Err(Stop::Missing) => return Pause::Missing,
+                // A damaged session must not keep its caller from all further work.
+                opened => session = Some(opened.map(|(session, _)| session).unwrap_or_default()),
+            }
+        }
+        let (mut pause, mut has_written, mut has_receipts) = (Pause::None, false, false);
+        while let Some(operation) = batch.operations.get(outcomes.len()) {
+            let session = session.as_mut().filter(|_| uses_session(operation));
+            let mut again_at = None;
+            let decided = self.decide(batch, operation, session.as_deref(), round, &mut again_at);
+            let outcome = match decided {
+                Ok((outcome, writes)) => {
+                    has_written |= writes == Writes::Some;
+                    if let Some(session) = session.filter(|_| writes == Writes::Some) {
+                        session.remember(operation.number, &outcome);
+                        has_receipts = true;
+                    }
+                    Outcome { kind: Some(outcome) }
+                }
+                Err(Stop::Refused(refusal)) => refusal.into(),
+                Err(Stop::Missing) => {
+                    self.read_ahead(batch, outcomes.len(), round);
+                    pause = Pause::Missing;
+                    break;
+                }
+            };
+            if millis(round.now.time) < task.until && is_empty(&outcome) {
+                if let (Some(Kind::Events(list)), Some(outcome::Kind::Events(found))) =
+                    (&mut batch.operations[0].kind, outcome.kind)
+                {
+                    list.after = Some(found.last_id);
+                }
+                return Pause::Waits(
+                    again_at.unwrap_or(task.until).min(task.until).max(millis(round.now.time) + 1),
+                );
+            }
+            outcomes.push(outcome);
+            if self.rows.uses >= ROUND_USES {
+                break;
+            }
+        }
+        if let Some(session) = session.filter(|_| has_receipts) {
+            let saved =
+                self.transact(batch, &none, round, |transaction| transaction.save_session(session));
+            debug_assert!(saved.is_ok(), "it only needs the rows that its opening has read");
+        }
+        round.advanced.writers.extend(has_written.then_some(task.ticket));
+        pause
+    }
+
+    fn decide(
+        &mut self,
+        batch: &Batch,
+        operation: &Operation,
+        session: Option<&Session>,
+        round: &mut Round<'_>,
+        again_at: &mut Option<i64>,
+    ) -> Decided<(outcome::Kind, Writes)> {
+        let done = outcome::Kind::Done(Nothing {});
+        match &operation.kind {
+            None if self.is_deleting => {
+                let (has_removed, writes) =
+                    self.transact(batch, operation, round, |transaction| {
+                        transaction.remove_some()
+                    })?;
+                self.close_time = (!has_removed).then_some(round.now.time);
+                return Ok((done, writes));
+            }
+            _ if self.is_deleting => {
+                return Err(Refusal::invalid("the namespace is being deleted").into());
+            }
+            Some(Kind::EndWait(end)) => {
+                self.end_wait(&operation.queue, &end.token, round);
+                return Ok((done, Writes::None));
+            }
+            Some(Kind::Clients(_)) => {
+                return Ok((
+                    self.clients_of(&operation.queue, millis(round.now.time)),
+                    Writes::None,
+                ));
+            }
+            Some(Kind::Attend(attend)) => {
+                self.attend(
+                    &operation.queue,
+                    attend.client.clone().unwrap_or_default(),
+                    attend.leaves,
+                    millis(round.now.time),
+                );
+            }
+            _ => {}
+        }
+        let mut is_repeat = false;
+        let decided = self.transact(batch, operation, round, |transaction| {
+            let recalled =
+                session.map(|session| transaction.recall(session)).transpose()?.flatten();
+            is_repeat = recalled.is_some();
+            let outcome = recalled.map_or_else(|| transaction.carry_out(), Ok);
+            *again_at = transaction.again_at;
+            outcome
+        });
+        if let (None, Err(Stop::Refused(_))) = (&operation.kind, &decided) {
+            // A damaged row would be found again at once.
+            self.next_expiry = Some(millis(round.now.time) + 60_000);
+        }
+        decided.map(|(outcome, writes)| (outcome, if is_repeat { Writes::None } else { writes }))
+    }
+
+    /// Runs a transaction, and keeps its changes if it succeeds.
+    fn transact<T>(
+        &mut self,
+        batch: &Batch,
+        operation: &Operation,
+        round: &mut Round<'_>,
+        act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
+    ) -> Decided<(T, Writes)> {
+        let time = self.times(batch, round.now);
+        let mut transaction =
+            Transaction::new(&mut self.rows, time, round.now, &batch.session, operation);
+        // A transaction changes nothing but rows, so one that panics is undone like any other. The panic hook has logged it.
+        let result = match catch_unwind(AssertUnwindSafe(|| act(&mut transaction))) {
+            Ok(Ok(result)) => result,
+            failed => {
+                self.rows.undo();
+                return Err(failed.ok().and_then(Result::err).unwrap_or(Refusal::Panicked.into()));
+            }
+        };
+        self.next_expiry = transaction.next_expiry.unwrap_or(self.next_expiry);
+        let queues = transaction.finish();
+        let writes = if self.rows.is_changed() { Writes::Some } else { Writes::None };
+        self.rows.keep();
+        queues.into_iter().for_each(|queue| self.changed(queue, round));
+        Ok((result, writes))
+    }
+
+    fn times(&self, batch: &Batch, now: &Now) -> Times {
+        let now = millis(now.time);
+        Times { now, of_jobs: batch.now.unwrap_or(now), server_back: millis(self.server_back) }
+    }
+
+    /// Tries the operations behind one that has missed a row, and undoes them. So one read gets the rows of all.
+    fn read_ahead(&mut self, batch: &Batch, missed: usize, round: &mut Round<'_>) {
+        let time = self.times(batch, round.now);
+        // Workers read ahead by themselves.
+        let is_add = |operation: &&Operation| matches!(operation.kind, Some(Kind::Add(_)));
+        for operation in batch.operations[missed..].iter().take_while(is_add).skip(1) {
+            let mut transaction = Transaction::new(&mut self.rows, time, round.now, "", operation);
+            drop(catch_unwind(AssertUnwindSafe(|| transaction.carry_out())));
+            self.rows.undo();
+        }
+    }
+
+    fn changed(&mut self, queue: OpenQueue, round: &mut Round<'_>) {
+        let OpenQueue { name, head, events, is_removed, .. } = queue;
+        if is_removed {
+            round.events.remove(&name);
+            return;
+        }
+        // If that worker gets a job, the queue changes again, and it is the next one's turn.
+        self.tasks.extend(self.waits.pop(&name, Awaited::Job));
+        let keep = events_max(&head.settings);
+        if head.events > keep.saturating_add(keep / 8) && !events.is_empty() {
+            self.add_chore(&name, Some(Kind::TrimEvents(TrimEvents { keep })));
+        }
+        if !events.is_empty() {
+            let new = || (Keys(head.number), head.last_event, EventBatch::default());
+            let (_, last, batch) = round.events.entry(name).or_insert_with(new);
+            *last = head.last_event;
+            batch.events.extend(events);
+        }
+    }
+
+    fn end_wait(&mut self, queue: &str, token: &str, round: &mut Round<'_>) {
+        self.tasks.iter_mut().filter(|task| task.takes_with(token)).for_each(|task| task.until = 0);
+        if let Some(task) = self.waits.pop_taker(queue, token) {
+            let nothing = Outcome { kind: Some(outcome::Kind::Taken(Default::default())) };
+            round.advanced.answers.push((task.ticket, vec![nothing]));
+            self.tasks.extend(self.waits.pop(queue, Awaited::Job));
+        }
+    }
+
+    fn attend(&mut self, queue: &str, client: Client, leaves: bool, now: i64) {
+        let (key, until) = ((queue.to_owned(), client.id.clone()), now + ATTENDANCE_MS);
+        if self.clients.remove(&key).is_none() && self.clients.len().is_multiple_of(64) {
+            self.clients.retain(|_, (until, _)| now < *until);
+        }
+        if !leaves && self.clients.len() < CLIENTS_MAX {
+            self.clients.insert(key, (until, client));
+            self.attended_until = Some(until);
+        }
+    }
+
+    fn clients_of(&self, queue: &str, now: i64) -> outcome::Kind {
+        let from = self.clients.range((queue.to_owned(), String::new())..);
+        let of_queue = from.take_while(|((name, _), _)| name == queue);
+        let present =
+            of_queue.filter(|(_, (until, _))| now < *until).map(|(_, (_, client))| client.clone());
+        outcome::Kind::Clients(Clients { clients: present.collect() })
+    }
+}
+
+/// Whether a transaction has changed rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Writes {
+    None,
+    Some,
+}
+
+/// Whether an operation that may wait has found nothing.
+fn is_empty(outcome: &Outcome) -> bool {
+    match &outcome.kind {
+        Some(outcome::Kind::Taken(taken)) => taken.jobs.is_empty(),
+        Some(outcome::Kind::Events(events)) => events.events.is_empty(),
+        _ => false,
+    }
+}

@@ -1,0 +1,161 @@
+//! Neither the cache, nor a late store, nor a crash may change an outcome. Two sets do the same random work. One of them gets each
+//! operation alone from a prompt store, and the other one gets all that can go wrong.
+
+use serde_json::{Value, json};
+
+use super::world::{World, operation};
+use crate::jobs::api::{Batch, Operation};
+use crate::tests::random::Random;
+
+const QUEUES: [&str; 2] = ["a", "b"];
+const STATES: [&str; 7] =
+    ["waiting", "prioritized", "delayed", "waiting-children", "active", "completed", "failed"];
+
+struct Work {
+    random: Random,
+    /// The queues and ids of jobs that were taken.
+    taken: Vec<(String, Value)>,
+}
+
+impl Work {
+    fn below(&mut self, count: u64) -> u64 {
+        self.random.below(count as usize) as u64
+    }
+
+    fn id(&mut self) -> String {
+        format!("j{}", self.below(12))
+    }
+
+    fn queue(&mut self) -> &'static str {
+        QUEUES[self.below(2) as usize]
+    }
+
+    fn job(&mut self) -> Value {
+        let mut job =
+            json!({"data": "x".repeat(self.below(300) as usize), "attempts": self.below(3)});
+        for _ in 0..self.below(3) {
+            let on_failure =
+                ["wait", "fail", "continue", "ignore", "forget"][self.below(5) as usize];
+            let (name, value) = match self.below(9) {
+                0 | 1 => ("id", json!(self.id())),
+                2 => ("delayMs", json!(self.below(3000))),
+                3 => ("priority", json!(self.below(4))),
+                4 => ("lifo", json!(true)),
+                5 => ("group", json!(self.below(3).to_string())),
+                6 => ("keepCompleted", json!({"count": self.below(3)})),
+                7 => ("deduplication", json!({"id": self.id(), "ttlMs": self.below(2) * 2000})),
+                _ => (
+                    "parent",
+                    json!({"queue": self.queue(), "id": self.id(), "onFailure": on_failure}),
+                ),
+            };
+            job[name] = value;
+        }
+        job
+    }
+
+    fn next(&mut self) -> String {
+        let (mut queue, mut id) = (self.queue().to_owned(), json!(self.id()));
+        let choice = self.below(40);
+        if (10..20).contains(&choice) && !self.taken.is_empty() {
+            let index = self.below(self.taken.len() as u64) as usize;
+            (queue, id) = self.taken.swap_remove(index);
+        }
+        let (name, arguments) = match choice {
+            0..7 => ("add", self.job()),
+            7 => ("add", json!({"id": id, "waitsForChildren": true})),
+            8 | 9 => (
+                "addMany",
+                json!({"jobs": Vec::from_iter((0..self.below(12)).map(|_| self.job()))}),
+            ),
+            10..15 => ("complete", json!({"id": id, "token": "t", "result": 1})),
+            15..17 => ("fail", json!({"id": id, "token": "t", "error": "no"})),
+            17 => ("postpone", json!({"id": id, "token": "t", "delayMs": 500})),
+            18 => ("release", json!({"id": id, "token": "t"})),
+            19 => ("awaitChildren", json!({"id": id, "token": "t"})),
+            20..31 => (
+                "take",
+                json!({"token": "t", "count": self.below(4), "lockMs": 5000, "groupLimits": {"concurrency": 2}}),
+            ),
+            31 => ("remove", json!({"id": id})),
+            32 => ("retry", json!({"id": id})),
+            33 => ("changePriority", json!({"id": id, "priority": self.below(3)})),
+            34 => ("log", json!({"id": id, "line": "l", "keep": 2})),
+            35 => ("clean", json!({"state": STATES[self.below(7) as usize], "limit": 2})),
+            36 => ("upsertScheduler", json!({"id": "s", "everyMs": 4000, "job": {}})),
+            37 => ("retryAll", json!({})),
+            38 => ("promoteAll", json!({})),
+            _ => (["drain", "obliterate", "recoverStalled"][self.below(3) as usize], json!({})),
+        };
+        format!("{queue} {name} {arguments}")
+    }
+}
+
+fn run(seed: u64) {
+    let mut work = Work { random: Random(seed), taken: Vec::new() };
+    let (mut calm, mut rough) = (World::new(), World::new());
+    rough.delays = Some(Random(!seed));
+    let mut confirmed = 0;
+    for _ in 0..120 {
+        // An operation that has changed nothing has no receipt, so only one that is alone must have the same outcome again.
+        let crashes = work.below(4) == 0;
+        let texts =
+            Vec::from_iter((0..if crashes { 1 } else { 1 + work.below(6) }).map(|_| work.next()));
+        let expected = Vec::from_iter(texts.iter().map(|text| calm.call(text)));
+        let numbered = |(number, text): (u64, &String)| Operation { number, ..operation(text) };
+        let operations = (confirmed + 1..).zip(&texts).map(numbered).collect();
+        let mut batch = Batch { operations, session: "s".to_owned(), confirmed, now: None };
+        if crashes {
+            rough.submit(batch.clone());
+            (0..work.below(30)).for_each(|_| rough.step());
+            rough.crash();
+            batch.operations[0].is_repeat = true;
+        }
+        let ticket = rough.submit(batch);
+        rough.settle();
+        assert_eq!(rough.answer(ticket).unwrap(), expected, "seed {seed}: {texts:#?}");
+        for (text, outcome) in texts.iter().zip(&expected) {
+            assert_ne!(outcome["code"], "internal", "seed {seed}: {text}");
+            let jobs = outcome["jobs"].as_array().into_iter().flatten();
+            work.taken.extend(jobs.map(|job| (text[..1].to_owned(), job["id"].clone())));
+        }
+        confirmed += texts.len() as u64;
+        let millis = work.below(400);
+        calm.pass(millis);
+        rough.pass(millis);
+    }
+    for queue in QUEUES {
+        let counts = rough.call(&format!("{queue} describe"))["counts"].take();
+        for state in STATES {
+            let list = format!(r#"{queue} list {{"state": "{state}", "limit": 1000}}"#);
+            let jobs = rough.call(&list)["jobs"].take();
+            assert_eq!(jobs, calm.call(&list)["jobs"], "seed {seed}");
+            assert_eq!(
+                counts[state.replace("-c", "C")],
+                jobs.as_array().unwrap().len(),
+                "seed {seed}: {state}"
+            );
+        }
+    }
+    for queue in QUEUES {
+        let mut arguments = json!({"force": true});
+        while let Some(cursor) =
+            rough.call(&format!("{queue} obliterate {arguments}")).get("cursor")
+        {
+            arguments["cursor"] = cursor.clone();
+        }
+    }
+    (0..100).for_each(|_| rough.pass(3_600_000));
+    assert_eq!(
+        rough.stored.len(),
+        1,
+        "seed {seed} has left more than the head of the set: {:?}",
+        rough.stored
+    );
+}
+
+#[test]
+fn outcomes_do_not_depend_on_the_cache_or_on_crashes() {
+    let count = std::env::var("SEEDS").map_or(20, |count| count.parse().unwrap());
+    (0..count).for_each(run);
+}

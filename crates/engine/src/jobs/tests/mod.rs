@@ -1,0 +1,5 @@
+//! Tests of queue sets. The rules that BullMQ has, too, are tested through its API, in `clients/bullmq`.
+
+mod cache;
+mod rules;
+mod world;

@@ -1,0 +1,118 @@
+//! What BullMQ's API cannot reach, or does not have.
+
+use serde_json::Value;
+
+use super::world::World;
+
+const WAIT: &str = r#"q take {"token": "t", "waitMs": 60000}"#;
+
+fn ids(outcome: &Value) -> String {
+    Vec::from_iter(
+        outcome["jobs"].as_array().unwrap().iter().map(|job| job["id"].as_str().unwrap()),
+    )
+    .join(" ")
+}
+
+fn add_to_groups(world: &mut World, ids: &str) {
+    for id in ids.split(' ') {
+        world.call(&format!(r#"q add {{"id": "{id}", "group": "{}"}}"#, &id[..1]));
+    }
+}
+
+#[test]
+fn a_waiting_worker_gets_its_job_with_the_commit_that_adds_it() {
+    let mut world = World::new();
+    let [gone, first, second, third] = [(); 4].map(|()| world.begin(WAIT));
+    world.gone.insert(gone);
+    // For the first job, the set must read rows.
+    world.call("q add");
+    let before = world.commits();
+    world.call("q add");
+    assert_eq!(world.commits(), before + 1);
+    assert_eq!([first, second].map(|ticket| ids(&world.answer(ticket).unwrap()[0])), ["1", "2"]);
+    assert!(world.answer(third).is_none());
+}
+
+#[test]
+fn a_waiting_worker_gets_a_delayed_job_and_a_stalled_one_in_time() {
+    let mut world = World::new();
+    world.call(r#"q add {"delayMs": 1000}"#);
+    for millis in [1000, 30_000] {
+        let ticket = world.begin(WAIT);
+        world.pass(millis - 1);
+        assert!(world.answer(ticket).is_none());
+        world.pass(1);
+        assert_eq!(ids(&world.answer(ticket).unwrap()[0]), "1");
+    }
+}
+
+#[test]
+fn groups_take_turns_within_their_limits() {
+    let mut world = World::new();
+    add_to_groups(&mut world, "a1 a2 a3 b1 b2 b3 c1 c2 c3");
+    world.call(r#"q configureGroup {"id": "b", "limits": {"concurrency": 1}}"#);
+    world.call(
+        r#"q configureGroup {"id": "c", "limits": {"rateLimit": {"max": 2, "durationMs": 1000}}}"#,
+    );
+    let take = r#"q take {"token": "t", "count": 10}"#;
+    assert_eq!(ids(&world.call(take)), "a1 b1 c1 a2 c2 a3");
+    world.call(r#"q complete {"id": "b1"}"#);
+    assert_eq!(ids(&world.call(take)), "b2");
+    world.pass(1000);
+    assert_eq!(ids(&world.call(take)), "c3");
+}
+
+#[test]
+fn a_full_group_refuses_all_jobs_of_the_call() {
+    let mut world = World::new();
+    add_to_groups(&mut world, "a1 a2");
+    let before = world.stored.clone();
+    let refusal = world.call(r#"q addMany {"jobs": [{}, {"group": "a", "groupSizeMax": 2}]}"#);
+    assert_eq!(refusal["code"], "group-full");
+    assert_eq!(world.stored, before);
+}
+
+#[test]
+fn a_batch_waits_for_its_minimum_but_not_for_ever() {
+    let mut world = World::new();
+    let take =
+        r#"q take {"token": "t", "waitMs": 60000, "count": 3, "countMin": 2, "gatherMs": 500}"#;
+    let ticket = world.begin(take);
+    world.call("q add");
+    assert!(world.answer(ticket).is_none());
+    world.call(r#"q addMany {"jobs": [{}, {}, {}]}"#);
+    assert_eq!(ids(&world.answer(ticket).unwrap()[0]), "1 2 3");
+    let ticket = world.begin(take);
+    assert!(world.answer(ticket).is_none());
+    world.pass(500);
+    assert_eq!(ids(&world.answer(ticket).unwrap()[0]), "4");
+}
+
+#[test]
+fn the_server_retries_with_backoff_for_a_worker_that_does_not_decide() {
+    let mut world = World::new();
+    world.call(r#"q add {"attempts": 3, "backoff": {"delayMs": 100, "exponential": true}}"#);
+    for (state, delay) in [("delayed", 100), ("delayed", 200), ("failed", 0)] {
+        assert_eq!(ids(&world.call(r#"q take {"token": "t"}"#)), "1");
+        assert_eq!(
+            world.call(r#"q fail {"id": "1", "token": "t", "error": "no"}"#)["state"],
+            state
+        );
+        assert_eq!(world.call(r#"q get {"ids": ["1"]}"#)["jobs"][0]["delayMs"], delay);
+        world.pass(delay);
+    }
+}
+
+#[test]
+fn the_server_advances_a_scheduler_and_leaves_out_times_that_have_passed() {
+    let mut world = World::new();
+    world.call(r#"q upsertScheduler {"id": "s", "pattern": "0 * * * *", "limit": 3, "job": {}}"#);
+    let mut hours = Vec::new();
+    for passing in [1, 5, 1, 1] {
+        world.pass(passing * 3_600_000);
+        let taken = world.call(r#"q take {"token": "t", "lockMs": 100000000}"#);
+        let time = ids(&taken).strip_prefix("repeat:s:").map(|time| time.parse::<u64>().unwrap());
+        hours.extend(time.map(|time| time / 3_600_000 % 24));
+    }
+    assert_eq!(hours, [1, 2, 7]);
+}

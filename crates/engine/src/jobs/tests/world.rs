@@ -1,0 +1,191 @@
+//! A set with a store around it. Operations and outcomes are the JSON of the protocol.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde_json::Value;
+use uuid::Uuid;
+
+use crate::ids::Now;
+use crate::jobs::api::{Batch, Operation, Outcome};
+use crate::jobs::read::read;
+use crate::jobs::{Class, FoundRows, RowQuery, State, Ticket, validate};
+use crate::limits::Limits;
+use crate::tests::random::Random;
+use crate::time::Timestamp;
+
+type Rows = BTreeMap<Bytes, Bytes>;
+
+struct Commit {
+    writes: Vec<(Bytes, Option<Bytes>)>,
+    answers: Vec<(Ticket, Vec<Outcome>)>,
+}
+
+pub(super) struct World {
+    set: State,
+    pub(super) stored: Rows,
+    time: Timestamp,
+    durable: u64,
+    commits: VecDeque<Commit>,
+    /// The store has read them already, and the answer is on its way.
+    found: Option<Vec<FoundRows>>,
+    answers: BTreeMap<Ticket, Vec<Outcome>>,
+    pub(super) gone: BTreeSet<Ticket>,
+    /// With it, the store is late at random.
+    pub(super) delays: Option<Random>,
+}
+
+/// `text` has the queue, the operation and its arguments: `emails add {"name": "a"}`.
+pub(super) fn operation(text: &str) -> Operation {
+    let mut words = text.splitn(3, ' ');
+    let (queue, name, arguments) =
+        (words.next().unwrap(), words.next().unwrap(), words.next().unwrap_or("{}"));
+    let kind = serde_json::from_str(&format!(r#"{{"{name}":{arguments}}}"#)).unwrap();
+    let operation = Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
+    validate(&operation, "{}", &Limits::default()).unwrap();
+    operation
+}
+
+fn new_set() -> State {
+    State::new("{}".into(), Uuid::nil(), Uuid::nil(), Timestamp(0))
+}
+
+fn json(outcome: &Outcome) -> Value {
+    serde_json::from_str(&serde_json::to_string(&outcome.kind).unwrap()).unwrap()
+}
+
+fn find(stored: &Rows, query: &RowQuery) -> FoundRows {
+    let rows = |range: &std::ops::Range<Bytes>| {
+        let mut all =
+            if range.is_empty() { Vec::new() } else { Vec::from_iter(stored.range(range.clone())) };
+        if query.reverse {
+            all.reverse();
+        }
+        let wanted = all.into_iter().skip(query.skip as usize).take(query.count_max);
+        wanted.map(|(key, value)| (key.clone(), value.clone())).collect()
+    };
+    query.ranges.iter().map(rows).collect()
+}
+
+impl World {
+    pub(super) fn new() -> Self {
+        Self {
+            set: new_set(),
+            stored: Rows::new(),
+            time: Timestamp(1_767_225_600_000_000_000),
+            durable: 0,
+            commits: VecDeque::new(),
+            found: None,
+            answers: BTreeMap::new(),
+            gone: BTreeSet::new(),
+            delays: None,
+        }
+    }
+
+    /// How many commits the store has made.
+    pub(super) fn commits(&self) -> u64 {
+        self.durable
+    }
+
+    pub(super) fn submit(&mut self, batch: Batch) -> Ticket {
+        self.set.submit(batch, self.time)
+    }
+
+    pub(super) fn begin(&mut self, text: &str) -> Ticket {
+        let ticket = self.submit(Batch { operations: vec![operation(text)], ..Batch::default() });
+        self.settle();
+        ticket
+    }
+
+    pub(super) fn call(&mut self, text: &str) -> Value {
+        let (operation, mut found) = (operation(text), Vec::new());
+        while operation.kind.as_ref().map(Class::of) == Some(Class::Read) {
+            match read(&operation, &found, self.time) {
+                Ok(outcome) => return json(&outcome),
+                Err(query) => found.push(find(&self.stored, &query)),
+            }
+        }
+        let ticket = self.begin(text);
+        self.answer(ticket).unwrap().remove(0)
+    }
+
+    pub(super) fn answer(&mut self, ticket: Ticket) -> Option<Vec<Value>> {
+        Some(self.answers.remove(&ticket)?.iter().map(json).collect())
+    }
+
+    pub(super) fn pass(&mut self, millis: u64) {
+        self.time = self.time.after(Duration::from_millis(millis));
+        self.set.handle(false, self.time);
+        self.settle();
+    }
+
+    /// Loses all that is not durable.
+    pub(super) fn crash(&mut self) {
+        (self.set, self.found) = (new_set(), None);
+        self.commits.clear();
+        self.answers.clear();
+    }
+
+    pub(super) fn settle(&mut self) {
+        for _ in 0..100_000 {
+            if !self.set.has_tasks() && self.commits.is_empty() && self.found.is_none() {
+                return;
+            }
+            self.step();
+        }
+        panic!("the set does not come to rest");
+    }
+
+    /// One round of the shard.
+    pub(super) fn step(&mut self) {
+        if self.set.can_advance(self.durable) {
+            let mut now = Now {
+                time: self.time,
+                ahead: Duration::ZERO,
+                set_back_to: Timestamp::MIN,
+                seed: 1,
+                task_id: 0,
+            };
+            let next = self.durable + self.commits.len() as u64 + 1;
+            let advanced = self
+                .set
+                .advance(&mut now, (self.durable, next), &|ticket| self.gone.contains(&ticket));
+            if !advanced.writes.is_empty() {
+                self.commits.push_back(Commit { writes: advanced.writes, answers: Vec::new() });
+            }
+            match self.commits.back_mut() {
+                Some(last) => last.answers.extend(advanced.answers),
+                None => self.answers.extend(advanced.answers),
+            }
+            if let Some(queries) = advanced.reads {
+                assert!(
+                    self.found
+                        .replace(queries.iter().map(|query| find(&self.stored, query)).collect())
+                        .is_none()
+                );
+            }
+        }
+        if self.is_in_time()
+            && let Some(commit) = self.commits.pop_front()
+        {
+            for (key, value) in commit.writes {
+                drop(match value {
+                    Some(value) => self.stored.insert(key, value),
+                    None => self.stored.remove(&key),
+                });
+            }
+            self.durable += 1;
+            self.answers.extend(commit.answers);
+        }
+        if self.is_in_time()
+            && let Some(found) = self.found.take()
+        {
+            self.set.rows_read(found);
+        }
+    }
+
+    fn is_in_time(&mut self) -> bool {
+        self.delays.as_mut().is_none_or(|random| random.below(3) == 0)
+    }
+}

@@ -1,0 +1,267 @@
+//! Checks an operation before a set gets it, so that the rules can rely on its values (docs/jobs.md#limits).
+
+use std::collections::BTreeSet;
+
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{
+    self as api, JobState, Json, NewJob, Operation, RateLimit, Scheduler, Take,
+};
+use serde::de::IgnoredAny;
+
+use super::operations::{cron_of, event_id};
+use super::refusal::Refusal;
+use super::{keys, set_of};
+use crate::limits::Limits;
+
+/// Bytes of names, ids and tokens. They are parts of keys, which may have 2,000 bytes.
+const NAME_MAX: usize = 1000;
+const PRIORITY_MAX: u32 = 1 << 21;
+const ADDED_MAX: usize = 10_000;
+const QUEUES_MAX: usize = 100;
+/// How many jobs an operation may take, or name by their ids.
+const NAMED_MAX: usize = 1000;
+/// For times and durations in milliseconds: the largest integer of JavaScript.
+const MILLIS_MAX: u64 = (1 << 53) - 1;
+const METRICS_MINUTES_MAX: u32 = 366 * 24 * 60;
+
+type Checked = Result<(), Refusal>;
+
+/// `set` is the id of the set that gets the operation.
+///
+/// # Errors
+/// The first rule that the operation breaks.
+pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
+    let check = Check { set, json_max: limits.blob_size_error };
+    check.queue(&operation.queue)?;
+    match operation
+        .kind
+        .as_ref()
+        .ok_or_else(|| Refusal::invalid("this server does not know the operation"))?
+    {
+        Kind::Add(job) => check.new_job(job),
+        Kind::AddMany(many) => {
+            at_most("jobs", many.jobs.len(), ADDED_MAX)?;
+            let queues = many
+                .jobs
+                .iter()
+                .flat_map(|job| job.queue.iter().chain(job.parent.iter().map(|it| &it.queue)));
+            at_most("queues", BTreeSet::from_iter(queues).len(), QUEUES_MAX)?;
+            many.jobs.iter().try_for_each(|job| check.new_job(job))
+        }
+        Kind::ChangeDelay(change) => millis("delayMs", change.delay_ms),
+        Kind::Postpone(postpone) => millis("delayMs", postpone.delay_ms),
+        Kind::ChangePriority(change) => priority(change.priority),
+        Kind::ChangeData(change) => check.json("the data", &change.data),
+        Kind::Progress(progress) => check.json("the progress", &progress.progress),
+        Kind::Log(log) => size("the line", log.line.len(), check.json_max),
+        Kind::Retry(api::Retry { state, .. }) | Kind::RetryAll(api::RetryAll { state, .. }) => {
+            let states = [JobState::Unspecified, JobState::Completed, JobState::Failed];
+            holds(states.map(i32::from).contains(state), "`state` must be completed or failed")
+        }
+        Kind::Metrics(metrics) => holds(
+            [JobState::Completed, JobState::Failed].contains(&metrics.state()),
+            "`state` must be completed or failed",
+        ),
+        Kind::Clean(clean) => holds(clean.state() != JobState::Unspecified, "`state` is missing"),
+        Kind::List(list) => holds(list.state() != JobState::Unspecified, "`state` is missing"),
+        Kind::Configure(configure) => configure.set.iter().try_for_each(|settings| {
+            rate_limit(settings.rate_limit)?;
+            rate_limit(settings.group_limits.and_then(|limits| limits.rate_limit))
+        }),
+        Kind::ConfigureGroup(group) => {
+            name("id", &group.id).and(rate_limit(group.limits.and_then(|it| it.rate_limit)))
+        }
+        Kind::HoldBack(hold) => {
+            optional_name("group", &hold.group).and(millis("durationMs", hold.duration_ms))
+        }
+        Kind::UpsertScheduler(scheduler) => check.scheduler(scheduler),
+        Kind::AdvanceScheduler(advance) => {
+            time("nextAt", advance.next_at).and(check.json("the options", &advance.options))
+        }
+        Kind::Publish(publish) => {
+            name("event", &publish.event).and(check.json("the data", &publish.data))
+        }
+        Kind::Take(it) => take(it),
+        Kind::Complete(complete) => {
+            check.json("the result", &complete.result)?;
+            end(complete.metrics_minutes, complete.next.as_ref())
+        }
+        Kind::Fail(fail) => {
+            check
+                .json("the options", &fail.options)
+                .and(millis("retryInMs", fail.retry_in_ms()))?;
+            end(fail.metrics_minutes, fail.next.as_ref())
+        }
+        Kind::AwaitChildren(wait) => {
+            wait.child.iter().try_for_each(|child| check.queue(&child.queue))
+        }
+        Kind::Extend(extend) => {
+            at_most("locks", extend.locks.len(), ADDED_MAX)
+                .and(millis("lockMs", extend.lock_ms))?;
+            extend.locks.iter().try_for_each(|lock| optional_name("newToken", &lock.new_token))
+        }
+        Kind::Get(get) => at_most("ids", get.ids.len(), NAMED_MAX),
+        Kind::Events(list) => list.after.as_deref().map(event_id).transpose().map(drop),
+        Kind::Attend(attend) => {
+            let client =
+                attend.client.as_ref().ok_or_else(|| Refusal::invalid("`client` is missing"))?;
+            name("id", &client.id).and(optional_name("name", &client.name))
+        }
+        _ => Ok(()),
+    }
+}
+
+struct Check<'c> {
+    set: &'c str,
+    json_max: usize,
+}
+
+impl Check<'_> {
+    fn queue(&self, queue: &str) -> Checked {
+        name("queue", queue)?;
+        if set_of(queue) == self.set {
+            return Ok(());
+        }
+        Err(Refusal::invalid(format!(
+            "the queue {queue} must have the tag {}, like the others of this call",
+            self.set
+        )))
+    }
+
+    fn json(&self, what: &str, json: &Option<Json>) -> Checked {
+        let Some(Json { text }) = json else { return Ok(()) };
+        size(what, text.len(), self.json_max)?;
+        serde_json::from_str::<IgnoredAny>(text)
+            .map(drop)
+            .map_err(|error| Refusal::invalid(format!("{what} is no JSON: {error}")))
+    }
+
+    fn new_job(&self, job: &NewJob) -> Checked {
+        size("`name`", job.name.len(), NAME_MAX)?;
+        self.json("the data", &job.data).map_err(|refusal| match refusal {
+            Refusal::TooLarge { size, max, .. } => {
+                Refusal::TooLarge { what: format!("the data of the job {:?}", job.name), size, max }
+            }
+            other => other,
+        })?;
+        self.json("the options", &job.options)?;
+        optional_name("id", &job.id).and(optional_name("group", &job.group))?;
+        holds(
+            job.id.as_deref().and_then(keys::number_in).is_none(),
+            "`id` must not be a number, because the queue gives those out",
+        )?;
+        priority(job.priority)
+            .and(millis("delayMs", job.delay_ms))
+            .and(time("addedAt", job.added_at))?;
+        holds(
+            job.backoff.is_none_or(|backoff| (0.0..=1.0).contains(&backoff.jitter)),
+            "`jitter` must be from 0 to 1",
+        )?;
+        if let Some(deduplication) = &job.deduplication {
+            name("deduplication.id", &deduplication.id)
+                .and(millis("ttlMs", deduplication.ttl_ms))?;
+            let changes_jobs = deduplication.replace || deduplication.keep_last_if_active;
+            holds(
+                job.parent.is_none() || !changes_jobs,
+                "a child cannot have `replace` or `keepLastIfActive`",
+            )?;
+        }
+        job.queue
+            .iter()
+            .chain(job.parent.iter().map(|parent| &parent.queue))
+            .try_for_each(|queue| self.queue(queue))
+    }
+
+    fn scheduler(&self, scheduler: &Scheduler) -> Checked {
+        // The ids of its jobs are longer.
+        name("id", &scheduler.id).and(size("`id`", scheduler.id.len(), NAME_MAX - 30))?;
+        holds(
+            scheduler.every_ms.is_some() != scheduler.pattern.is_some(),
+            "a scheduler needs either `everyMs` or `pattern`",
+        )?;
+        holds(scheduler.every_ms != Some(0), "`everyMs` must not be 0")?;
+        millis("everyMs", scheduler.every_ms()).and(millis("offsetMs", scheduler.offset_ms()))?;
+        time("startAt", scheduler.start_at)
+            .and(time("endAt", scheduler.end_at))
+            .and(time("nextAt", scheduler.next_at))?;
+        optional_name("pattern", &scheduler.pattern)
+            .and(optional_name("timeZone", &scheduler.time_zone))?;
+        self.json("the options", &scheduler.next_options)?;
+        cron_of(scheduler)?;
+        let job = scheduler.job.as_ref().ok_or_else(|| Refusal::invalid("`job` is missing"))?;
+        let is_plain = job.id.is_none()
+            && job.queue.is_none()
+            && job.parent.is_none()
+            && job.deduplication.is_none();
+        holds(
+            is_plain && job.added_at.is_none() && job.delay_ms == 0 && !job.waits_for_children,
+            "the job of a scheduler has no id, queue, time, delay, parent, children or deduplication",
+        )?;
+        self.new_job(job)
+    }
+}
+
+fn take(take: &Take) -> Checked {
+    name("token", &take.token).and(optional_name("worker", &take.worker))?;
+    at_most("jobs", take.count as usize, NAMED_MAX)?;
+    millis("lockMs", take.lock_ms)
+        .and(millis("graceMs", take.grace_ms))
+        .and(millis("gatherMs", take.gather_ms))?;
+    rate_limit(take.rate_limit)
+        .and(rate_limit(take.group_limits.and_then(|limits| limits.rate_limit)))
+}
+
+fn end(metrics_minutes: u32, next: Option<&Take>) -> Checked {
+    holds(metrics_minutes <= METRICS_MINUTES_MAX, "`metricsMinutes` must be at most a year")?;
+    next.map_or(Ok(()), take)
+}
+
+fn rate_limit(limit: Option<RateLimit>) -> Checked {
+    let Some(RateLimit { max, duration_ms }) = limit else { return Ok(()) };
+    holds(max > 0 && duration_ms > 0, "a rate limit needs `max` and `durationMs` above 0")
+        .and(millis("durationMs", duration_ms))
+}
+
+fn holds(rule: bool, message: &str) -> Checked {
+    if rule { Ok(()) } else { Err(Refusal::invalid(message)) }
+}
+
+fn size(what: &str, size: usize, max: usize) -> Checked {
+    if size <= max { Ok(()) } else { Err(Refusal::TooLarge { what: what.to_owned(), size, max }) }
+}
+
+fn at_most(what: &str, count: usize, max: usize) -> Checked {
+    if count <= max {
+        Ok(())
+    } else {
+        Err(Refusal::invalid(format!("one call may have {max} {what}, but this one has {count}")))
+    }
+}
+
+fn name(field: &str, name: &str) -> Checked {
+    if (1..=NAME_MAX).contains(&name.len()) {
+        Ok(())
+    } else {
+        Err(Refusal::invalid(format!("`{field}` must have 1 to {NAME_MAX} bytes")))
+    }
+}
+
+fn optional_name(field: &str, value: &Option<String>) -> Checked {
+    value.as_ref().map_or(Ok(()), |value| name(field, value))
+}
+
+fn priority(priority: u32) -> Checked {
+    holds(priority <= PRIORITY_MAX, "`priority` must be from 0 to 2097152")
+}
+
+fn millis(field: &str, millis: u64) -> Checked {
+    if millis <= MILLIS_MAX {
+        Ok(())
+    } else {
+        Err(Refusal::invalid(format!("`{field}` must be from 0 to {MILLIS_MAX}")))
+    }
+}
+
+fn time(field: &str, time: Option<i64>) -> Checked {
+    millis(field, time.unwrap_or(0).cast_unsigned())
+}

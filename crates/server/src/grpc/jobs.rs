@@ -1,0 +1,153 @@
+//! ChangeJobs, ProcessJobs, PollJobs and ReadJobs: batches of operations on job queues (docs/job-protocol.md#grpc).
+
+use std::sync::Arc;
+
+use engine::Namespace;
+use engine::jobs::api::{Batch, Operation, Outcome, Queues, operation, outcome};
+use engine::jobs::{self, Class};
+use engine::time::Timestamp;
+use proto::steadfast::api::v1::{self as own, JobsResponse};
+
+use super::{Call, Frontend};
+use crate::error::{CallError, WireError};
+use crate::peers::{Contact, JOBS_LEVEL};
+
+pub(crate) const OPERATIONS_MAX: usize = 1000;
+const SESSION_MAX: usize = 1000;
+/// The end of the year 2200, in milliseconds. Later times do not fit into a [`Timestamp`].
+const NOW_MAX: i64 = 7_289_654_400_000;
+
+type Answer = Result<JobsResponse, WireError>;
+
+pub(super) async fn change(
+    Call { frontend, request, namespace, .. }: Call<own::ChangeJobsRequest>,
+) -> Answer {
+    carry_out(&frontend, &namespace, request.batch, &[Class::Change, Class::Process]).await
+}
+
+pub(super) async fn process(
+    Call { frontend, request, namespace, .. }: Call<own::ProcessJobsRequest>,
+) -> Answer {
+    carry_out(&frontend, &namespace, request.batch, &[Class::Process]).await
+}
+
+pub(super) async fn poll(
+    Call { frontend, request, namespace, .. }: Call<own::PollJobsRequest>,
+) -> Answer {
+    until_stop(&frontend, carry_out(&frontend, &namespace, request.batch, &[Class::Poll])).await
+}
+
+pub(super) async fn read(
+    Call { frontend, request, namespace, .. }: Call<own::ReadJobsRequest>,
+) -> Answer {
+    until_stop(
+        &frontend,
+        carry_out(&frontend, &namespace, request.batch, &[Class::Watch, Class::Read]),
+    )
+    .await
+}
+
+/// A call that waits must not delay the stop of the server.
+async fn until_stop(frontend: &Frontend, answer: impl Future<Output = Answer>) -> Answer {
+    let mut stopping = frontend.stopping.clone();
+    tokio::select! {
+        biased;
+        answer = answer => answer,
+        Ok(_) = stopping.wait_for(|stopping| *stopping) => Err(CallError::stopping().into()),
+    }
+}
+
+async fn carry_out(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    batch: Option<Batch>,
+    allowed: &[Class],
+) -> Answer {
+    let mut batch = batch.unwrap_or_default();
+    check(&batch, allowed)?;
+    let (shards, first) = (&frontend.node.shards, &batch.operations[0]);
+    let now = || {
+        batch.now.map_or_else(|| frontend.node.clock.now(), |millis| Timestamp(millis * 1_000_000))
+    };
+    if let Some(operation::Kind::Queues(_)) = first.kind {
+        return Ok(JobsResponse {
+            outcomes: vec![list_queues(frontend, namespace, first, now()).await?],
+        });
+    }
+    let set = jobs::set_of(&first.queue).to_owned();
+    let refusals = Vec::from_iter(
+        batch
+            .operations
+            .iter()
+            .map(|operation| jobs::validate(operation, &set, &frontend.limits).err()),
+    );
+    let outcomes = if refusals.iter().all(Option::is_some) {
+        Vec::new()
+    } else if first.kind.as_ref().map(Class::of) == Some(Class::Read) {
+        vec![shards.read_jobs(namespace, &set, first, now()).await?]
+    } else {
+        check_nodes(frontend)?;
+        let mut refusals = refusals.iter();
+        batch.operations.retain(|_| refusals.next().is_some_and(Option::is_none));
+        shards.submit_jobs(namespace, &set, batch).await?
+    };
+    let mut outcomes = outcomes.into_iter();
+    let outcomes = refusals
+        .into_iter()
+        .filter_map(|refusal| refusal.map(Outcome::from).or_else(|| outcomes.next()));
+    Ok(JobsResponse { outcomes: outcomes.collect() })
+}
+
+fn check(batch: &Batch, allowed: &[Class]) -> Result<(), WireError> {
+    // Only changes share a commit. Anything else may wait, or have a large outcome.
+    let max = if allowed.contains(&Class::Process) { OPERATIONS_MAX } else { 1 };
+    let mut kinds = batch.operations.iter().filter_map(|operation| operation.kind.as_ref());
+    let mistake = if !(1..=max).contains(&batch.operations.len()) {
+        format!("a batch of this method must have from 1 to {max} operations")
+    } else if !kinds.all(|kind| allowed.contains(&Class::of(kind))) {
+        "an operation belongs to another method".to_owned()
+    } else if batch.session.len() > SESSION_MAX {
+        format!("the session has more than {SESSION_MAX} bytes")
+    } else if batch.now.is_some_and(|now| !(0..=NOW_MAX).contains(&now)) {
+        "`now` must be between the years 1970 and 2200".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(WireError::invalid(mistake))
+}
+
+/// An older node could get the shard of a set, and would not know what it is (docs/architecture.md#the-cluster).
+fn check_nodes(frontend: &Frontend) -> Result<(), WireError> {
+    let Some(peers) = &frontend.node.peers else { return Ok(()) };
+    let view = peers.view();
+    match view.members.iter().find(|member| Contact::of(member).is_below(JOBS_LEVEL)) {
+        Some(old) => Err(WireError::unavailable(format!(
+            "the node {} has no job queues yet; finish the upgrade",
+            old.name
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The next queues of all sets, by their names.
+async fn list_queues(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    operation: &Operation,
+    now: Timestamp,
+) -> Result<Outcome, WireError> {
+    let shards = &frontend.node.shards;
+    let mut all = Queues::default();
+    for set in shards.queue_sets(namespace.id).await? {
+        let page = match shards.read_jobs(namespace, &set, operation, now).await?.kind {
+            Some(outcome::Kind::Queues(page)) => page,
+            refusal => return Ok(Outcome { kind: refusal }),
+        };
+        // A set with further queues may have some before those of the other sets.
+        all.cursor = all.cursor.into_iter().chain(page.cursor).min();
+        all.queues.extend(page.queues);
+    }
+    all.queues.retain(|queue| all.cursor.as_ref().is_none_or(|last| queue.name <= *last));
+    all.queues.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(Outcome { kind: Some(outcome::Kind::Queues(all)) })
+}

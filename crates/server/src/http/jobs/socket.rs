@@ -1,0 +1,313 @@
+//! One WebSocket of the job protocol (docs/job-protocol.md#websocket).
+
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Extension;
+use axum::extract::{Path, Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use engine::jobs::Class;
+use engine::jobs::api::{Batch, Operation, Refusal, outcome};
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
+use hyper::upgrade::Upgraded;
+use hyper_util::rt::TokioIo;
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
+
+use super::call::{Client, invalid, kind_of, refusal_of};
+use super::pipeline::{Begun, Call, Pipeline};
+use super::refused;
+use crate::connections::{Connection, STOP_GRACE};
+use crate::grpc::{Caller, Frontend};
+use crate::http::api::forwarded;
+use crate::http::connection::Upgrade;
+use crate::{offload, wire};
+
+const PING_AFTER: Duration = Duration::from_secs(10);
+/// The server closes a connection after so many pings without any frame. A job may keep the client's only thread busy for a while.
+const SILENT_TICKS_MAX: u32 = 6;
+const WAITS_MAX: usize = 10_000;
+/// The library fills this buffer with zeros before each read.
+const READ_BYTES: usize = 16 << 10;
+/// What a call takes in memory besides its arguments.
+const CALL_BYTES: usize = 64;
+
+type Socket = WebSocketStream<TokioIo<Upgraded>>;
+type Outcomes = Vec<(u64, outcome::Kind)>;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Frame<'f> {
+    #[serde(default)]
+    confirmed: u64,
+    now: Option<i64>,
+    #[serde(borrow)]
+    calls: Vec<FrameCall<'f>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct FrameCall<'f> {
+    id: u64,
+    #[serde(default)]
+    queue: String,
+    #[serde(borrow)]
+    op: Cow<'f, str>,
+    #[serde(borrow)]
+    args: Option<&'f RawValue>,
+    #[serde(default)]
+    again: bool,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Answer<'a> {
+    Result { id: u64, result: &'a outcome::Kind },
+    Error { id: u64, error: &'a Refusal },
+}
+
+pub(super) async fn accept(
+    State(frontend): State<Arc<Frontend>>,
+    Extension(caller): Extension<Caller>,
+    Extension(upgrade): Extension<Upgrade>,
+    Path(namespace): Path<String>,
+    mut request: Request,
+) -> Response {
+    let metadata = frontend.identify(caller, &forwarded(request.headers()), Instant::now()).await;
+    let client = Client { frontend, metadata, namespace };
+    if let Err(error) = client.refuse_stranger() {
+        return refused(&refusal_of(&error));
+    }
+    let Some(response) = handshake(request.headers()) else {
+        let needed = [(header::SEC_WEBSOCKET_VERSION, "13")];
+        return (StatusCode::UPGRADE_REQUIRED, needed, "This path is for WebSockets.\n")
+            .into_response();
+    };
+    let mut parameters = request.uri().query().unwrap_or_default().split('&');
+    let session =
+        parameters.find_map(|pair| pair.strip_prefix("session=")).unwrap_or_default().to_owned();
+    let upgraded = hyper::upgrade::on(&mut request);
+    upgrade.then(move |connection| async move {
+        // The client may have disconnected.
+        let Ok(upgraded) = upgraded.await else { return };
+        let size = Some(wire::RECEIVE_MAX);
+        let config = WebSocketConfig::default()
+            .read_buffer_size(READ_BYTES)
+            .max_message_size(size)
+            .max_frame_size(size);
+        let socket =
+            Socket::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+        Session::new(&client, session, connection).run(socket).await;
+    });
+    response
+}
+
+/// The answer that RFC 6455 demands. The library's own would add a second library for cryptography.
+fn handshake(headers: &HeaderMap) -> Option<Response> {
+    const GUID: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+    let is = |name, value: &[u8]| {
+        headers.get(name).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(value))
+    };
+    let is_asked = is(header::UPGRADE, b"websocket") && is(header::SEC_WEBSOCKET_VERSION, b"13");
+    let key = headers.get(header::SEC_WEBSOCKET_KEY).filter(|_| is_asked)?;
+    let accept =
+        STANDARD.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, &[key.as_bytes(), GUID].concat()));
+    let headers = [
+        (header::CONNECTION, "upgrade"),
+        (header::UPGRADE, "websocket"),
+        (header::SEC_WEBSOCKET_ACCEPT, &accept),
+    ];
+    Some((StatusCode::SWITCHING_PROTOCOLS, headers).into_response())
+}
+
+struct Session<'c> {
+    client: &'c Client,
+    id: String,
+    connection: Arc<Connection>,
+    confirmed: u64,
+    pipeline: Pipeline,
+    batches: FuturesUnordered<BoxFuture<'c, (Begun, Outcomes)>>,
+    /// Calls that may wait for a job or an event. They begin at once.
+    waits: FuturesUnordered<BoxFuture<'c, Outcomes>>,
+    outcomes: Outcomes,
+}
+
+fn closing(code: CloseCode, reason: &str) -> Option<CloseFrame> {
+    /// The protocol allows no more.
+    const REASON_MAX: usize = 123;
+    Some(CloseFrame { code, reason: reason[..reason.floor_char_boundary(REASON_MAX)].into() })
+}
+
+impl<'c> Session<'c> {
+    fn new(client: &'c Client, id: String, connection: Arc<Connection>) -> Self {
+        let (batches, waits) = (FuturesUnordered::new(), FuturesUnordered::new());
+        Self {
+            client,
+            id,
+            connection,
+            confirmed: 0,
+            pipeline: Pipeline::default(),
+            batches,
+            waits,
+            outcomes: Vec::new(),
+        }
+    }
+
+    async fn run(mut self, mut socket: Socket) {
+        let frame = self.serve(&mut socket).await;
+        self.waits.clear();
+        let end = async {
+            // It may be gone. Otherwise it sends its open calls again on its next connection.
+            let _ = socket.close(frame).await;
+            // A producer may exit without waiting for its answers.
+            while let Some((begun, _)) = self.batches.next().await {
+                self.pipeline.end(begun);
+                self.begin();
+            }
+        };
+        let _ = timeout(STOP_GRACE, end).await;
+    }
+
+    /// Returns why the server closes the connection, unless the client has.
+    async fn serve(&mut self, socket: &mut Socket) -> Option<CloseFrame> {
+        let frontend = &self.client.frontend;
+        let mut stopping = frontend.stopping.clone();
+        let mut stop = Box::pin(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
+        let mut pings = interval_at(Instant::now() + PING_AFTER, PING_AFTER);
+        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut silent_ticks = 0;
+        loop {
+            tokio::select! {
+                biased;
+                () = &mut stop => return closing(CloseCode::Restart, "the server stops"),
+                Some(outcomes) = self.waits.next() => self.outcomes.extend(outcomes),
+                Some((begun, outcomes)) = self.batches.next() => {
+                    self.pipeline.end(begun);
+                    self.outcomes.extend(outcomes);
+                }
+                message = socket.next(), if self.pipeline.has_room() => {
+                    silent_ticks = 0;
+                    match message? {
+                        Ok(Message::Text(text)) => {
+                            if let Err(error) = self.receive(text).await {
+                                return closing(CloseCode::Invalid, &error.to_string());
+                            }
+                        }
+                        Ok(Message::Binary(_)) => return closing(CloseCode::Unsupported, "frames must be text"),
+                        Ok(_) => {}
+                        Err(Error::Capacity(error)) => return closing(CloseCode::Size, &error.to_string()),
+                        Err(_) => return None,
+                    }
+                }
+                _ = pings.tick() => {
+                    // Its pong cannot arrive while the server does not read.
+                    silent_ticks += u32::from(self.pipeline.has_room());
+                    if silent_ticks > SILENT_TICKS_MAX {
+                        return closing(CloseCode::Away, "the client does not answer");
+                    }
+                    socket.send(Message::Ping(Default::default())).await.ok()?;
+                }
+            }
+            // The commit of an `add` may also have a job for a worker on this connection. One frame has both.
+            while let Some(Some(outcomes)) = self.waits.next().now_or_never() {
+                self.outcomes.extend(outcomes);
+            }
+            while let Some(Some((begun, outcomes))) = self.batches.next().now_or_never() {
+                self.pipeline.end(begun);
+                self.outcomes.extend(outcomes);
+            }
+            self.begin();
+            if !self.outcomes.is_empty() {
+                let is_denied = |(_, outcome): &(u64, _)| matches!(outcome, outcome::Kind::Refusal(it) if it.code == "permission-denied");
+                if self.outcomes.iter().any(is_denied) && self.client.is_unknown_now() {
+                    return closing(CloseCode::Policy, "the credential is no longer valid");
+                }
+                self.send(socket).await?;
+            }
+        }
+    }
+
+    async fn receive(&mut self, text: Utf8Bytes) -> Result<(), serde_json::Error> {
+        self.connection.turn().await;
+        let (confirmed, calls) = offload::JSON.run(text.len(), move || read_frame(&text)).await?;
+        self.confirmed = self.confirmed.max(confirmed);
+        for (id, call) in calls {
+            match call {
+                Ok(call) if !matches!(call.class(), Class::Poll | Class::Watch) => {
+                    self.pipeline.push(call)
+                }
+                Ok(call) if self.waits.len() < WAITS_MAX => {
+                    self.waits.push(self.call(vec![call]).boxed())
+                }
+                Ok(_) => self.outcomes.push((
+                    id,
+                    outcome::Kind::Refusal(invalid(format!(
+                        "a connection may have {WAITS_MAX} calls that wait"
+                    ))),
+                )),
+                Err(refusal) => self.outcomes.push((id, outcome::Kind::Refusal(refusal))),
+            }
+        }
+        Ok(())
+    }
+
+    fn begin(&mut self) {
+        for (begun, calls) in self.pipeline.begin() {
+            self.batches.push(self.call(calls).map(|outcomes| (begun, outcomes)).boxed());
+        }
+    }
+
+    fn call(&self, calls: Vec<Call>) -> impl Future<Output = Outcomes> + use<'c> {
+        let (client, now) = (self.client, calls.first().and_then(|first| first.now));
+        let ids = Vec::from_iter(calls.iter().map(|call| call.operation.number));
+        let operations = calls.into_iter().map(|call| call.operation).collect();
+        let batch = Batch { operations, session: self.id.clone(), confirmed: self.confirmed, now };
+        async move { ids.into_iter().zip(client.call(batch).await).collect() }
+    }
+
+    async fn send(&mut self, socket: &mut Socket) -> Option<()> {
+        let outcomes = std::mem::take(&mut self.outcomes);
+        let answers = outcomes.iter().map(|&(id, ref outcome)| match outcome {
+            outcome::Kind::Refusal(error) => Answer::Error { id, error },
+            result => Answer::Result { id, result },
+        });
+        let text = serde_json::to_string(&Vec::from_iter(answers));
+        let text = text
+            .inspect_err(
+                |error| tracing::error!(%error, "the outcomes of job operations are no JSON"),
+            )
+            .ok()?;
+        drop(outcomes);
+        let _held = self.connection.hold(None, text.len());
+        socket.send(Message::text(text)).await.ok()
+    }
+}
+
+/// What the client has confirmed, and the calls by their ids.
+type Calls = (u64, Vec<(u64, Result<Call, Refusal>)>);
+
+fn read_frame(text: &str) -> Result<Calls, serde_json::Error> {
+    let Frame { confirmed, now, calls } = serde_json::from_str(text)?;
+    let read = |FrameCall { id, queue, op, args, again }| {
+        let bytes = CALL_BYTES + queue.len() + args.map_or(0, |args| args.get().len());
+        let call = |kind| Call {
+            operation: Operation { queue, number: id, is_repeat: again, kind: Some(kind) },
+            now,
+            bytes,
+        };
+        (id, kind_of(&op, args).map(call))
+    };
+    Ok((confirmed, calls.into_iter().map(read).collect()))
+}
