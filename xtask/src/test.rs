@@ -86,8 +86,10 @@ fn end_to_end(
             suite("tests/reference/differential/run", &["--seeds", "1-12"]),
         ),
         ("end to end, with the official TypeScript SDK", suite("tests/sdk/typescript/run", &[])),
+        ("job queues, with BullMQ", suite("clients/bullmq/test/run", &[])),
         ("the web UI, in Chromium", suite("tests/ui/run", &[])),
         ("the samples, with the official TypeScript SDK", samples(&["--quiet"])),
+        ("the samples of job queues", suite("samples/run", &["jobs"])),
         ("the workflows for a first look", samples(&["first-look"])),
         (
             "the samples, with the official Python SDK",

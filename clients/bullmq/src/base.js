@@ -1,0 +1,149 @@
+'use strict';
+// What all parts of a backend share: its names, its calls, and its life.
+const { randomUUID } = require('node:crypto');
+const { EventEmitter } = require('node:events');
+const clock = require('./clock');
+const { PREFIX, queueOf, text } = require('./convert');
+const { closed } = require('./errors');
+
+/** The server counts a client for 30 seconds. */
+const ATTEND_EVERY_MS = 10_000;
+
+class Base extends EventEmitter {
+  closing;
+  #calls = 0;
+  #onIdle;
+  /** Ends a call that waits for a job or an event. */
+  #interrupts = new Set();
+  #client;
+  #attendance;
+  /** The first `attend`. Its outcome says where the stream of events has ended then. */
+  attended;
+
+  constructor(connection, name, options) {
+    super();
+    this.connection = connection;
+    this.name = name;
+    this.options = options;
+    this.prefix = options.prefix ?? PREFIX;
+    this.qualifiedName = `${this.prefix}:${name}`;
+    this.queue = queueOf(this.qualifiedName);
+    this.keys = { '': this.toKey('') };
+  }
+
+  /** Only a backend that BullMQ closes again may call this. */
+  open({ isWorker }) {
+    this.connection.join(this);
+    if (isWorker) this.#attend(true);
+  }
+
+  forQueue(name, prefix = this.prefix) {
+    return new this.constructor(this.connection, name, { ...this.options, prefix });
+  }
+
+  toKey(type) {
+    return `${this.qualifiedName}:${type}`;
+  }
+
+  parseNodeKey(key) {
+    const parts = key.split(':');
+    const [queueName, id] = parts.splice(-2);
+    return { prefix: parts.join(':'), queueName, id };
+  }
+
+  clientName(suffix = '') {
+    return `${this.prefix}:${Buffer.from(this.name).toString('base64')}${suffix}`;
+  }
+
+  /** Only QueueEvents calls it, when it begins to read. */
+  async setName() {
+    await this.#attend(false);
+  }
+
+  #attend(isWorker) {
+    this.#client ??= { id: randomUUID(), name: text(this.options.name ?? '') || undefined, isWorker };
+    // The next one may succeed, and the client's other calls report what is wrong.
+    const attend = () => this.wait('attend', { client: this.#client }).catch(() => undefined);
+    this.#attendance ??= clock.setInterval(attend, ATTEND_EVERY_MS).unref();
+    return (this.attended = attend());
+  }
+
+  async getClientList() {
+    const { clients } = await this.call('clients');
+    const suffix = ({ name, isWorker }) => (isWorker ? (name ? `:w:${name}` : '') : ':qe');
+    return [clients.map((client) => `id=${client.id} name=${this.clientName(suffix(client))}`).join('\n')];
+  }
+
+  async waitUntilReady() {
+    if (!this.connection.isOpen) await this.connection.ready();
+    if (this.attended) await this.attended;
+  }
+
+  report(error) {
+    if (!this.closing && this.listenerCount('error') > 0) this.emit('error', error);
+  }
+
+  /** `args` is an object, or its JSON. */
+  async call(operation, args = '{}', queue = this.queue) {
+    this.#calls++;
+    try {
+      return await this.connection.call(queue, operation, typeof args === 'string' ? args : JSON.stringify(args));
+    } finally {
+      if (--this.#calls === 0) this.#onIdle?.();
+    }
+  }
+
+  /** The outcomes of an operation that goes on with cursors. */
+  async *pages(operation, args = {}) {
+    let cursor;
+    do {
+      const page = await this.call(operation, { ...args, cursor });
+      yield page;
+      cursor = page.cursor;
+    } while (cursor !== undefined);
+  }
+
+  /** A call that `interrupt` ends at once. `late` gets an outcome that arrives after that. */
+  wait(operation, args, late) {
+    if (this.closing) return Promise.reject(closed());
+    return new Promise((resolve, reject) => {
+      const interrupt = () => reject(closed());
+      this.#interrupts.add(interrupt);
+      this.connection.call(this.queue, operation, JSON.stringify(args), true).then(
+        (outcome) => (this.#interrupts.delete(interrupt) ? resolve(outcome) : late?.(outcome)),
+        (error) => this.#interrupts.delete(interrupt) && reject(error),
+      );
+    });
+  }
+
+  interrupt() {
+    for (const interrupt of this.#interrupts) interrupt();
+    this.#interrupts.clear();
+  }
+
+  async close(force = false) {
+    this.closing ??= this.#close(force);
+    await this.closing;
+  }
+
+  async #close(force) {
+    clock.clearInterval(this.#attendance);
+    const blocking = this.disconnectBlocking();
+    if (this.#client) this.call('attend', { client: this.#client, leaves: true }).catch(() => undefined);
+    // A program that ends must not wait for a server that is away.
+    if (!force && this.connection.isOpen) {
+      await blocking;
+      if (this.#calls > 0) await new Promise((resolve) => (this.#onIdle = resolve));
+    }
+    this.connection.leave(this);
+    // BullMQ has set its own `closing` by then.
+    await undefined;
+    this.emit('close');
+  }
+
+  disconnect() {
+    return this.close(true);
+  }
+}
+
+module.exports = { Base };

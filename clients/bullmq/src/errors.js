@@ -1,0 +1,45 @@
+'use strict';
+// Applications match on the codes and texts of BullMQ's errors, so the server's refusals become those.
+
+/** A refusal of the server (docs/job-protocol.md#errors). */
+class Refusal extends Error {
+  constructor({ code, message }) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** BullMQ's workers recognise this text, and do not report the error. */
+const closed = () => new Error('Connection is closed.');
+
+/** BullMQ's workers recognise this code, and try again. */
+const unreachable = (why) => Object.assign(new Error(why), { code: 'ECONNREFUSED' });
+
+const TEXTS = {
+  'job-not-found': [-1, ({ id }) => `Missing key for job ${id}.`],
+  'lock-lost': [-2, ({ id }) => `Missing lock for job ${id}.`],
+  'wrong-state': [-3, ({ id, state }) => `Job ${id} is not in the ${state} state.`],
+  'pending-children': [-4, ({ id }) => `Job ${id} has pending dependencies.`],
+  'parent-not-found': [-5, ({ parentKey }) => `Missing key for parent job ${parentKey}.`],
+  'lock-mismatch': [-6, ({ id }) => `Lock mismatch for job ${id}. Cmd`],
+  'parent-taken': [-7, ({ parentKey }) => `The parent job ${parentKey} cannot be replaced.`],
+  'of-scheduler': [-8, ({ id }) => `Job ${id} belongs to a job scheduler and cannot be removed directly.`],
+  'failed-children': [-9, ({ id }) => `Cannot complete job ${id} because it has at least one failed child.`],
+  'scheduler-collision': [-10, () => 'Cannot create job scheduler iteration - job ID already exists.'],
+  'scheduler-busy': [-11, () => 'Cannot create job scheduler iteration - current and next time slots already have jobs.'],
+};
+
+/** A handler for a rejected call. `command` is the name of the Redis script that BullMQ's message would have. */
+const asBullMq =
+  (command, { id, state = 'active', parentKey } = {}) =>
+  (error) => {
+    if (error.code === 'active-jobs') throw new Error('Cannot obliterate queue with active jobs');
+    if (!(error instanceof Refusal && Object.hasOwn(TEXTS, error.code))) throw error;
+    const [code, text] = TEXTS[error.code];
+    const from = error.code === 'lock-mismatch' ? ` from ${state}` : '';
+    const translated = new Error(`${text({ id, state, parentKey })} ${command}${from}`);
+    if (error.code === 'failed-children') translated.name = 'UnrecoverableError';
+    throw Object.assign(translated, { code });
+  };
+
+module.exports = { Refusal, asBullMq, closed, unreachable };

@@ -1,0 +1,47 @@
+import type { ConnectionOptions as TlsOptions } from 'node:tls';
+import type { BackendFactory, IQueueBackend } from 'bullmq';
+
+export interface SteadfastOptions {
+  /** The server's HTTP port. Default: `STEADFAST_JOBS_URL`, or `http://127.0.0.1:7243`. */
+  url?: string;
+  /** Default: `STEADFAST_JOBS_NAMESPACE`, or `default`. */
+  namespace?: string;
+  /** An API key or a JWT. A function is called for each connection. Default: `STEADFAST_API_KEY`. */
+  apiKey?: string | (() => string | Promise<string>);
+  /** For an `https` URL: `ca`, and `cert` and `key` for mutual TLS. */
+  tls?: TlsOptions;
+  /** How long a call waits for a server that is away. Default: 30,000. At most half an hour. */
+  timeoutMs?: number;
+}
+
+export interface GroupLimits {
+  /** How many jobs of a group may be active, over all workers. */
+  concurrency?: number;
+  /** How many jobs of a group may begin within `duration` milliseconds. */
+  limit?: { max: number; duration: number };
+}
+
+/** What `queue.getBackend()` returns. */
+export interface SteadfastBackend extends IQueueBackend {
+  /** Replaces the settings of one group. */
+  configureGroup(id: string, settings: GroupLimits & { paused?: boolean }): Promise<void>;
+  /** No job of the group begins for so long. */
+  rateLimitGroup(id: string, durationMs: number): Promise<void>;
+  getGroups(): Promise<{ id: string; waiting: number; active: number; paused: boolean }[]>;
+  /** Any operation of the server's job protocol, on this queue. */
+  call(operation: string, args?: object): Promise<any>;
+}
+
+/** The argument for BullMQ's `setDefaultBackendFactory`. All its queues and workers share one connection. */
+export function steadfast(options?: SteadfastOptions): BackendFactory<SteadfastBackend, any>;
+
+declare module 'bullmq' {
+  interface BaseJobOptions {
+    /** Groups take turns. `add` fails if `maxSize` jobs of the group wait. */
+    group?: { id: string | number; maxSize?: number };
+  }
+  interface WorkerOptions {
+    /** For each group that has no limits of its own. */
+    group?: GroupLimits;
+  }
+}

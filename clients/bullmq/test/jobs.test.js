@@ -1,0 +1,207 @@
+'use strict';
+// BullMQ's API on a real server.
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { DelayedError, UnrecoverableError, WaitingChildrenError } = require('bullmq');
+const { eventually, next, scene, url } = require('./support');
+
+const names = (jobs) => jobs.map((job) => job.name).join(' ');
+const job = (name, opts) => ({ name, data: {}, opts });
+
+/** Takes jobs by hand until there is none. */
+async function takeAll(worker) {
+  const jobs = [];
+  for (let job; (job = await worker.getNextJob('token', { block: false })); ) jobs.push(job);
+  return jobs;
+}
+
+test('a job runs, and its data, progress, log and result can be read', async (t) => {
+  const { queue, worker, events } = scene(t);
+  const listener = events();
+  await listener.waitUntilReady();
+  worker(async (job) => {
+    await job.updateProgress({ done: 1 });
+    for (const line of ['a', 'b', 'c']) await job.log(line);
+    return job.data;
+  });
+  for (const data of [{ text: 'é\ud83d', list: [1.5, null] }, null, 'text', 0]) {
+    const added = await queue.add('name', data, { keepLogs: 2 });
+    assert.deepEqual(await added.waitUntilFinished(listener), data);
+    const read = await queue.getJob(added.id);
+    assert.deepEqual([read.data, read.returnvalue, read.progress, read.attemptsMade], [data, data, { done: 1 }, 1]);
+    assert.deepEqual(await queue.getJobLogs(added.id, 0, -1, false), { logs: ['c', 'b'], count: 2 });
+  }
+});
+
+test('jobs go by lifo, order and priority, and lists show them so', async (t) => {
+  const { queue, worker } = scene(t);
+  const [low, high] = [{ priority: 2 ** 21 - 1 }, { priority: 1 }];
+  await queue.addBulk([job('f', low), job('d', high), job('b'), job('e', high), job('c'), job('a', { lifo: true }), job('x', { delay: 1e7 })]);
+  assert.equal(names(await queue.getJobs(['waiting', 'prioritized'], 0, -1, true)), 'a b c d e f');
+  assert.equal(names(await queue.getJobs(['waiting'], 1, 2, false)), 'b a');
+  assert.deepEqual(await queue.getCountsPerPriority([0, 1, 2]), { 0: 3, 1: 2, 2: 0 });
+  assert.equal(names(await takeAll(worker(null))), 'a b c d e f');
+});
+
+test('a job is retried with its backoff, until an error is unrecoverable', async (t) => {
+  const { queue, worker } = scene(t);
+  const began = [];
+  const failing = worker((job) => {
+    began.push(job.processedOn);
+    throw job.attemptsMade < 2 ? new Error('again') : new UnrecoverableError('never');
+  });
+  const failed = next(failing, 'failed', 3);
+  const { id } = await queue.add('a', {}, { attempts: 9, backoff: { type: 'exponential', delay: 40 } });
+  await failed;
+  const read = await queue.getJob(id);
+  assert.deepEqual([await read.getState(), read.failedReason, read.stacktrace.length], ['failed', 'never', 3]);
+  assert.ok(began[1] - began[0] >= 40 && began[2] - began[1] >= 80, `${began}`);
+});
+
+test('ids and deduplication keep a job from being added twice', async (t) => {
+  const { queue, worker } = scene(t);
+  const replace = { delay: 1e7, deduplication: { id: 'r', replace: true } };
+  const [byId, last] = [{ jobId: 'id' }, { deduplication: { id: 'l', keepLastIfActive: true } }];
+  await queue.addBulk([job('a', byId), job('x', byId), job('x', replace), job('d', replace), job('b', last), job('x', last)]);
+  const taken = await takeAll(worker(null));
+  await queue.addBulk([job('x', last), job('c', last)]);
+  await taken[1].moveToCompleted(1, 'token', false);
+  assert.equal(names([...taken, ...(await queue.getWaiting()), ...(await queue.getDelayed())]), 'a b c d');
+});
+
+test('a flow over two queues gives its results and failures to the parent', async (t) => {
+  const { name, worker, flows } = scene(t);
+  const child = (id, opts) => ({ name: id, queueName: `${name}-child`, opts: { jobId: id, ...opts } });
+  worker((job) => (job.name === 'good' ? 7 : Promise.reject(new Error('bad'))), { queue: `${name}-child` });
+  const parents = worker(async (job) => [await job.getChildrenValues(), await job.getIgnoredChildrenFailures()]);
+  const [completed, failed] = [next(parents, 'completed'), next(parents, 'failed')];
+  await flows().addBulk([
+    { name: 'one', queueName: name, children: [child('good'), child('ignored', { ignoreDependencyOnFailure: true })] },
+    { name: 'two', queueName: name, children: [child('fatal', { failParentOnFailure: true })] },
+  ]);
+  const key = (id) => `bull:${name}-child:${id}`;
+  assert.deepEqual((await completed)[0].returnvalue, [{ [key('good')]: 7 }, { [key('ignored')]: 'bad' }]);
+  assert.equal((await failed)[0].failedReason, `child ${key('fatal')} failed`);
+});
+
+test('a job can wait for a time and for children that it adds', async (t) => {
+  const { queue, worker } = scene(t);
+  const stepping = worker(async (job, token) => {
+    if (job.name === 'child' || job.attemptsStarted === 3) return;
+    if (job.attemptsStarted === 1) throw (await job.moveToDelayed(Date.now() + 20, token), new DelayedError());
+    await queue.add('child', {}, { parent: { id: job.id, queue: job.queueQualifiedName } });
+    assert.ok(await job.moveToWaitingChildren(token));
+    throw new WaitingChildrenError();
+  });
+  const completed = next(stepping, 'completed', 2);
+  await queue.add('parent', {});
+  assert.equal(names(await completed), 'child parent');
+});
+
+test('limits hold for all workers together, and groups take turns', async (t) => {
+  const { queue, worker } = scene(t);
+  await queue.addBulk(['a1', 'a2', 'a3', 'b1', 'b2', 'b3'].map((name) => job(name, { group: { id: name[0] } })));
+  await assert.rejects(queue.add('a4', {}, { group: { id: 'a', maxSize: 3 } }), { code: 'group-full' });
+  await queue.setGlobalConcurrency(2);
+  assert.equal(names([...(await takeAll(worker(null))), ...(await takeAll(worker(null)))]), 'a1 b1');
+  await queue.removeGlobalConcurrency();
+  await queue.getBackend().configureGroup('a', { paused: true });
+  assert.equal(names(await takeAll(worker(null, { group: { concurrency: 2 } }))), 'b2');
+  await queue.getBackend().configureGroup('a', {});
+  await queue.setGlobalRateLimit(1, 1e7);
+  assert.equal((await takeAll(worker(null))).length, 1);
+  assert.ok((await queue.getRateLimitTtl()) > 9e6);
+});
+
+test('a scheduler adds one job after the other, up to its limit', async (t) => {
+  const { queue, worker } = scene(t);
+  const completed = next(worker(async () => {}), 'completed', 3);
+  await queue.upsertJobScheduler('often', { every: 30, limit: 3 }, { data: { a: 1 } });
+  const times = (await completed).map((job) => Number(job.id.split(':')[2]));
+  assert.deepEqual(times.map((time) => (time - times[0]) % 30), [0, 0, 0]);
+  await queue.upsertJobScheduler('yearly', { pattern: '0 0 1 1 *', tz: 'Asia/Tokyo' });
+  const [pending, ...others] = await queue.getDelayed();
+  await assert.rejects(pending.remove(), /belongs to a job scheduler/);
+  assert.deepEqual([others, await queue.removeJobScheduler('yearly'), await queue.count()], [[], true, 0]);
+});
+
+test('operations on all jobs go through all pages', async (t) => {
+  const { queue, worker } = scene(t);
+  const counts = async () => Object.values(await queue.getJobCounts('waiting', 'delayed', 'failed'));
+  await queue.addBulk(Array.from({ length: 300 }, () => job('a', { delay: 1e7 })));
+  await queue.promoteJobs();
+  const failing = worker(() => Promise.reject(new Error('no')), { concurrency: 50, removeOnFail: { count: 280 } });
+  await next(failing, 'failed', 300);
+  await failing.close();
+  assert.equal((await queue.clean(0, 30, 'failed')).length, 30);
+  await queue.retryJobs();
+  assert.deepEqual([await counts(), (await queue.getWaiting()).length], [[250, 0, 0], 250]);
+  await queue.drain();
+  await queue.add('a', {});
+  await queue.obliterate();
+  assert.deepEqual(await counts(), [0, 0, 0]);
+});
+
+test('a stalled job goes to another worker, and the first one cannot complete it', async (t) => {
+  const { queue, worker } = scene(t);
+  await queue.add('a', {});
+  const lost = await worker(null, { lockDuration: 50 }).getNextJob('token');
+  const [done] = await next(worker(async () => 'second', { stalledInterval: 20 }), 'completed');
+  await assert.rejects(lost.moveToCompleted('first', 'token'), { code: -2, message: 'Missing lock for job 1. moveToFinished' });
+  assert.deepEqual([done.stalledCounter, (await queue.getJob('1')).returnvalue], [1, 'second']);
+});
+
+test('the token of a job that was pushed works in another process, too', async (t) => {
+  const { name, queue, worker } = scene(t);
+  const waiting = worker(null);
+  await waiting.getNextJob('none');
+  const [taken] = await Promise.all([waiting.getNextJob('token'), queue.add('a', {})]);
+  const elsewhere = await scene(t).queueOf(name).getJob(taken.id);
+  await eventually(() => elsewhere.extendLock('token', 60_000));
+  await elsewhere.moveToCompleted(1, 'token', false);
+});
+
+test('a worker that closes keeps no job', async (t) => {
+  const { queue, worker } = scene(t);
+  for (let round = 0; round < 10; round++) {
+    const closing = worker(async () => {});
+    await next(closing, 'drained');
+    await Promise.all([queue.add('a', {}), closing.close()]);
+    await eventually(async () => (await queue.getActiveCount()) === 0);
+  }
+});
+
+test('events can be read again from any point', async (t) => {
+  const { queue, events } = scene(t);
+  await queue.addBulk([job('a'), job('b'), job('c')]);
+  const first = await new Promise((resolve) => events({ lastEventId: '0' }).once('added', (_, id) => resolve(id)));
+  assert.equal(names(await next(events({ lastEventId: first }), 'added', 2)), 'b c');
+});
+
+test('bad input gets an error, and changes nothing', async (t) => {
+  const { queue } = scene(t);
+  const added = await queue.add('a', {});
+  await assert.rejects(queue.addBulk([job('b'), job('c', { parent: { id: 'x', queue: 'bull:none' } })]), /Missing key for parent job bull:none:x/);
+  for (const size of [3e6, 9e6]) await assert.rejects(queue.add('b', 'x'.repeat(size)), { code: 'too-large' });
+  await assert.rejects(added.promote(), { code: -3, message: 'Job 1 is not in the delayed state. promote' });
+  await assert.rejects(queue.updateJobProgress('7', 1), { code: -1, message: 'Missing key for job 7. updateProgress' });
+  assert.deepEqual([await queue.count(), (await queue.add('b', {})).id], [1, '2']);
+});
+
+test('a worker follows the options of a job that a script has added', async (t) => {
+  const { name, queue, worker } = scene(t);
+  const failed = next(worker(() => Promise.reject(new Error('no')), { name: 'w' }), 'failed', 2);
+  const body = JSON.stringify({ name: 'a', data: { to: 1 }, attempts: 2, keepFailed: { count: 0 } });
+  await fetch(`${url}/jobs/v1/default/${name}/add`, { method: 'POST', body });
+  assert.deepEqual([(await failed)[1].data, await queue.getJob('1'), await queue.getWorkersCount()], [{ to: 1 }, undefined, 1]);
+});
+
+test('delays follow a fake clock', async (t) => {
+  const { queue, worker } = scene(t);
+  t.mock.timers.enable({ apis: ['Date'], now: 1e12 });
+  const completed = next(worker(async () => {}), 'completed');
+  await queue.add('a', {}, { delay: 1e9 });
+  assert.equal(await queue.getDelayedCount(), 1);
+  t.mock.timers.tick(1e9);
+  assert.equal((await completed)[0].processedOn, 1e12 + 1e9);
+});

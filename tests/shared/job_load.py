@@ -1,0 +1,27 @@
+"""Producers and workers of BullMQ, which check at the end that no job was lost or doubled."""
+
+import subprocess
+from contextlib import contextmanager
+from pathlib import Path
+
+TESTS = Path(__file__).parents[2] / "clients/bullmq/test"
+
+
+@contextmanager
+def job_load(http_address):
+    """Yields a function that waits until 200 more jobs are added."""
+    subprocess.run([TESTS / "prepare"], check=True)
+    command = ["node", TESTS / "load.js", f"http://{http_address}"]
+    load = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+
+    def progress():
+        # The first read gets the lines from before this call.
+        for _ in range(3):
+            assert load.stdout.read(1 << 16), "the load has failed"
+
+    try:
+        yield progress
+        load.communicate(timeout=120)
+        assert load.returncode == 0
+    finally:
+        load.kill()
