@@ -21,6 +21,7 @@ pub(crate) enum Place {
     Overview,
     Workflows,
     Jobs,
+    JobQueues,
     Schedules,
     Batches,
     TaskQueues,
@@ -45,6 +46,7 @@ const NAVIGATION: [(&str, &[Entry]); 4] = [
         &[
             (Place::Workflows, "Workflows", "workflows", true),
             (Place::Jobs, "Jobs", "activities", true),
+            (Place::JobQueues, "Job queues", "job-queues", true),
             (Place::Schedules, "Schedules", "schedules", true),
             (Place::Batches, "Batches", "batch-operations", true),
         ],

@@ -25,6 +25,7 @@ await s.schedule('nightly', { interval: [{ interval: { seconds: 86_400 } }] }, {
 await s.service.startBatchOperation({ namespace: shop, jobId: 'batch', reason: SECRET, visibilityQuery: "WorkflowId = 'none'", cancellationOperation: {} });
 await s.service.createWorkerDeployment({ namespace: shop, deploymentName: 'release', requestId: randomUUID() });
 const { endpoint } = await s.operator.createNexusEndpoint({ spec: { name: 'payments', target: { worker: { namespace: shop, taskQueue: 'q' } } } });
+await fetch(`${server.http}/jobs/v1/${shop}/mail/add`, { method: 'POST', body: `{"name": "${SECRET}"}`, headers: { authorization: `Bearer ${ADMIN_KEY}` } });
 await server.user('spare', `${shop}:read`);
 
 /// The values of placeholders, by the part of the address before them.
@@ -35,6 +36,8 @@ const VALUES = {
   'activities/{id}/{run_id}': `job/${jobRunId}`,
   'activities/{id}': 'job',
   'activities/{activity_id}': 'a',
+  'job-queues/{name}': 'mail',
+  'jobs/{id}': '1',
   'schedules/{id}': 'nightly',
   'batch-operations/{id}': 'batch',
   'task-queues/{name}': 'orders',
@@ -111,7 +114,7 @@ test('each page works with each role that it names', async () => {
     await Promise.all(ALLOWED[route.needs].map(async (role) => {
       const { status, html, headers } = await send(role, route);
       // These need more than the address, or are about something that not everybody has.
-      const mayFail = /\/(data|start-batch-operation|account\/password|principals\/.*)$/.test(route.path);
+      const mayFail = /\/(data|start-batch-operation|job-queues\/.*\/change|account\/password|principals\/.*)$/.test(route.path);
       assert.ok(status < 400 || (mayFail && [400, 404].includes(status)), `${about(role, route)}: ${status}`);
       assert.equal(headers.get('cache-control'), 'no-store', route.path);
       if (role === '*:admin' && headers.get('content-type')?.startsWith('text/html')) seen.set(route.path, html);

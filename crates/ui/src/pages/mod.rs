@@ -9,6 +9,7 @@ mod bulk;
 mod deployments;
 pub(crate) mod failed_call;
 mod guard;
+mod job_queues;
 mod jobs;
 mod namespaces;
 mod nexus_endpoints;
@@ -46,6 +47,7 @@ pub(crate) fn routes(server: Server) -> Router {
         .merge(audit::routes())
         .merge(batches::routes())
         .merge(bulk::routes())
+        .merge(job_queues::routes())
         .merge(jobs::routes())
         .merge(overview::routes())
         .merge(workflow::routes())

@@ -1,0 +1,56 @@
+//! The form that adds a job.
+
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::html;
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{Json, NewJob, outcome};
+
+use super::calls::{self, job_address, queue_address, queue_name};
+use crate::component::form::{Typed, buttons, once, request_id};
+use crate::component::name;
+use crate::frame::{Page, Place};
+use crate::view::View;
+use crate::words::span;
+
+pub(super) async fn form(view: View) -> Response {
+    show(&view, &Typed::new([("data", "{}".to_owned())])).await
+}
+
+async fn show(view: &View, typed: &Typed) -> Response {
+    let back = queue_address(view);
+    let main = html! {
+        h1 { "Add a job to " (name::shown(&queue_name(view), 200)) }
+        form.box.flow method="post" action={ (back) "/add" } {
+            (typed.problem())
+            (once(typed))
+            (typed.text("name", "Name", ""))
+            (typed.area("data", "Data", 6, "Any JSON."))
+            (typed.digits("attempts", "Attempts", "Without a number, it has one."))
+            (typed.text("delay", "Delay", "Such as 10 min."))
+            (buttons("", "Add", &back))
+        }
+    };
+    Page::new(Place::JobQueues, "Add a job", main).show(view).await
+}
+
+pub(super) async fn add(view: View, mut typed: Typed) -> Response {
+    let job = NewJob {
+        name: typed.required("name"),
+        data: Some(Json { text: typed.required("data") }),
+        attempts: typed.number("attempts").unwrap_or_default(),
+        delay_ms: span(typed.span("delay").as_ref()).as_millis().try_into().unwrap_or(u64::MAX),
+        ..NewJob::default()
+    };
+    if typed.is_fine() {
+        let added = calls::change(&view, &request_id(&typed), vec![Kind::Add(job)]).await;
+        match added.and_then(|mut outcomes| outcomes.pop().transpose()) {
+            Ok(Some(outcome::Kind::Added(job))) => {
+                return Redirect::to(&job_address(&view, &queue_name(&view), &job.id))
+                    .into_response();
+            }
+            Ok(_) => {}
+            Err(failure) => typed.refused(&failure),
+        }
+    }
+    show(&view, &typed).await
+}

@@ -1,0 +1,91 @@
+// Job queues: why a job does not run, and everything that one can do with it.
+
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { checkPage, open, text } from '../src/browser.js';
+import { space } from '../src/space.js';
+
+const s = await space('job-queues');
+after(() => s.close());
+const HTTP = process.env.STEADFAST_HTTP_ADDRESS ?? '127.0.0.1:7243';
+const QUEUES = `/namespaces/${s.namespace}/job-queues`;
+
+async function call(queue, operation, args) {
+  const reply = await fetch(`http://${HTTP}/jobs/v1/${s.namespace}/${encodeURIComponent(queue)}/${operation}`, { method: 'POST', body: JSON.stringify(args) });
+  assert.ok(reply.ok, operation);
+  return reply.json();
+}
+
+/// Adds a job, takes it, and makes these reports.
+async function work(queue, job, ...reports) {
+  const { id } = await call(queue, 'add', { ...job, lifo: true });
+  await call(queue, 'take', { token: 't', worker: 'exports-2', lockMs: 3_600_000 });
+  for (const [operation, args] of reports) await call(queue, operation, { id, ...args });
+}
+
+test('the pages say why each job is where it is', async () => {
+  const full = ['fail', { error: 'ENOSPC: <b>no space</b> left', stackTraces: ['Error: ENOSPC\n    at write (export.js:7)'] }];
+  await work('exports', { id: 'done', name: 'exportOrders' }, ['complete', { result: { rows: 12 } }]);
+  await work('exports', { id: 'failed', name: 'exportOrders', data: { shop: 'Nord' } }, ['log', { line: 'opened the file' }], full);
+  await work('exports', { id: 'again', name: 'sendMail', attempts: 5, backoff: { delayMs: 3_600_000 } }, full);
+  await work('exports', { id: 'busy', name: 'exportOrders' }, ['progress', { progress: 64 }]);
+  const child = { id: '../<i>', name: 'resize', queue: 'a/b <i>', parent: { queue: 'exports', id: 'parent' } };
+  await call('exports', 'addMany', { jobs: [{ id: 'parent', name: 'report', waitsForChildren: true }, child, { id: 'next', name: 'remind' }] });
+  await call('exports', 'configure', { set: { concurrency: 1 } });
+
+  const { page, close } = await open(QUEUES);
+  assert.match(await text(page), /a\/b <i>\s+1\s+0\s+0\s+0\s+0\s+exports\s+2\s+1\s+1\s+1\s+1/);
+  await page.getByRole('link', { name: 'exports' }).click();
+  await page.getByLabel('Find a job').fill('nord');
+  await page.getByRole('button', { name: 'Find' }).click();
+  await page.waitForURL(/q=nord/);
+  assert.equal(await page.locator('#rows tr').count(), 1);
+  for (const [id, answer] of Object.entries({
+    failed: /failed after 1 attempt: ENOSPC: <b>no space<\/b> left.*Nord.*export\.js:7.*opened the file/s,
+    again: /attempt 1 of 5 failed.*It is due in /s,
+    busy: /A worker \(exports-2\) has had it.*64/s,
+    next: /allows 1 active job, and has 1/,
+    done: /It completed.*"rows":12/s,
+    parent: /waits for 1 job/,
+  })) {
+    await page.goto(new URL(`${QUEUES}/exports/jobs/${id}`, page.url()).href);
+    assert.match(await text(page), answer);
+  }
+  await page.getByRole('link', { name: 'a/b <i> ../<i>' }).click();
+  await page.getByText('No worker is connected').waitFor();
+  await close();
+  await checkPage(QUEUES, 'job-queues');
+  await checkPage(`${QUEUES}/exports`, 'job-queue');
+  await checkPage(`${QUEUES}/exports/jobs/failed`, 'job-of-queue');
+});
+
+test('an operator retries, promotes, removes, pauses and adds', async () => {
+  for (const id of ['a', 'b', 'c']) await work('mail', { id, name: 'send' }, ['fail', { error: 'no' }]);
+  await call('mail', 'addMany', { jobs: Array(250).fill({ name: 'later', delayMs: 3_600_000 }) });
+  const counts = async () => (({ waiting, delayed, failed }) => [waiting, delayed, failed])((await call('mail', 'describe')).counts);
+  const { page, close } = await open(`${QUEUES}/mail?state=failed`);
+  const confirm = async (name, role = 'link') => {
+    await page.getByRole(role, { name: `${name}…` }).click();
+    await page.getByRole('button', { name, exact: true }).click();
+    await page.waitForURL(/\/mail$/);
+  };
+  for (const id of ['a', 'b']) await page.getByLabel(`Select ${id}`, { exact: true }).check();
+  await confirm('Retry', 'button');
+  assert.deepEqual(await counts(), [2, 250, 1]);
+  await confirm('Run all delayed now');
+  assert.deepEqual(await counts(), [252, 0, 1]);
+  await confirm('Pause');
+  assert.match(await text(page), /The queue is paused/);
+
+  await page.getByRole('link', { name: 'Add a job…' }).click();
+  await page.getByLabel('Name').fill('byHand');
+  await page.getByLabel('Data').fill('{');
+  await page.getByRole('button', { name: 'Add' }).click();
+  assert.match(await page.getByRole('alert').innerText(), /is no JSON/);
+  await page.getByLabel('Data').fill('[1]');
+  await page.getByRole('button', { name: 'Add' }).click();
+  await page.waitForURL(/jobs\/254$/);
+  await confirm('Remove');
+  assert.deepEqual(await counts(), [252, 0, 1]);
+  await close();
+});
