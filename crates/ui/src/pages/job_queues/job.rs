@@ -12,7 +12,7 @@ use super::change::Change;
 use super::state::{look_of_job, moment, signed, why};
 use crate::api::Failure;
 use crate::component::payload::{self, Room};
-use crate::component::{copy, icon, name, st};
+use crate::component::{copy, icon, name};
 use crate::frame::{Page, Place};
 use crate::values::Values;
 use crate::view::View;
@@ -53,7 +53,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         h1 { (name::shown(&job.name, 200)) " " span.id.soft { (name::id(&id, 300)) } " " (copy(&id, "job id")) }
         div.flow id="job" data-live {
             section class={ "why " (look.class) } aria-labelledby="why" id="answer" {
-                h2 id="why" { (st(&look, look.word)) }
+                h2 id="why" { (look.word) }
                 p.why-say { (icon(look.icon)) span { (why(&view, &job, &queue, workers)) } }
             }
             p.row {
