@@ -1,9 +1,14 @@
 """Job queues on a server that is killed, protected, moved or cleaned up (docs/jobs.md). `clients/bullmq` tests their rules."""
 
+import resource
 import sqlite3
 from contextlib import closing
 
+import grpc
+import pytest
 from client import eventually
+from google.protobuf import descriptor_pool, message_factory
+from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 from http_api import request
 from job_load import job_load
 from moved import serving, steadfast
@@ -50,7 +55,58 @@ def test_each_role_may_do_its_part_in_its_namespace(secured):
         assert admitted(namespace, Authorization=key) == expected
         assert not admitted(other, Authorization=key)
     assert not admitted(namespace)
+    keys = [f"Bearer {admin.create_key(f'{namespace}:write').secret}" for _ in range(2)]
+    assert [call(secured, "own/add", {}, namespace, Authorization=key, Idempotency_Key="42").json["id"] for key in keys] == ["1", "2"]
     assert call(secured, "queues", None, other, Authorization=f"Bearer {ADMIN_KEY}").json == {"queues": []}
+
+
+def test_a_reader_creates_nothing(secured, ours):
+    reader = Caller(secured, ADMIN_KEY).create_key(f"{ours.namespace}:read")
+    events = call(secured, "%7Bnew%7D/events", {"waitMs": 1}, ours.namespace, Authorization=f"Bearer {reader.secret}")
+    assert events.json == {"events": [], "lastId": "0-0"}
+    query = "TemporalNamespaceDivision = 'SteadfastQueueSet' AND WorkflowId = '{new}'"
+    assert reader("CountWorkflowExecutions", query=query).count == 0
+    call(secured, "%7Bnew%7D/add", {}, ours.namespace, Authorization=f"Bearer {ADMIN_KEY}")
+    assert reader("CountWorkflowExecutions", query=query).count == 1
+
+
+def test_each_rpc_only_takes_the_operations_of_its_role():
+    operations = {
+        "ChangeJobs": {"add": {}},
+        "ProcessJobs": {"take": {"token": "t"}},
+        "PollJobs": {"take": {"token": "t", "wait_ms": 1}},
+        "ReadJobs": {"describe": {}},
+    }
+    with serving("--in-memory") as server:
+        pool = descriptor_pool.DescriptorPool(ProtoReflectionDescriptorDatabase(server.client.channel))
+        service = pool.FindServiceByName("steadfast.api.v1.SteadfastService")
+
+        def send(rpc, operation):
+            kind = message_factory.GetMessageClass(service.methods_by_name[rpc].input_type)
+            message = kind(namespace="default", batch={"operations": [{"queue": "q", **operation}]})
+            return server.client.channel.unary_unary(f"/{service.full_name}/{rpc}")(message.SerializeToString())
+
+        for rpc in operations:
+            for owner, operation in operations.items():
+                if owner == rpc or (rpc, owner) == ("ChangeJobs", "ProcessJobs"):
+                    assert send(rpc, operation)
+                else:
+                    with pytest.raises(grpc.RpcError, match="belongs to another method"):
+                        send(rpc, operation)
+
+
+def test_a_full_disk_refuses_jobs_and_loses_none(tmp_path):
+    with serving("-f", tmp_path / "db") as server:
+        add = lambda: call(server, "q/add", {"data": "x" * 50_000})
+        waiting = lambda: call(server, "q/describe").json["counts"]["waiting"]
+        resource.prlimit(server.child.pid, resource.RLIMIT_FSIZE, (2 << 20, resource.RLIM_INFINITY))
+        added = 0
+        while (reply := add()).status == 200:
+            added += 1
+        assert (reply.json["code"], waiting()) == ("unavailable", added)
+        resource.prlimit(server.child.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+        eventually(lambda: add().status == 200)
+        assert waiting() == added + 1
 
 
 def test_a_script_adds_a_job_once_and_hears_what_is_wrong():

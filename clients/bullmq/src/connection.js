@@ -93,7 +93,7 @@ class Connection {
       const id = ++this.#lastId;
       const text = `"id":${id},"queue":${JSON.stringify(queue.toWellFormed())},"op":"${op}","args":${args}}`;
       const now = clock.isFake() ? Math.floor(Date.now()) : undefined;
-      const call = { op, text, now, resolve, reject, isSent: false, awayTicks: 0, unavailableSince: undefined };
+      const call = { op, text, now, resolve, reject, isSent: false, isRepeat: false, awayTicks: 0, unavailableSince: undefined };
       this.#calls.set(id, call);
       if (!waits) this.#unconfirmed.add(id);
       this.#send(call);
@@ -107,7 +107,7 @@ class Connection {
     this.#outbox.push((call.isSent ? '{"again":true,' : '{') + call.text);
     this.#outboxLength += call.text.length;
     this.#outboxNow = call.now;
-    call.isSent = true;
+    [call.isRepeat, call.isSent] = [call.isSent, true];
     if (this.#outbox.length >= this.#flushAt) this.#flush();
   }
 
@@ -126,7 +126,7 @@ class Connection {
     for (const { id, result, error } of answers) {
       const call = this.#calls.get(id);
       if (!call) continue;
-      if (error?.code === 'unavailable') this.#repeatLater(id, call, error.message);
+      if (error?.code === 'unavailable' || (error?.code === 'quota' && call.isRepeat)) this.#repeatLater(id, call, error.message);
       else if (error) this.#end(id).reject(new Refusal(error));
       // Tests often await `add`, and only then listen to their worker. With Redis, the worker is never faster than that.
       else if (call.op === 'take' && answers.length > 1) clock.setImmediate(this.#end(id).resolve, result);
@@ -171,7 +171,8 @@ class Connection {
     on('unexpected-response', async (_, response) => {
       const refusal = await readRefusal(response);
       failure = refusal.message;
-      if (response.statusCode < 500 && socket === this.#socket) this.#giveUp(() => new Refusal(refusal));
+      // A call that was sent may have taken effect, so it waits for its answer.
+      if (response.statusCode < 500 && socket === this.#socket) this.#giveUp(() => new Refusal(refusal), (waiting) => !waiting.isSent);
       socket.terminate();
     });
     on('close', (_, reason) => this.#lost(failure ?? (reason.toString() || 'the connection broke')));

@@ -17,25 +17,34 @@ const LIFETIME_MS: i64 = 60 * 60 * 1000;
 /// Beyond so many bytes, the oldest outcomes count as confirmed. A caller with 1,000 open calls needs far fewer.
 const RECEIPTS_BYTES: usize = 4 << 20;
 
-/// Whether an operation needs a receipt. The lock of a job says who has taken it, and a lock may be extended twice.
+/// Whether an operation needs a receipt. The lock of a job says who has taken it, and a lock may be extended or checked twice.
 pub(super) fn needs_receipt(kind: &Kind) -> bool {
     matches!(Class::of(kind), Class::Change | Class::Process)
-        && !matches!(kind, Kind::Take(_) | Kind::Extend(_) | Kind::EndWait(_))
+        && !matches!(
+            kind,
+            Kind::Take(_) | Kind::Extend(_) | Kind::EndWait(_) | Kind::RecoverStalled(_)
+        )
 }
 
 impl Session {
-    /// Keeps the outcome of a change. The jobs that it has taken are found by their locks.
-    pub(super) fn remember(&mut self, operation: u64, outcome: &outcome::Kind) {
-        let kind = match outcome {
-            outcome::Kind::Ended(Ended { state, at, .. }) => {
-                outcome::Kind::Ended(Ended { state: *state, at: *at, next: None })
+    /// Keeps an outcome, unless it has it. Returns whether it is new. The jobs that a change has taken are found by their locks.
+    ///
+    /// An operation that has changed nothing needs this, too. Its repeat could otherwise undo a later one.
+    pub(super) fn remember(&mut self, operation: u64, outcome: &Outcome) -> bool {
+        if operation <= self.confirmed
+            || self.receipts.iter().any(|receipt| receipt.operation == operation)
+        {
+            return false;
+        }
+        let outcome = match outcome.kind {
+            Some(outcome::Kind::Ended(Ended { state, at, .. })) => {
+                Outcome { kind: Some(outcome::Kind::Ended(Ended { state, at, next: None })) }
+                    .encode_to_vec()
             }
-            outcome => outcome.clone(),
+            _ => outcome.encode_to_vec(),
         };
-        self.receipts.push(Receipt {
-            operation,
-            outcome: Outcome { kind: Some(kind) }.encode_to_vec().into(),
-        });
+        self.receipts.push(Receipt { operation, outcome: outcome.into() });
+        true
     }
 }
 

@@ -292,10 +292,6 @@ impl State {
             let outcome = match decided {
                 Ok((outcome, writes)) => {
                     has_written |= writes == Writes::Some;
-                    if let Some(session) = session.filter(|_| writes == Writes::Some) {
-                        session.remember(operation.number, &outcome);
-                        has_receipts = true;
-                    }
                     Outcome { kind: Some(outcome) }
                 }
                 Err(Stop::Refused(refusal)) => refusal.into(),
@@ -305,6 +301,9 @@ impl State {
                     break;
                 }
             };
+            if let Some(session) = session {
+                has_receipts |= session.remember(operation.number, &outcome);
+            }
             if millis(round.now.time) < task.until && is_empty(&outcome) {
                 if let (Some(Kind::Events(list)), Some(outcome::Kind::Events(found))) =
                     (&mut batch.operations[0].kind, outcome.kind)

@@ -113,7 +113,7 @@ mod tests {
             assert_eq!(Message::from_bytes(message.to_bytes()), Some(message));
         }
         let answers = empty(MessageAnswer::from_bytes);
-        assert_eq!(answers.len(), 7);
+        assert_eq!(answers.len(), 8);
         for answer in answers {
             assert_eq!(MessageAnswer::from_bytes(answer.to_bytes()), Some(answer));
         }

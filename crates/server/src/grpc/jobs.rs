@@ -1,18 +1,25 @@
 //! ChangeJobs, ProcessJobs, PollJobs and ReadJobs: batches of operations on job queues (docs/job-protocol.md#grpc).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::Namespace;
-use engine::jobs::api::{Batch, Operation, Outcome, Queues, operation, outcome};
+use engine::execution::Kind;
+use engine::jobs::api::{Batch, Clients, Events, Operation, Outcome, Queues, operation, outcome};
 use engine::jobs::{self, Class};
 use engine::time::Timestamp;
 use proto::steadfast::api::v1::{self as own, JobsResponse};
+use tokio::time::sleep;
 
-use super::{Call, Frontend};
+use super::rule::Access;
+use super::{Call, Frontend, Metadata};
+use crate::access::Target;
 use crate::error::{CallError, WireError};
 use crate::peers::{Contact, JOBS_LEVEL};
 
 pub(crate) const OPERATIONS_MAX: usize = 1000;
+/// Each principal has its own sessions with this prefix, so their names need not be secret.
+pub(crate) const OWN_SESSION: &str = "own:";
 const SESSION_MAX: usize = 1000;
 /// The end of the year 2200, in milliseconds. Later times do not fit into a [`Timestamp`].
 const NOW_MAX: i64 = 7_289_654_400_000;
@@ -20,29 +27,34 @@ const NOW_MAX: i64 = 7_289_654_400_000;
 type Answer = Result<JobsResponse, WireError>;
 
 pub(super) async fn change(
-    Call { frontend, request, namespace, .. }: Call<own::ChangeJobsRequest>,
+    Call { frontend, request, namespace, metadata }: Call<own::ChangeJobsRequest>,
 ) -> Answer {
-    carry_out(&frontend, &namespace, request.batch, &[Class::Change, Class::Process]).await
+    carry_out(&frontend, &namespace, &metadata, request.batch, &[Class::Change, Class::Process])
+        .await
 }
 
 pub(super) async fn process(
-    Call { frontend, request, namespace, .. }: Call<own::ProcessJobsRequest>,
+    Call { frontend, request, namespace, metadata }: Call<own::ProcessJobsRequest>,
 ) -> Answer {
-    carry_out(&frontend, &namespace, request.batch, &[Class::Process]).await
+    carry_out(&frontend, &namespace, &metadata, request.batch, &[Class::Process]).await
 }
 
 pub(super) async fn poll(
-    Call { frontend, request, namespace, .. }: Call<own::PollJobsRequest>,
-) -> Answer {
-    until_stop(&frontend, carry_out(&frontend, &namespace, request.batch, &[Class::Poll])).await
-}
-
-pub(super) async fn read(
-    Call { frontend, request, namespace, .. }: Call<own::ReadJobsRequest>,
+    Call { frontend, request, namespace, metadata }: Call<own::PollJobsRequest>,
 ) -> Answer {
     until_stop(
         &frontend,
-        carry_out(&frontend, &namespace, request.batch, &[Class::Watch, Class::Read]),
+        carry_out(&frontend, &namespace, &metadata, request.batch, &[Class::Poll]),
+    )
+    .await
+}
+
+pub(super) async fn read(
+    Call { frontend, request, namespace, metadata }: Call<own::ReadJobsRequest>,
+) -> Answer {
+    until_stop(
+        &frontend,
+        carry_out(&frontend, &namespace, &metadata, request.batch, &[Class::Watch, Class::Read]),
     )
     .await
 }
@@ -60,11 +72,15 @@ async fn until_stop(frontend: &Frontend, answer: impl Future<Output = Answer>) -
 async fn carry_out(
     frontend: &Frontend,
     namespace: &Arc<Namespace>,
+    metadata: &Metadata,
     batch: Option<Batch>,
     allowed: &[Class],
 ) -> Answer {
     let mut batch = batch.unwrap_or_default();
     check(&batch, allowed)?;
+    if batch.session.starts_with(OWN_SESSION) {
+        batch.session = format!("{OWN_SESSION}{:?}{}", metadata.principal.name, batch.session);
+    }
     let (shards, first) = (&frontend.node.shards, &batch.operations[0]);
     let now = || {
         batch.now.map_or_else(|| frontend.node.clock.now(), |millis| Timestamp(millis * 1_000_000))
@@ -85,6 +101,11 @@ async fn carry_out(
         Vec::new()
     } else if first.kind.as_ref().map(Class::of) == Some(Class::Read) {
         vec![shards.read_jobs(namespace, &set, first, now()).await?]
+    } else if !metadata.principal.may(Access::Worker, Target::Namespace(namespace))
+        && !exists(frontend, namespace, &set).await?
+    {
+        // A reader must not create sets.
+        vec![nothing_to_watch(first).await]
     } else {
         check_nodes(frontend)?;
         let mut refusals = refusals.iter();
@@ -96,6 +117,36 @@ async fn carry_out(
         .into_iter()
         .filter_map(|refusal| refusal.map(Outcome::from).or_else(|| outcomes.next()));
     Ok(JobsResponse { outcomes: outcomes.collect() })
+}
+
+async fn exists(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    set: &str,
+) -> Result<bool, CallError> {
+    match frontend.node.shards.read_execution(namespace, Kind::QueueSet, set, None, |_| ()).await {
+        Err(CallError::Rejected(_)) => Ok(false),
+        found => found.map(|()| true),
+    }
+}
+
+/// The outcome of an operation of the class `Watch` in a set that does not exist.
+async fn nothing_to_watch(operation: &Operation) -> Outcome {
+    /// Nothing tells the call that the set has come, so its caller must ask again soon.
+    const WAIT_MAX_MS: u64 = 1000;
+    let mut after = None;
+    match &operation.kind {
+        Some(operation::Kind::Clients(_)) => {
+            return Outcome { kind: Some(outcome::Kind::Clients(Clients::default())) };
+        }
+        Some(operation::Kind::Events(list)) => {
+            sleep(Duration::from_millis(list.wait_ms.min(WAIT_MAX_MS))).await;
+            after.clone_from(&list.after);
+        }
+        _ => {}
+    }
+    let last_id = after.unwrap_or_else(|| "0-0".to_owned());
+    Outcome { kind: Some(outcome::Kind::Events(Events { events: Vec::new(), last_id })) }
 }
 
 fn check(batch: &Batch, allowed: &[Class]) -> Result<(), WireError> {

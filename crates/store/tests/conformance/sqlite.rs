@@ -200,6 +200,7 @@ fn a_damaged_database_is_an_error_and_no_panic() {
                 let rest = shard.try_commit(vec![Write {
                     snapshot: Some(snapshot),
                     wake_at: Some(Some(4)),
+                    owned_rows: vec![("k".into(), Some("v".into()))],
                     ..begin(&key("c", 3), search)
                 }]);
                 assert!(found.contains(&true) || rest.is_err(), "page {page}");

@@ -97,10 +97,13 @@ fn run(seed: u64) {
     rough.delays = Some(Random(!seed));
     let mut confirmed = 0;
     for _ in 0..120 {
-        // An operation that has changed nothing has no receipt, so only one that is alone must have the same outcome again.
-        let crashes = work.below(4) == 0;
-        let texts =
-            Vec::from_iter((0..if crashes { 1 } else { 1 + work.below(6) }).map(|_| work.next()));
+        let crashes = work.below(3) == 0;
+        let mut texts = Vec::from_iter((0..1 + work.below(6)).map(|_| work.next()));
+        // These have no receipts. A repeated `take` only has the same outcome if nothing has happened since.
+        let is_alone = texts.len() == 1;
+        texts.retain(|text| {
+            !crashes || !text.contains("recoverStalled") && (is_alone || !text.contains("take"))
+        });
         let expected = Vec::from_iter(texts.iter().map(|text| calm.call(text)));
         let numbered = |(number, text): (u64, &String)| Operation { number, ..operation(text) };
         let operations = (confirmed + 1..).zip(&texts).map(numbered).collect();
@@ -109,7 +112,7 @@ fn run(seed: u64) {
             rough.submit(batch.clone());
             (0..work.below(30)).for_each(|_| rough.step());
             rough.crash();
-            batch.operations[0].is_repeat = true;
+            batch.operations.iter_mut().for_each(|operation| operation.is_repeat = true);
         }
         let ticket = rough.submit(batch);
         rough.settle();

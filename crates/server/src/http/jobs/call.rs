@@ -84,8 +84,11 @@ impl Client {
         let Batch { operations, session, confirmed, now } = request.batch.unwrap_or_default();
         match result {
             Ok(outcomes) => outcomes,
-            // The caller may have the role for some of them.
-            Err(error) if error.code == Code::PermissionDenied && operations.len() > 1 => {
+            // The caller may have the role for some of them, and no quota applies to those of workers.
+            Err(error)
+                if matches!(error.code, Code::PermissionDenied | Code::ResourceExhausted)
+                    && operations.len() > 1 =>
+            {
                 let mut outcomes = Vec::new();
                 for operation in operations {
                     let alone = Batch {
@@ -114,7 +117,7 @@ impl Client {
                 .frontend
                 .invoke(STEADFAST_SERVICE, method, metadata, request.encode_to_vec().into())
                 .await;
-            let error = match reply {
+            let mut error = match reply {
                 Ok(reply) => {
                     let outcomes =
                         JobsResponse::decode(reply).map_err(WireError::internal)?.outcomes;
@@ -123,6 +126,10 @@ impl Client {
                 Err(error) => error,
             };
             let batch = request.batch.get_or_insert_default();
+            // A refusal would say that the first attempt has changed nothing.
+            if error.code == Code::ResourceExhausted && until.is_some() {
+                error = WireError::unavailable(error.message);
+            }
             // Without a session, a change could take effect twice.
             let may_repeat = error.code == Code::Unavailable
                 && !batch.session.is_empty()

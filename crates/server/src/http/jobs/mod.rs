@@ -22,6 +22,7 @@ use tokio::time::Instant;
 
 use self::call::{Client, invalid, kind_of, refusal_of};
 use super::api::forwarded;
+use crate::grpc::jobs::OWN_SESSION;
 use crate::grpc::{Caller, Frontend};
 use crate::{offload, wire};
 
@@ -62,7 +63,7 @@ async fn of_queue(
         return refused(&Refusal { code: "too-large".to_owned(), message });
     };
     let key = headers.get("idempotency-key").map(|key| String::from_utf8_lossy(key.as_bytes()));
-    let session = key.map(|key| format!("{name} {queue} {key}")).unwrap_or_default();
+    let session = key.map(|key| format!("{OWN_SESSION}{name} {queue:?} {key}")).unwrap_or_default();
     let parse = move || {
         let arguments =
             (!body.trim_ascii().is_empty()).then(|| serde_json::from_slice::<&RawValue>(&body));

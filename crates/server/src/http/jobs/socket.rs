@@ -1,6 +1,7 @@
 //! One WebSocket of the job protocol (docs/job-protocol.md#websocket).
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +12,9 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use engine::jobs::Class;
+use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{Batch, Operation, Refusal, outcome};
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
 use hyper::upgrade::Upgraded;
@@ -20,6 +22,7 @@ use hyper_util::rt::TokioIo;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
@@ -39,6 +42,9 @@ const PING_AFTER: Duration = Duration::from_secs(10);
 /// The server closes a connection after so many pings without any frame. A job may keep the client's only thread busy for a while.
 const SILENT_TICKS_MAX: u32 = 6;
 const WAITS_MAX: usize = 10_000;
+const WAIT_BYTES_MAX: usize = 8 << 10;
+/// How many calls read the events of one queue at a time. Each gets its own copy of them. Further calls wait for a place.
+const LISTENERS_MAX: usize = 32;
 /// The library fills this buffer with zeros before each read.
 const READ_BYTES: usize = 16 << 10;
 /// What a call takes in memory besides its arguments.
@@ -141,6 +147,8 @@ struct Session<'c> {
     batches: FuturesUnordered<BoxFuture<'c, (Begun, Outcomes)>>,
     /// Calls that may wait for a job or an event. They begin at once.
     waits: FuturesUnordered<BoxFuture<'c, Outcomes>>,
+    /// By queue.
+    listeners: BTreeMap<String, Arc<Semaphore>>,
     outcomes: Outcomes,
 }
 
@@ -161,6 +169,7 @@ impl<'c> Session<'c> {
             pipeline: Pipeline::default(),
             batches,
             waits,
+            listeners: BTreeMap::new(),
             outcomes: Vec::new(),
         }
     }
@@ -244,22 +253,39 @@ impl<'c> Session<'c> {
         let (confirmed, calls) = offload::JSON.run(text.len(), move || read_frame(&text)).await?;
         self.confirmed = self.confirmed.max(confirmed);
         for (id, call) in calls {
-            match call {
-                Ok(call) if !matches!(call.class(), Class::Poll | Class::Watch) => {
-                    self.pipeline.push(call)
-                }
-                Ok(call) if self.waits.len() < WAITS_MAX => {
-                    self.waits.push(self.call(vec![call]).boxed())
-                }
-                Ok(_) => self.outcomes.push((
-                    id,
-                    outcome::Kind::Refusal(invalid(format!(
-                        "a connection may have {WAITS_MAX} calls that wait"
-                    ))),
-                )),
-                Err(refusal) => self.outcomes.push((id, outcome::Kind::Refusal(refusal))),
+            if let Err(refusal) = call.and_then(|call| self.take(call)) {
+                self.outcomes.push((id, outcome::Kind::Refusal(refusal)));
             }
         }
+        Ok(())
+    }
+
+    fn take(&mut self, call: Call) -> Result<(), Refusal> {
+        if !matches!(call.class(), Class::Poll | Class::Watch) {
+            self.pipeline.push(call);
+            return Ok(());
+        }
+        if self.waits.len() >= WAITS_MAX || call.bytes > WAIT_BYTES_MAX {
+            return Err(invalid(format!(
+                "a connection may have {WAITS_MAX} calls that wait, each of {WAIT_BYTES_MAX} bytes"
+            )));
+        }
+        let mut listener = None;
+        if let Some(Kind::Events(_)) = call.operation.kind {
+            if self.listeners.len() > 2 * self.waits.len() {
+                self.listeners.retain(|_, places| places.available_permits() < LISTENERS_MAX);
+            }
+            let places = self
+                .listeners
+                .entry(call.operation.queue.clone())
+                .or_insert_with(|| Semaphore::new(LISTENERS_MAX).into());
+            listener = Some(Arc::clone(places).acquire_owned());
+        }
+        let outcomes = self.call(vec![call]);
+        self.waits.push(Box::pin(async move {
+            let _place = OptionFuture::from(listener).await;
+            outcomes.await
+        }));
         Ok(())
     }
 
