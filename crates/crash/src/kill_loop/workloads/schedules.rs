@@ -68,6 +68,11 @@ async fn run(context: Arc<Context>, name: &'static str, overlap: Overlap) {
         context.ledger.finding(format!("{id}: pause: {status}"));
     }
     settled(&context, &id, |info| info.running_workflows.is_empty() && info.buffer_size == 0).await;
+    // A schedule does not follow the actions that may overlap, and the workers must not stop before the last one has ended.
+    let running = format!("WorkflowId STARTS_WITH '{prefix}-' AND ExecutionStatus = 'Running'");
+    while !context.list(&running).await.is_ok_and(|found| found.is_empty()) {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
     context.ledger.facts().schedules.insert(prefix, (from, to));
 }
 
