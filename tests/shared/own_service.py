@@ -11,7 +11,7 @@ _TEXT = (Path(__file__).resolve().parents[2] / _DEFINITION).read_text()
 # The methods and paths of each RPC.
 _PATHS = {
     rpc: re.findall(r'(get|post|delete): "([^"]+)"', options)
-    for rpc, options in re.findall(r"\n  rpc (\w+)(.*?)\n  }", _TEXT, re.DOTALL)
+    for rpc, options in re.findall(r"\n  rpc (\w+)[^;{]*{\n(.*?)\n  }", _TEXT, re.DOTALL)
 }
 _FIELD = re.compile(r"{([\w.]+)}")
 
