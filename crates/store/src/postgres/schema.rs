@@ -258,7 +258,8 @@ pub(super) async fn migrate(connection: &mut Connection, schema: &str) -> Result
         }
         let step = match found {
             Found::Missing => format!("CREATE SCHEMA \"{schema}\""),
-            Found::Empty => step(0),
+            // In one transaction: another server would refuse the tables of an earlier version.
+            Found::Empty => Vec::from_iter((0..VERSION).map(step)).join(";"),
             Found::Ours(version) if version < VERSION => step(version),
             Found::Ours(_) | Found::Foreign => {
                 return connection.execute("COMMIT").await.map(|()| first);
