@@ -127,15 +127,14 @@ def refused(code, message=None, detail=None, contains=None, prefix=None):
 
 
 def eventually(check, timeout=10, every=0.05, despite=()):
-    """Calls `check` until it returns a value other than None without an AssertionError. Returns this value. `despite` has
-    more types of errors that only mean "not yet"."""
+    """Calls `check` until it returns a value other than None or False without an AssertionError. Returns this value.
+    `despite` has more types of errors that only mean "not yet"."""
     deadline = time.monotonic() + timeout
     while True:
         try:
             value = check()
-            if value is not None or time.monotonic() > deadline:
-                assert value is not None, "the condition was not fulfilled in time"
-                return value
+            assert value is not None and value is not False, "the condition was not fulfilled in time"
+            return value
         except (AssertionError, *despite):
             if time.monotonic() > deadline:
                 raise
