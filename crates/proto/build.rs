@@ -151,6 +151,10 @@ fn with_json(set: &FileDescriptorSet) -> prost_build::Config {
         format!(".{JOBS}.Outcome.kind"),
         "#[derive(serde::Serialize)] #[serde(untagged)]",
     );
+    // Few jobs have these, and each job is moved many times.
+    for field in ["NewJob.then", "Job.then", "Job.requester", "Batch.requester"] {
+        config.boxed(format!(".{JOBS}.{field}"));
+    }
     for file in set.file.iter().filter(|file| file.package() == JOBS) {
         for known in &file.enum_type {
             config.enum_attribute(

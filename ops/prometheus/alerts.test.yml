@@ -493,6 +493,29 @@ tests:
         eval_time: 18m
         exp_samples: []
 
+  - name: jobs wait or fail
+    interval: 1m
+    input_series:
+      - series: 'steadfast_jobs_waiting_seconds{namespace="bad", queue="mail"}'
+        values: '0+60x30'
+      - series: 'steadfast_jobs_waiting_seconds{namespace="busy", queue="mail"}'
+        values: '200x30'
+      - series: 'steadfast_jobs_ended_total{namespace="bad", queue="sms", state="failed"}'
+        values: '0+5x30'
+      - series: 'steadfast_jobs_ended_total{namespace="once", queue="sms", state="failed"}'
+        values: '0x10 1x20'
+      - series: 'steadfast_jobs_ended_total{namespace="few-of-many", queue="sms", state="failed"}'
+        values: '0+5x30'
+      - series: 'steadfast_jobs_ended_total{namespace="few-of-many", queue="sms", state="completed"}'
+        values: '0+100x30'
+    promql_expr_test:
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastJobsWait", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{namespace="bad"}', value: 1 }]
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastJobsFail", alertstate="firing"})
+        eval_time: 19m
+        exp_samples: [{ labels: '{namespace="bad"}', value: 1 }]
+
   - name: tasks wait, and no worker is there
     interval: 1m
     input_series:

@@ -318,6 +318,28 @@ groups:
           description: "{{ $labels.task_type }} tasks that wait: {{ $value }}. They continue as soon as a worker polls."
           runbook_url: http://localhost:8233/runbooks/growing-backlog
 
+      - alert: SteadfastJobsWait
+        expr: max by (namespace, queue) (steadfast_jobs_waiting_seconds) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: No worker takes jobs from {{ $labels.queue }} in {{ $labels.namespace }}
+          description: Jobs wait, and no worker has taken one for {{ $value | humanizeDuration }}.
+          runbook_url: http://localhost:8233/runbooks/stuck-jobs
+
+      - alert: SteadfastJobsFail
+        expr: |
+          sum by (namespace, queue) (rate(steadfast_jobs_ended_total{state="failed"}[10m]))
+            / sum by (namespace, queue) (rate(steadfast_jobs_ended_total[10m])) > 0.25
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Jobs fail in {{ $labels.queue }} in {{ $labels.namespace }}
+          description: "{{ $value | humanizePercentage }} of the jobs that end have failed for good."
+          runbook_url: http://localhost:8233/runbooks/stuck-jobs
+
       - alert: SteadfastScheduleMissed
         expr: sum by (namespace) (steadfast:schedule_missed_catchup_window:increase15m) > 0
         labels:

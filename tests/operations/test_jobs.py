@@ -1,5 +1,6 @@
 """Job queues on a server that is killed, protected, moved or cleaned up (docs/jobs.md). `clients/bullmq` tests their rules."""
 
+import asyncio
 import resource
 import sqlite3
 from contextlib import closing
@@ -14,6 +15,7 @@ from job_load import job_load
 from moved import serving, steadfast
 from own_server import Server
 from secured import ADMIN_KEY, Caller
+from workflow_jobs import each_job_runs_once
 
 READING = set("get list search count describe queues groups logs children deduplication schedulers metrics events attend clients".split())
 WORKING = set("take endWait complete fail postpone release awaitChildren extend recoverStalled progress log clearLogs".split())
@@ -37,6 +39,19 @@ def test_no_job_is_lost_or_doubled_when_server_and_workers_are_killed(tmp_path):
             progress()
     finally:
         server.kill()
+
+
+def test_each_job_of_a_workflow_runs_once_when_the_server_is_killed(tmp_path):
+    servers = [Server("-f", str(tmp_path / "db"))]
+
+    def restart():
+        servers[-1].kill()
+        servers.append(Server("-f", str(tmp_path / "db"), after=servers[-1]))
+
+    try:
+        asyncio.run(asyncio.wait_for(each_job_runs_once(servers[0], *[restart] * 3), 120))
+    finally:
+        servers[-1].kill()
 
 
 def test_each_role_may_do_its_part_in_its_namespace(secured):
@@ -119,6 +134,7 @@ def test_a_script_adds_a_job_once_and_hears_what_is_wrong():
             ("q/add", {"id": "7"}, 400, "invalid"),
             ("q/add", {"data": "x" * 3_000_000}, 413, "too-large"),
             ("q/addMany", {"jobs": [{}, {"queue": "{other}"}]}, 400, "invalid"),
+            ("q/add", {"then": {"workflowId": "w"}}, 400, "invalid"),
             ("q/nothing", {}, 400, "invalid"),
             ("q/promote", {"id": "9"}, 404, "job-not-found"),
             ("q/complete", {"id": "1", "token": "t"}, 409, "lock-lost"),
@@ -128,6 +144,8 @@ def test_a_script_adds_a_job_once_and_hears_what_is_wrong():
         call(server, "%7Btag%7D/pause")
         queues = call(server, "queues").json["queues"]
         assert [(queue["name"], queue["counts"]["waiting"]) for queue in queues] == [("q", 2), ("{tag}", 0)]
+        metrics = request("GET", "/metrics", address=server.http_address).text
+        assert 'steadfast_jobs{namespace="default",queue="q",state="waiting"} 2' in metrics
         log = steadfast("audit", "--address", server.address)
         assert (log.count("pause"), "s3cret" in log) == (1, False), log
 

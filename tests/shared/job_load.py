@@ -1,5 +1,6 @@
 """Producers and workers of BullMQ, which check at the end that no job was lost or doubled."""
 
+import json
 import subprocess
 from contextlib import contextmanager
 from pathlib import Path
@@ -25,3 +26,16 @@ def job_load(http_address):
         assert load.returncode == 0
     finally:
         load.kill()
+
+
+@contextmanager
+def bullmq_worker(http_address, queue):
+    """Runs `worker.js`. Yields a list, which has the data of all its jobs at the end."""
+    subprocess.run([TESTS / "prepare"], check=True)
+    command = ["node", TESTS / "worker.js", f"http://{http_address}", queue]
+    worker, ran = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE), []
+    try:
+        yield ran
+        ran.extend(map(json.loads, worker.communicate(timeout=30)[0].splitlines()))
+    finally:
+        worker.kill()

@@ -36,7 +36,7 @@ const limitsOf = (group) => group && { concurrency: wholeIfSet(group.concurrency
 
 /** What the server must know of a job's options. Workers in other languages follow these, too. */
 function rulesOf(options) {
-  const { priority, lifo, attempts, backoff, group } = options;
+  const { priority, lifo, attempts, backoff, group, then } = options;
   const { type, delay, jitter } = typeof backoff === 'number' ? { delay: backoff } : (backoff ?? {});
   return {
     priority: whole(priority, COUNT_MAX) || undefined,
@@ -47,6 +47,7 @@ function rulesOf(options) {
     keepFailed: keepOf(options.removeOnFail),
     group: group?.id === undefined ? undefined : text(group.id),
     groupSizeMax: wholeIfSet(group?.maxSize),
+    then,
     options,
   };
 }

@@ -1,5 +1,5 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls';
-import type { BackendFactory, IQueueBackend } from 'bullmq';
+import type { BackendFactory, IQueueBackend, Job } from 'bullmq';
 
 export interface SteadfastOptions {
   /** The server's HTTP port. Default: `STEADFAST_JOBS_URL`, or `http://127.0.0.1:7243`. */
@@ -35,10 +35,33 @@ export interface SteadfastBackend extends IQueueBackend {
 /** The argument for BullMQ's `setDefaultBackendFactory`. All its queues and workers share one connection. */
 export function steadfast(options?: SteadfastOptions): BackendFactory<SteadfastBackend, any>;
 
+/**
+ * A processor that gives `handle` up to `size` jobs at a time. The worker's `concurrency` must be at least `size`. A smaller batch
+ * begins `timeoutMs` (default: 100) after its first job.
+ *
+ * `handle` may return a result for each job. An `Error` among them fails that job. If `handle` throws, all its jobs fail.
+ */
+export function inBatches<Data = any, Result = any>(
+  handle: (jobs: Job<Data, Result>[]) => Promise<(Result | Error)[] | void>,
+  options: { size: number; timeoutMs?: number },
+): (job: Job<Data, Result>) => Promise<Result>;
+
+/** When a job has completed, the server starts or signals a workflow. */
+export interface Then {
+  workflowId: string;
+  /** With `taskQueue`. Together with `signal`, the workflow only starts if it does not run. */
+  workflowType?: string;
+  taskQueue?: string;
+  signal?: string;
+  /** Also when the job has failed for good. */
+  alsoOnFailure?: boolean;
+}
+
 declare module 'bullmq' {
   interface BaseJobOptions {
     /** Groups take turns. `add` fails if `maxSize` jobs of the group wait. */
     group?: { id: string | number; maxSize?: number };
+    then?: Then;
   }
   interface WorkerOptions {
     /** For each group that has no limits of its own. */

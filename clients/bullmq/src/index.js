@@ -1,5 +1,6 @@
 'use strict';
 const { Backend } = require('./backend');
+const { inBatches } = require('./batches');
 const { Connection } = require('./connection');
 
 /** See index.d.ts. */
@@ -18,4 +19,4 @@ function steadfast({
   };
 }
 
-module.exports = { steadfast };
+module.exports = { inBatches, steadfast };

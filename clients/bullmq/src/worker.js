@@ -21,6 +21,13 @@ const ignore = () => undefined;
 
 const nextJobData = ({ jobs: [job], limitedMs } = NOTHING) => (job ? [jobJson(job), job.id, 0, 0] : limitedMs > 0 ? [null, 0, limitedMs, 0] : []);
 
+/** For the retry policy of a workflow that waits for the job. BullMQ only passes on the stack trace, which begins with the error's name. */
+function kindOfError({ stacktrace, deferredFailure }) {
+  // BullMQ also calls it unrecoverable if a job has stalled too often.
+  const errorType = deferredFailure ? undefined : /^\w{1,200}\b/.exec(stacktrace?.at(-1) ?? '')?.[0];
+  return { errorType, isUnrecoverable: errorType === 'UnrecoverableError' };
+}
+
 class WorkerBackend extends Getters {
   minimumBlockTimeout = 0.001;
   /** The token of the wait that is under way. */
@@ -117,7 +124,7 @@ class WorkerBackend extends Getters {
   }
 
   async moveToFailed(job, failedReason, remove, token, fetchNext, update) {
-    const fields = { ...this.#end(remove ?? this.options.removeOnFail, token, fetchNext), noRetry: true };
+    const fields = { ...this.#end(remove ?? this.options.removeOnFail, token, fetchNext), noRetry: true, ...kindOfError(job) };
     const { at, next } = await this.#fail('moveToFinished', job.id, token, fields, { ...update, failedReason });
     return { result: next && nextJobData(next), finishedOn: at };
   }

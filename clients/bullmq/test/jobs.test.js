@@ -4,6 +4,7 @@ const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { DelayedError, UnrecoverableError, WaitingChildrenError } = require('bullmq');
 const { eventually, next, scene, url } = require('./support');
+const { inBatches } = require('..');
 
 const names = (jobs) => jobs.map((job) => job.name).join(' ');
 const job = (name, opts) => ({ name, data: {}, opts });
@@ -204,4 +205,15 @@ test('delays follow a fake clock', async (t) => {
   assert.equal(await queue.getDelayedCount(), 1);
   t.mock.timers.tick(1e9);
   assert.equal((await completed)[0].processedOn, 1e12 + 1e9);
+});
+
+test('a batch has at most its size, and a job of it can fail alone', async (t) => {
+  const { queue, worker } = scene(t);
+  const sizes = [];
+  const handle = async (jobs) => (sizes.push(jobs.length), jobs.map(({ data }) => (data === 2 ? new Error('two') : data * 10)));
+  await queue.addBulk([1, 2, 3, 4, 5].map((data) => ({ name: 'row', data })));
+  const working = worker(inBatches(handle, { size: 3, timeoutMs: 1000 }), { concurrency: 6 });
+  const [completed, [failed]] = await Promise.all([next(working, 'completed', 4), next(working, 'failed')]);
+  assert.deepEqual(sizes, [3, 2]);
+  assert.deepEqual([completed.map((job) => job.returnvalue).sort(), failed.failedReason], [[10, 30, 40, 50], 'two']);
 });

@@ -8,6 +8,11 @@ use std::time::Duration;
 pub struct Timestamp(pub i64);
 
 impl Timestamp {
+    /// From milliseconds since the epoch. It saturates.
+    pub fn from_millis(millis: i64) -> Self {
+        Self(millis.saturating_mul(1_000_000))
+    }
+
     /// The distant past: a time that is always due.
     pub const MIN: Self = Self(0);
 

@@ -20,7 +20,7 @@ use crate::{forgery, offers};
 pub(crate) enum Place {
     Overview,
     Workflows,
-    Jobs,
+    Activities,
     JobQueues,
     Schedules,
     Batches,
@@ -45,7 +45,7 @@ const NAVIGATION: [(&str, &[Entry]); 4] = [
         "Runs",
         &[
             (Place::Workflows, "Workflows", "workflows", true),
-            (Place::Jobs, "Jobs", "activities", true),
+            (Place::Activities, "Activities", "activities", true),
             (Place::JobQueues, "Job queues", "job-queues", true),
             (Place::Schedules, "Schedules", "schedules", true),
             (Place::Batches, "Batches", "batch-operations", true),

@@ -17,6 +17,7 @@ pub enum Runbook {
     Upgrade,
     SlowOrFailingServer,
     FailingNode,
+    StuckJobs,
 }
 
 /// The name of a runbook, and its Markdown.
@@ -27,10 +28,11 @@ macro_rules! page {
 }
 
 impl Runbook {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::StuckWorkflow,
         Self::FailingActivity,
         Self::GrowingBacklog,
+        Self::StuckJobs,
         Self::NonDeterminism,
         Self::ReplayTests,
         Self::ScalingWorkers,
@@ -52,6 +54,7 @@ impl Runbook {
             | Reason::NoWorkerOfBuild
             | Reason::RateLimit
             | Reason::Backlog => Some(Self::GrowingBacklog),
+            Reason::NoJobWorker | Reason::JobWorkerGone | Reason::JobFails => Some(Self::StuckJobs),
             Reason::Nondeterminism => Some(Self::NonDeterminism),
             Reason::ActivityFails | Reason::ActivityWorkerGone | Reason::ActivityPaused => {
                 Some(Self::FailingActivity)
@@ -80,6 +83,8 @@ impl Runbook {
             | Reason::Terminated
             | Reason::ContinuedAsNew
             | Reason::ScheduleExhausted
+            | Reason::JobRuns
+            | Reason::NoJobWaits
             | Reason::ScheduleWaits => None,
         }
     }
@@ -91,7 +96,7 @@ impl Runbook {
         Self::for_reason(why.reason()).or(is_troubled.then_some(Self::StuckWorkflow))
     }
 
-    /// Like [`Runbook::for_explanation`], for an activity or a job.
+    /// Like [`Runbook::for_explanation`], for an activity.
     pub fn for_activity(why: &Explanation) -> Option<Self> {
         Self::for_explanation(why).map(|runbook| match runbook {
             Self::StuckWorkflow => Self::FailingActivity,
@@ -131,6 +136,7 @@ impl Runbook {
             Self::NonDeterminism => page!("non-determinism"),
             Self::ReplayTests => page!("replay-tests"),
             Self::ScalingWorkers => page!("scaling-workers"),
+            Self::StuckJobs => page!("stuck-jobs"),
             Self::FullDisk => page!("full-disk"),
             Self::Upgrade => page!("upgrade"),
             Self::SlowOrFailingServer => page!("slow-or-failing-server"),

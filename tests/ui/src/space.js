@@ -7,7 +7,7 @@ import { Connection } from '@temporalio/client';
 export const ADDRESS = process.env.STEADFAST_ADDRESS ?? '127.0.0.1:7233';
 /// Names that break pages which do not escape them.
 export const HOSTILE = [`<b>"'&amp;`, 'a/b?c=d#e%2F', '..', '\u202eabc\n🦀', 'x'.repeat(900)];
-/// Ids of workflows and jobs that may not break anything, either.
+/// Ids of workflows and activities that may not break anything, either.
 export const HOSTILE_IDS = [
   '<script>alert(1)</script>', `quotes ' " \` and \\ slashes / // ?a=b#c%20&x`, 'right \u202eto left', '=1+1', '🦀'.repeat(200), 'x'.repeat(1000), 'two\nlines', ' ',
 ];
@@ -85,7 +85,7 @@ export async function space(name, attributes = {}) {
       return found.executions.map((row) => row.status);
     },
 
-    async addJob(activityId, { type = 'exportOrders', input = [], ...rest } = {}) {
+    async startActivity(activityId, { type = 'exportOrders', input = [], ...rest } = {}) {
       const started = await service.startActivityExecution({
         namespace, activityId, identity, activityType: { name: type }, taskQueue: { name: 'exports' }, requestId: randomUUID(),
         startToCloseTimeout: { seconds: 600 }, input: { payloads: input.map((value) => json(value)) }, ...rest,
@@ -93,10 +93,10 @@ export async function space(name, attributes = {}) {
       return started.runId;
     },
 
-    /// Takes the next job and answers it.
+    /// Takes the next activity and answers it.
     async workJob(answer) {
       const { taskToken } = await poll('pollActivityTaskQueue', { taskQueue: { name: 'exports' } });
-      if (!taskToken?.length) throw new Error('no job came');
+      if (!taskToken?.length) throw new Error('no activity came');
       const request = { namespace, taskToken, identity };
       if (answer.failure) await service.respondActivityTaskFailed({ ...request, failure: answer.failure });
       else if (answer.result !== undefined) await service.respondActivityTaskCompleted({ ...request, result: { payloads: [json(answer.result)] } });
@@ -128,7 +128,7 @@ export const startChild = (workflowId) => [{
   commandType: 11,
   startChildWorkflowExecutionCommandAttributes: { workflowId, workflowType: { name: 'Shipment' }, taskQueue: { name: 'shipments' } },
 }];
-/// Schedules an activity that a test answers as a job.
+/// Schedules an activity that a test answers as an activity.
 export const runActivity = (retryPolicy) => [{
   commandType: 1,
   scheduleActivityTaskCommandAttributes: {

@@ -53,7 +53,7 @@ test('no page that links lead to takes a name, a value or an error for HTML', as
     await own.work(commands, queue);
   }
   await own.workJob({ failure });
-  await own.addJob(evil('job'), { type: evil('type'), input: [evil('input')], retryPolicy: later });
+  await own.startActivity(evil('job'), { type: evil('type'), input: [evil('input')], retryPolicy: later });
   await own.workJob({ failure });
   await own.schedule(evil('schedule'), { interval: [{ interval: { seconds: 86_400 } }] }, { type: evil('type'), queue, state: { notes: evil('notes') } });
   const executions = [{ workflowId: evil('open') }];

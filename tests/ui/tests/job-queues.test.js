@@ -42,9 +42,9 @@ test('the pages say why each job is where it is', async () => {
   assert.equal(await page.locator('#rows tr').count(), 1);
   for (const [id, answer] of Object.entries({
     failed: /failed after 1 attempt: ENOSPC: <b>no space<\/b> left.*Nord.*export\.js:7.*opened the file/s,
-    again: /attempt 1 of 5 failed.*It is due in /s,
-    busy: /A worker \(exports-2\) has had it.*64/s,
-    next: /allows 1 active job, and has 1/,
+    again: /attempt 1 of 5 failed.*It is due at /s,
+    busy: /The worker exports-2 has had it.*64/s,
+    next: /allows 1 job at a time, and has 1/,
     done: /It completed.*"rows":12/s,
     parent: /waits for 1 job/,
   })) {
@@ -52,7 +52,7 @@ test('the pages say why each job is where it is', async () => {
     assert.match(await text(page), answer);
   }
   await page.getByRole('link', { name: 'a/b <i> ../<i>' }).click();
-  await page.getByText('No worker is connected').waitFor();
+  await page.getByText('is a child of').waitFor();
   await close();
   await checkPage(QUEUES, 'job-queues');
   await checkPage(`${QUEUES}/exports`, 'job-queue');
@@ -75,7 +75,7 @@ test('an operator retries, promotes, removes, pauses and adds', async () => {
   await confirm('Run all delayed now');
   assert.deepEqual(await counts(), [252, 0, 1]);
   await confirm('Pause');
-  assert.match(await text(page), /The queue is paused/);
+  assert.match(await text(page), /The queue mail is paused/);
 
   await page.getByRole('link', { name: 'Add a job…' }).click();
   await page.getByLabel('Name').fill('byHand');

@@ -20,7 +20,7 @@ after(async () => {
 const SECRET = 'SecretOrder';
 const runId = await s.start('order', { type: SECRET });
 await s.work(runActivity());
-const jobRunId = await s.addJob('job', { type: SECRET });
+const jobRunId = await s.startActivity('job', { type: SECRET });
 await s.schedule('nightly', { interval: [{ interval: { seconds: 86_400 } }] }, { type: SECRET });
 await s.service.startBatchOperation({ namespace: shop, jobId: 'batch', reason: SECRET, visibilityQuery: "WorkflowId = 'none'", cancellationOperation: {} });
 await s.service.createWorkerDeployment({ namespace: shop, deploymentName: 'release', requestId: randomUUID() });
@@ -133,12 +133,12 @@ async function fullSpace() {
   const full = await space('full', { Country: 'Keyword' });
   const { namespace, service } = full;
   const failure = { message: 'no stock', applicationFailureInfo: {} };
-  await full.addJob('failed', { retryPolicy: { maximumAttempts: 1 } });
+  await full.startActivity('failed', { retryPolicy: { maximumAttempts: 1 } });
   await full.workJob({ failure });
   await full.start('stuck');
   await full.work(runActivity({ initialInterval: { nanos: 1_000_000 }, backoffCoefficient: 1 }));
   for (let attempt = 0; attempt < 5; attempt++) await full.workJob({ failure });
-  await full.addJob('waiting');
+  await full.startActivity('waiting');
   await full.schedule('paused', { interval: [{ interval: { seconds: 86_400 } }] }, { state: { paused: true } });
   const build = { deploymentName: 'release', buildId: 'b1' };
   await full.start('done', { queue: 'versioned' });
@@ -195,7 +195,7 @@ test('no page offers what the visitor may not do', async () => {
   // Some actions open their form within a page that a reader may see.
   assert.deepEqual(reader.texts.filter((text) => text.endsWith('…')).sort(), ['Ask the workflow…', 'Settings…']);
   const actions = [
-    'Signal…', 'Retry now', 'Retry all…', 'Start again', 'Add a job…', 'Backfill…', 'Stop…', 'Change limit…', 'Save this view…', 'Delete this view…',
+    'Signal…', 'Retry now', 'Retry all…', 'Start again', 'Add a job…', 'Start an activity…', 'Backfill…', 'Stop…', 'Change limit…', 'Save this view…', 'Delete this view…',
   ];
   assert.deepEqual(actions.filter((text) => !writer.texts.includes(text)), []);
 });

@@ -44,7 +44,7 @@ test('workflows and jobs lead to the runbook for their problem', async () => {
   await s.poll('pollWorkflowTaskQueue', { taskQueue: { name: 'orders' } });
   assert.equal(await runbookOf(s.path('workflows', 'changed'), '#answer'), 'Non-determinism error');
 
-  await s.addJob('export-1');
+  await s.startActivity('export-1');
   await s.workJob({ failure: { message: 'no such table', applicationFailureInfo: { nonRetryable: true } } });
   assert.equal(await runbookOf(s.path('activities', 'export-1'), '#answer'), 'Failing activity');
 });

@@ -295,10 +295,12 @@ impl Execution {
             }
             // Its operations are not inputs: see `jobs::State::submit`.
             Self::QueueSet(state) => {
-                if !matches!(input, Input::Deadline | Input::Delete) {
-                    return Err(of_another_kind());
+                match input {
+                    Input::Deadline => state.wake(now.time),
+                    Input::Delete => state.delete(now.time),
+                    Input::MessageAnswered(seq, answer) => state.message_answered(seq, answer),
+                    _ => return Err(of_another_kind()),
                 }
-                state.handle(matches!(input, Input::Delete), now.time);
                 let (reply, effects) = (machine::Reply::Done, Vec::new());
                 Ok(machine::Transition { record: None, reply, effects, row_changed: false }.into())
             }

@@ -243,6 +243,12 @@ pub fn start_message(message: Message) -> Result<StartInput, Message> {
         Message::StartScheduled(action) => {
             Ok(StartInput::Workflow(workflow::StartInput::Scheduled(action)))
         }
+        Message::StartAfterJob(request) => {
+            Ok(StartInput::Workflow(workflow::StartInput::Start(request)))
+        }
+        Message::SignalWithStartAfterJob(request) => {
+            Ok(StartInput::Workflow(workflow::StartInput::SignalWithStart(request)))
+        }
         message => Err(message),
     }
 }
@@ -251,7 +257,9 @@ pub fn start_message(message: Message) -> Result<StartInput, Message> {
 pub fn start_answer(outcome: Result<Uuid, &Rejection>) -> Option<MessageAnswer> {
     match outcome {
         Ok(run_id) => Some(MessageAnswer::Started(run_id.to_string())),
-        Err(Rejection::Internal(_)) => None,
+        Err(
+            Rejection::Internal(_) | Rejection::BusyWorkflow(_) | Rejection::ConcurrentLimit(_),
+        ) => None,
         Err(Rejection::AlreadyStarted { .. }) => Some(MessageAnswer::AlreadyExists(())),
         Err(Rejection::InvalidArgument(_) | Rejection::FailedPrecondition(_)) => {
             Some(MessageAnswer::OverrideRefused(()))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
+use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason, Text};
 
 use super::around::{Queue, QueueName, Surroundings};
 use super::attempt::{Attempt, Gone};
@@ -59,9 +59,34 @@ const RECOVERED_AFTER: Duration = Duration::from_secs(10);
 
 pub(super) fn trouble(activity: &Activity, around: &Surroundings) -> Option<Finding> {
     paused(activity)
+        .or_else(|| {
+            waits_for_job(activity, around)
+                .filter(|it| matches!(it.condition, Condition::Stuck | Condition::Retrying))
+        })
         .or_else(|| worker_gone(activity, around))
         .or_else(|| waits_for_worker(activity, around))
         .or_else(|| fails(activity, around))
+}
+
+/// The activity is as well or as badly off as its job.
+fn waits_for_job(activity: &Activity, around: &Surroundings) -> Option<Finding> {
+    let job = activity.job.as_ref()?;
+    let why = around
+        .jobs
+        .get(&job.id)
+        .filter(|why| !matches!(why.condition(), Condition::Completed | Condition::Failed))?;
+    let words = |text: &Option<Text>| Words::from(text.clone().unwrap_or_default());
+    let sentence =
+        named(activity).text(" is a ").text("job").link(Target::Job(job.clone())).text(". ");
+    // `Paused` would say that the workflow is.
+    let reason = if why.reason() == Reason::Paused { Reason::WaitsForTurn } else { why.reason() };
+    let condition =
+        if why.condition() == Condition::Paused { Condition::Stuck } else { why.condition() };
+    let mut finding = Finding::new(condition, reason, sentence.words(words(&why.sentence)));
+    finding.evidence.extend(why.evidence.iter().map(|it| (it.level(), words(&it.text))));
+    finding.next_steps.extend(why.next_steps.iter().map(|step| (words(&step.text), None)));
+    finding.since = why.since.as_ref().map(Timestamp::from_proto);
+    Some(finding.step(&activity.kind, &why.summary))
 }
 
 fn paused(activity: &Activity) -> Option<Finding> {
@@ -321,6 +346,9 @@ fn others_wait(count: usize) -> String {
 /// Activities that run or wait for their turn.
 pub(super) fn in_turn(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
     let activities = || workflow.activities.iter().filter(|a| trouble(a, around).is_none());
+    if let Some(found) = activities().find_map(|activity| waits_for_job(activity, around)) {
+        return Some(found);
+    }
     let running = activities().find(|activity| activity.started.is_some());
     if let Some(activity) = running {
         let waits = |it: &&Activity| it.started.is_none() && it.scheduled <= around.now;

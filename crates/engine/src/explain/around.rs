@@ -58,6 +58,8 @@ pub struct Surroundings {
     /// Explanations of the workflows that it waits for, by the event that asked for them: its children, and the handlers of
     /// its Nexus operations.
     pub children: BTreeMap<EventId, Explanation>,
+    /// Explanations of the jobs that its activities wait for, by the ids of the jobs.
+    pub jobs: BTreeMap<String, Explanation>,
     /// The Nexus endpoints that it calls, by name.
     pub endpoints: BTreeMap<String, Endpoint>,
     /// What a worker says about the workflow's code, if it was asked.
@@ -153,7 +155,7 @@ impl Queue {
 
 impl Surroundings {
     /// Whether workers may still be connecting again.
-    pub(super) fn has_just_started(&self) -> bool {
+    pub fn has_just_started(&self) -> bool {
         self.now.since(self.server_started) < RECONNECT
     }
 

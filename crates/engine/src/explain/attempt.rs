@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::around::{Queue, QueueName, Surroundings};
 use super::workflow::LOOKED_AT_MAX;
+use crate::machine::job_queue;
 use crate::matching::Presence;
 use crate::time::Timestamp;
 use crate::workflow::State;
@@ -38,9 +39,11 @@ impl Attempt {
         for activity in pending {
             let Some(started) = &activity.started else { continue };
             let task_queue = activity.task_queue();
-            if !running
-                .iter()
-                .any(|it| it.worker == started.identity && *it.task_queue == *task_queue)
+            // A job has a lock, so another worker gets it.
+            if job_queue(task_queue).is_none()
+                && !running
+                    .iter()
+                    .any(|it| it.worker == started.identity && *it.task_queue == *task_queue)
             {
                 running.push(Self {
                     task_queue: task_queue.into(),

@@ -8,7 +8,7 @@
 //! - `workflow`: what the rules read of a workflow. `recent`: what the end of its history adds. `around`: what they must
 //!   know besides. `attempt`: whether the worker of an activity is gone.
 //! - `whole`, `code`, `activity`, `elsewhere`, `waiting`, `ended`: the rules, in this order.
-//! - `standalone`, `schedule`: the same for standalone activities and schedules.
+//! - `standalone`, `schedule`, `job`: the same for standalone activities, schedules and jobs.
 //! - [`problem`]: problems that several executions share.
 //! - `words`: sentences in parts.
 
@@ -18,6 +18,7 @@ mod attempt;
 mod code;
 mod elsewhere;
 mod ended;
+mod job;
 pub mod problem;
 mod queue;
 mod recent;
@@ -36,6 +37,7 @@ use proto::steadfast::api::v1::{
 
 pub use self::around::{Code, Endpoint, Queue, QueueName, Surroundings};
 pub use self::attempt::Attempt;
+pub use self::job::{JobQueue, NEGLECTED_AFTER, job, job_queue, jobs_wait_since};
 pub use self::queue::similar;
 pub use self::recent::Recent;
 pub use self::schedule::{schedule, schedule_depends_on};

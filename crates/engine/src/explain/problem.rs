@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem, Reason};
+use proto::steadfast::jobs::v1::Queue;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use uuid::Uuid;
 
 use super::around::Surroundings;
+use super::job::{queue_link, ready_count};
 use super::words::{Target, Words, counted, say};
 use crate::deployment::Version;
 use crate::matching::Presence;
@@ -392,6 +394,37 @@ pub fn schedule(schedule_id: &str, why: &Explanation) -> Option<Problem> {
         count: 1,
         since: why.since,
         schedule_id: schedule_id.to_owned(),
+        ..Problem::default()
+    })
+}
+
+/// A job queue that has no worker. `why` is its explanation.
+pub fn job_queue(queue: &Queue, why: &Explanation) -> Option<Problem> {
+    let since = why.since.filter(|_| why.reason() == Reason::NoJobWorker)?;
+    // Delayed jobs that are due do not count as waiting yet.
+    let count = ready_count(queue).max(1);
+    let waits = if count == 1 {
+        "1 job is waiting.".to_owned()
+    } else {
+        format!("{count} jobs are waiting.")
+    };
+    let sentence = say("No worker")
+        .strong()
+        .text(" is connected to the job queue ")
+        .words(queue_link(&queue.name));
+    Some(Problem {
+        level: Level::Warning.into(),
+        reason: why.reason,
+        sentence: Some(sentence.text(format!("; {waits}")).end()),
+        detail: Some(
+            say("Since ")
+                .time(Timestamp::from_proto(&since))
+                .text(". Jobs run as soon as a worker starts.")
+                .end(),
+        ),
+        count: count.try_into().unwrap_or(i64::MAX),
+        since: Some(since),
+        job_queue: queue.name.clone(),
         ..Problem::default()
     })
 }

@@ -9,6 +9,7 @@ use proto::temporal::api::workflowservice::v1::DescribeScheduleResponse;
 use super::around::Surroundings;
 use super::words::{Words, counted, say, workflow as link};
 use super::{Finding, action, explanation, whole};
+use crate::machine::job_queue;
 use crate::time::Timestamp;
 
 /// The workflow whose explanation [`schedule`] needs: the one that still runs, or the last one that ended.
@@ -199,7 +200,12 @@ fn last_failed(info: &ScheduleInfo, why: Option<&Explanation>) -> Option<Finding
         }
         None => finding,
     };
-    Some(finding.todo(say("Look at that workflow").strong().text(": its page says why it failed.")))
+    let look = if job_queue(&execution.run_id).is_some() {
+        "Look at that job"
+    } else {
+        "Look at that workflow"
+    };
+    Some(finding.todo(say(look).strong().text(": its page says why it failed.")))
 }
 
 fn waits(info: &ScheduleInfo) -> Finding {

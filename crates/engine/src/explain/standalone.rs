@@ -97,6 +97,7 @@ fn pending(Standalone { info, pause }: &Standalone) -> Activity {
         pause: pause.clone(),
         gives_up: time(&info.expiration_time),
         times_out: ends.map(|(from, span)| from.after(span)).min().filter(|_| has_worker),
+        job: None,
     }
 }
 

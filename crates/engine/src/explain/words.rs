@@ -5,11 +5,13 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{Link, Span, Text};
+use proto::steadfast::jobs::v1::JobKey;
 use proto::temporal::api::common::v1::WorkflowExecution;
 
 pub(super) use proto::steadfast::api::v1::link::Target;
 
 use crate::machine::error::cut;
+use crate::machine::job_queue;
 use crate::time::{self, Timestamp};
 
 /// How much an answer shows of a text from outside. A reason or a note can have megabytes.
@@ -128,7 +130,11 @@ impl From<Words> for Text {
     }
 }
 
+/// For the job of a schedule, `run_id` is its task queue.
 pub(super) fn workflow(id: &str, run_id: &str) -> Target {
+    if let Some(queue) = job_queue(run_id) {
+        return Target::Job(JobKey { queue: queue.to_owned(), id: id.to_owned() });
+    }
     Target::Workflow(WorkflowExecution { workflow_id: id.to_owned(), run_id: run_id.to_owned() })
 }
 

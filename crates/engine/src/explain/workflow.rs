@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use proto::steadfast::jobs::v1::JobKey;
 use proto::temporal::api::common::v1::{Payload, Payloads, WorkflowExecution};
 use proto::temporal::api::enums::v1::{
     ContinueAsNewInitiator as Initiator, ParentClosePolicy, TaskQueueType, TimeoutType,
@@ -19,6 +20,7 @@ use super::problem::Group;
 use crate::deployment::Directive;
 use crate::ids::EventId;
 use crate::machine::error;
+use crate::machine::job_queue;
 use crate::time::{Timestamp, duration};
 use crate::workflow::state::activity::Activity as PendingActivity;
 use crate::workflow::state::{FirstTask, Problem};
@@ -137,6 +139,8 @@ pub(super) struct Activity {
     pub(super) gives_up: Option<Timestamp>,
     /// When the started attempt times out, so that the next one can begin.
     pub(super) times_out: Option<Timestamp>,
+    /// The job that stands for its attempt.
+    pub(super) job: Option<JobKey>,
 }
 
 #[derive(Clone, Debug)]
@@ -208,7 +212,7 @@ impl Workflow {
             activities: activities
                 .into_iter()
                 .take(LOOKED_AT_MAX)
-                .map(|(_, activity)| Activity::of(activity))
+                .map(|(_, activity)| Activity::of(state, activity))
                 .collect(),
             activity_count,
             children: children()
@@ -249,16 +253,22 @@ impl Workflow {
     pub fn of_activity(state: &State, id: &str, now: Timestamp) -> Option<Self> {
         let mut pending = state.activities.iter().filter(|(_, activity)| !activity.closing);
         let (_, activity) = pending.find(|(_, it)| it.scheduled.activity_id == id)?;
-        Some(Self { activities: vec![Activity::of(activity)], ..Self::of(state, now) })
+        Some(Self { activities: vec![Activity::of(state, activity)], ..Self::of(state, now) })
     }
 
     /// The task queues of everything that waits for a worker, or is with one.
     pub fn queues(&self) -> Vec<QueueName> {
         let mut names = vec![QueueName::workflow(&self.task_queue)];
-        names.extend(self.activities.iter().map(|a| QueueName::activity(&a.task_queue)));
+        let polled = self.activities.iter().filter(|a| job_queue(&a.task_queue).is_none());
+        names.extend(polled.map(|a| QueueName::activity(&a.task_queue)));
         names.sort();
         names.dedup();
         names
+    }
+
+    /// The jobs that its activities wait for.
+    pub fn jobs(&self) -> impl Iterator<Item = &JobKey> {
+        self.activities.iter().filter_map(|activity| activity.job.as_ref())
     }
 
     /// The sticky queue to which its workflow task was offered.
@@ -364,7 +374,9 @@ impl Pause {
 }
 
 impl Activity {
-    fn of(activity: &PendingActivity) -> Self {
+    fn of(state: &State, activity: &PendingActivity) -> Self {
+        let scheduled_event = state.activity_ids.get(activity.scheduled.activity_id.as_str());
+        let job = scheduled_event.and_then(|event| state.jobs.get(&event.0));
         let times_out = [activity.start_to_close_at(), activity.heartbeat_at()];
         let limits = &activity.scheduled;
         let limit = duration(limits.start_to_close_timeout.as_ref());
@@ -385,6 +397,7 @@ impl Activity {
             cancel_requested: activity.cancel_requested_event_id > 0,
             gives_up: activity.expires_at(),
             times_out: times_out.into_iter().flatten().min(),
+            job: job.map(|job| state.job_key(job)),
         }
     }
 }

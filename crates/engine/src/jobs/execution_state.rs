@@ -32,18 +32,6 @@ pub(crate) fn start(
     )
 }
 
-fn time_of(millis: i64) -> Timestamp {
-    Timestamp(millis.saturating_mul(1_000_000))
-}
-
-impl State {
-    /// A deadline may have passed, or the set must be deleted. It only gets tasks from that.
-    pub(crate) fn handle(&mut self, deletes: bool, now: Timestamp) {
-        self.is_deleting |= deletes;
-        self.wake(now);
-    }
-}
-
 impl ExecutionState for State {
     fn identity(&self) -> Identity<'_> {
         Identity {
@@ -63,16 +51,20 @@ impl ExecutionState for State {
     }
 
     fn next_deadline(&self) -> Option<Timestamp> {
-        self.next_wake().filter(|_| self.is_open()).map(time_of)
+        self.next_wake().filter(|_| self.is_open()).map(Timestamp::from_millis)
     }
 
     /// Delays and locks only matter to workers, and a worker's call loads the set.
     fn wake_at(&self) -> Option<Timestamp> {
-        self.next_expiry.map(time_of)
+        if self.outbox.is_empty() {
+            self.next_expiry.map(Timestamp::from_millis)
+        } else {
+            Some(Timestamp::MIN)
+        }
     }
 
     fn at_work(&self, _now: Timestamp) -> usize {
-        self.tasks.len()
+        self.tasks.len() + usize::from(!self.outbox.is_empty())
     }
 
     fn server_came_back(&mut self, at: Timestamp) {
@@ -98,7 +90,10 @@ impl ExecutionState for State {
     }
 
     fn is_volatile(&self) -> bool {
-        self.has_tasks() || self.waits.len() > 0 || self.attended_until.is_some()
+        self.has_tasks()
+            || self.waits.len() > 0
+            || self.attended_until.is_some()
+            || !self.outbox.is_empty() && !self.is_deleting
     }
 }
 

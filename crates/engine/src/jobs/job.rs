@@ -13,6 +13,7 @@ use super::keys::{self, Key};
 use super::refusal::Refusal;
 use super::transaction::{Decided, Queue, Stop, Transaction, at_latest, decode, job_event, later};
 use crate::formats::queue_set::{JobNumber, LineEntry, Lock, StoredGroup, StoredJob};
+use crate::machine::JobNewsKind;
 
 /// If the first job of a line must be read, so many are.
 const READ_AHEAD: usize = if cfg!(test) { 2 } else { 64 };
@@ -311,6 +312,9 @@ impl Transaction<'_> {
 
     /// Deletes the rows of a job that is in no line.
     pub(super) fn delete(&mut self, job: &OpenJob) -> Decided<()> {
+        if job.finished_at.is_none() {
+            self.tell_requester(job, || JobNewsKind::Removed(()))?;
+        }
         let keys = self.keys(job.queue);
         self.remove(keys.job(job.number));
         if keys::number_in(&job.id).is_none() {

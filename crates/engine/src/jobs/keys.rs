@@ -110,6 +110,11 @@ pub(super) fn expiries() -> Key {
     Key::new(3)
 }
 
+/// By number: an `OutboxEntry`.
+pub(super) fn outbox() -> Key {
+    Key::new(5)
+}
+
 /// The keys of the queue with this number.
 #[derive(Clone, Copy)]
 pub(super) struct Keys(pub(super) u32);

@@ -8,6 +8,7 @@
 //! - [`set`]: takes batches of operations, and says what to read, to write and to answer. [`waits`]: those that wait.
 //! - [`rows`]: the cache. [`keys`]: which rows there are. [`transaction`]: one operation on them.
 //! - [`job`]: a job, and its place in a line. [`operations`]: the rule of each operation.
+//! - [`request`]: jobs that workflows and schedules add. [`outbox`]: the messages to them.
 //! - [`read`]: the operations that need nothing but the store.
 //! - [`validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
 
@@ -16,8 +17,10 @@ mod execution_state;
 mod job;
 mod keys;
 mod operations;
+mod outbox;
 pub mod read;
 mod refusal;
+pub mod request;
 mod rows;
 mod session;
 mod set;
@@ -36,8 +39,4 @@ pub use set::{Advanced, State};
 pub use validate::validate;
 pub use waits::Ticket;
 
-/// The id of the set that has a queue: the tag of its name, which is the text in its first braces, as in Redis Cluster.
-pub fn set_of(queue: &str) -> &str {
-    let tag = queue.find('{').and_then(|open| Some(&queue[open..=open + queue[open..].find('}')?]));
-    tag.unwrap_or("{}")
-}
+pub use crate::machine::set_of;

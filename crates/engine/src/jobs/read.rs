@@ -100,12 +100,15 @@ impl<'r> Reader<'r> {
             self.row(keys::queues().text(&operation.queue).done())?.unwrap_or_default();
         let keys = Keys(head.number);
         match operation.kind.as_ref() {
-            Some(Kind::Describe(_)) => Ok(Out::Queue(self.describe(operation.queue.clone(), head))),
+            Some(Kind::Describe(_)) => {
+                let mut described = self.describe(vec![(operation.queue.clone(), head)])?;
+                Ok(Out::Queue(described.pop().unwrap_or_default()))
+            }
             Some(Kind::Get(get)) => self.get(keys, &get.ids).map(Out::Jobs),
             Some(Kind::List(list)) => self.list(keys, list).map(Out::Jobs),
             Some(Kind::Search(search)) => self.search(keys, search).map(Out::Jobs),
             Some(Kind::Count(count)) => self.count(&head, count).map(Out::Counted),
-            Some(Kind::Groups(page)) => self.groups(keys, page.cursor.as_deref()).map(Out::Groups),
+            Some(Kind::Groups(list)) => self.groups(keys, list).map(Out::Groups),
             Some(Kind::Logs(list)) => self.logs(keys, list).map(Out::Logs),
             Some(Kind::Children(list)) => self.children(keys, list).map(Out::Children),
             Some(Kind::Schedulers(list)) => self.schedulers(keys, list).map(Out::Schedulers),
@@ -164,18 +167,33 @@ impl<'r> Reader<'r> {
         })
     }
 
-    fn describe(&self, name: String, head: QueueHead) -> api::Queue {
-        let window_ms = until(head.window.end, self.now);
-        api::Queue {
-            name,
-            counts: Some(head.counts),
-            paused: head.paused,
-            settings: Some(head.settings),
-            window_count: shown_count(head.window.count, window_ms),
-            window_ms,
-            schedulers: head.schedulers,
-            waiting_since: head.waiting_since,
-        }
+    fn describe(&mut self, heads: Vec<(String, QueueHead)>) -> Read<Vec<api::Queue>> {
+        let delayed = |head: &QueueHead| {
+            (head.counts.delayed > 0).then(|| Keys(head.number).line(JobState::Delayed).range())
+        };
+        let lines = Vec::from_iter(heads.iter().filter_map(|(_, head)| delayed(head)));
+        let mut firsts =
+            if lines.is_empty() { [].iter() } else { self.query(RowQuery::of(lines, 1))?.iter() };
+        let describe = |(name, head): (String, QueueHead)| {
+            let window_ms = until(head.window.end, self.now);
+            let due_at = delayed(&head).and_then(|line| {
+                Some(keys::signed_at(&firsts.next()?.first()?.0, line.start.len()))
+            });
+            api::Queue {
+                name,
+                counts: Some(head.counts),
+                paused: head.paused,
+                settings: Some(head.settings),
+                window_count: shown_count(head.window.count, window_ms),
+                window_ms,
+                schedulers: head.schedulers,
+                waiting_since: head.waiting_since,
+                due_at,
+                completed_total: head.completed_total,
+                failed_total: head.failed_total,
+            }
+        };
+        Ok(heads.into_iter().map(describe).collect())
     }
 
     /// The cursor is the last name, so that it holds for all sets of a namespace.
@@ -185,20 +203,20 @@ impl<'r> Reader<'r> {
         let name_at = all.start.len();
         let page = self
             .page(all, Paging { limit: LIMIT.1, cursor: cursor.as_deref(), ..Paging::default() })?;
-        let describe = |(key, value): &(Bytes, Bytes)| {
-            Ok(self.describe(text(&key[name_at..]), decode(value.clone())?))
-        };
-        let queues: Vec<_> = page.rows.iter().map(describe).collect::<Read<_>>()?;
+        let head =
+            |(key, value): &(Bytes, Bytes)| Ok((text(&key[name_at..]), decode(value.clone())?));
+        let queues = self.describe(page.rows.iter().map(head).collect::<Read<_>>()?)?;
         Ok(api::Queues {
             cursor: page.cursor.and(queues.last().map(|queue| queue.name.clone())),
             queues,
         })
     }
 
-    fn groups(&mut self, keys: Keys, cursor: Option<&str>) -> Read<api::Groups> {
+    fn groups(&mut self, keys: Keys, list: &api::ListGroups) -> Read<api::Groups> {
         let all = keys.groups().range();
-        let id_at = all.start.len();
-        let page = self.page(all, Paging { limit: LIMIT.1, cursor, ..Paging::default() })?;
+        let (id_at, cursor) = (all.start.len(), list.cursor.as_deref());
+        let range = list.id.as_ref().map_or(all, |id| keys::just(&keys.groups().text(id).done()));
+        let page = self.page(range, Paging { limit: LIMIT.1, cursor, ..Paging::default() })?;
         let group = |(key, value): &(Bytes, Bytes)| {
             let StoredGroup { waiting, active, limits, paused, window, .. } =
                 decode(value.clone())?;

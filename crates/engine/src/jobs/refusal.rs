@@ -15,7 +15,7 @@ pub enum Refusal {
     LockLost(String),
     #[error("another worker has job {0}")]
     LockMismatch(String),
-    #[error("job {0} is not {state}", state = name_of(*.1))]
+    #[error("job {0} is not {state}", state = .1.word())]
     WrongState(String, JobState),
     #[error("a worker has job {0}")]
     Locked(String),
@@ -78,8 +78,4 @@ impl From<Refusal> for Outcome {
         let (code, message) = (refusal.code().to_owned(), refusal.to_string());
         Self { kind: Some(outcome::Kind::Refusal(api::Refusal { code, message })) }
     }
-}
-
-fn name_of(state: JobState) -> String {
-    state.as_str_name().trim_start_matches("JOB_STATE_").to_lowercase().replace('_', "-")
 }

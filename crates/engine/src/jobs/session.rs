@@ -4,7 +4,7 @@
 
 use prost::Message as _;
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Batch, Ended, Outcome, outcome};
+use proto::steadfast::jobs::v1::{Ended, Outcome, outcome};
 
 use super::class::Class;
 use super::keys;
@@ -49,7 +49,8 @@ impl Session {
 }
 
 impl Transaction<'_> {
-    pub(super) fn open_session(&mut self, batch: &Batch) -> Decided<Session> {
+    pub(super) fn open_session(&mut self) -> Decided<Session> {
+        let batch = self.batch;
         // The end of the session needs it, and must not find it missing.
         self.set_head()?;
         let mut session: Session =
@@ -83,7 +84,7 @@ impl Transaction<'_> {
 
     pub(super) fn save_session(&mut self, mut session: Session) -> Decided<()> {
         let (key, expires_at) =
-            (keys::sessions().text(self.session).done(), self.time.now + LIFETIME_MS);
+            (keys::sessions().text(&self.batch.session).done(), self.time.now + LIFETIME_MS);
         if session.expires_at.replace(expires_at).is_none() {
             self.expire(&key, expires_at)?;
         }

@@ -15,13 +15,15 @@ use uuid::Uuid;
 
 use super::keys::Keys;
 use super::operations::events_max;
+use super::outbox::Outbox;
 use super::refusal::Refusal;
-use super::rows::{FoundRows, RowQuery, Rows};
+use super::rows::{FoundRows, Missing, RowQuery, Rows};
 use super::session::needs_receipt;
 use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, later};
 use super::waits::{Awaited, Task, Ticket, Waits};
 use crate::formats::queue_set::{EventBatch, EventId, Session};
 use crate::ids::Now;
+use crate::machine::{Envelope, MessageAnswer};
 use crate::time::Timestamp;
 
 /// After so many uses of rows, the set begins no further operation in this round. They take about a millisecond.
@@ -48,6 +50,7 @@ pub struct State {
     /// The tasks that do not wait for a job or an event, in the order of their turns.
     pub(super) tasks: VecDeque<Task>,
     pub(super) waits: Waits,
+    pub(super) outbox: Outbox,
     /// When rows may expire. It is 0 until the set has read that.
     pub(super) next_expiry: Option<i64>,
     /// The queues of the chores among the tasks. An empty name stands for the removal of what has expired.
@@ -70,6 +73,8 @@ pub struct Advanced {
     pub writers: Vec<Ticket>,
     /// For the callers, when all writes so far are durable.
     pub answers: Vec<(Ticket, Vec<Outcome>)>,
+    /// To send when all writes so far are durable.
+    pub messages: Vec<Envelope>,
     /// Rows to read. Their results go to [`State::rows_read`].
     pub reads: Option<Vec<RowQuery>>,
 }
@@ -110,6 +115,7 @@ impl State {
             rows: Rows::default(),
             tasks: VecDeque::new(),
             waits: Waits::default(),
+            outbox: Outbox::new(),
             next_expiry: Some(0),
             chores: BTreeSet::new(),
             clients: BTreeMap::new(),
@@ -154,12 +160,16 @@ impl State {
     /// When [`Self::wake`] has something to do, in milliseconds since the epoch.
     pub(super) fn next_wake(&self) -> Option<i64> {
         let expiry = self.next_expiry.filter(|_| !self.chores.contains(""));
-        [expiry, self.waits.first_time(), self.attended_until].into_iter().flatten().min()
+        [expiry, self.waits.first_time(), self.attended_until, self.outbox.next_wake()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Turns what has become due into tasks.
-    pub(super) fn wake(&mut self, now: Timestamp) {
+    pub(crate) fn wake(&mut self, now: Timestamp) {
         let now = millis(now);
+        self.outbox.wake(now);
         self.tasks.extend(std::iter::from_fn(|| self.waits.pop_due(now)));
         if self.attended_until.take_if(|until| *until <= now).is_some() {
             self.clients.clear();
@@ -169,14 +179,38 @@ impl State {
         }
     }
 
+    /// Begins to remove all its rows.
+    pub(crate) fn delete(&mut self, now: Timestamp) {
+        self.is_deleting = true;
+        self.wake(now);
+    }
+
+    pub(crate) fn message_answered(&mut self, seq: u64, answer: MessageAnswer) {
+        self.outbox.answers.push((seq, answer));
+    }
+
+    /// The receiver could not take a message. The set sends it again after a deadline.
+    pub fn message_failed(&mut self, seq: u64, now: Timestamp) {
+        self.outbox.failed(seq, millis(now));
+    }
+
     /// Whether [`Self::advance`] has something to do, now that the commits up to `durable` are.
     pub fn can_advance(&self, durable: u64) -> bool {
-        self.next_task().is_some() && self.rows.pending(durable) < PENDING_MAX
+        (self.next_task().is_some() || self.can_advance_outbox())
+            && self.rows.pending(durable) < PENDING_MAX
     }
 
     /// Whether it has tasks that wait for nothing but the store.
     pub fn has_tasks(&self) -> bool {
-        !self.tasks.is_empty()
+        !self.tasks.is_empty() || self.outbox_has_work()
+    }
+
+    fn outbox_has_work(&self) -> bool {
+        self.outbox.has_work() && !self.is_deleting
+    }
+
+    fn can_advance_outbox(&self) -> bool {
+        self.outbox_has_work() && self.outbox.needs_reads <= self.reads_ended
     }
 
     /// The batches of which an operation has been carried out, and another one not yet.
@@ -207,6 +241,9 @@ impl State {
         let mut round =
             Round { now, is_gone, events: BTreeMap::new(), advanced: Advanced::default() };
         let mut first_has_moved = false;
+        if self.can_advance_outbox() {
+            self.remove_answered(&mut round);
+        }
         loop {
             while self.rows.uses < ROUND_USES
                 && let Some(index) = self.next_task()
@@ -218,13 +255,38 @@ impl State {
             }
             self.write_events(&mut round);
         }
+        if self.can_advance_outbox() {
+            match self.outbox.send(&mut self.rows, self.namespace_id) {
+                Ok(messages) => round.advanced.messages = messages,
+                Err(Missing) => self.outbox.needs_reads = self.reads_begun + 1,
+            }
+        }
         // An operation may need several reads. The first task keeps what it has read, so that one always gets on.
-        if first_has_moved || self.tasks.front().is_none_or(|task| task.needs_reads == 0) {
+        if first_has_moved
+            || self.tasks.front().is_none_or(|task| task.needs_reads == 0)
+                && self.outbox.answers.is_empty()
+        {
             self.rows.evict_if_full();
         }
         let reads = self.rows.begin_read();
         self.reads_begun += u64::from(reads.is_some());
         Advanced { writes: self.rows.write(commits.1), reads, ..round.advanced }
+    }
+
+    fn remove_answered(&mut self, round: &mut Round<'_>) {
+        let (batch, none) = Default::default();
+        for (seq, answer) in std::mem::take(&mut self.outbox.answers) {
+            match self
+                .transact(&batch, &none, round, |transaction| transaction.answered(seq, &answer))
+            {
+                Ok(_) => self.outbox.done(seq),
+                Err(Stop::Refused(_)) => self.outbox.failed(seq, millis(round.now.time)),
+                Err(Stop::Missing) => {
+                    self.outbox.answers.push((seq, answer));
+                    self.outbox.needs_reads = self.reads_begun + 1;
+                }
+            }
+        }
     }
 
     fn write_events(&mut self, round: &mut Round<'_>) {
@@ -277,8 +339,7 @@ impl State {
         let none = Operation::default();
         let mut session = None;
         if batch.operations.iter().any(uses_session) {
-            match self.transact(batch, &none, round, |transaction| transaction.open_session(batch))
-            {
+            match self.transact(batch, &none, round, |transaction| transaction.open_session()) {
                 Err(Stop::Missing) => return Pause::Missing,
                 // A damaged session must not keep its caller from all further work.
                 opened => session = Some(opened.map(|(session, _)| session).unwrap_or_default()),
@@ -394,8 +455,7 @@ impl State {
         act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
     ) -> Decided<(T, Writes)> {
         let time = self.times(batch, round.now);
-        let mut transaction =
-            Transaction::new(&mut self.rows, time, round.now, &batch.session, operation);
+        let mut transaction = Transaction::new(&mut self.rows, time, round.now, batch, operation);
         // A transaction changes nothing but rows, so one that panics is undone like any other. The panic hook has logged it.
         let result = match catch_unwind(AssertUnwindSafe(|| act(&mut transaction))) {
             Ok(Ok(result)) => result,
@@ -405,6 +465,7 @@ impl State {
             }
         };
         self.next_expiry = transaction.next_expiry.unwrap_or(self.next_expiry);
+        self.outbox.has_more |= transaction.has_posted;
         let queues = transaction.finish();
         let writes = if self.rows.is_changed() { Writes::Some } else { Writes::None };
         self.rows.keep();
@@ -423,7 +484,8 @@ impl State {
         // Workers read ahead by themselves.
         let is_add = |operation: &&Operation| matches!(operation.kind, Some(Kind::Add(_)));
         for operation in batch.operations[missed..].iter().take_while(is_add).skip(1) {
-            let mut transaction = Transaction::new(&mut self.rows, time, round.now, "", operation);
+            let mut transaction =
+                Transaction::new(&mut self.rows, time, round.now, batch, operation);
             drop(catch_unwind(AssertUnwindSafe(|| transaction.carry_out())));
             self.rows.undo();
         }
@@ -474,7 +536,10 @@ impl State {
         let of_queue = from.take_while(|((name, _), _)| name == queue);
         let present =
             of_queue.filter(|(_, (until, _))| now < *until).map(|(_, (_, client))| client.clone());
-        outcome::Kind::Clients(Clients { clients: present.collect() })
+        outcome::Kind::Clients(Clients {
+            clients: present.collect(),
+            waiting_takes: self.waits.count_takers(queue) as u64,
+        })
     }
 }
 

@@ -4,7 +4,7 @@ use std::ops::{Index, IndexMut, Range};
 
 use bytes::Bytes;
 use prost::Message;
-use proto::steadfast::jobs::v1::{Event, JobState, Operation};
+use proto::steadfast::jobs::v1::{Batch, Event, JobState, Operation};
 
 use super::keys::{self, Keys};
 use super::refusal::Refusal;
@@ -69,12 +69,14 @@ pub(super) struct Transaction<'t> {
     pub(super) rows: &'t mut Rows,
     pub(super) time: Times,
     pub(super) chance: &'t mut Now,
-    pub(super) session: &'t str,
+    pub(super) batch: &'t Batch,
     pub(super) operation: &'t Operation,
     /// When an operation that has found nothing may find something, although nobody changes its queue.
     pub(super) again_at: Option<i64>,
     /// Set if the next expiry of the set may have changed.
     pub(super) next_expiry: Option<Option<i64>>,
+    /// Whether it has put a message into the outbox.
+    pub(super) has_posted: bool,
     queues: Vec<OpenQueue>,
 }
 
@@ -83,17 +85,18 @@ impl<'t> Transaction<'t> {
         rows: &'t mut Rows,
         time: Times,
         chance: &'t mut Now,
-        session: &'t str,
+        batch: &'t Batch,
         operation: &'t Operation,
     ) -> Self {
         Self {
             rows,
             time,
             chance,
-            session,
+            batch,
             operation,
             again_at: None,
             next_expiry: None,
+            has_posted: false,
             queues: Vec::new(),
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    self as api, JobState, Json, NewJob, Operation, RateLimit, Scheduler, Take,
+    self as api, JobState, Json, NewJob, Operation, RateLimit, Scheduler, Take, Then,
 };
 use serde::de::IgnoredAny;
 
@@ -12,6 +12,7 @@ use super::operations::{cron_of, event_id};
 use super::refusal::Refusal;
 use super::{keys, set_of};
 use crate::limits::Limits;
+use crate::machine::job_queue;
 
 /// Bytes of names, ids and tokens. They are parts of keys, which may have 2,000 bytes.
 const NAME_MAX: usize = 1000;
@@ -87,6 +88,7 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
             end(complete.metrics_minutes, complete.next.as_ref())
         }
         Kind::Fail(fail) => {
+            size("`errorType`", fail.error_type.len(), NAME_MAX)?;
             check
                 .json("the options", &fail.options)
                 .and(millis("retryInMs", fail.retry_in_ms()))?;
@@ -145,6 +147,7 @@ impl Check<'_> {
             other => other,
         })?;
         self.json("the options", &job.options)?;
+        job.then.as_deref().map_or(Ok(()), then)?;
         optional_name("id", &job.id).and(optional_name("group", &job.group))?;
         holds(
             job.id.as_deref().and_then(keys::number_in).is_none(),
@@ -199,6 +202,21 @@ impl Check<'_> {
         )?;
         self.new_job(job)
     }
+}
+
+fn then(then: &Then) -> Checked {
+    name("then.workflowId", &then.workflow_id).and(optional_name("then.signal", &then.signal))?;
+    optional_name("then.workflowType", &then.workflow_type)
+        .and(optional_name("then.taskQueue", &then.task_queue))?;
+    holds(
+        then.workflow_type.is_some() || then.signal.is_some(),
+        "`then` needs a `workflowType` or a `signal`",
+    )?;
+    holds(
+        then.workflow_type.is_some() == then.task_queue.is_some(),
+        "`then` needs both `workflowType` and `taskQueue`, or neither",
+    )?;
+    holds(job_queue(then.task_queue()).is_none(), "`then.taskQueue` must not be a job queue")
 }
 
 fn take(take: &Take) -> Checked {

@@ -91,6 +91,10 @@ impl Waits {
         })?)
     }
 
+    pub(super) fn count_takers(&self, queue: &str) -> usize {
+        self.by_queue.get(queue).map_or(0, |of_queue| of_queue[Awaited::Job as usize].len())
+    }
+
     pub(super) fn first_time(&self) -> Option<i64> {
         self.times.first().map(|(at, _)| *at)
     }

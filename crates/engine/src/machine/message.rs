@@ -8,11 +8,13 @@ use uuid::Uuid;
 
 use super::Kind;
 use crate::formats::machine as formats;
+pub use crate::formats::machine::job_news::Kind as JobNewsKind;
 pub use crate::formats::machine::message::Kind as Message;
 pub use crate::formats::machine::message_answer::Kind as MessageAnswer;
 pub use crate::formats::machine::{
-    ActionClosed, ChildAwaits, ChildClosed, Inherited, Origin, RequestCancelExternal, Sender,
-    SignalExternal, StartChild, StartScheduled, StopAction, ToChild, Watcher,
+    ActionClosed, ChildAwaits, ChildClosed, Inherited, JobNews, JobRequest, Origin,
+    RequestCancelExternal, Sender, SignalExternal, StartChild, StartScheduled, StopAction, ToChild,
+    Watcher,
 };
 
 /// A message and its receiver.
@@ -47,8 +49,13 @@ impl Message {
     pub fn answer_for_missing(&self) -> MessageAnswer {
         match self {
             // A start creates its receiver, so it never gets here.
-            Self::StartChild(_) | Self::StartScheduled(_) => MessageAnswer::AlreadyExists(()),
+            Self::StartChild(_)
+            | Self::StartScheduled(_)
+            | Self::StartAfterJob(_)
+            | Self::SignalWithStartAfterJob(_) => MessageAnswer::AlreadyExists(()),
             Self::Signal(_)
+            | Self::SignalAfterJob(_)
+            | Self::JobRequest(_)
             | Self::RequestCancel(_)
             | Self::ChildAwaits(_)
             | Self::ParentAwaits(_)
@@ -59,6 +66,7 @@ impl Message {
             | Self::ChildClosed(_)
             | Self::ChildDeleted(_)
             | Self::StopAction(_)
+            | Self::JobNews(_)
             | Self::ActionClosed(_) => MessageAnswer::Taken(()),
         }
     }
@@ -108,12 +116,12 @@ mod tests {
     #[test]
     fn every_message_and_answer_can_cross_to_another_node() {
         let messages = empty(Message::from_bytes);
-        assert_eq!(messages.len(), 14);
+        assert_eq!(messages.len(), 19);
         for message in messages {
             assert_eq!(Message::from_bytes(message.to_bytes()), Some(message));
         }
         let answers = empty(MessageAnswer::from_bytes);
-        assert_eq!(answers.len(), 8);
+        assert_eq!(answers.len(), 9);
         for answer in answers {
             assert_eq!(MessageAnswer::from_bytes(answer.to_bytes()), Some(answer));
         }

@@ -10,6 +10,7 @@ mod effect;
 pub(crate) mod error;
 pub(crate) mod failure;
 mod index_row;
+mod job;
 mod journal;
 mod kind;
 mod long_poll;
@@ -32,19 +33,22 @@ pub use client_request::{Attached, ClientRequest};
 pub use effect::{ActivityTaskOffer, Effect, Priority, WorkflowTaskOffer};
 pub use index_row::IndexRow;
 pub(crate) use index_row::typed_attributes;
+pub(crate) use job::json_payloads;
+pub use job::set_of;
 pub use journal::JournalError;
 pub(crate) use journal::{Journaled, Record, load, snapshot};
 pub use kind::{Kind, missing};
 pub(crate) use long_poll::long_poll_token;
 pub use long_poll::records_seen;
 pub use message::{
-    ActionClosed, ChildAwaits, ChildClosed, Envelope, Inherited, Message, MessageAnswer, Origin,
-    RequestCancelExternal, Sender, SignalExternal, StartChild, StartScheduled, StopAction, ToChild,
-    Watcher,
+    ActionClosed, ChildAwaits, ChildClosed, Envelope, Inherited, JobNews, JobNewsKind, JobRequest,
+    Message, MessageAnswer, Origin, RequestCancelExternal, Sender, SignalExternal, StartChild,
+    StartScheduled, StopAction, ToChild, Watcher,
 };
 pub use observation::{
     ActionResult, ActivityNames, AttemptEnd, Observation, WorkflowNames, WorkflowTaskFailure,
 };
+pub use proto::{job_queue, task_queue_of};
 pub use reply::{Reply, UpdateNews, UpdateStage, WorkflowTask, WorkflowTaskCompletedReply};
 pub(crate) use start::{Admission, CurrentRun, StartOutcome};
 pub use start::{OpenedRun, StartedRun};

@@ -1,12 +1,15 @@
-//! Messages to workflows.
+//! Messages to workflows, and to job queues.
 
+use proto::steadfast::jobs::v1::{JobKey, Requester};
 use proto::temporal::api::common::v1::{SearchAttributes, WorkflowExecution};
 use proto::temporal::api::enums::v1::WorkflowIdReusePolicy;
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
 
 use super::record::Start;
 use super::state::{OutboxEntry, RequestedStart, State};
-use crate::machine::{Effect, Envelope, Kind, Message, StartScheduled, StopAction, Watcher};
+use crate::machine::{
+    Effect, Envelope, JobRequest, Kind, Message, StartScheduled, StopAction, Watcher, job_queue,
+};
 use crate::retry;
 use crate::search_attributes::value::Value;
 use crate::time::Timestamp;
@@ -26,11 +29,26 @@ pub(super) fn message(state: &State, seq: u64) -> Option<Envelope> {
 
 fn envelope(state: &State, queued: &OutboxEntry) -> Option<Envelope> {
     let (workflow_id, message) = match &queued.stop {
-        Some(execution) => (execution.workflow_id.clone(), stop(state, queued, execution)),
+        Some(execution) => {
+            // A job has its task queue in place of a run id.
+            if let Some(request) =
+                job_request(state, queued, &execution.run_id, &execution.workflow_id)
+            {
+                let request = JobRequest { withdraws: true, ..request };
+                return Some(request.into_envelope(queued.seq, state.namespace_id));
+            }
+            (execution.workflow_id.clone(), stop(state, queued, execution))
+        }
         None => {
             let mut requested = state.core.requested.iter();
             let requested = requested.find(|requested| requested.start.number == queued.number)?;
             let request = start_request(state, requested)?;
+            let task_queue = request.task_queue.as_ref().map_or("", |queue| &queue.name);
+            if let Some(job) = job_request(state, queued, task_queue, &request.workflow_id) {
+                let name = request.workflow_type.unwrap_or_default().name;
+                let job = JobRequest { name, input: request.input, ..job };
+                return Some(job.into_envelope(queued.seq, state.namespace_id));
+            }
             (
                 request.workflow_id.clone(),
                 Message::StartScheduled(Box::new(StartScheduled {
@@ -47,6 +65,25 @@ fn envelope(state: &State, queued: &OutboxEntry) -> Option<Envelope> {
         id: workflow_id,
         run_id: None,
         message,
+    })
+}
+
+/// `None` unless the task queue stands for a job queue (docs/jobs-and-workflows.md#a-schedule-adds-a-job).
+fn job_request(
+    state: &State,
+    queued: &OutboxEntry,
+    task_queue: &str,
+    id: &str,
+) -> Option<JobRequest> {
+    Some(JobRequest {
+        job: JobKey { queue: job_queue(task_queue)?.to_owned(), id: id.to_owned() },
+        requester: Requester {
+            workflow_id: state.id.to_string(),
+            run_id: state.run_id.to_string(),
+            number: queued.number.cast_signed(),
+            schedule_id: Some(state.core.schedule_id.clone()),
+        },
+        ..JobRequest::default()
     })
 }
 

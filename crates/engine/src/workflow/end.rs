@@ -8,7 +8,7 @@ use crate::workflow::state::TaskFailures;
 use crate::workflow::state::outbox::OutboxEntry;
 use crate::workflow::step::Step;
 use crate::workflow::transition::Transition;
-use crate::workflow::{close, index_row, outbox, time_skipping, update, versioning};
+use crate::workflow::{close, index_row, job, outbox, time_skipping, update, versioning};
 
 impl Step<'_> {
     /// Ends the step. A rejected step changes nothing.
@@ -44,6 +44,7 @@ impl Step<'_> {
         if closed_now {
             close::keep_abandoned_children(&mut self);
         }
+        job::withdraw_unwanted(&mut self);
         self.send_new_messages();
         if closed_now {
             update::close(&mut self);

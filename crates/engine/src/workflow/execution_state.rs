@@ -115,6 +115,7 @@ impl ExecutionState for State {
 /// Payloads of pending things are about as large as the events that brought them.
 fn weight(state: &State) -> usize {
     let pending = state.activities.len() * 2
+        + state.jobs.len()
         + state.timers.len()
         + state.children.len()
         + state.external_signals.len()

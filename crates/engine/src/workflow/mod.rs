@@ -18,6 +18,7 @@ mod execution_state;
 pub mod import;
 mod index_row;
 pub mod input;
+mod job;
 mod message;
 pub(crate) mod nexus;
 mod observe;

@@ -12,10 +12,10 @@ use proto::temporal::api::workflowservice::v1::{
 };
 use uuid::Uuid;
 
-use super::priority;
 use super::state::State;
 use super::state::outbox::OutboxEntry;
 use super::state::versioning::inherited;
+use super::{job, priority};
 use crate::ids::EventId;
 use crate::machine::failure::SERVER_IDENTITY;
 use crate::machine::{
@@ -45,6 +45,8 @@ pub(crate) fn message(state: &State, seq: u64, entry: &OutboxEntry) -> Option<En
         OutboxEntry::ChildAwaits => child_awaits(state, seq),
         OutboxEntry::ActionClosed => action_closed(state, seq),
         OutboxEntry::Callback(index) => callback(state, seq, *index),
+        OutboxEntry::AddJob(id) => Some(job::message(state, seq, state.jobs.get(id)?, false)),
+        OutboxEntry::WithdrawJob(withdrawn) => Some(job::message(state, seq, withdrawn, true)),
     }
 }
 

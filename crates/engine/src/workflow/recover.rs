@@ -63,8 +63,11 @@ pub fn ready(state: &mut State, now: Timestamp) -> Vec<Effect> {
         .map(|(id, _)| *id)
         .collect();
     for id in waiting {
-        state.activities.update(&id, |activity| activity.offered = true);
-        let Some(activity) = state.activities.get(&id) else {
+        // To add a job takes a step. The activity is due for that, unless it has its job.
+        let runs_as_job = state.runs_as_job(id);
+        let offered = !runs_as_job || state.jobs.contains(&id);
+        state.activities.update(&id, |activity| activity.offered = offered);
+        let Some(activity) = state.activities.get(&id).filter(|_| !runs_as_job) else {
             continue;
         };
         effects.push(Effect::OfferActivityTask(activity_offer(state, id, activity)));

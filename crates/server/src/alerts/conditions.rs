@@ -43,6 +43,7 @@ pub(super) fn reasons_of(kind: ProblemKind) -> Vec<String> {
         ProblemKind::Stuck => problem::open_problems().collect(),
         ProblemKind::Failed => vec![name(Reason::Failed)],
         ProblemKind::TimedOut => vec![name(Reason::TimedOut)],
+        ProblemKind::JobQueues => vec![name(Reason::NoJobWorker)],
         ProblemKind::Schedules => {
             [Reason::ScheduleMissedRuns, Reason::ScheduleActionFails, Reason::ScheduleExhausted]
                 .map(name)
@@ -62,9 +63,10 @@ pub(super) fn of_problem(
     source: Source,
     now: Timestamp,
 ) -> Alert {
-    let Problem { query, task_queue, schedule_id, .. } = problem;
+    let Problem { query, task_queue, schedule_id, job_queue, .. } = problem;
     let reason = name(problem.reason());
     let page = match (schedule_id.as_str(), task_queue.as_str()) {
+        _ if !job_queue.is_empty() => format!("job-queues/{}", segment(job_queue)),
         ("", "") => format!("workflows?query={}", segment(query)),
         ("", queue) => format!("task-queues/{}", segment(queue)),
         (schedule, _) => format!("schedules/{}", segment(schedule)),

@@ -109,7 +109,7 @@ pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertOptions>, dut
 /// Continues from the note in the store, and leaves a new one for the next node.
 async fn send_until(
     end: impl Future<Output = ()>,
-    frontend: &Frontend,
+    frontend: &Arc<Frontend>,
     options: &AlertOptions,
     in_server: &mut InServer,
 ) {
@@ -154,7 +154,7 @@ async fn read_tracker(frontend: &Frontend) -> Tracker {
 }
 
 struct Alerts<'a> {
-    frontend: &'a Frontend,
+    frontend: &'a Arc<Frontend>,
     options: &'a AlertOptions,
     tracker: Mutex<Tracker>,
     in_namespaces: Mutex<Arc<InNamespaces>>,

@@ -51,6 +51,8 @@ struct InNamespace {
     stored: BTreeMap<ProblemKind, Findings>,
     /// When the store was last searched.
     stored_at: Option<Timestamp>,
+    /// When it must be searched again, although nothing is written.
+    changes_at: Option<Timestamp>,
     /// The schedules that had a problem. The next search examines them even if they are no longer among the first ones.
     schedules: BTreeSet<String>,
 }
@@ -89,7 +91,7 @@ impl InNamespaces {
     /// `ignored` are reasons that need no search.
     pub(super) async fn search_again(
         &self,
-        frontend: &Frontend,
+        frontend: &Arc<Frontend>,
         thresholds: Thresholds,
         ignored: &[String],
     ) -> Self {
@@ -118,17 +120,19 @@ impl InNamespace {
     fn is_fresh(&self, now: Timestamp) -> bool {
         let is_empty = self.stored.values().all(|it| it.is_complete && it.alerts.is_empty());
         self.stored.len() == ProblemKind::ALL.len()
+            && self.changes_at.is_none_or(|at| now < at)
             && self.stored_at.is_some_and(|at| is_empty || now.since(at) < STORED_FRESH_FOR)
     }
 
     async fn search_store(
         &mut self,
-        frontend: &Frontend,
+        frontend: &Arc<Frontend>,
         namespace: &Arc<Namespace>,
         ignored: &[String],
         now: Timestamp,
     ) {
         let is_first = self.stored_at.replace(now).is_none();
+        self.changes_at = None;
         for kind in ProblemKind::ALL {
             if conditions::reasons_of(kind).iter().all(|reason| ignored.contains(reason)) {
                 self.stored.insert(kind, Findings { alerts: Vec::new(), is_complete: true });
@@ -138,6 +142,7 @@ impl InNamespace {
             match kind.search(frontend, namespace, max, &self.schedules).await {
                 Ok(problems) => {
                     let (listed, is_complete) = (problems.listed, problems.is_complete);
+                    self.changes_at = self.changes_at.into_iter().chain(problems.changes_at).min();
                     if kind == ProblemKind::Schedules {
                         self.schedules.retain(|_| !is_complete);
                         self.schedules
@@ -326,7 +331,11 @@ mod tests {
         assert!(start_workflow(&env.frontend).await);
         store.searches.store(0, SeqCst);
         found.search_again(&env.frontend, THRESHOLDS, &["Failed".to_owned()]).await;
-        assert_eq!(store.searches.load(SeqCst), 3, "stuck, timed out and schedules, in `default`");
+        assert_eq!(
+            store.searches.load(SeqCst),
+            4,
+            "stuck, timed out, schedules and job queues, in `default`"
+        );
     }
 
     #[tokio::test]
@@ -341,9 +350,9 @@ mod tests {
         };
         *lock(&store.uncountable) = Some("\"TimedOut\"");
         let found = InNamespaces::default().search_again(&env.frontend, THRESHOLDS, &[]).await;
-        assert_eq!(searched(&found), [true, true, false, true]);
+        assert_eq!(searched(&found), [true, true, false, true, true]);
         *lock(&store.uncountable) = None;
-        assert_eq!(searched(&found.search_again(&env.frontend, THRESHOLDS, &[]).await), [true; 4]);
+        assert_eq!(searched(&found.search_again(&env.frontend, THRESHOLDS, &[]).await), [true; 5]);
     }
 
     #[tokio::test]

@@ -14,6 +14,8 @@ pub(super) struct Target {
     pub run_id: String,
     pub activity_id: String,
     pub schedule_id: String,
+    pub job_queue: String,
+    pub job_id: String,
     /// `None` if Temporal's command line uses the same ones by itself.
     pub namespace: Option<String>,
     pub address: Option<String>,

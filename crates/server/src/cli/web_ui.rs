@@ -41,14 +41,21 @@ fn host(ui: SocketAddr, server: &str) -> Option<String> {
 
 /// The path of the page about an execution.
 pub(super) fn path(namespace: &str, target: &Target) -> String {
-    let ids = match target {
-        Target { schedule_id, .. } if !schedule_id.is_empty() => ["schedules", schedule_id, ""],
-        Target { workflow_id, activity_id, .. } if workflow_id.is_empty() => {
-            ["activities", activity_id, ""]
+    let ids: &[&str] = match target {
+        Target { job_queue, job_id, .. } if !job_id.is_empty() => {
+            &["job-queues", job_queue, "jobs", job_id]
         }
-        Target { workflow_id, run_id, .. } => ["workflows", workflow_id, run_id],
+        Target { job_queue, .. } if !job_queue.is_empty() => &["job-queues", job_queue],
+        Target { schedule_id, .. } if !schedule_id.is_empty() => &["schedules", schedule_id],
+        Target { workflow_id, activity_id, .. } if workflow_id.is_empty() => {
+            &["activities", activity_id]
+        }
+        Target { workflow_id, run_id, .. } => &["workflows", workflow_id, run_id],
     };
-    let parts = ["namespaces", namespace].into_iter().chain(ids).filter(|part| !part.is_empty());
+    let parts = ["namespaces", namespace]
+        .into_iter()
+        .chain(ids.iter().copied())
+        .filter(|part| !part.is_empty());
     parts.map(|part| format!("/{}", ui::segment(part))).collect()
 }
 

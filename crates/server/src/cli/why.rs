@@ -35,6 +35,8 @@ pub(super) async fn why(asked: &Why, look: Look) -> Result<String, String> {
         activity_id: id(&asked.activity_id),
         schedule_id: id(&asked.schedule_id),
         run_id: id(&asked.run_id),
+        job_queue: id(&asked.job_queue),
+        job_id: id(&asked.job_id),
     };
     // Temporal's command line reads the same environment variables.
     let unless = |value: &str, variable: &str, default: &str| {
@@ -46,6 +48,8 @@ pub(super) async fn why(asked: &Why, look: Look) -> Result<String, String> {
         run_id: request.run_id.clone(),
         activity_id: request.activity_id.clone(),
         schedule_id: request.schedule_id.clone(),
+        job_queue: request.job_queue.clone(),
+        job_id: request.job_id.clone(),
         namespace: unless(&asked.namespace, "TEMPORAL_NAMESPACE", "default"),
         address: unless(&asked.remote.address, "TEMPORAL_ADDRESS", "127.0.0.1:7233"),
         tls: temporal::tls_flags(&asked.remote),
@@ -151,7 +155,7 @@ async fn refusal(client: &Client, asked: &Why, target: &Target, status: &Status)
             let names = missing::namespaces(client).await;
             format!("there is no namespace {namespace}{}", hint(namespace, &names))
         }
-        // The workflow is there, and the server says that the activity is not.
+        // The server says which activity of a workflow or which job is not there.
         Code::NotFound if !status.message().contains("not found") => status.message().to_owned(),
         Code::NotFound => {
             let meant = match (&*target.workflow_id, &*target.schedule_id) {

@@ -121,7 +121,7 @@ fn hide_unless_for_alerts(flag: clap::Arg) -> clap::Arg {
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Why {
     /// The workflow.
-    #[arg(required_unless_present_any = ["activity_id", "schedule_id"])]
+    #[arg(required_unless_present_any = ["activity_id", "schedule_id", "job_queue"])]
     pub workflow_id: Option<String>,
 
     /// Temporal's command line has this flag before the workflow id.
@@ -139,6 +139,14 @@ pub(crate) struct Why {
     /// A schedule.
     #[arg(short, long, conflicts_with_all = ["workflow_id", "run_id", "activity_id"])]
     pub schedule_id: Option<String>,
+
+    /// A job queue.
+    #[arg(short = 'q', long, conflicts_with_all = ["workflow_id", "run_id", "activity_id", "schedule_id"])]
+    pub job_queue: Option<String>,
+
+    /// A job in that queue.
+    #[arg(short, long, requires = "job_queue")]
+    pub job_id: Option<String>,
 
     /// The namespace.
     #[arg(short, long, env = "TEMPORAL_NAMESPACE", default_value = "default")]

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use engine::Namespace;
 use engine::execution::Kind;
-use engine::jobs::api::{Batch, Clients, Events, Operation, Outcome, Queues, operation, outcome};
+use engine::jobs::api::{Batch, Clients, Events, Operation, Outcome, operation, outcome};
+use engine::jobs::request::OWN_SESSION;
 use engine::jobs::{self, Class};
 use engine::time::Timestamp;
 use proto::steadfast::api::v1::{self as own, JobsResponse};
@@ -18,8 +19,6 @@ use crate::error::{CallError, WireError};
 use crate::peers::{Contact, JOBS_LEVEL};
 
 pub(crate) const OPERATIONS_MAX: usize = 1000;
-/// Each principal has its own sessions with this prefix, so their names need not be secret.
-pub(crate) const OWN_SESSION: &str = "own:";
 const SESSION_MAX: usize = 1000;
 /// The end of the year 2200, in milliseconds. Later times do not fit into a [`Timestamp`].
 const NOW_MAX: i64 = 7_289_654_400_000;
@@ -82,12 +81,11 @@ async fn carry_out(
         batch.session = format!("{OWN_SESSION}{:?}{}", metadata.principal.name, batch.session);
     }
     let (shards, first) = (&frontend.node.shards, &batch.operations[0]);
-    let now = || {
-        batch.now.map_or_else(|| frontend.node.clock.now(), |millis| Timestamp(millis * 1_000_000))
-    };
-    if let Some(operation::Kind::Queues(_)) = first.kind {
+    let now = || batch.now.map_or_else(|| frontend.node.clock.now(), Timestamp::from_millis);
+    if let Some(operation::Kind::Queues(page)) = &first.kind {
+        let queues = shards.job_queues(namespace, page.cursor.clone(), now()).await?;
         return Ok(JobsResponse {
-            outcomes: vec![list_queues(frontend, namespace, first, now()).await?],
+            outcomes: vec![Outcome { kind: Some(outcome::Kind::Queues(queues)) }],
         });
     }
     let set = jobs::set_of(&first.queue).to_owned();
@@ -159,6 +157,8 @@ fn check(batch: &Batch, allowed: &[Class]) -> Result<(), WireError> {
         "an operation belongs to another method".to_owned()
     } else if batch.session.len() > SESSION_MAX {
         format!("the session has more than {SESSION_MAX} bytes")
+    } else if batch.requester.is_some() {
+        "only the server sets `requester`".to_owned()
     } else if batch.now.is_some_and(|now| !(0..=NOW_MAX).contains(&now)) {
         "`now` must be between the years 1970 and 2200".to_owned()
     } else {
@@ -178,27 +178,4 @@ fn check_nodes(frontend: &Frontend) -> Result<(), WireError> {
         ))),
         None => Ok(()),
     }
-}
-
-/// The next queues of all sets, by their names.
-async fn list_queues(
-    frontend: &Frontend,
-    namespace: &Arc<Namespace>,
-    operation: &Operation,
-    now: Timestamp,
-) -> Result<Outcome, WireError> {
-    let shards = &frontend.node.shards;
-    let mut all = Queues::default();
-    for set in shards.queue_sets(namespace.id).await? {
-        let page = match shards.read_jobs(namespace, &set, operation, now).await?.kind {
-            Some(outcome::Kind::Queues(page)) => page,
-            refusal => return Ok(Outcome { kind: refusal }),
-        };
-        // A set with further queues may have some before those of the other sets.
-        all.cursor = all.cursor.into_iter().chain(page.cursor).min();
-        all.queues.extend(page.queues);
-    }
-    all.queues.retain(|queue| all.cursor.as_ref().is_none_or(|last| queue.name <= *last));
-    all.queues.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok(Outcome { kind: Some(outcome::Kind::Queues(all)) })
 }

@@ -1,6 +1,7 @@
 //! Checks that several RPCs share, with the API's own error texts (docs/behaviour.md#limits).
 
 use engine::Namespace;
+use engine::execution::job_queue;
 use engine::limits::Limits;
 use engine::search_attributes::{self, SearchAttributeType};
 use engine::{cron, retry};
@@ -101,6 +102,16 @@ pub(crate) fn task_queue<'a>(
     };
     task_queue_name(&queue.name, limits)?;
     Ok((&queue.name, queue.kind() == TaskQueueKind::Sticky))
+}
+
+/// Nobody polls a task queue that stands for a job queue, so a start there would wait for ever.
+pub(crate) fn no_job_queue(queue: Option<&TaskQueue>) -> Result<(), WireError> {
+    match queue.and_then(|queue| job_queue(&queue.name)) {
+        Some(_) => Err(WireError::invalid(
+            "a task queue that begins with jobs:// is only for the activities of workflows and for schedules; add the job to its queue",
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Checks a task queue to poll or to describe. Only a sticky one may name a normal queue.

@@ -97,6 +97,14 @@ metrics! {
     WORKFLOW_COUNTS_AGE: Gauge "steadfast_workflow_counts_age_seconds"
         "Seconds since the open, stuck and failed workflows were counted.";
 
+    // Job queues
+    JOBS: Gauge "steadfast_jobs"
+        "Jobs in a queue, by state.";
+    JOBS_ENDED: Counter "steadfast_jobs_ended_total"
+        "Jobs that have completed, or have failed for good.";
+    JOBS_WAITING: Gauge "steadfast_jobs_waiting_seconds"
+        "Seconds for which jobs have waited without a worker taking any. It is 0 for a paused queue.";
+
     // Activities
     ACTIVITY_SUCCESS: Counter "activity_success"
         "Activities that have completed.";

@@ -1,4 +1,4 @@
-//! The open, stuck and failed workflows of all namespaces by type, for the metrics. Only the store can count them, so
+//! The open, stuck and failed workflows of all namespaces by type, and their jobs, for the metrics. Only the store can count them, so
 //! scrapes share the latest count. Without scrapes, nothing is counted.
 //!
 //! In a cluster only one node counts, so that a sum over all nodes is right.
@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Namespace;
+use engine::jobs::api::Queue;
 use engine::search_attributes::PROBLEM;
+use engine::time::Timestamp;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 use store::{Column, Filter, SearchAttributeType, StoreError, Value};
 use tokio::time::{Instant, timeout};
@@ -16,8 +18,9 @@ use uuid::Uuid;
 
 use super::Node;
 use crate::hash::HashMap;
-use crate::metrics::{Exposition, Labels, OTHER, ROWS_MAX, names};
+use crate::metrics::{Exposition, Labels, OTHER, ROWS_MAX, expose_job_queues, names};
 use crate::peers::{DUTY_SHARD, Peers};
+use crate::shard::CallError;
 use crate::sync::{Mutex, lock};
 use crate::visibility::{closed_recently, count_groups, open, stuck};
 
@@ -45,6 +48,8 @@ struct OfNamespace {
     at: Instant,
     /// At most [`ROWS_MAX`] types, and [`OTHER`].
     types: Vec<(String, OfType)>,
+    /// With the time at which they were described.
+    job_queues: (Vec<Queue>, Timestamp),
 }
 
 #[derive(Default)]
@@ -81,8 +86,8 @@ impl Node {
         let before = Arc::clone(&lock(&self.census.latest));
         let mut all = HashMap::default();
         for namespace in namespaces {
-            let counted = match self.count_types(namespace.id).await {
-                Ok(types) => Some(Arc::new(OfNamespace::new(types))),
+            let counted = match self.count_namespace(namespace).await {
+                Ok(counted) => Some(Arc::new(counted)),
                 Err(error) => {
                     tracing::debug!(namespace = %namespace.name, %error, "workflows are not counted");
                     // Its age shows that it is old. Without it, alerts would end although nothing is better.
@@ -92,6 +97,11 @@ impl Node {
             all.extend(counted.map(|counted| (namespace.id, counted)));
         }
         *lock(&self.census.latest) = Arc::new(Counted(all));
+    }
+
+    async fn count_namespace(&self, namespace: &Arc<Namespace>) -> Result<OfNamespace, CallError> {
+        let (types, now) = (self.count_types(namespace.id).await?, self.clock.now());
+        Ok(OfNamespace::new(types, (self.shards.all_job_queues(namespace, now).await?, now)))
     }
 
     async fn count_types(&self, namespace: Uuid) -> Result<HashMap<String, OfType>, StoreError> {
@@ -155,7 +165,7 @@ fn text(value: Option<&Value>) -> Option<&str> {
 
 impl OfNamespace {
     /// If there are too many types, those with problems keep their names.
-    fn new(mut types: HashMap<String, OfType>) -> Self {
+    fn new(mut types: HashMap<String, OfType>, job_queues: (Vec<Queue>, Timestamp)) -> Self {
         let mut other = types.remove(OTHER).unwrap_or_default();
         let mut types: Vec<_> = types.into_iter().collect();
         let rank = |it: &OfType| (it.stuck.values().sum::<u64>(), it.failed, it.open);
@@ -169,7 +179,7 @@ impl OfNamespace {
         }
         types.push((OTHER.to_owned(), other));
         types.shrink_to_fit();
-        Self { at: Instant::now(), types }
+        Self { at: Instant::now(), types, job_queues }
     }
 }
 
@@ -178,6 +188,7 @@ impl Counted {
         let Some(counted) = self.0.get(&namespace.id) else { return };
         let labels = Labels::namespace(&namespace.name);
         out.at_least(&names::WORKFLOW_COUNTS_AGE, &labels, counted.at.elapsed().as_secs_f64());
+        expose_job_queues(&counted.job_queues.0, counted.job_queues.1, &labels, out);
         for (name, of_type) in &counted.types {
             let labels = labels.with("workflowType", name);
             out.count(&names::WORKFLOWS_OPEN, &labels, of_type.open);

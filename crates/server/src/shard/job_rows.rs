@@ -2,7 +2,16 @@
 
 use engine::jobs::RowQuery;
 use futures_util::future::try_join_all;
+use ring::digest::{SHA256, digest};
 use store::{ExecutionKey, FoundRows, Store, StoreFuture};
+use uuid::Uuid;
+
+/// The run id follows from the names, so a read needs no look at the set. It never changes: stored keys have it.
+pub(super) fn run_of_set(namespace: Uuid, set: &str) -> Uuid {
+    let digest = digest(&SHA256, &[namespace.as_bytes(), set.as_bytes()].concat());
+    uuid::Builder::from_custom_bytes(std::array::from_fn(|index| digest.as_ref()[index]))
+        .into_uuid()
+}
 
 /// The results are in the order of the queries.
 pub(super) fn read_rows(

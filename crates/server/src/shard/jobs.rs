@@ -4,26 +4,21 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::Kind;
-use engine::jobs::api::{Batch, Operation, Outcome};
+use engine::jobs::api::{Batch, ListPage, Operation, Outcome, Queue, Queues, operation, outcome};
 use engine::jobs::{Class, read};
 use engine::time::Timestamp;
-use ring::digest::{SHA256, digest};
+use futures_util::{StreamExt as _, stream};
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use super::CallError;
 use super::call::{Call, JobsCall, Target};
-use super::job_rows::read_rows;
+use super::job_rows::{read_rows, run_of_set};
 use super::shards::{Shards, target};
 use crate::visibility::kind_is;
 
-/// The run id follows from the names, so a read needs no look at the set. It never changes: stored keys have it.
 fn set_target(namespace: &Arc<Namespace>, set: &str) -> Target {
-    let digest = digest(&SHA256, &[namespace.id.as_bytes(), set.as_bytes()].concat());
-    let run_id =
-        uuid::Builder::from_custom_bytes(std::array::from_fn(|index| digest.as_ref()[index]))
-            .into_uuid();
-    target(namespace, Kind::QueueSet, set.into(), Some(run_id))
+    target(namespace, Kind::QueueSet, set.into(), Some(run_of_set(namespace.id, set)))
 }
 
 impl Shards {
@@ -71,11 +66,62 @@ impl Shards {
         }
     }
 
-    /// The ids of a namespace's queue sets.
+    /// The queues of all sets whose names come after `cursor`, by their names.
     ///
     /// # Errors
     /// The store is unavailable.
-    pub(crate) async fn queue_sets(&self, namespace: Uuid) -> Result<Vec<Arc<str>>, CallError> {
+    pub(crate) async fn job_queues(
+        &self,
+        namespace: &Arc<Namespace>,
+        cursor: Option<String>,
+        now: Timestamp,
+    ) -> Result<Queues, CallError> {
+        const AT_A_TIME: usize = 8;
+        let list = &Operation {
+            kind: Some(operation::Kind::Queues(ListPage { cursor })),
+            ..Operation::default()
+        };
+        let read =
+            |set: Arc<str>| async move { (self.read_jobs(namespace, &set, list, now).await, set) };
+        let mut pages =
+            stream::iter(self.queue_sets(namespace.id).await?).map(read).buffered(AT_A_TIME);
+        let mut all = Queues::default();
+        while let Some((page, set)) = pages.next().await {
+            let Some(outcome::Kind::Queues(page)) = page?.kind else {
+                tracing::warn!(namespace = %namespace.name, %set, "job queues are not listed, because a row is damaged");
+                continue;
+            };
+            // A set with further queues may have some before those of the other sets.
+            all.cursor = all.cursor.into_iter().chain(page.cursor).min();
+            all.queues.extend(page.queues);
+        }
+        all.queues.retain(|queue| all.cursor.as_ref().is_none_or(|last| queue.name <= *last));
+        all.queues.sort_by(|one, other| one.name.cmp(&other.name));
+        Ok(all)
+    }
+
+    /// The queues of a namespace, up to about 10,000.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub(crate) async fn all_job_queues(
+        &self,
+        namespace: &Arc<Namespace>,
+        now: Timestamp,
+    ) -> Result<Vec<Queue>, CallError> {
+        const QUEUES_MAX: usize = 10_000;
+        let (mut all, mut after) = (Vec::new(), None);
+        loop {
+            let Queues { queues, cursor } = self.job_queues(namespace, after, now).await?;
+            all.extend(queues);
+            after = cursor;
+            if after.is_none() || all.len() >= QUEUES_MAX {
+                return Ok(all);
+            }
+        }
+    }
+
+    async fn queue_sets(&self, namespace: Uuid) -> Result<Vec<Arc<str>>, CallError> {
         const PAGE: usize = 256;
         let filter = kind_is(Kind::QueueSet);
         let (mut sets, mut after) = (Vec::new(), None);

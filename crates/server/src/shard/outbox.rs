@@ -9,9 +9,14 @@ use super::shard::Shard;
 impl Shard {
     /// The receiver could not take a message of this run.
     pub(super) fn message_failed(&mut self, run_id: Uuid, seq: u64) {
-        let at = self.now().after(RESEND_AFTER);
-        if let Some(key) = self.cache.get_mut(run_id).map(|cell| cell.key.clone()) {
-            self.resend.push_back((at, key, seq));
+        let now = self.now();
+        let Some(cell) = self.cache.get_mut(run_id) else { return };
+        if let Some(set) = cell.state.queue_set_mut() {
+            set.message_failed(seq, now);
+            let commit = cell.last_commit;
+            self.after_step(run_id, commit);
+        } else {
+            self.resend.push_back((now.after(RESEND_AFTER), cell.key.clone(), seq));
         }
     }
 

@@ -7,19 +7,21 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use engine::execution::{Kind, StartInput};
+use engine::execution::{Effect, JobRequest, Kind, StartInput};
 use engine::jobs::api::Outcome;
-use engine::jobs::{Advanced, Ticket};
+use engine::jobs::{Advanced, Ticket, request};
 use futures_util::FutureExt as _;
 use store::{FoundRows, StoreError, Write};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::CallError;
 use super::cache::Tombstone;
-use super::call::{JobsCall, Target};
+use super::call::{JobsCall, ReplyTo, Target};
 use super::cell::JobCaller;
 use super::job_rows::read_rows;
+use super::release::{Release, reply};
 use super::shard::Shard;
 use super::step::left_memory;
 
@@ -56,6 +58,32 @@ impl Shard {
         let caller = JobCaller { answer, context: std::mem::take(&mut self.pipeline.context) };
         cell.jobs.get_or_insert_default().callers.insert(ticket, caller);
         self.list_if_busy(run_id);
+    }
+
+    /// A workflow or a schedule adds a job, or withdraws it. `run_id` is that of the set, if it exists.
+    pub(super) fn request_job(
+        &mut self,
+        target: &Target,
+        run_id: Option<Uuid>,
+        asked: JobRequest,
+        reply_to: ReplyTo,
+    ) {
+        let queue = asked.job.queue.clone();
+        let batch = match request::batch(asked, &self.limits) {
+            Ok(batch) => batch,
+            Err(refusal) => return reply(reply_to, Some(refusal), &self.outside),
+        };
+        let ((answer, outcomes), outside) = (oneshot::channel(), self.outside.clone());
+        // However the set loses the batch, the sender hears of it, and sends its message again.
+        tokio::spawn(async move {
+            let outcomes = outcomes.await.ok().and_then(Result::ok);
+            reply(reply_to, outcomes.map(|outcomes| request::answer(&queue, outcomes)), &outside);
+        });
+        let call = JobsCall { batch, is_report: false, answer };
+        match run_id {
+            Some(run_id) => self.submit_jobs(run_id, call),
+            None => self.create_queue_set(target, call),
+        }
     }
 
     /// Gives a set a turn in the next rounds, if it has tasks or waits for rows.
@@ -113,7 +141,7 @@ impl Shard {
             |ticket| jobs.callers.get(&ticket).is_none_or(|caller| caller.answer.is_closed());
         let advanced = catch_unwind(AssertUnwindSafe(|| set.advance(&mut now, commits, &is_gone)));
         self.steps.used(&now);
-        let Ok(Advanced { writes, writers, answers, reads }) = advanced else {
+        let Ok(Advanced { writes, writers, answers, messages, reads }) = advanced else {
             self.step_broke(run_id);
             return;
         };
@@ -142,6 +170,14 @@ impl Shard {
         }
         cell.jobs = Some(callers);
         let commit = cell.last_commit;
+        if !messages.is_empty() {
+            let send = Release::Effects(
+                cell.key.clone(),
+                messages.into_iter().map(Effect::Send).collect(),
+                None,
+            );
+            self.hold(commit, send);
+        }
         for (caller, outcomes) in answers {
             self.answer(commit, caller.answer, Ok(outcomes));
         }
@@ -187,6 +223,8 @@ impl Shard {
         for run_id in self.cache.runs_of(Kind::QueueSet) {
             if let Some(mut cell) = self.cache.remove(run_id) {
                 cell.refuse_job_callers(error);
+                // It may have messages to send.
+                self.wake_later(cell.key);
             }
         }
         self.busy_sets.clear();

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::execution::{Effect, Envelope, Message, MessageAnswer, OutsideCall, UpdateStage};
+use engine::execution::{Effect, Envelope, Kind, Message, MessageAnswer, OutsideCall, UpdateStage};
 use store::ExecutionKey;
 use tokio::sync::mpsc;
 
 use super::answer::{Answer, News};
 use super::call::{Call, MessageCall, ReplyTo, Target};
 use super::inboxes::Inboxes;
+use super::job_rows::run_of_set;
 use super::slot::slot_of;
 use super::wake_ups::WakeUps;
 use super::{CallError, NamespaceById, NamespaceLookup};
@@ -142,7 +143,11 @@ fn send(from: ExecutionKey, sent: Envelope, outside: &Outside) {
         slot: slot_of(namespace.id, &sent.id),
         kind: sent.kind.number(),
         id: sent.id.as_str().into(),
-        run_id: sent.run_id,
+        run_id: if sent.kind == Kind::QueueSet {
+            Some(run_of_set(namespace.id, &sent.id))
+        } else {
+            sent.run_id
+        },
         namespace,
         context: CallContext::default(),
     };

@@ -1,8 +1,8 @@
 //! Starting runs: for clients, and for other executions.
 
 use engine::execution::{
-    Input, MessageAnswer, Reply, StartInput, StartOutcome, StartReply, start, start_answer,
-    start_message,
+    Input, Message, MessageAnswer, Reply, StartInput, StartOutcome, StartReply, start,
+    start_answer, start_message,
 };
 use engine::rejection::Rejection;
 use uuid::Uuid;
@@ -92,6 +92,9 @@ impl Shard {
 
     pub(super) fn message(&mut self, target: &Target, run_id: Option<Uuid>, call: MessageCall) {
         let MessageCall { reply_to, message } = call;
+        if let Message::JobRequest(request) = message {
+            return self.request_job(target, run_id, *request, reply_to);
+        }
         let (answer, commit) = match (start_message(message), run_id) {
             (Ok(input), current) => {
                 let (outcome, commit) = self.decide_start(target, current, input);

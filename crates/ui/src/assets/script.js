@@ -284,7 +284,7 @@ document.addEventListener("click", (event) => {
 // ---- Keys
 
 const base = $(".brand")?.getAttribute("href") ?? "/";
-const PLACES = { o: "", w: "/workflows", j: "/activities", s: "/schedules", q: "/task-queues" };
+const PLACES = { o: "", w: "/workflows", a: "/activities", j: "/job-queues", s: "/schedules", q: "/task-queues" };
 const LIST = "list";
 const FROM = "from";
 let row = -1;
@@ -348,7 +348,7 @@ function help() {
   const open = $("dialog");
   if (open) return open.remove();
   const keys = [
-    ["/", "search"], [".", "hold or resume live updates"], ["g o", "overview"], ["g w", "workflows"], ["g j", "jobs"],
+    ["/", "search"], [".", "hold or resume live updates"], ["g o", "overview"], ["g w", "workflows"], ["g a", "activities"], ["g j", "job queues"],
     ["g s", "schedules"], ["g q", "queues"], ["j k", "next, previous row"], ["Enter", "open"], ["x", "select"],
     ["Shift x", "select up to here"], ["f", "edit the filter"], ["u", "back to the list"], ["[ ]", "previous, next in the list"],
     ["w", "why?"], ["s", "steps"], ["h", "history"], ["e", "next error"], ["+ -", "zoom"], ["y", "copy the id"], ["a", "actions"],

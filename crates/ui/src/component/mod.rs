@@ -22,6 +22,7 @@ use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::{View, encoded};
 use crate::words;
+use proto::job_queue;
 
 /// An icon of `assets/icons.svg`.
 pub(crate) fn icon(name: &str) -> Markup {
@@ -145,21 +146,30 @@ pub(crate) fn address(view: &View, link: &Link) -> Option<String> {
         Target::Workflows(query) => {
             Values::of([("query", &query[..]), ("children", "1")]).after(&view.link(["workflows"]))
         }
-        Target::TaskQueue(name) => view.link(["task-queues", name]),
+        Target::TaskQueue(name) => task_queue_address(view, name),
         Target::ActivityId(id) => format!("#activity-{}", encoded(id)),
         Target::EventId(id) => format!("#e{id}"),
         Target::ScheduleId(id) => view.link(["schedules", id]),
+        Target::Job(job) if job.id.is_empty() => view.link(["job-queues", &job.queue]),
+        Target::Job(job) => view.link(["job-queues", &job.queue, "jobs", &job.id]),
         Target::NexusEndpoint(_) => "/nexus-endpoints".to_owned(),
         Target::WorkerDeployment(name) => view.link(["worker-deployments", name]),
     })
 }
 
-/// The page of a workflow: of one run, or of the latest if `run_id` is empty.
+/// The page of a workflow: of one run, or of the latest if `run_id` is empty. For the job of a schedule, `run_id` is its task queue.
 pub(crate) fn workflow_address(view: &View, workflow_id: &str, run_id: &str) -> String {
-    match run_id {
-        "" => view.link(["workflows", workflow_id]),
-        run_id => view.link(["workflows", workflow_id, run_id]),
+    match (run_id, job_queue(run_id)) {
+        (_, Some(queue)) => view.link(["job-queues", queue, "jobs", workflow_id]),
+        ("", _) => view.link(["workflows", workflow_id]),
+        _ => view.link(["workflows", workflow_id, run_id]),
     }
+}
+
+/// The page of a task queue, or of the job queue that it stands for.
+pub(crate) fn task_queue_address(view: &View, name: &str) -> String {
+    job_queue(name)
+        .map_or_else(|| view.link(["task-queues", name]), |queue| view.link(["job-queues", queue]))
 }
 
 /// The list of workflows that match a filter.

@@ -28,6 +28,7 @@ pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
 fn buttons(view: &View, problem: &Problem) -> Markup {
     let example = problem.example.as_ref().filter(|run| !run.workflow_id.is_empty());
     let why = match (&problem.schedule_id[..], example, &problem.task_queue[..]) {
+        _ if !problem.job_queue.is_empty() => Some(view.link(["job-queues", &problem.job_queue])),
         ("", Some(run), _) => Some(workflow_address(view, &run.workflow_id, &run.run_id)),
         ("", None, "") => None,
         ("", None, queue) => Some(view.link(["task-queues", queue])),

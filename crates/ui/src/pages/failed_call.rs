@@ -243,7 +243,7 @@ fn place(address: &str) -> Place {
     let parts: Vec<&str> = path.split('/').skip(1).collect();
     match parts[..] {
         ["namespaces", _, "workflows", ..] => Place::Workflows,
-        ["namespaces", _, "activities", ..] => Place::Jobs,
+        ["namespaces", _, "activities", ..] => Place::Activities,
         ["namespaces", _, "schedules", ..] => Place::Schedules,
         ["namespaces", _, "batch-operations", ..] => Place::Batches,
         ["namespaces", _, "task-queues", ..] => Place::TaskQueues,

@@ -3,6 +3,7 @@
 mod access;
 mod account;
 pub(crate) mod action;
+mod activities;
 mod audit;
 mod batches;
 mod bulk;
@@ -10,7 +11,6 @@ mod deployments;
 pub(crate) mod failed_call;
 mod guard;
 mod job_queues;
-mod jobs;
 mod namespaces;
 mod nexus_endpoints;
 mod nodes;
@@ -48,7 +48,7 @@ pub(crate) fn routes(server: Server) -> Router {
         .merge(batches::routes())
         .merge(bulk::routes())
         .merge(job_queues::routes())
-        .merge(jobs::routes())
+        .merge(activities::routes())
         .merge(overview::routes())
         .merge(workflow::routes())
         .merge(task_queues::routes())

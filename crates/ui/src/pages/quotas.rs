@@ -23,13 +23,13 @@ type Limit = (&'static str, &'static str, &'static str, fn(&Quota) -> f64);
 
 const LIMITS: [Limit; 4] = [
     ("requests", "Requests per second", "Calls of clients.", |quota| quota.requests_per_second),
-    ("starts", "Starts per second", "Calls that start a workflow or a job.", |quota| {
+    ("starts", "Starts per second", "Calls that start a workflow or an activity.", |quota| {
         quota.starts_per_second
     }),
     ("concurrent", "Concurrent requests", "Also calls that wait for a result.", |quota| {
         quota.concurrent_requests as f64
     }),
-    ("open", "Open executions", "Workflows and jobs that have not ended.", |quota| {
+    ("open", "Open executions", "Workflows and activities that have not ended.", |quota| {
         quota.open_executions as f64
     }),
 ];

@@ -62,6 +62,10 @@ impl Transaction<'_> {
         if new.id.is_some()
             && let Some(mut existing) = self.find(queue, &id)?
         {
+            // Its requester would wait for ever.
+            if self.batch.requester.is_some() {
+                return Err(Refusal::invalid(format!("the queue has a job {id} already")).into());
+            }
             if let Some(parent) = &new.parent {
                 self.adopt(&mut existing, parent)?;
                 self.save(&mut existing);
@@ -77,7 +81,10 @@ impl Transaction<'_> {
         {
             return Err(Refusal::GroupFull(group.clone()).into());
         }
-        self.insert(self.new_job(queue, (number, id.clone()), new), new)?;
+        let mut job = self.new_job(queue, (number, id.clone()), new);
+        job.requester.clone_from(&self.batch.requester);
+        self[queue].is_awaited |= job.requester.is_some();
+        self.insert(job, new)?;
         Ok(Added::As(id))
     }
 
@@ -105,6 +112,7 @@ impl Transaction<'_> {
             keep_completed: new.keep_completed,
             keep_failed: new.keep_failed,
             group: new.group.clone(),
+            then: new.then.clone(),
             deduplication_id: new
                 .deduplication
                 .as_ref()

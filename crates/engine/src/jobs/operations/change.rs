@@ -4,8 +4,10 @@ use proto::steadfast::jobs::v1::{
     ChangeData, ChangeDelay, ChangePriority, Event, JobState, Progress, Retry,
 };
 
+use super::tell::payloads_of;
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::transaction::{Decided, Transaction, job_event};
+use crate::machine::JobNewsKind;
 
 impl Transaction<'_> {
     pub(super) fn promote(&mut self, id: &str) -> Decided<()> {
@@ -43,6 +45,11 @@ impl Transaction<'_> {
         let mut job = self.job(&progress.id)?;
         job.progress.clone_from(&progress.progress);
         self.save(&mut job);
+        if job.lock.is_some() {
+            self.tell_requester(&job, || {
+                JobNewsKind::Progress(payloads_of(job.progress.as_ref()))
+            })?;
+        }
         self.emit(
             job.queue,
             &Event { data: job.progress.take(), ..job_event("progress", &job.id) },

@@ -52,7 +52,7 @@ impl Transaction<'_> {
             }
         }
         child.parent = Some(wanted.clone());
-        self[child.queue].has_children = true;
+        self[child.queue].is_awaited = true;
         let is_completed = child.state() == JobState::Completed;
         self.move_child(
             child,

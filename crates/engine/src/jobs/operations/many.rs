@@ -85,7 +85,7 @@ impl Transaction<'_> {
         self.walk(Walk::new(queue, range, &all.cursor), promote).map(|(changed, _)| changed)
     }
 
-    /// The rows of the queue are deleted later. Only parents in other queues must hear of it now.
+    /// The rows of the queue are deleted later. Only requesters and parents in other queues must hear of it now.
     pub(super) fn obliterate(&mut self, obliterate: &Obliterate) -> Decided<Changed> {
         let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(Changed::default()) };
         if self[queue].counts.active > 0 && !obliterate.force {
@@ -93,7 +93,7 @@ impl Transaction<'_> {
         }
         self[queue].paused = true;
         let mut cursor = None;
-        if self[queue].has_children {
+        if self[queue].is_awaited {
             let walk = Walk::new(queue, self.keys(queue).lines().range(), &obliterate.cursor);
             let (changed, _) = self.walk(walk, |this, job| this.discard(job).map(|()| true))?;
             let counts = self[queue].counts;

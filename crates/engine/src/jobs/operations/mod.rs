@@ -14,6 +14,7 @@ mod scheduler;
 mod settings;
 mod stalled;
 mod take;
+mod tell;
 
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Changed, Counted, Ids, JobId, Nothing, outcome};
@@ -40,6 +41,7 @@ impl Transaction<'_> {
             Kind::ChangeData(change) => self.change_data(change).map(done),
             Kind::Progress(progress) => self.progress(progress).map(done),
             Kind::Retry(retry) => self.retry(retry).map(done),
+            Kind::Remove(job) if self.batch.requester.is_some() => self.withdraw(job).map(done),
             Kind::Remove(remove) => self.remove_job(remove).map(changed),
             Kind::RemoveChildren(job) => self.remove_children(&job.id).map(done),
             Kind::Detach(job) => self.detach(&job.id).map(changed),

@@ -7,7 +7,7 @@ use proto::steadfast::jobs::v1::{Child, ChildState, JobState, Remove};
 use crate::jobs::job::OpenJob;
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
-use crate::jobs::transaction::{Decided, Queue, Transaction, decode};
+use crate::jobs::transaction::{Decided, Queue, Stop, Transaction, decode};
 
 /// A job by its queue and its number. Its removal may change others, so each is loaded when its turn comes.
 type Member = (Queue, u64);
@@ -30,6 +30,23 @@ impl Transaction<'_> {
             tree.extend(self.descendants(job, None, unless_locked)?);
         }
         self.remove_tree(tree).map(|()| true)
+    }
+
+    /// The requester of the batch no longer wants its job. If a worker has the job, that attempt goes on, and is the last.
+    pub(super) fn withdraw(&mut self, remove: &Remove) -> Decided<()> {
+        let job = self.find_in(&self.operation.queue, &remove.id)?;
+        let is_its =
+            |job: &OpenJob| job.requester == self.batch.requester && job.finished_at.is_none();
+        let Some(mut job) = job.filter(is_its) else { return Ok(()) };
+        match self.remove_job(remove) {
+            Err(Stop::Refused(Refusal::Locked(_))) => {
+                job.deferred_error =
+                    Some("its workflow or schedule no longer wants the job".to_owned());
+                self.save(&mut job);
+                Ok(())
+            }
+            removed => removed.map(drop),
+        }
     }
 
     /// Removes the children that have neither begun nor ended, with their own such children.

@@ -21,16 +21,20 @@ const TRACES_BYTES: usize = 256 << 10;
 const MINUTE_MS: i64 = 60_000;
 
 /// How a job ends.
-pub(super) struct End {
-    state: JobState,
+#[derive(Default)]
+pub(super) struct End<'e> {
+    pub(super) state: JobState,
     /// In place of the job's own.
     keep: Option<Keep>,
     metrics_minutes: u32,
+    /// As in `Fail`.
+    pub(super) error_type: &'e str,
+    pub(super) is_unrecoverable: bool,
 }
 
-impl End {
+impl End<'_> {
     pub(super) fn of(state: JobState) -> Self {
-        Self { state, keep: None, metrics_minutes: 0 }
+        Self { state, ..Self::default() }
     }
 }
 
@@ -48,7 +52,11 @@ impl Transaction<'_> {
         let (queue, state) = (job.queue, JobState::Completed);
         self.finish_job(
             job,
-            End { state, keep: complete.keep, metrics_minutes: complete.metrics_minutes },
+            End {
+                keep: complete.keep,
+                metrics_minutes: complete.metrics_minutes,
+                ..End::of(state)
+            },
         )?;
         self.ended(queue, state, complete.next.as_ref())
     }
@@ -67,7 +75,13 @@ impl Transaction<'_> {
             let state = JobState::Failed;
             self.finish_job(
                 job,
-                End { state, keep: fail.keep, metrics_minutes: fail.metrics_minutes },
+                End {
+                    state,
+                    keep: fail.keep,
+                    metrics_minutes: fail.metrics_minutes,
+                    error_type: &fail.error_type,
+                    is_unrecoverable: fail.is_unrecoverable,
+                },
             )?;
             return self.ended(queue, state, fail.next.as_ref());
         };
@@ -87,8 +101,9 @@ impl Transaction<'_> {
     /// In milliseconds. `None` if the job has failed for good.
     fn retry_delay(&mut self, job: &OpenJob, fail: &Fail) -> Option<u64> {
         let attempt = job.attempts_made.saturating_add(1);
-        if fail.no_retry || fail.retry_in_ms.is_some() || attempt >= job.attempts {
-            return fail.retry_in_ms.filter(|_| !fail.no_retry);
+        let no_retry = fail.no_retry || fail.is_unrecoverable;
+        if no_retry || fail.retry_in_ms.is_some() || attempt >= job.attempts {
+            return fail.retry_in_ms.filter(|_| !no_retry);
         }
         let Backoff { delay_ms, exponential, jitter } = job.backoff.unwrap_or_default();
         let policy = RetryPolicy {
@@ -151,13 +166,14 @@ impl Transaction<'_> {
     }
 
     /// Ends a job that is in no line. It has its result or its error.
-    pub(super) fn finish_job(&mut self, mut job: OpenJob, end: End) -> Decided<()> {
+    pub(super) fn finish_job(&mut self, mut job: OpenJob, end: End<'_>) -> Decided<()> {
         let (queue, time, is_completed) =
             (job.queue, self.time.of_jobs, end.state == JobState::Completed);
         job.attempts_made = job.attempts_made.saturating_add(1);
         (job.finished_at, job.deferred_error, job.failed_child) = (Some(time), None, None);
         self.release_deduplication(&job)?;
         self.tell_parent(&mut job, end.state)?;
+        self.tell_end(&job, &end)?;
         let keep = end
             .keep
             .or(if is_completed { job.keep_completed } else { job.keep_failed })
@@ -208,14 +224,17 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    fn count_end(&mut self, queue: Queue, end: &End) -> Decided<()> {
+    fn count_end(&mut self, queue: Queue, end: &End<'_>) -> Decided<()> {
         let (time, kept) = (self.time.of_jobs, end.metrics_minutes as usize);
+        let head = &mut self[queue];
+        let (total, metrics) = match end.state {
+            JobState::Completed => (&mut head.completed_total, &mut head.completed),
+            _ => (&mut head.failed_total, &mut head.failed),
+        };
+        *total += 1;
         if kept == 0 {
             return Ok(());
         }
-        let head = &mut self[queue];
-        let metrics =
-            if end.state == JobState::Completed { &mut head.completed } else { &mut head.failed };
         let metrics =
             metrics.get_or_insert_with(|| Metrics { closed_at: time, ..Metrics::default() });
         let (before, passed) =

@@ -9,6 +9,7 @@ use crate::formats::queue_set::{LineEntry, Lock, Window};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, at_latest, later, until};
+use crate::machine::JobNewsKind;
 
 const LOCK_MS: u64 = 30_000;
 const STALLED_MAX: u32 = 1;
@@ -86,7 +87,7 @@ impl Transaction<'_> {
 
     /// The jobs that this operation has got when the server had it for the first time.
     fn taken_before(&mut self, queue: Queue) -> Decided<Vec<Job>> {
-        let (session, number) = (self.session, self.operation.number);
+        let (session, number) = (&*self.batch.session, self.operation.number);
         let is_own = |entry: &LineEntry| {
             entry
                 .lock
@@ -229,12 +230,13 @@ impl Transaction<'_> {
             started_at: self.time.of_jobs,
             worker: take.worker.clone(),
             position: self.next_position(queue),
-            session: self.session.to_owned(),
+            session: self.batch.session.clone(),
             operation: self.operation.number,
         };
         self.put_in_active(&mut job, lock)?;
         self[queue].waiting_since = self[queue].waiting_since.map(|_| now);
         self.emit(queue, &job.event("active", JobState::Waiting));
+        self.tell_requester(&job, || JobNewsKind::Started(()))?;
         self.follow_up(&job)?;
         Ok(job.stored.job)
     }

@@ -107,7 +107,8 @@ fn run(seed: u64) {
         let expected = Vec::from_iter(texts.iter().map(|text| calm.call(text)));
         let numbered = |(number, text): (u64, &String)| Operation { number, ..operation(text) };
         let operations = (confirmed + 1..).zip(&texts).map(numbered).collect();
-        let mut batch = Batch { operations, session: "s".to_owned(), confirmed, now: None };
+        let mut batch =
+            Batch { operations, session: "s".to_owned(), confirmed, ..Batch::default() };
         if crashes {
             rough.submit(batch.clone());
             (0..work.below(30)).for_each(|_| rough.step());

@@ -1,5 +1,6 @@
 //! Tests of queue sets. The rules that BullMQ has, too, are tested through its API, in `clients/bullmq`.
 
 mod cache;
+mod messages;
 mod rules;
 mod world;

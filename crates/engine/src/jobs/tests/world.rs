@@ -12,6 +12,7 @@ use crate::jobs::api::{Batch, Operation, Outcome};
 use crate::jobs::read::read;
 use crate::jobs::{Class, FoundRows, RowQuery, State, Ticket, validate};
 use crate::limits::Limits;
+use crate::machine::Envelope;
 use crate::tests::random::Random;
 use crate::time::Timestamp;
 
@@ -20,17 +21,20 @@ type Rows = BTreeMap<Bytes, Bytes>;
 struct Commit {
     writes: Vec<(Bytes, Option<Bytes>)>,
     answers: Vec<(Ticket, Vec<Outcome>)>,
+    messages: Vec<Envelope>,
 }
 
 pub(super) struct World {
-    set: State,
+    pub(super) set: State,
     pub(super) stored: Rows,
-    time: Timestamp,
+    pub(super) time: Timestamp,
     durable: u64,
     commits: VecDeque<Commit>,
     /// The store has read them already, and the answer is on its way.
     found: Option<Vec<FoundRows>>,
     answers: BTreeMap<Ticket, Vec<Outcome>>,
+    /// The messages that have left, and that no test has taken.
+    pub(super) sent: Vec<Envelope>,
     pub(super) gone: BTreeSet<Ticket>,
     /// With it, the store is late at random.
     pub(super) delays: Option<Random>,
@@ -78,6 +82,7 @@ impl World {
             commits: VecDeque::new(),
             found: None,
             answers: BTreeMap::new(),
+            sent: Vec::new(),
             gone: BTreeSet::new(),
             delays: None,
         }
@@ -116,7 +121,7 @@ impl World {
 
     pub(super) fn pass(&mut self, millis: u64) {
         self.time = self.time.after(Duration::from_millis(millis));
-        self.set.handle(false, self.time);
+        self.set.wake(self.time);
         self.settle();
     }
 
@@ -152,11 +157,21 @@ impl World {
                 .set
                 .advance(&mut now, (self.durable, next), &|ticket| self.gone.contains(&ticket));
             if !advanced.writes.is_empty() {
-                self.commits.push_back(Commit { writes: advanced.writes, answers: Vec::new() });
+                self.commits.push_back(Commit {
+                    writes: advanced.writes,
+                    answers: Vec::new(),
+                    messages: Vec::new(),
+                });
             }
             match self.commits.back_mut() {
-                Some(last) => last.answers.extend(advanced.answers),
-                None => self.answers.extend(advanced.answers),
+                Some(last) => {
+                    last.answers.extend(advanced.answers);
+                    last.messages.extend(advanced.messages);
+                }
+                None => {
+                    self.answers.extend(advanced.answers);
+                    self.sent.extend(advanced.messages);
+                }
             }
             if let Some(queries) = advanced.reads {
                 assert!(
@@ -177,6 +192,7 @@ impl World {
             }
             self.durable += 1;
             self.answers.extend(commit.answers);
+            self.sent.extend(commit.messages);
         }
         if self.is_in_time()
             && let Some(found) = self.found.take()

@@ -49,7 +49,7 @@ pub(super) fn carry_out(
     }
     let id = step.write_with(Attributes::ActivityTaskScheduledEventAttributes(event), extras);
     step.observe_scheduled_activity(id);
-    if eager && !step.state.is_paused() {
+    if eager && !step.state.is_paused() && !step.state.runs_as_job(id) {
         context.eager.push(id);
     } else {
         step.offer_activity(id);

@@ -24,11 +24,11 @@ use crate::machine::failure::SERVER_IDENTITY;
 use crate::machine::{MessageAnswer, Reply};
 use crate::rejection::Rejection;
 use crate::workflow::client::terminate;
-use crate::workflow::nexus;
 use crate::workflow::record::{ChangeKind, LateChildStarted};
 use crate::workflow::state::FirstTask;
 use crate::workflow::state::outbox::OutboxEntry;
 use crate::workflow::step::{Extras, Step};
+use crate::workflow::{job, nexus};
 
 pub(crate) fn answered(
     step: &mut Step<'_>,
@@ -47,7 +47,9 @@ pub(crate) fn answered(
         OutboxEntry::ChildAwaits => parent_answered(step, answer),
         OutboxEntry::Callback(index) => nexus::delivered(step, index, answer),
         OutboxEntry::ParentAwaits(child) => child_closed::answered(step, &child, answer),
+        OutboxEntry::AddJob(id) => job::added(step, id, answer),
         OutboxEntry::ParentReady(_)
+        | OutboxEntry::WithdrawJob(_)
         | OutboxEntry::ParentClosed(_)
         | OutboxEntry::ChildClosed
         | OutboxEntry::ActionClosed => {}

@@ -1,24 +1,29 @@
 //! Handles a message from another execution. A message that arrives twice is recognised: a signal by its request id, a
 //! child's close by the pending child, and the others because they can only happen once.
 
+use proto::temporal::api::workflowservice::v1::SignalWorkflowExecutionRequest;
+
 use super::{action, child_closed};
 use crate::machine::failure::SERVER_IDENTITY;
 use crate::machine::{ChildAwaits, Message, MessageAnswer, Origin, Reply, Sender, SignalExternal};
 use crate::rejection::Rejection;
 use crate::workflow::client::{request_cancel, signal, terminate, update};
 use crate::workflow::input::RequestCancel;
-use crate::workflow::nexus;
 use crate::workflow::outbox::how_it_closed;
 use crate::workflow::record::ChangeKind;
 use crate::workflow::state::child::Child;
 use crate::workflow::state::outbox::OutboxEntry;
 use crate::workflow::state::{FirstTask, State};
 use crate::workflow::step::Step;
+use crate::workflow::{job, nexus};
 
 pub(crate) fn received(step: &mut Step<'_>, message: Message) -> Result<Reply, Rejection> {
     let answer = match message {
         // These open a run. If they arrive here, the child exists already.
-        Message::StartChild(_) | Message::StartScheduled(_) => MessageAnswer::AlreadyExists(()),
+        Message::StartChild(_)
+        | Message::StartScheduled(_)
+        | Message::StartAfterJob(_)
+        | Message::SignalWithStartAfterJob(_) => MessageAnswer::AlreadyExists(()),
         Message::ParentReady(()) => {
             parent_ready(step);
             MessageAnswer::Taken(())
@@ -54,8 +59,13 @@ pub(crate) fn received(step: &mut Step<'_>, message: Message) -> Result<Reply, R
             action::stop(step, *wish);
             MessageAnswer::Taken(())
         }
-        // This message is for schedules. A workflow ignores it.
-        Message::ActionClosed(_) => MessageAnswer::Taken(()),
+        Message::JobNews(news) => {
+            job::hear(step, *news)?;
+            MessageAnswer::Taken(())
+        }
+        Message::SignalAfterJob(request) => take_signal_of_job(step, *request),
+        // These are for other kinds. A workflow ignores them.
+        Message::ActionClosed(_) | Message::JobRequest(_) => MessageAnswer::Taken(()),
         Message::NexusOperationCompleted(completion) => match nexus::complete(step, *completion) {
             Ok(()) => MessageAnswer::Taken(()),
             Err(_) => MessageAnswer::NotFound(()),
@@ -157,6 +167,21 @@ fn take_signal(step: &mut Step<'_>, signal: SignalExternal) -> MessageAnswer {
     let attributes = signal::attributes(&request, Some(from.execution));
     signal::record(step, attributes, request.links);
     MessageAnswer::Taken(())
+}
+
+fn take_signal_of_job(
+    step: &mut Step<'_>,
+    request: SignalWorkflowExecutionRequest,
+) -> MessageAnswer {
+    match signal::signal(step, request) {
+        Ok(_) => MessageAnswer::Taken(()),
+        Err(Rejection::AlreadyCompleted) => MessageAnswer::NotFound(()),
+        // A run that is closing may continue as new.
+        Err(Rejection::BusyWorkflow(_) | Rejection::ConcurrentLimit(_)) => {
+            MessageAnswer::TooEarly(())
+        }
+        Err(_) => MessageAnswer::SignalLimit(()),
+    }
 }
 
 fn take_cancel(step: &mut Step<'_>, from: Sender, reason: String) -> MessageAnswer {

@@ -139,6 +139,7 @@ impl Snapshot {
                 .chain(state.completed_updates.iter().map(UpdateEntry::completed))
                 .collect(),
             buffered: state.buffered_events().cloned().collect(),
+            jobs: state.jobs.iter().map(|(_, job)| job.clone()).collect(),
         }
     }
 
@@ -152,6 +153,9 @@ impl Snapshot {
             let name = activity.scheduled.activity_id.as_str().into();
             state.activity_ids.insert(name, ScheduledActivity(id));
             state.activities.insert(id, activity);
+        }
+        for job in self.jobs {
+            state.jobs.insert(job.scheduled_event_id, job);
         }
         for entry in self.timers {
             let timer = UserTimer {

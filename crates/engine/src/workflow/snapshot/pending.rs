@@ -221,6 +221,8 @@ impl OutboxMessage {
             OutboxEntry::ChildAwaits => OutboxKind::ChildAwaits(true),
             OutboxEntry::ActionClosed => OutboxKind::ActionClosed(true),
             OutboxEntry::Callback(index) => OutboxKind::Callback(*index),
+            OutboxEntry::AddJob(id) => OutboxKind::AddJob(*id),
+            OutboxEntry::WithdrawJob(job) => OutboxKind::WithdrawJob(job.clone()),
         };
         Self { seq: *seq, kind: Some(kind) }
     }
@@ -237,6 +239,8 @@ impl OutboxMessage {
             OutboxKind::ChildAwaits(_) => OutboxEntry::ChildAwaits,
             OutboxKind::ActionClosed(_) => OutboxEntry::ActionClosed,
             OutboxKind::Callback(index) => OutboxEntry::Callback(index),
+            OutboxKind::AddJob(id) => OutboxEntry::AddJob(id),
+            OutboxKind::WithdrawJob(job) => OutboxEntry::WithdrawJob(job),
         };
         Some((self.seq, entry))
     }

@@ -134,6 +134,9 @@ impl State {
             }
             ChangeKind::ChildAsked(id) => self.post_to_child(*id, OutboxEntry::ParentAwaits),
             ChangeKind::AbandonedChildKept(id) => self.post(OutboxEntry::StartChild(*id)),
+            ChangeKind::JobRequested(id) => self.job_requested(*id),
+            ChangeKind::JobWithdrawn(id) => self.job_withdrawn(*id),
+            ChangeKind::JobForgotten(id) => self.job_forgotten(*id),
             ChangeKind::ActivityPaused(paused) => self.activity_paused(paused, at),
             ChangeKind::ActivityUnpaused(unpaused) => self.activity_unpaused(unpaused),
             ChangeKind::ActivityReset(reset) => self.activity_reset(reset),

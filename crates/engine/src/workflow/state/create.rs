@@ -125,6 +125,7 @@ impl State {
             external_cancels: Table::default(),
             nexus_operations: Table::default(),
             callbacks: Table::default(),
+            jobs: Table::default(),
             outbox: Table::default(),
             request_ids: Table::default(),
             buffered: Table::default(),

@@ -32,6 +32,7 @@ macro_rules! tables {
 tables!(
     activities,
     activity_ids,
+    jobs,
     timers,
     children,
     external_signals,

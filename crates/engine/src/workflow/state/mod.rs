@@ -9,6 +9,7 @@ pub mod callback;
 pub mod child;
 mod create;
 pub mod external;
+pub mod job;
 pub mod journal;
 pub(crate) mod marks;
 pub mod nexus_operation;
@@ -75,6 +76,8 @@ pub struct State {
     pub activities: Table<EventId, Activity>,
     /// Scheduled event of each pending activity by the workflow's own id for it.
     pub activity_ids: Table<Arc<str>, ScheduledActivity>,
+    /// The jobs that pending activities wait for, by scheduled event.
+    pub jobs: Table<EventId, job::RequestedJob>,
     /// Pending timers by the workflow's own id.
     pub timers: Table<Arc<str>, UserTimer>,
     /// Pending children by initiated event.
@@ -581,6 +584,7 @@ impl State {
             && self.external_cancels == other.external_cancels
             && self.nexus_operations == other.nexus_operations
             && self.callbacks == other.callbacks
+            && self.jobs == other.jobs
             && self.outbox == other.outbox
             && self.request_ids == other.request_ids
             && self.buffered_events().eq(other.buffered_events())

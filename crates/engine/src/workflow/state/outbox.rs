@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::job::RequestedJob;
 use crate::ids::EventId;
 use crate::time::Timestamp;
 
@@ -31,6 +32,9 @@ pub enum OutboxEntry {
     ParentAwaits(StartedChild),
     /// This run closed and ended its chain: tell the operation that this callback is for.
     Callback(u64),
+    /// Add the job of the activity of this scheduled event.
+    AddJob(EventId),
+    WithdrawJob(RequestedJob),
 }
 
 /// A child that a message is for.

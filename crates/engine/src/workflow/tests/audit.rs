@@ -85,6 +85,8 @@ impl Audit {
             ChangeKind::Acknowledged(_)
                 | ChangeKind::LateChildStarted(_)
                 | ChangeKind::AbandonedChildKept(_)
+                | ChangeKind::JobWithdrawn(_)
+                | ChangeKind::JobForgotten(_)
                 | ChangeKind::CallbackAttempted(_)
                 | ChangeKind::ResetTo(_)
                 | ChangeKind::ResetBy(_)
@@ -259,6 +261,10 @@ impl Audit {
             }
             A::ActivityTaskCancelRequestedEventAttributes(a) => {
                 self.is(a.scheduled_event_id, T::ActivityTaskScheduled)
+            }
+            // The SDKs refuse such a history.
+            A::ActivityTaskFailedEventAttributes(failed) if failed.started_event_id == 0 => {
+                Err("an activity has failed without a start".to_owned())
             }
             A::ActivityTaskCompletedEventAttributes(_)
             | A::ActivityTaskFailedEventAttributes(_)

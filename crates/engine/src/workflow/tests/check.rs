@@ -130,6 +130,11 @@ pub(super) fn nothing_is_forgotten(
     let mut callbacks = state.callbacks.iter();
     let is_asking = operations.any(|(_, operation)| operation.is_under_way());
     let is_calling = callbacks.any(|(_, c)| c.is_to_be_called() && c.asking.under_way);
+    let now_own = state.own_time(now);
+    let is_started = is_started
+        || state.activities.iter().any(|(id, activity)| {
+            state.runs_as_job(*id) && activity.may_start() && activity.scheduled_time <= now_own
+        });
     let is_busy = !effects.is_empty() || is_calling || state.is_open() && (is_started || is_asking);
     if is_busy != (state.at_work(now) > 0) {
         return Err(format!("busy: {is_busy}, by {} effects", effects.len()));
@@ -188,6 +193,14 @@ pub(super) fn nothing_is_forgotten(
             if activity.offered {
                 return Err(format!("{what}: held and offered"));
             }
+            continue;
+        }
+        if state.runs_as_job(*id) {
+            let job = state
+                .jobs
+                .get(id)
+                .filter(|job| (job.attempt, job.stamp) == (activity.attempt, activity.stamp));
+            by(job.is_none().then_some(activity.scheduled_time), &what)?;
             continue;
         }
         let offered = run

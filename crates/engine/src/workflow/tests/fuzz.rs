@@ -155,6 +155,7 @@ fn settled(script: &Script) -> Result<(), String> {
             }
         }
     }
+    script.world.check_jobs()?;
     taken_once(script)?;
     started_once(script)
 }

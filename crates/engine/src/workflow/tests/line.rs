@@ -184,8 +184,10 @@ impl Random {
                     "mask=start_to_close_timeout+heartbeat_timeout",
                     "mask=retry_policy.initial_interval",
                 ];
-                let options =
-                    "options=(queue=other start-to-close=3s heartbeat=2s retry=(initial=4s))";
+                let options = format!(
+                    "options=(queue={} start-to-close=3s heartbeat=2s retry=(initial=4s))",
+                    self.pick(&["other", "jobs://other"])
+                );
                 format!(
                     "update-activity wf={label} {} {} {options}",
                     self.pick(&which),
@@ -414,6 +416,8 @@ impl Random {
         line +=
             &self.maybe(40, &["retry=(attempts=1)", "retry=(attempts=3)", "retry=(except=Bad)"]);
         line += &self.maybe(15, &["eager"]);
+        line += &self
+            .maybe(30, &["queue=jobs://q", "queue=jobs://q", "queue=jobs://q", "queue=jobs://bad"]);
         line += &self.maybe(3, &["input=blob:400", "no-timeouts"]);
         line
     }
@@ -430,6 +434,12 @@ impl Random {
     }
 
     fn activity(&mut self, script: &Script, run: usize, label: &str) -> String {
+        let jobs = Vec::from_iter(script.world.runs[run].state.jobs.iter().map(|(id, _)| *id));
+        if !jobs.is_empty() && self.percent(60) {
+            let verb = self.pick(&["starts", "starts", "progresses", "completes", "fails", "goes"]);
+            let id = jobs[self.below(jobs.len())];
+            return format!("job {verb} wf={label} scheduled={id}{}", self.maybe(20, &["first"]));
+        }
         let verb = match self.below(100) {
             0..=29 => "starts",
             30..=59 => "completes",

@@ -9,6 +9,7 @@ mod check;
 mod commands;
 mod deployment;
 mod fuzz;
+mod jobs;
 mod line;
 mod moves;
 mod nexus;

@@ -113,6 +113,7 @@ impl Script {
             }
             "worker" => self.worker(&mut words),
             "activity" => self.activity(&mut words),
+            "job" => self.job(&mut words),
             "reset" => {
                 let run = self.target(&mut words)?;
                 let request = operator::reset(&mut words);

@@ -161,6 +161,9 @@ impl<'a> Show<'a> {
                 line.word("version transition");
                 line.text("to", &version(a.version.as_ref()));
             }
+            ChangeKind::JobRequested(id) => line.word(&format!("job requested scheduled={id}")),
+            ChangeKind::JobWithdrawn(id) => line.word(&format!("job withdrawn scheduled={id}")),
+            ChangeKind::JobForgotten(id) => line.word(&format!("job forgotten scheduled={id}")),
             ChangeKind::ParentAsked(_) => line.word("parent asked"),
             ChangeKind::AbandonedChildKept(id) => {
                 line.word("abandoned child kept");
@@ -478,6 +481,12 @@ fn message(line: &mut Line, sent: &Envelope) {
         Message::ChildAwaits(_) => "ChildAwaits",
         Message::ParentAwaits(_) => "ParentAwaits",
         Message::ChildDeleted(_) => "ChildDeleted",
+        Message::JobRequest(request) if request.withdraws => "WithdrawJob",
+        Message::JobRequest(_) => "AddJob",
+        Message::JobNews(_)
+        | Message::StartAfterJob(_)
+        | Message::SignalWithStartAfterJob(_)
+        | Message::SignalAfterJob(_) => unreachable!("only jobs send these"),
         Message::StartScheduled(_) => "StartScheduled",
         Message::StopAction(_) => "StopAction",
         Message::ActionClosed(_) => "ActionClosed",

@@ -49,6 +49,7 @@ pub(super) struct World {
     pub(super) runs: Vec<Run>,
     /// Messages and answers on their way between runs.
     pub(super) deliveries: VecDeque<Delivery>,
+    pub(super) jobs: super::jobs::Jobs,
     /// What has happened and was not shown yet.
     pub(super) happened: Vec<Happened>,
 }
@@ -127,6 +128,7 @@ impl World {
             deployments: BTreeMap::new(),
             runs: Vec::new(),
             deliveries: VecDeque::new(),
+            jobs: BTreeMap::new(),
             happened: Vec::new(),
         }
     }
@@ -462,6 +464,9 @@ impl World {
             Message::from_bytes(sent.message.to_bytes()).ok_or("a message cannot be read")?;
         if message != sent.message {
             return Err(format!("{message:?} was {:?}", sent.message));
+        }
+        if let Message::JobRequest(request) = &message {
+            return Ok(self.request_job(request));
         }
         if let Message::StartChild(child) = message {
             let started = self.start(&sent.id, StartInput::Child(child))?;

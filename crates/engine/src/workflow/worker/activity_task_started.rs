@@ -59,7 +59,7 @@ pub(crate) fn eager(
     task(step.state, id)
 }
 
-fn record(step: &mut Step<'_>, id: EventId, identity: &str, request_id: &str) {
+pub(crate) fn record(step: &mut Step<'_>, id: EventId, identity: &str, request_id: &str) {
     step.change(ChangeKind::ActivityStarted(ActivityStarted {
         scheduled_event_id: id,
         time: step.time().0,

@@ -51,6 +51,7 @@ fn check(
     if let Err(error) = capped(request.start_delay.as_ref()) {
         return invalid(format!("invalid StartDelay: {error}"));
     }
+    validate::no_job_queue(request.task_queue.as_ref())?;
     let (queue, _) = validate::task_queue(request.task_queue.as_ref(), limits)?;
     request.task_queue = Some(TaskQueue {
         name: queue.to_owned(),

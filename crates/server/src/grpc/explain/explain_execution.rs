@@ -1,8 +1,9 @@
 use std::sync::Arc;
 
 use engine::deployment::Directive;
-use engine::execution::{Execution, Kind};
+use engine::execution::{Execution, Kind, job_queue};
 use engine::explain::{self, Standalone, Surroundings, Workflow};
+use engine::jobs::api::JobKey;
 use engine::time::Timestamp;
 use engine::workflow::State;
 use proto::steadfast::api::v1::{
@@ -48,10 +49,13 @@ async fn execution(
     server: &Surroundings,
 ) -> Result<Explanation, WireError> {
     let run_id = validate::run_id(&request.run_id, "Invalid RunId.")?;
+    if !request.job_queue.is_empty() {
+        return around.job(&JobKey { queue: request.job_queue, id: request.job_id }, server).await;
+    }
     let ids = (&*request.workflow_id, &*request.activity_id, &*request.schedule_id);
     let explanation = match ids {
         ("", "", "") => {
-            let text = "set workflow_id, activity_id or schedule_id: the execution to explain";
+            let text = "set workflow_id, activity_id, schedule_id or job_queue: what to explain";
             return Err(WireError::invalid(text));
         }
         ("", "", id) => schedule_of(around, id, server, true).await?,
@@ -104,8 +108,17 @@ pub(super) async fn schedule_of(
     let info = described.info.clone().unwrap_or_default();
     let last = match explain::schedule_depends_on(&info) {
         Some(last) => {
-            // A run that continued as new is not the last one: the question is how things stand now.
-            match around.workflows(vec![(&last.workflow_id, None, asks)], server, 1).await.pop() {
+            let why = match job_queue(&last.run_id) {
+                Some(queue) => {
+                    let key = JobKey { queue: queue.to_owned(), id: last.workflow_id.clone() };
+                    Some(around.job(&key, server).await)
+                }
+                // A run that continued as new is not the last one: the question is how things stand now.
+                None => {
+                    around.workflows(vec![(&last.workflow_id, None, asks)], server, 1).await.pop()
+                }
+            };
+            match why {
                 Some(Err(error)) if error.code == Code::NotFound => None,
                 // After another error, the schedule would seem to be fine.
                 why => why.transpose()?,

@@ -65,8 +65,9 @@ impl Around<'_> {
         .await;
         unserved.truncate(QUEUES_MAX);
         let schedules = search(ProblemKind::Schedules, SCHEDULES_MAX).await;
+        let job_queues = search(ProblemKind::JobQueues, QUEUES_MAX).await;
         let mut failure = None;
-        for found in [stuck_ones, Ok(unserved), failed, timed_out, schedules] {
+        for found in [stuck_ones, Ok(unserved), job_queues, failed, timed_out, schedules] {
             match found {
                 Ok(found) => problems.extend(found),
                 Err(error) => failure = Some(error),

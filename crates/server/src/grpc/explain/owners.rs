@@ -271,7 +271,7 @@ impl Around<'_> {
 
 impl Frontend {
     /// Answers a peer.
-    pub(crate) async fn explain_for_peer(&self, request: AskOwner) -> Answers {
+    pub(crate) async fn explain_for_peer(self: &Arc<Self>, request: AskOwner) -> Answers {
         let Some(entry) = self.namespaces.by_id(id_of(&request.namespace)) else {
             return Answers::default();
         };

@@ -41,6 +41,7 @@ pub(crate) enum ProblemKind {
     Failed,
     TimedOut,
     Schedules,
+    JobQueues,
 }
 
 /// The problems of one kind. Workflow types take turns, so many errors of one type hide no other type if the list is cut.
@@ -49,6 +50,8 @@ pub(crate) struct Problems {
     pub listed: Vec<Listed>,
     /// Whether the search was complete, so that an earlier problem is gone unless it is listed again.
     pub is_complete: bool,
+    /// When a new search may find something else, although nothing is written.
+    pub changes_at: Option<Timestamp>,
 }
 
 #[derive(Debug)]
@@ -65,7 +68,8 @@ impl Problems {
 }
 
 impl ProblemKind {
-    pub(crate) const ALL: [Self; 4] = [Self::Stuck, Self::Failed, Self::TimedOut, Self::Schedules];
+    pub(crate) const ALL: [Self; 5] =
+        [Self::Stuck, Self::Failed, Self::TimedOut, Self::Schedules, Self::JobQueues];
 
     /// Searches without a caller. `max` and `schedules` are as for `Around::search`.
     ///
@@ -73,7 +77,7 @@ impl ProblemKind {
     /// Errors of the store.
     pub(crate) async fn search(
         self,
-        frontend: &Frontend,
+        frontend: &Arc<Frontend>,
         namespace: &Arc<Namespace>,
         max: usize,
         schedules: &BTreeSet<String>,
@@ -183,6 +187,18 @@ impl Around<'_> {
             ProblemKind::Failed => new_failures(WorkflowExecutionStatus::Failed).await,
             ProblemKind::TimedOut => new_failures(WorkflowExecutionStatus::TimedOut).await,
             ProblemKind::Schedules => self.schedules(server, max, schedules).await,
+            ProblemKind::JobQueues => {
+                let (found, changes_at) = self.job_problems(server, max).await?;
+                let listed = found
+                    .into_iter()
+                    .map(|problem| Listed { workflow_type: String::new(), problem });
+                // Just after a start, no queue counts as one without a worker.
+                Ok(Problems {
+                    listed: listed.collect(),
+                    is_complete: changes_at.is_none() || !server.has_just_started(),
+                    changes_at,
+                })
+            }
         }
     }
 
@@ -230,7 +246,7 @@ impl Around<'_> {
     async fn groups(self, filter: Filter) -> Result<(Vec<Counted>, Problems), WireError> {
         let by_error = columns();
         if let Some(groups) = self.count_by(&filter, &by_error).await? {
-            return Ok((take_turns(groups), Problems { listed: Vec::new(), is_complete: true }));
+            return Ok((take_turns(groups), Problems { is_complete: true, ..Problems::default() }));
         }
         let [by_activity @ .., _] = &by_error;
         let (mut groups, mut problems) = (Vec::new(), Problems::default());
@@ -282,7 +298,7 @@ impl Around<'_> {
         for (key, _) in &page.rows {
             ids.insert(key.id.strip_prefix(WORKFLOW_ID_PREFIX).unwrap_or(&key.id));
         }
-        let mut problems = Problems { listed: Vec::new(), is_complete: true };
+        let mut problems = Problems { is_complete: true, ..Problems::default() };
         let ids = Vec::from_iter(ids);
         let explained = self.explain_schedules(&ids, server).await;
         for (id, why) in ids.into_iter().zip(explained) {

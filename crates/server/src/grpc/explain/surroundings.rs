@@ -50,7 +50,7 @@ const TRACE_QUERY: &str = "__stack_trace";
 /// Everything about one namespace.
 #[derive(Clone, Copy)]
 pub(super) struct Around<'f> {
-    pub(super) frontend: &'f Frontend,
+    pub(super) frontend: &'f Arc<Frontend>,
     pub(super) namespace: &'f Arc<Namespace>,
     /// Of the caller, who may not know of other namespaces.
     pub(super) metadata: &'f Metadata,
@@ -227,6 +227,7 @@ impl Around<'_> {
         let sticky = sticky.map(|name| survey.presence(namespace, name, QueueKind::Workflow));
         Surroundings {
             queues,
+            jobs: self.jobs(workflow.jobs().collect(), server).await,
             sticky: sticky.unwrap_or_default(),
             endpoints,
             ..self.surveyed(server)

@@ -22,6 +22,7 @@ pub(crate) async fn handle(
     Call { frontend, mut request, namespace, metadata }: Call<api::StartWorkflowExecutionRequest>,
 ) -> Result<Reply<api::StartWorkflowExecutionResponse>, WireError> {
     check(&mut request, &namespace, &frontend.limits, frontend.node.clock.now())?;
+    validate::no_job_queue(request.task_queue.as_ref())?;
     frontend.authorize_callbacks(&metadata, &namespace, &request.completion_callbacks)?;
     let workflow_id = request.workflow_id.clone();
     let attaches = request.on_conflict_options.is_some_and(|options| options.attach_request_id);

@@ -81,7 +81,8 @@ impl Client {
         let mut request =
             own::ChangeJobsRequest { namespace: self.namespace.clone(), batch: Some(batch) };
         let result = self.call_patiently(&mut request).await;
-        let Batch { operations, session, confirmed, now } = request.batch.unwrap_or_default();
+        let mut batch = request.batch.unwrap_or_default();
+        let operations = std::mem::take(&mut batch.operations);
         match result {
             Ok(outcomes) => outcomes,
             // The caller may have the role for some of them, and no quota applies to those of workers.
@@ -91,12 +92,7 @@ impl Client {
             {
                 let mut outcomes = Vec::new();
                 for operation in operations {
-                    let alone = Batch {
-                        operations: vec![operation],
-                        session: session.clone(),
-                        confirmed,
-                        now,
-                    };
+                    let alone = Batch { operations: vec![operation], ..batch.clone() };
                     outcomes.extend(Box::pin(self.call(alone)).await);
                 }
                 outcomes

@@ -17,12 +17,12 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use engine::jobs::api::{Batch, Operation, Refusal, outcome};
+use engine::jobs::request::OWN_SESSION;
 use serde_json::value::RawValue;
 use tokio::time::Instant;
 
 use self::call::{Client, invalid, kind_of, refusal_of};
 use super::api::forwarded;
-use crate::grpc::jobs::OWN_SESSION;
 use crate::grpc::{Caller, Frontend};
 use crate::{offload, wire};
 

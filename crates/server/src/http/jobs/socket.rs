@@ -299,7 +299,13 @@ impl<'c> Session<'c> {
         let (client, now) = (self.client, calls.first().and_then(|first| first.now));
         let ids = Vec::from_iter(calls.iter().map(|call| call.operation.number));
         let operations = calls.into_iter().map(|call| call.operation).collect();
-        let batch = Batch { operations, session: self.id.clone(), confirmed: self.confirmed, now };
+        let batch = Batch {
+            operations,
+            session: self.id.clone(),
+            confirmed: self.confirmed,
+            now,
+            requester: None,
+        };
         async move { ids.into_iter().zip(client.call(batch).await).collect() }
     }
 

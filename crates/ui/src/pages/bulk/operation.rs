@@ -45,7 +45,7 @@ pub(super) fn effect(action: Action, about: &str) -> (&'static str, &'static str
         ),
         Action::Cancel if about == ACTIVITIES => (
             "",
-            "A job that waits ends at once. One that runs learns of it with its next heartbeat.",
+            "An activity that waits ends at once. One that runs learns of it with its next heartbeat.",
         ),
         Action::StartAgain => ("", ""),
         Action::Cancel => ("", "Their code is asked to stop, and can clean up before it does."),

@@ -126,10 +126,10 @@ pub(super) async fn show(view: View, mut typed: Typed) -> Result<Response, Failu
     let (strong, rest) = effect(action, selection.about);
     let tone = if action.is_final() { "note is-bad" } else { "note is-run" };
     let back = list_address(view, &selection, &typed);
-    let place = if selection.about == ACTIVITIES { Place::Jobs } else { Place::Workflows };
+    let place = if selection.about == ACTIVITIES { Place::Activities } else { Place::Workflows };
     let main = html! {
         p.crumb {
-            a href=(back) { @if place == Place::Jobs { "Jobs" } @else { "Workflows" } }
+            a href=(back) { @if place == Place::Activities { "Activities" } @else { "Workflows" } }
             " / "
             @if selection.is_named { "selected" }
             @else {
@@ -320,8 +320,11 @@ async fn confirmation(
     let takes = seconds.map_or_else(String::new, |seconds| {
         format!("Takes about {}. ", span_text(std::time::Duration::from_secs_f64(seconds)))
     });
-    let per_second =
-        if selection.about == ACTIVITIES { "Jobs per second" } else { "Workflows per second" };
+    let per_second = if selection.about == ACTIVITIES {
+        "Activities per second"
+    } else {
+        "Workflows per second"
+    };
     let is_batch = !matches!(action, Action::Pause | Action::Unpause);
     html! {
         form.box.flow method="post" action=(view.link(["start-batch-operation"])) {

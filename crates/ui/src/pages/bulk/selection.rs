@@ -13,6 +13,7 @@ use crate::listing::STUCK;
 use crate::listing::filter::{Filter, quoted};
 use crate::values::Values;
 use crate::view::View;
+use crate::words::{counted, number};
 
 /// The names of the kinds of executions, as the address has them.
 pub(crate) const WORKFLOWS: &str = "workflows";
@@ -60,9 +61,13 @@ impl Selection {
         }
     }
 
-    /// "1 workflow", "212 jobs".
+    /// "1 workflow", "212 activities".
     pub(super) fn counted(&self, count: i64) -> String {
-        crate::words::counted(count, if self.about == ACTIVITIES { "job" } else { "workflow" })
+        match (self.about == ACTIVITIES, count) {
+            (false, _) => counted(count, "workflow"),
+            (true, 1) => "1 activity".to_owned(),
+            (true, _) => format!("{} activities", number(count)),
+        }
     }
 }
 

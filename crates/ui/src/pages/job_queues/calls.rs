@@ -1,6 +1,8 @@
 //! The operations of job queues, for the queue in a page's address.
 
-use proto::steadfast::api::v1::{ChangeJobsRequest, ReadJobsRequest};
+use proto::steadfast::api::v1::{
+    ChangeJobsRequest, ExplainExecutionRequest, Explanation, ReadJobsRequest,
+};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Batch, Nothing, Operation, Queue, outcome};
 
@@ -69,6 +71,16 @@ pub(super) async fn describe(view: &View) -> Result<(Queue, usize), Failure> {
     let queue: Queue = read!(view, Kind::Describe(Nothing {}) => Queue);
     let clients = read!(view, Kind::Clients(Nothing {}) => Clients).clients;
     Ok((queue, clients.iter().filter(|client| client.is_worker).count()))
+}
+
+/// Why a job does not run, or without an id, why none of the queue does.
+pub(super) async fn explain(view: &View, job_id: &str) -> Option<Explanation> {
+    let about = ExplainExecutionRequest {
+        job_queue: queue_name(view),
+        job_id: job_id.to_owned(),
+        ..Default::default()
+    };
+    view.explain(about).await
 }
 
 /// Each operation succeeds or fails alone. With a `session`, the same changes take effect only once.

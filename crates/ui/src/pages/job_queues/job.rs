@@ -7,13 +7,14 @@ use proto::steadfast::jobs::v1::{
     Child, ChildState, Get, Job, JobState, ListChildren, ListLogs, Logs,
 };
 
-use super::calls::{JOB_ID, describe, job_address, queue_address, queue_name, read};
+use super::calls::{JOB_ID, explain, job_address, queue_address, queue_name, read};
 use super::change::Change;
-use super::state::{look_of_job, moment, signed, why};
+use super::state::{look_of_job, moment, signed};
 use crate::api::Failure;
 use crate::component::payload::{self, Room};
-use crate::component::{copy, icon, name};
+use crate::component::{copy, name, st, why, workflow_address};
 use crate::frame::{Page, Place};
+use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{counted, number};
@@ -43,7 +44,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     {
         return Ok(payload::download(wanted, &format!("{id}-{}", title.to_lowercase())));
     }
-    let (queue, workers) = describe(&view).await?;
+    let explained = explain(&view, &id).await;
     let logs = read!(&view, Kind::Logs(ListLogs { id: id.clone(), reverse: true, skip: 0, limit: LINES }) => Logs);
     let children = children(&view, &job).await?;
     let (look, room, path) =
@@ -52,10 +53,8 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         p.soft { a href=(queue_address(&view)) { (name::shown(&name, 200)) } }
         h1 { (name::shown(&job.name, 200)) " " span.id.soft { (name::id(&id, 300)) } " " (copy(&id, "job id")) }
         div.flow id="job" data-live {
-            section class={ "why " (look.class) } aria-labelledby="why" id="answer" {
-                h2 id="why" { (look.word) }
-                p.why-say { (icon(look.icon)) span { (why(&view, &job, &queue, workers)) } }
-            }
+            p { (st(&look, look.word)) }
+            @if let Some(explained) = &explained { (why(&view, explained, &[], Runbook::for_reason(explained.reason()))) }
             p.row {
                 @if job.state() == JobState::Failed { (Change::Retry.link(&view, Some(&id))) }
                 @if job.state() == JobState::Delayed { (Change::Promote.link(&view, Some(&id))) }
@@ -105,10 +104,21 @@ fn facts(view: &View, job: &Job) -> Markup {
         p.soft {
             "Added " (view.when(moment(job.added_at)))
             @if let Some(scheduler) = &job.scheduler_id { " by the scheduler " (name::shown(scheduler, 100)) }
+            @if let Some(requester) = &job.requester {
+                @if let Some(id) = &requester.schedule_id {
+                    " by the schedule " a href=(view.link(["schedules", id])) { (name::id(id, 300)) }
+                } @else {
+                    " by the workflow " a href=(workflow_address(view, &requester.workflow_id, &requester.run_id)) { (name::id(&requester.workflow_id, 300)) }
+                }
+            }
             @if let Some(group) = &job.group { " to the group " (name::shown(group, 100)) }
             @if job.priority > 0 { ", with priority " (number(job.priority.into())) }
             ". "
-            @if job.stalled_count > 0 { "It has lost its worker " (counted(job.stalled_count.into(), "time")) ". " }
+            @if let Some(then) = &job.then {
+                "When it has " (if then.also_on_failure { "ended" } else { "completed" }) ", the server "
+                (if then.signal.is_some() { "signals" } else { "starts" }) " the workflow "
+                a href=(workflow_address(view, &then.workflow_id, "")) { (name::id(&then.workflow_id, 300)) } ". "
+            }
             @if let Some(parent) = &job.parent {
                 "It is a child of " a href=(job_address(view, &parent.queue, &parent.id)) { (name::id(&parent.id, 300)) } "."
             }

@@ -2,15 +2,17 @@
 
 use axum::response::Response;
 use maud::{Markup, html};
+use proto::steadfast::api::v1::Reason;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Job, JobState, Jobs, List, Queue, Search};
 
-use super::calls::{describe, job_address, queue_address, queue_name, read};
+use super::calls::{describe, explain, job_address, queue_address, queue_name, read};
 use super::change::Change;
-use super::state::{STATES, count_of, detail, hindrance, look_of, look_of_job, when};
+use super::state::{STATES, count_of, detail, look_of, look_of_job, when};
 use crate::api::Failure;
-use crate::component::{icon, name, none, st};
+use crate::component::{icon, name, none, st, why};
 use crate::frame::{Page, Place};
+use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{counted, number};
@@ -21,11 +23,12 @@ const SEARCHES_MAX: usize = 20;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let (name, path, text) = (queue_name(&view), queue_address(&view), values.get("q"));
-    let state = STATES.into_iter().find(|state| word_of(*state) == values.get("state"));
+    let state = STATES.into_iter().find(|state| state.word() == values.get("state"));
     let cursor = values.has("cursor").then(|| values.get("cursor").to_owned());
     let (queue, workers) = describe(&view).await?;
     let Jobs { jobs, cursor, .. } = find(&view, state, text, cursor).await?;
-    let of_state = state.map(word_of).unwrap_or_default();
+    let hindrance = explain(&view, "").await.filter(|why| why.reason() != Reason::NoJobWaits);
+    let of_state = state.map(JobState::word).unwrap_or_default();
     let more = cursor.map(|cursor| {
         Values::of([("state", &*of_state), ("q", text), ("cursor", &cursor)]).after(&path)
     });
@@ -38,9 +41,8 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
                 a.btn href={ (path) "/add" } { "Add a job…" }
             }
         }
-        @let hindrance = hindrance(&view, &queue, workers);
-        div id="answer" data-live hidden[hindrance.is_none()] {
-            @if let Some(hindrance) = hindrance { p.note.is-warn { span.c { (icon("s-stuck")) } " " (hindrance) } }
+        div id="hindrance" data-live hidden[hindrance.is_none()] {
+            @if let Some(hindrance) = &hindrance { (why(&view, hindrance, &[], Runbook::for_reason(hindrance.reason()))) }
         }
         (tabs(&path, &queue, state))
         form action=(path) {
@@ -65,11 +67,6 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         @if let Some(more) = more { p.row.pad { a.btn href=(more) { "More" } } }
     };
     Ok(Page::new(Place::JobQueues, name::cut(&name, 100), main).show(&view).await)
-}
-
-/// As in the job protocol.
-fn word_of(state: JobState) -> String {
-    state.as_str_name().trim_start_matches("JOB_STATE_").to_lowercase().replace('_', "-")
 }
 
 async fn find(
@@ -106,7 +103,7 @@ fn tabs(path: &str, queue: &Queue, current: Option<JobState>) -> Markup {
             a href=(path) aria-current=[current.is_none().then_some("page")] { "Latest" }
             @for state in STATES.into_iter().filter(|state| current == Some(*state) || count_of(queue, *state) > 0) {
                 @let look = look_of(state);
-                a.(look.class) href={ (path) "?state=" (word_of(state)) } aria-current=[(current == Some(state)).then_some("page")] {
+                a.(look.class) href={ (path) "?state=" (state.word()) } aria-current=[(current == Some(state)).then_some("page")] {
                     (icon(look.icon)) " " (look.word) " " (number(count_of(queue, state)))
                 }
             }

@@ -13,13 +13,15 @@ use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{DescribeScheduleResponse, ListSchedulesRequest};
 
 use super::month::{Month, first_day};
-use super::runs::{Run, Runs};
+use super::runs::{Run, Runs, job_queue_of};
 use super::{State, describe, spec, started};
 use crate::api::Failure;
 use crate::component::condition::Conditions;
 use crate::component::form::Typed;
 use crate::component::workflows_address;
-use crate::component::{condition, copy, count, icon, payload, text, why, workflow_address};
+use crate::component::{
+    condition, copy, count, icon, payload, task_queue_address, text, why, workflow_address,
+};
 use crate::frame::{Page, Place};
 use crate::listing::filter::quoted;
 use crate::pages::failed_call::not_found;
@@ -55,6 +57,10 @@ pub(super) async fn show(view: View, typed: Typed) -> Result<Response, Failure> 
     let state = State::of(schedule_state.paused, month.missed.len(), &info.recent_actions);
     let is_stuck = explained.as_ref().map(|why| why.condition() == Condition::Stuck);
     let state = state.with_outlook(is_stuck, &info.future_action_times);
+    let all = match job_queue_of(&schedule) {
+        Some(queue) => view.link(["job-queues", queue]),
+        None => workflows_address(&view, &format!("TemporalScheduledById = {}", quoted(&id))),
+    };
     let main = html! {
         p.crumb { a href=(view.link(["schedules"])) { "Schedules" } }
         div.row id="head" data-live {
@@ -72,7 +78,7 @@ pub(super) async fn show(view: View, typed: Typed) -> Result<Response, Failure> 
                 div id="runs" data-live {
                     div.head {
                         h2 { "Last runs" }
-                        a.end href=(workflows_address(&view, &format!("TemporalScheduledById = {}", quoted(&id)))) { "All" }
+                        a.end href=(all) { "All" }
                     }
                     (last_runs(&view, &last, &month.missed).await)
                 }
@@ -99,6 +105,9 @@ async fn last(
 ) -> Result<Runs, Failure> {
     let schedule = described.schedule.clone().unwrap_or_default();
     let recent = described.info.as_ref().map_or(&[][..], |info| &info.recent_actions);
+    if job_queue_of(&schedule).is_some() {
+        return Ok(Runs { all: recent.iter().filter_map(Run::of_action).collect(), is_cut: false });
+    }
     let due = recent.iter().filter_map(|run| time(run.schedule_time.as_ref()));
     match due.min() {
         // The runs have this time in whole seconds.
@@ -248,7 +257,7 @@ fn starts(view: &View, started: &NewWorkflowExecutionInfo) -> Markup {
     let inputs = started.input.as_ref().map_or(&[][..], |input| &input.payloads);
     html! {
         b { (started.workflow_type.as_ref().map_or("", |kind| &kind.name)) }
-        " on the task queue " a href=(view.link(["task-queues", queue])) { (queue) }
+        " on the task queue " a href=(task_queue_address(view, queue)) { (queue) }
         @for (index, input) in inputs.iter().enumerate() {
             @if index == 0 { ", with " } @else { ", " }
             (payload::inline(input, INPUT_BYTES))
@@ -266,7 +275,9 @@ async fn last_runs(view: &View, runs: &Runs, missed: &[Timestamp]) -> Markup {
     );
     rows.sort_by_key(|(due, _)| std::cmp::Reverse(*due));
     rows.truncate(LAST_RUNS);
-    let open = rows.iter().filter_map(|(_, run)| run.filter(|run| run.closed.is_none()));
+    let open = rows
+        .iter()
+        .filter_map(|(_, run)| run.filter(|run| run.started.is_some() && run.closed.is_none()));
     let open = open.map(|run| WorkflowExecution {
         workflow_id: run.workflow_id.clone(),
         run_id: run.run_id.clone(),

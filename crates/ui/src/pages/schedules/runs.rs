@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use proto::job_queue;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
-use proto::temporal::api::schedule::v1::{Schedule, ScheduleInfo};
+use proto::temporal::api::schedule::v1::{Schedule, ScheduleActionResult, ScheduleInfo};
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{
     ListScheduleMatchingTimesRequest, ListWorkflowExecutionsRequest,
@@ -53,6 +54,19 @@ impl Run {
         })
     }
 
+    /// A job, of which only the schedule's recent actions know.
+    pub(super) fn of_action(action: &ScheduleActionResult) -> Option<Self> {
+        let job = action.start_workflow_result.clone()?;
+        Some(Self {
+            due: time(action.schedule_time.as_ref())?,
+            started: None,
+            closed: None,
+            status: action.start_workflow_status(),
+            workflow_id: job.workflow_id,
+            run_id: job.run_id,
+        })
+    }
+
     pub(super) fn mark(&self) -> Mark {
         match self.status {
             Status::Running | Status::Paused => Mark::Running,
@@ -60,6 +74,11 @@ impl Run {
             _ => Mark::Ran,
         }
     }
+}
+
+/// The queue to which a schedule adds jobs, unless it starts workflows.
+pub(super) fn job_queue_of(schedule: &Schedule) -> Option<&str> {
+    job_queue(&started(schedule)?.task_queue.as_ref()?.name)
 }
 
 /// A filter for the runs of a schedule that were due from one time to another. `schedule` is its present definition.
@@ -172,7 +191,8 @@ pub(super) fn known_since(
     retention: SignedDuration,
     now: Timestamp,
 ) -> Option<Timestamp> {
-    let spec = schedule.spec.as_ref()?;
+    // The server keeps no list of a schedule's jobs.
+    let spec = schedule.spec.as_ref().filter(|_| job_queue_of(schedule).is_none())?;
     let is_paused = schedule.state.as_ref().is_some_and(|state| state.paused);
     let missed = info.overlap_skipped + info.missed_catchup_window + info.buffer_dropped;
     // With jitter, runs have other times than the schedule. A paused schedule misses nothing.

@@ -7,7 +7,7 @@ use crate::listing::filter::{looks_like_filter, quoted};
 use crate::listing::list::List;
 use crate::pages::workflow::load;
 use crate::pages::workflow::target::Target;
-use crate::pages::{jobs, schedules};
+use crate::pages::{activities, schedules};
 use crate::view::View;
 
 /// The page that a search leads to.
@@ -56,7 +56,7 @@ async fn run(view: &View, id: &str) -> Option<String> {
 }
 
 async fn activity(view: &View, id: &str) -> Option<String> {
-    jobs::describe(view, id, "", false).await?;
+    activities::describe(view, id, "", false).await?;
     Some(view.link(["activities", id]))
 }
 

@@ -1,8 +1,8 @@
-//! Jobs: activities without a workflow.
+//! Standalone activities.
 
 mod act;
+mod activity;
 mod counts;
-mod job;
 mod list;
 mod queues;
 mod start;
@@ -15,9 +15,9 @@ use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
     Routes::new()
-        .page("/namespaces/{namespace}/activities", READ, list::jobs)
-        .page("/namespaces/{namespace}/activities/{id}", READ, job::latest)
-        .page("/namespaces/{namespace}/activities/{id}/{run_id}", READ, job::run)
+        .page("/namespaces/{namespace}/activities", READ, list::activities)
+        .page("/namespaces/{namespace}/activities/{id}", READ, activity::latest)
+        .page("/namespaces/{namespace}/activities/{id}/{run_id}", READ, activity::run)
         .action("/namespaces/{namespace}/activities/{id}/{run_id}", WRITE, act::act)
         .form("/namespaces/{namespace}/start-activity", WRITE, start::form, start::start)
 }

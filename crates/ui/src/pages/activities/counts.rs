@@ -1,4 +1,4 @@
-//! How many jobs there are by status.
+//! How many activities there are by status.
 
 use proto::temporal::api::workflowservice::v1::CountActivityExecutionsRequest;
 
@@ -7,7 +7,7 @@ use crate::listing::filter::Filter;
 use crate::listing::list::List;
 use crate::view::View;
 
-/// Counts the jobs by status, whatever status the list shows.
+/// Counts the activities by status, whatever status the list shows.
 pub(super) async fn counts(view: &View, list: &List) -> Option<Vec<(String, i64)>> {
     let conditions =
         Filter::read(&list.query).without_attribute("ExecutionStatus").conditions_text();

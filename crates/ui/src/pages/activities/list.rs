@@ -1,4 +1,4 @@
-//! The list of jobs: what does each one do now?
+//! The list of activities: what does each one do now?
 
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
@@ -34,7 +34,7 @@ const ROWS: usize = 50;
 const STATUSES: [&str; 7] =
     ["Running", "Paused", "Failed", "TimedOut", "Canceled", "Terminated", "Completed"];
 
-pub(super) async fn jobs(view: View, values: Values) -> Result<Response, Failure> {
+pub(super) async fn activities(view: View, values: Values) -> Result<Response, Failure> {
     let path = view.link(["activities"]);
     if !values.get("q").is_empty() {
         return Ok(Redirect::to(&find(&view, &path, values.get("q")).await).into_response());
@@ -60,16 +60,19 @@ pub(super) async fn jobs(view: View, values: Values) -> Result<Response, Failure
     view.decode(described.map(|details| details as &mut dyn AnyMessage)).await;
     let total = counts.as_ref().map(|counts| total(&list, counts));
     let failed = counts.as_ref().map_or(0, |counts| count_of(counts, "Failed"));
-    let title =
-        if failed > 0 { format!("Jobs, {} failed", number(failed)) } else { "Jobs".to_owned() };
+    let title = if failed > 0 {
+        format!("Activities, {} failed", number(failed))
+    } else {
+        "Activities".to_owned()
+    };
     let main = html! {
-        div.row { h1 { "Jobs" } div.row.end { a.btn href=(view.link(["start-activity"])) { "Add a job…" } } }
+        div.row { h1 { "Activities" } div.row.end { a.btn href=(view.link(["start-activity"])) { "Start an activity…" } } }
         @if !queues.is_empty() { (queues::table(&view, &path, &queues)) }
         (tabs(&path, &list, counts.as_deref()))
         form action=(path) {
             div.field {
                 div.row.pad {
-                    label.sr for="jf" { "Find a job" }
+                    label.sr for="jf" { "Find an activity" }
                     input.code id="jf" name="q" size="30" value=(list.query) placeholder="An id, its beginning, or a filter"
                         autocomplete="off" spellcheck="false" aria-invalid=[error.as_ref().map(|_| "true")];
                     button.btn { "Find" }
@@ -79,10 +82,10 @@ pub(super) async fn jobs(view: View, values: Values) -> Result<Response, Failure
             }
         }
         @if error.is_none() { (table(&view, &path, &list, &found, &details, total)) }
-        // For the buttons in the rows: the form around the table only selects jobs.
+        // For the buttons in the rows: the form around the table only selects activities.
         form id="row-action" method="post" hidden {}
     };
-    Ok(Page::new(Place::Jobs, title, main).show(&view).await)
+    Ok(Page::new(Place::Activities, title, main).show(&view).await)
 }
 
 async fn rows(view: &View, list: &List) -> Result<ListActivityExecutionsResponse, Failure> {
@@ -152,13 +155,13 @@ fn table(
     if found.executions.is_empty() {
         return match &*list.query {
             "" => none(
-                "No jobs yet",
+                "No activities yet",
                 &html! {
-                    "A job is an activity without a workflow. "
+                    "A standalone activity belongs to no workflow. "
                     @if view.may(WRITE) { a href=(view.link(["start-activity"])) { "Add one here" } ", or start one from your code." }
                 },
             ),
-            _ => none("No job matches", &html! { a href=(path) { "Show all jobs" } }),
+            _ => none("No activity matches", &html! { a href=(path) { "Show all activities" } }),
         };
     }
     let older =
@@ -170,7 +173,7 @@ fn table(
                 thead {
                     tr {
                         th { input type="checkbox" aria-label="Select all on this page" data-select-all; }
-                        th { "State" } th { "Job" } th { "What to know" } th.r { "When" } th {}
+                        th { "State" } th { "Activity" } th { "What to know" } th.r { "When" } th {}
                     }
                 }
                 tbody id="rows" data-live {
@@ -214,7 +217,7 @@ fn row(
     }
 }
 
-/// What one can do at once with a job of this state.
+/// What one can do at once with an activity of this state.
 fn next_act(info: &ActivityExecutionInfo, view: &View) -> Option<Action> {
     match State::of(info, view.now) {
         State::Retrying | State::Stuck => Some(Action::Retry),
@@ -228,7 +231,7 @@ fn button(view: &View, row: &ActivityExecutionListInfo, act: Action) -> Markup {
     html! { button.btn form="row-action" formaction=(address) name="act" value=(act.name()) { (act.verb()) } }
 }
 
-/// The page that a search leads to: a job, or a list.
+/// The page that a search leads to: an activity, or a list.
 async fn find(view: &View, path: &str, text: &str) -> String {
     if describe(view, text, "", false).await.is_some() {
         return view.link(["activities", text]);

@@ -1,4 +1,4 @@
-//! What a job does now: the API's "running" has many meanings.
+//! What an activity does now: the API's "running" has many meanings.
 
 use jiff::Timestamp;
 use maud::{Markup, html};
@@ -60,7 +60,7 @@ impl State {
     }
 }
 
-/// What to know about a job in a list.
+/// What to know about an activity in a list.
 pub(super) fn detail(
     view: &View,
     info: &ActivityExecutionInfo,

@@ -1,4 +1,4 @@
-//! The task queues that have jobs: how many of each status, and whether a worker is there.
+//! The task queues that have activities: how many of each status, and whether a worker is there.
 
 use futures_util::future::join_all;
 use maud::{Markup, html};
@@ -18,7 +18,7 @@ const QUEUES_MAX: usize = 20;
 
 pub(super) struct Queue {
     queue: TaskQueue,
-    /// The jobs of this queue.
+    /// The activities of this queue.
     list: List,
     by_status: Vec<(String, i64)>,
 }
@@ -68,7 +68,7 @@ pub(super) fn table(view: &View, path: &str, queues: &[Queue]) -> Markup {
     }
 }
 
-/// How many workers are connected. It matters most if there is none, and jobs wait.
+/// How many workers are connected. It matters most if there is none, and activities wait.
 fn workers(view: &View, queue: &Queue) -> Markup {
     let connected = queue.queue.workers.iter().filter(|worker| worker.connected).count();
     let address = view.link(["task-queues", &queue.queue.name]);

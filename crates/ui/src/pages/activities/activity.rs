@@ -1,4 +1,4 @@
-//! One job: what does it do now, and why does it not continue?
+//! One activity: what does it do now, and why does it not continue?
 
 use axum::response::Response;
 use maud::{Markup, html};
@@ -93,9 +93,9 @@ pub(super) async fn show(
     let kind = info.activity_type.as_ref().map_or("", |kind| &kind.name);
     let address = view.link(["activities", &info.activity_id, &info.run_id]);
     let main = html! {
-        p.crumb { a href=(view.link(["activities"])) { "Jobs" } }
+        p.crumb { a href=(view.link(["activities"])) { "Activities" } }
         div.row id="head" data-live {
-            h1 { (name::shown(kind, 200)) " " span.id.soft { (name::shown(id, 1000)) } " " (copy(id, "job id")) }
+            h1 { (name::shown(kind, 200)) " " span.id.soft { (name::shown(id, 1000)) } " " (copy(id, "activity id")) }
             (st(&look, look.word))
             @if view.may(WRITE) { span.row.end { (actions(&address, &info)) } }
         }
@@ -115,7 +115,7 @@ pub(super) async fn show(
         }
     };
     let title = format!("{} {}", look.word, name::cut(id, 100));
-    let mut page = Page::new(Place::Jobs, title, main);
+    let mut page = Page::new(Place::Activities, title, main);
     page.execution = Some((info.activity_id, info.run_id));
     Ok(page.show(view).await)
 }
@@ -164,7 +164,7 @@ fn download(found: &DescribeActivityExecutionResponse, typed: &Typed) -> Result<
         _ => None,
     };
     let payload = payloads.and_then(|found| found.payloads.get(index));
-    let missing = || Failure::new(Failure::NOT_FOUND, "this job has no such data");
+    let missing = || Failure::new(Failure::NOT_FOUND, "this activity has no such data");
     Ok(payload::download(payload.cloned().ok_or_else(missing)?, part))
 }
 

@@ -1,4 +1,4 @@
-// Jobs, which are activities without a workflow: what each one does now, and everything that one can do with it.
+// Standalone activities: what each one does now, and everything that one can do with it.
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -10,17 +10,17 @@ const failure = (message, nonRetryable) => ({ failure: { message, applicationFai
 
 let s;
 before(async () => {
-  s = await space('jobs');
-  await s.addJob('exp-failed', { input: [{ shop: 'nord', id: 1 }] });
+  s = await space('activities');
+  await s.startActivity('exp-failed', { input: [{ shop: 'nord', id: 1 }] });
   await s.workJob(failure('ENOSPC: no space left on device', true));
-  await s.addJob('exp-retrying', { retryPolicy: { initialInterval: { seconds: 3600 }, maximumAttempts: 5 } });
+  await s.startActivity('exp-retrying', { retryPolicy: { initialInterval: { seconds: 3600 }, maximumAttempts: 5 } });
   await s.workJob(failure('451 try again later'));
-  await s.addJob('exp-completed', { type: 'resize' });
+  await s.startActivity('exp-completed', { type: 'resize' });
   await s.workJob({ result: { id: 2 } });
-  await s.addJob('exp-active');
+  await s.startActivity('exp-active');
   await s.workJob({});
-  await s.addJob('exp-delayed', { startDelay: { seconds: 7200 } });
-  await s.addJob('exp-waiting');
+  await s.startActivity('exp-delayed', { startDelay: { seconds: 7200 } });
+  await s.startActivity('exp-waiting');
 });
 after(() => s.close());
 
@@ -31,7 +31,7 @@ const confirm = async (page, name, button = name) => {
   await page.waitForLoadState();
 };
 
-test('the list says what each job does now', async () => {
+test('the list says what each activity does now', async () => {
   const { page, close } = await open(s.path('activities'));
   const expected = {
     'exp-failed': /Failed.*ENOSPC/s,
@@ -49,7 +49,7 @@ test('the list says what each job does now', async () => {
   await page.waitForLoadState();
   assert.equal(await page.locator('#rows tr').count(), 1);
   await close();
-  await checkPage(s.path('activities'), 'jobs');
+  await checkPage(s.path('activities'), 'activities');
 });
 
 test('each queue says whether a worker is there', async () => {
@@ -60,22 +60,22 @@ test('each queue says whether a worker is there', async () => {
   await close();
 });
 
-test('jobs are found by id, by its beginning, and by a filter', async () => {
+test('activities are found by id, by its beginning, and by a filter', async () => {
   const { page, close } = await open(s.path('activities?q=exp-failed'));
   assert.match(await page.innerText('h1'), /exp-failed/);
   for (const [q, count] of [['exp-', 6], ["ActivityType = 'resize'", 1], ['nope', 0]]) {
     await page.goto(`${UI}${s.path(`activities?${new URLSearchParams({ q })}`)}`);
     assert.equal(await page.locator('#rows tr').count(), count, q);
   }
-  assert.match(await page.innerText('.none'), /No job matches/);
+  assert.match(await page.innerText('.none'), /No activity matches/);
   await page.goto(`${UI}${s.path('activities?q=Nope%3D1')}`);
   assert.match(await page.innerText('.err'), /invalid search attribute: Nope/);
   await close();
 });
 
-test('a failed job starts again with the same data', async () => {
+test('a failed activity starts again with the same data', async () => {
   const { page, close } = await open(s.path('activities'));
-  // Enter on a checkbox presses the first button of a form, and must not change the first job.
+  // Enter on a checkbox presses the first button of a form, and must not change the first activity.
   assert.ok(await page.locator('form:has(#rows) button').first().isDisabled());
   await row(page, 'exp-failed').locator('button:text("Start again")').click();
   assert.match(await page.innerText('#head'), /Waiting/);
@@ -86,15 +86,15 @@ test('a failed job starts again with the same data', async () => {
   await close();
 });
 
-test('a job is paused, unpaused, canceled and deleted', async () => {
-  await s.addJob('act-1', { retryPolicy: { initialInterval: { seconds: 3600 } }, taskQueue: { name: 'acts' } });
+test('an activity is paused, unpaused, canceled and deleted', async () => {
+  await s.startActivity('act-1', { retryPolicy: { initialInterval: { seconds: 3600 } }, taskQueue: { name: 'acts' } });
   const { page, close } = await open(s.path('activities/act-1'));
   await confirm(page, 'Pause');
   assert.match(await page.innerText('#head'), /Paused/);
   await confirm(page, 'Unpause');
   // No worker polls its queue. Just after its start, the server does not know that yet.
   assert.match(await page.innerText('#head'), /Waiting|Stuck/);
-  await confirm(page, 'Cancel', 'Cancel job');
+  await confirm(page, 'Cancel', 'Cancel activity');
   assert.match(await page.innerText('#head'), /Canceled/);
   assert.equal(await s.jobStatus('act-1'), STATUS.canceled);
   await confirm(page, 'Delete');
@@ -111,53 +111,53 @@ test('"Retry now" ends the wait for the next attempt', async () => {
   await close();
 });
 
-test('a new job keeps its data exactly, and errors are at their fields', async () => {
+test('a new activity keeps its data exactly, and errors are at their fields', async () => {
   const { page, close } = await open(s.path('start-activity'));
   await page.fill('[name=type]', 'sendMail');
   await page.fill('[name=input]', 'no json');
-  await page.click('text=Add the job');
+  await page.click('text=Start the activity');
   assert.match(await page.innerText('.field:has([name=queue])'), /The queue that your workers poll/);
   assert.equal(await page.inputValue('[name=input]'), 'no json');
   await page.fill('[name=queue]', 'mails');
-  await page.click('text=Add the job');
+  await page.click('text=Start the activity');
   assert.match(await page.innerText('.field:has([name=input])'), /This is not JSON/);
   await page.fill('[name=input]', '{"id": 9007199254740993, "total": 12.00}');
   await page.fill('[name=id]', 'mail/1 ?#%');
-  await page.click('text=Add the job');
+  await page.click('text=Start the activity');
   assert.match(await page.innerText('main'), /\{"id": 9007199254740993, "total": 12\.00\}/);
   const download = await page.locator('figure a[download]').getAttribute('href');
   assert.equal(await (await fetch(UI + download)).text(), '{"id": 9007199254740993, "total": 12.00}');
   // The id is in use now.
   await page.goto(`${UI}${s.path('start-activity')}`);
   for (const [name, text] of Object.entries({ type: 'x', queue: 'mails', id: 'mail/1 ?#%' })) await page.fill(`[name=${name}]`, text);
-  await page.click('text=Add the job');
+  await page.click('text=Start the activity');
   assert.match(await page.innerText('.field:has([name=id])'), /already started/);
   await close();
-  await checkPage(s.path('start-activity'), 'start-job');
+  await checkPage(s.path('start-activity'), 'start-activity');
 });
 
-test('several jobs are terminated at once', async () => {
-  for (const id of ['many-1', 'many-2', 'many-3']) await s.addJob(id, { type: 'many', taskQueue: { name: 'many' } });
+test('several activities are terminated at once', async () => {
+  for (const id of ['many-1', 'many-2', 'many-3']) await s.startActivity(id, { type: 'many', taskQueue: { name: 'many' } });
   const { page, close } = await open(s.path(`activities?${new URLSearchParams({ query: "ActivityType = 'many'" })}`));
   await page.check('[aria-label="Select many-1"]');
   await page.check('[aria-label="Select many-2"]');
   await page.click('text=Terminate…');
-  assert.equal(await page.innerText('h1'), 'Terminate 2 jobs?');
+  assert.equal(await page.innerText('h1'), 'Terminate 2 activities?');
   await page.fill('[name=reason]', 'test');
   await page.fill('[name=count]', '2');
-  await page.click('button:text("Terminate 2 jobs")');
+  await page.click('button:text("Terminate 2 activities")');
   await until(async () => (await s.jobStatus('many-2')) === STATUS.terminated, 'the termination');
   assert.equal(await s.jobStatus('many-3'), STATUS.running);
   await close();
 });
 
 test('any id, type and message is shown as text', async () => {
-  const h = await space('hostile-jobs');
+  const h = await space('hostile-activities');
   for (const id of HOSTILE_IDS) {
-    await h.addJob(id, { type: id.slice(0, 200), input: [id] });
+    await h.startActivity(id, { type: id.slice(0, 200), input: [id] });
     await h.workJob(failure(id, true));
   }
-  await checkPage(h.path('activities'), 'jobs-hostile');
+  await checkPage(h.path('activities'), 'activities-hostile');
   const { page, close } = await open(h.path('activities'));
   assert.equal(await page.locator('#rows tr').count(), HOSTILE_IDS.length);
   const links = await page.locator('#rows td.all a').evaluateAll((links) => links.map((link) => link.getAttribute('href')));
@@ -165,7 +165,7 @@ test('any id, type and message is shown as text', async () => {
     const response = await fetch(UI + link);
     assert.match(await response.text(), /<title>Failed /, link);
   }
-  await checkPage(links[2], 'job-hostile');
+  await checkPage(links[2], 'activity-hostile');
   await close();
   await h.close();
 });

@@ -1,4 +1,4 @@
-//! What one can do with a job: the effect first, then the call.
+//! What one can do with an activity: the effect first, then the call.
 
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
@@ -9,7 +9,7 @@ use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::StartActivityExecutionRequest;
 use uuid::Uuid;
 
-use super::job;
+use super::activity;
 use crate::api::Failure;
 use crate::component::form::{Typed, buttons};
 use crate::pages::action::Action;
@@ -62,12 +62,12 @@ pub(super) fn confirmation(
     typed: &Typed,
 ) -> Markup {
     if !is_possible(action, info.status()) {
-        return html! { p.note { "It is too late for this: the job has changed in the meantime." } };
+        return html! { p.note { "It is too late for this: the activity has changed in the meantime." } };
     }
     let has_reason =
         matches!(action, Action::Pause | Action::Unpause | Action::Cancel | Action::Terminate);
     // "Cancel" alone would read as the way back.
-    let button = if action == Action::Cancel { "Cancel job" } else { action.verb() };
+    let button = if action == Action::Cancel { "Cancel activity" } else { action.verb() };
     html! {
         form.box.flow method="post" action=(address) {
             input type="hidden" name="act" value=(action.name());
@@ -79,7 +79,7 @@ pub(super) fn confirmation(
 }
 
 pub(super) async fn act(view: View, mut typed: Typed) -> Result<Response, Failure> {
-    let (id, run_id) = (view.part(job::ID), view.part(job::RUN_ID));
+    let (id, run_id) = (view.part(activity::ID), view.part(activity::RUN_ID));
     let action = Action::read(typed.get("act"))?;
     let execution = WorkflowExecution { run_id: run_id.clone(), ..Default::default() };
     let request_id = Uuid::new_v4().to_string();
@@ -89,7 +89,7 @@ pub(super) async fn act(view: View, mut typed: Typed) -> Result<Response, Failur
     };
     if let Err(failure) = done {
         typed.refused(&failure);
-        return job::show(&view, &id, &run_id, &typed).await;
+        return activity::show(&view, &id, &run_id, &typed).await;
     }
     let address = match action {
         Action::Delete => view.link(["activities"]),
@@ -100,11 +100,11 @@ pub(super) async fn act(view: View, mut typed: Typed) -> Result<Response, Failur
 }
 
 async fn start_again(view: &View, id: &str, run_id: &str) -> Result<(), Failure> {
-    let found = job::describe(view, id, run_id).await?;
+    let found = activity::describe(view, id, run_id).await?;
     view.call(again(view, found.info.unwrap_or_default(), found.input)).await.map(drop)
 }
 
-/// The same job once more, with all of its options except the delay.
+/// The same activity once more, with all of its options except the delay.
 fn again(
     view: &View,
     info: ActivityExecutionInfo,

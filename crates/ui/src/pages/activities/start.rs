@@ -1,4 +1,4 @@
-//! The form that adds a job.
+//! The form that starts an activity.
 
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
@@ -11,7 +11,7 @@ use crate::component::form::{Typed, buttons, once, request_id};
 use crate::frame::{Page, Place};
 use crate::view::View;
 
-/// The job may take so long if nothing else is chosen.
+/// The activity may take so long if nothing else is chosen.
 const MINUTES: &str = "10";
 
 /// Puts an error of the server at the field that has it, if the message names one.
@@ -71,9 +71,9 @@ pub(super) async fn start(view: View, mut typed: Typed) -> Response {
 pub(super) async fn form(view: View, mut typed: Typed) -> Response {
     typed.preset("minutes", MINUTES);
     let main = html! {
-        p.crumb { a href=(view.link(["activities"])) { "Jobs" } }
-        h1 { "Add a job" }
-        p.note { "A job is an activity without a workflow. A worker that has the activity takes it from the queue." }
+        p.crumb { a href=(view.link(["activities"])) { "Activities" } }
+        h1 { "Start an activity" }
+        p.note { "A standalone activity belongs to no workflow. A worker that has the activity takes it from the queue." }
         (typed.problem())
         form.box.flow method="post" action=(view.link(["start-activity"])) {
             (once(&typed))
@@ -88,8 +88,8 @@ pub(super) async fn form(view: View, mut typed: Typed) -> Response {
                 (typed.text("attempts", "Attempts", "Left empty, it is retried until it succeeds."))
                 (typed.text("delay", "Minutes until it starts", "Left empty, it starts at once."))
             }
-            (buttons("", "Add the job", &view.link(["activities"])))
+            (buttons("", "Start the activity", &view.link(["activities"])))
         }
     };
-    Page::new(Place::Jobs, "Add a job", main).show(&view).await
+    Page::new(Place::Activities, "Start an activity", main).show(&view).await
 }

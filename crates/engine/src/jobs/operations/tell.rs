@@ -1,0 +1,193 @@
+//! What a job tells executions: its requester, and the workflow of its `then` (docs/jobs-and-workflows.md). Each message is
+//! written with the change that causes it.
+
+use proto::steadfast::jobs::v1::{Event, JobKey, JobState, Json, Requester, Then};
+use proto::temporal::api::common::v1::{Payloads, WorkflowType};
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
+use proto::temporal::api::failure::v1::failure::FailureInfo;
+use proto::temporal::api::failure::v1::{ApplicationFailureInfo, Failure};
+use proto::temporal::api::workflowservice::v1::{
+    SignalWithStartWorkflowExecutionRequest, SignalWorkflowExecutionRequest,
+    StartWorkflowExecutionRequest,
+};
+use serde::Serialize;
+
+use super::report::End;
+use crate::formats::machine;
+use crate::formats::queue_set::OutboxEntry;
+use crate::jobs::job::OpenJob;
+use crate::jobs::keys;
+use crate::jobs::refusal::Refusal;
+use crate::jobs::transaction::{Decided, Transaction, job_event};
+use crate::machine::activity_options::normal_queue;
+use crate::machine::{
+    ActionClosed, JobNews, JobNewsKind, Message, MessageAnswer, json_payloads, task_queue_of,
+};
+
+/// What the workflow of a `then` gets.
+#[derive(Serialize)]
+struct Argument<'j> {
+    queue: &'j str,
+    id: &'j str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result: Option<&'j Json>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'j str>,
+}
+
+pub(super) fn payloads_of(json: Option<&Json>) -> Payloads {
+    json.map(|json| json_payloads(json.text.clone())).unwrap_or_default()
+}
+
+impl Transaction<'_> {
+    /// Tells the requester of a job, if it has one. A schedule only hears of the end.
+    pub(in crate::jobs) fn tell_requester(
+        &mut self,
+        job: &OpenJob,
+        news: impl FnOnce() -> JobNewsKind,
+    ) -> Decided<()> {
+        let Some(requester) = job.requester.as_deref() else { return Ok(()) };
+        let closed = |status: Status, failure| {
+            Message::ActionClosed(Box::new(ActionClosed {
+                number: requester.number.cast_unsigned(),
+                first_execution_run_id: task_queue_of(self.name(job.queue)),
+                status: status.into(),
+                result: None,
+                failure,
+            }))
+        };
+        let message = match news() {
+            kind if requester.schedule_id.is_none() => Message::JobNews(Box::new(JobNews {
+                scheduled_event_id: requester.number,
+                job_id: job.id.clone(),
+                worker: job.worker().to_owned(),
+                kind: Some(kind),
+            })),
+            JobNewsKind::Started(()) | JobNewsKind::Progress(_) => return Ok(()),
+            JobNewsKind::Completed(_) => closed(Status::Completed, None),
+            JobNewsKind::Failed(failure) => closed(Status::Failed, Some(failure)),
+            JobNewsKind::Removed(()) => closed(Status::Canceled, None),
+        };
+        self.post(job, requester.clone(), |_| message)
+    }
+
+    /// A job has completed, or has failed for good.
+    pub(super) fn tell_end(&mut self, job: &OpenJob, end: &End<'_>) -> Decided<()> {
+        let is_completed = end.state == JobState::Completed;
+        self.tell_requester(job, || match is_completed {
+            true => JobNewsKind::Completed(payloads_of(job.result.as_ref())),
+            false => JobNewsKind::Failed(failure_of(job, end)),
+        })?;
+        let Some(then) = job.then.as_deref().filter(|then| is_completed || then.also_on_failure)
+        else {
+            return Ok(());
+        };
+        let queue = self.name(job.queue);
+        let argument = Argument {
+            queue,
+            id: &job.id,
+            result: job.result.as_ref().filter(|_| is_completed),
+            error: (!is_completed).then(|| job.error()),
+        };
+        let input = json_payloads(serde_json::to_vec(&argument).map_err(|_| Refusal::Damaged)?);
+        let identity = task_queue_of(queue);
+        let to = Requester { workflow_id: then.workflow_id.clone(), ..Requester::default() };
+        self.post(job, to, |request_id| message_of(then.clone(), input, identity, request_id))
+    }
+
+    /// `message` gets an id that no other message has.
+    fn post(
+        &mut self,
+        job: &OpenJob,
+        to: Requester,
+        message: impl FnOnce(String) -> Message,
+    ) -> Decided<()> {
+        let mut set = self.set_head()?;
+        set.last_message += 1;
+        self.put(keys::set_head(), &set);
+        // A workflow hands ids of this form on to its next runs, so that they recognise a repeat.
+        let request_id = format!("{}:{}:0", self.chance.uuid(), set.last_message);
+        let entry = OutboxEntry {
+            job: JobKey { queue: self.name(job.queue).to_owned(), id: job.id.clone() },
+            to,
+            message: machine::Message { kind: Some(message(request_id)) },
+        };
+        self.put(keys::outbox().number(set.last_message).done(), &entry);
+        self.has_posted = true;
+        Ok(())
+    }
+
+    /// Removes a message that is answered. If a workflow has refused it, the queue's events and the job's log say so.
+    pub(in crate::jobs) fn answered(&mut self, seq: u64, answer: &MessageAnswer) -> Decided<()> {
+        let key = keys::outbox().number(seq).done();
+        let why = match answer {
+            MessageAnswer::Taken(()) | MessageAnswer::Started(_) => None,
+            MessageAnswer::AlreadyExists(()) => Some("a workflow with this id runs already"),
+            MessageAnswer::NotFound(()) => Some("no workflow with this id runs"),
+            _ => Some("it has reached one of its limits"),
+        };
+        if let Some(why) = why
+            && let Some(OutboxEntry { job, to, .. }) = self.get(&key)?
+            && to.run_id.is_empty()
+            && let Some(queue) = self.queue(&job.queue)?
+        {
+            let error = format!("the workflow {} was not told: {why}", to.workflow_id);
+            if let Some(mut job) = self.find(queue, &job.id)? {
+                self.append_line(&mut job, &error, u64::MAX);
+            }
+            self.emit(queue, &Event { error: Some(error), ..job_event("then-refused", &job.id) });
+        }
+        self.remove(key);
+        Ok(())
+    }
+}
+
+fn failure_of(job: &OpenJob, end: &End<'_>) -> Failure {
+    let info = ApplicationFailureInfo {
+        r#type: end.error_type.to_owned(),
+        non_retryable: end.is_unrecoverable,
+        ..ApplicationFailureInfo::default()
+    };
+    Failure {
+        message: job.error().to_owned(),
+        stack_trace: job.stack_traces.last().cloned().unwrap_or_default(),
+        failure_info: Some(FailureInfo::ApplicationFailureInfo(info)),
+        ..Failure::default()
+    }
+}
+
+fn message_of(then: Then, input: Payloads, identity: String, request_id: String) -> Message {
+    let Then { workflow_id, workflow_type, task_queue, signal, .. } = then;
+    let (input, workflow_type) = (Some(input), workflow_type.map(|name| WorkflowType { name }));
+    let task_queue = task_queue.as_deref().map(normal_queue);
+    match signal {
+        None => Message::StartAfterJob(Box::new(StartWorkflowExecutionRequest {
+            workflow_id,
+            workflow_type,
+            task_queue,
+            input,
+            identity,
+            request_id,
+            ..Default::default()
+        })),
+        Some(signal_name) if workflow_type.is_some() => {
+            Message::SignalWithStartAfterJob(Box::new(SignalWithStartWorkflowExecutionRequest {
+                workflow_id,
+                workflow_type,
+                task_queue,
+                signal_name,
+                signal_input: input,
+                identity,
+                request_id,
+                ..Default::default()
+            }))
+        }
+        Some(signal_name) => Message::SignalAfterJob(Box::new(SignalWorkflowExecutionRequest {
+            signal_name,
+            input,
+            identity,
+            request_id,
+            ..Default::default()
+        })),
+    }
+}
