@@ -9,7 +9,8 @@ use uuid::Uuid;
 
 use super::accounts::{Account, Accounts, Record, StoredGrant};
 use super::principal::Role;
-use super::secret::{Digest, Secret};
+use super::secret::Secret;
+use crate::digest::Digest;
 use crate::letters::is_invisible;
 use crate::registry::Write;
 

@@ -19,9 +19,10 @@ use super::first_admin::{FirstAdmin, NewAdmin};
 use super::jwt::{JwtOptions, Token, Tokens};
 use super::passwords::Passwords;
 use super::principal::{Principal, Unknown};
-use super::secret::Digest;
 use crate::clock::wall_time;
+use crate::digest::Digest;
 use crate::error::WireError;
+use crate::first_key::FirstKey;
 use crate::registry::{Registries, Registry};
 
 const BEARER: &str = "Bearer ";
@@ -158,13 +159,17 @@ impl AccessControl {
         &self,
         headers: &HeaderMap,
         certificate_name: Option<&Arc<str>>,
+        first_key: &FirstKey,
     ) -> Credential {
         let Some(on) = &self.on else { return Credential::NONE };
         let Some(header) = headers.get(AUTHORIZATION) else {
             let principal = certificate_name.map(|name| format!("cert:{name}").into());
             return principal.map_or(Credential::NONE, Credential::Certificate);
         };
-        // Every call comes here, and `HeaderValue::to_str` would check one byte after the other.
+        if let Some(digest) = first_key.digest(header.as_bytes()) {
+            return Credential::Key(digest);
+        }
+        // Each call with a token comes here, and `HeaderValue::to_str` would check one byte after the other.
         let parts = str::from_utf8(header.as_bytes())
             .ok()
             .and_then(|text| text.split_at_checked(BEARER.len()));
@@ -176,6 +181,7 @@ impl AccessControl {
         let digest = Digest::of(secret);
         // A JWT has three parts, and an API key has no dots.
         if !secret.contains('.') {
+            first_key.remember(header.as_bytes(), digest);
             return Credential::Key(digest);
         }
         let Some(tokens) = &on.tokens else { return Credential::Invalid(Unknown::NoJwtKeys) };

@@ -11,8 +11,8 @@ use serde_json::Value;
 
 use super::key_set::KeySet;
 use super::principal::{Grant, Place, Unknown, parse_role};
-use super::secret::Digest;
 use super::signatures;
+use crate::digest::Digest;
 use crate::hash::HashMap;
 use crate::letters::is_invisible;
 use crate::namespaces::SYSTEM_NAMESPACE;

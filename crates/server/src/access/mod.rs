@@ -37,6 +37,5 @@ pub(crate) use self::principal::{
     ALL, ANONYMOUS, Grant, NEXUS_HANDLER, Place, Principal, Role, SSO, Target, Unknown, includes,
     normal_name, parse_role, role_name,
 };
-pub(crate) use self::secret::Digest;
 pub use self::secret::Secret;
 pub use self::sign_in::{OidcOptions, SessionOptions, SignInOptions};

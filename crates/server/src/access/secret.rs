@@ -1,4 +1,4 @@
-//! Random secrets, and the hashes by which the server recognises them.
+//! Random secrets.
 
 use std::convert::Infallible;
 use std::fmt::{self, Debug, Formatter};
@@ -6,7 +6,6 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ring::digest::{SHA256, digest};
 use ring::rand::{SecureRandom, SystemRandom};
 
 /// Scanners for leaked secrets can look for this.
@@ -62,37 +61,4 @@ pub(super) fn random_bytes<const BYTES: usize>() -> [u8; BYTES] {
     #[allow(clippy::expect_used)]
     SystemRandom::new().fill(&mut bytes).expect("the system has random numbers");
     bytes
-}
-
-/// The SHA-256 hash of a secret, as text. Keys and tokens are too long to guess, so a fast hash is enough.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Digest([u8; 43]);
-
-impl Digest {
-    pub(crate) fn of(secret: &str) -> Self {
-        let mut text = [0; 43];
-        // 32 bytes are 43 characters, so they fit.
-        let _ = URL_SAFE_NO_PAD.encode_slice(digest(&SHA256, secret.as_bytes()), &mut text);
-        Self(text)
-    }
-
-    /// The digest whose [`Self::as_str`] is this text.
-    pub(super) fn read(text: &str) -> Option<Self> {
-        text.as_bytes().try_into().ok().map(Self)
-    }
-
-    pub(crate) fn as_str(&self) -> &str {
-        std::str::from_utf8(&self.0).unwrap_or_default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Stored keys depend on this.
-    #[test]
-    fn a_digest_is_sha_256() {
-        assert_eq!(Digest::of("abc").as_str(), "ungWv48Bz-pBQUDeXa4iI7ADYaOWF3qctBD_YfIAFa0");
-    }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use super::Dev;
-use crate::access::Digest;
+use crate::digest::Digest;
 use crate::peers::AUTH;
 
 impl Dev {

@@ -78,9 +78,11 @@ impl Frontend {
     ) -> Metadata {
         let mut metadata = Metadata::read(caller, headers, now);
         metadata.trace_parent = self.trace_parent(headers);
-        if let Caller::Client(..) = &metadata.caller {
-            let certificate_name = metadata.caller.certificate_name();
-            metadata.credential = self.access.credential(headers, certificate_name).await;
+        if let Caller::Client(_, connection) = &metadata.caller {
+            metadata.credential = self
+                .access
+                .credential(headers, connection.certificate_name(), connection.first_key())
+                .await;
         }
         metadata.principal = self.access.principal(&metadata.credential);
         metadata

@@ -9,18 +9,13 @@ impl Transaction<'_> {
     /// Returns the number of lines.
     pub(super) fn log(&mut self, log: &Log) -> Decided<u64> {
         let mut job = self.job(&log.id)?;
-        self.append_line(&mut job, &log.line, if log.keep == 0 { u64::MAX } else { log.keep });
-        Ok(job.stored.end_line - job.stored.first_line)
-    }
-
-    /// Only `keep` lines stay. Saves the job.
-    pub(super) fn append_line(&mut self, job: &mut OpenJob, line: &str, keep: u64) {
         self.put_text(
             self.keys(job.queue).log(job.number).number(job.stored.end_line).done(),
-            line,
+            &log.line,
         );
         job.stored.end_line += 1;
-        self.keep_lines(job, keep);
+        self.keep_lines(&mut job, if log.keep == 0 { u64::MAX } else { log.keep });
+        Ok(job.stored.end_line - job.stored.first_line)
     }
 
     pub(super) fn clear_logs(&mut self, clear: &ClearLogs) -> Decided<()> {

@@ -9,7 +9,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use engine::time::Timestamp;
 
-use crate::access::secret::{Digest, Secret};
+use crate::access::secret::Secret;
+use crate::digest::Digest;
 
 /// How long a visitor may take at the provider.
 pub(crate) const ATTEMPT_TIME: Duration = Duration::from_secs(600);

@@ -16,7 +16,8 @@ use super::token::SessionToken;
 use crate::access::control::Credential;
 use crate::access::jwt::Token;
 use crate::access::principal::{Grant, Place, Role};
-use crate::access::secret::{Digest, Secret};
+use crate::access::secret::Secret;
+use crate::digest::Digest;
 use crate::registry::{Entries, Entry, Registries, Registry, Write};
 
 /// A further sign-in ends the session that was used least recently.

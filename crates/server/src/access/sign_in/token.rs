@@ -4,7 +4,8 @@
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::digest::{SHA256, digest};
 
-use crate::access::secret::{Digest, Secret, random_bytes};
+use crate::access::secret::{Secret, random_bytes};
+use crate::digest::Digest;
 
 #[derive(Debug, Clone)]
 pub(crate) struct SessionToken(Secret);

@@ -18,9 +18,10 @@ use crate::access::sign_in::{
     ATTEMPT_TIME, Attempt, Authorization, Browser, Guesser, Guesses, NewSession, PasswordQueue,
     Provider, Session, SessionToken, Sessions, Spent, SsoError, browser_mark,
 };
-use crate::access::{Credential, Digest, Role, Secret, includes};
+use crate::access::{Credential, Role, Secret, includes};
 use crate::audit::{Event, SIGN_IN};
 use crate::clock::wall_time;
+use crate::digest::Digest;
 use crate::error::WireError;
 use crate::grpc::{Caller, Frontend, Metadata};
 use crate::http::codec::AccessToken;
