@@ -4,7 +4,7 @@ const clock = require('./clock');
 /** See index.d.ts. Each job stays an ordinary one for BullMQ, with its own lock, attempts and events. */
 function inBatches(handle, { size, timeoutMs = 100 } = {}) {
   if (!Number.isInteger(size) || size < 1) throw new Error(`the size of a batch must be a whole number from 1, but is ${size}`);
-  let [gathered, timer] = [[]];
+  let [gathered, timer, hasWarned] = [[]];
 
   async function run() {
     const batch = gathered;
@@ -23,6 +23,9 @@ function inBatches(handle, { size, timeoutMs = 100 } = {}) {
 
   return (job) =>
     new Promise((resolve, reject) => {
+      const concurrency = job.queue?.opts?.concurrency;
+      if (concurrency < size && !hasWarned) process.emitWarning(`a batch of ${size} jobs never fills up with a concurrency of ${concurrency}`);
+      hasWarned = true;
       if (gathered.push({ job, resolve, reject }) === size) run();
       else if (gathered.length === 1) timer = clock.setTimeout(run, timeoutMs);
     });

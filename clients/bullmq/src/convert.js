@@ -86,7 +86,10 @@ function optionsOf({ attempts, backoff, priority, lifo, group, keepCompleted, ke
 
 /** The server chooses the time of a scheduler's job, so the options that BullMQ has made for it lack that. */
 function withSchedule(options, { id, schedulerId, addedAt }) {
-  return schedulerId === undefined ? options : { ...options, jobId: id, delay: whole(id.slice(id.lastIndexOf(':') + 1) - addedAt) };
+  if (schedulerId === undefined) return options;
+  const at = Number(id.slice(id.lastIndexOf(':') + 1));
+  // The worker computes the next time of a pattern from `prevMillis`.
+  return { ...options, jobId: id, delay: whole(at - addedAt), ...(options.prevMillis > at && { prevMillis: at }) };
 }
 
 /** BullMQ's `JobJson`. The protocol leaves out a value that is `null`. */

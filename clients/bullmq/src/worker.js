@@ -28,6 +28,11 @@ function kindOfError({ stacktrace, deferredFailure }) {
   return { errorType, isUnrecoverable: errorType === 'UnrecoverableError' };
 }
 
+/** Another attempt would do the work again, and its result would be too large again. */
+function asFinal(error) {
+  throw error.code === 'too-large' ? Object.assign(error, { name: 'UnrecoverableError' }) : error;
+}
+
 class WorkerBackend extends Getters {
   minimumBlockTimeout = 0.001;
   /** The token of the wait that is under way. */
@@ -50,12 +55,16 @@ class WorkerBackend extends Getters {
     };
   }
 
+  /** For jobs that arrive when the worker no longer waits. */
+  #giveBack(token) {
+    return ({ jobs }) => jobs.forEach(({ id }) => this.call('release', { id, token, untouched: true }).catch(ignore));
+  }
+
   async waitForJob(seconds) {
     const token = (this.#waiting = randomUUID());
     const waitMs = clock.isFake() ? FAKE_WAIT_MS : whole(seconds * 1000, WAIT_MAX_MS) || 1;
-    const giveBack = ({ jobs }) => jobs.forEach(({ id }) => this.call('release', { id, token, untouched: true }).catch(ignore));
     try {
-      const taken = await this.wait('take', { ...this.#take(token), waitMs }, giveBack);
+      const taken = await this.wait('take', { ...this.#take(token), waitMs }, this.#giveBack(token));
       this.#waited = { taken, token };
       return taken.jobs.length > 0 ? { member: '0', score: 0 } : null;
     } finally {
@@ -77,7 +86,11 @@ class WorkerBackend extends Getters {
   async moveToActive(token, name) {
     const waited = this.#waited;
     this.#waited = undefined;
-    if (!waited) return nextJobData(await this.call('take', this.#take(token, name)));
+    if (!waited) {
+      const take = this.#take(token, name);
+      // A worker that closes must not wait for a server that is away.
+      return nextJobData(await (this.connection.isOpen ? this.call('take', take) : this.wait('take', take, this.#giveBack(take.token))));
+    }
     for (const { id } of waited.taken.jobs) this.#alias(id, text(token), waited.token);
     return nextJobData({ jobs: waited.taken.jobs, limitedMs: 0 });
   }
@@ -119,7 +132,7 @@ class WorkerBackend extends Getters {
 
   async moveToCompleted(job, value, remove, token, fetchNext) {
     const fields = this.#end(remove ?? this.options.removeOnComplete, token, fetchNext);
-    const { at, next } = await this.#report('complete', 'moveToFinished', job.id, token, fields, 'result', JSON.stringify(value));
+    const { at, next } = await this.#report('complete', 'moveToFinished', job.id, token, fields, 'result', JSON.stringify(value)).catch(asFinal);
     return { result: next && nextJobData(next), finishedOn: at };
   }
 

@@ -4,7 +4,7 @@ const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { DelayedError, UnrecoverableError, WaitingChildrenError } = require('bullmq');
 const { eventually, next, scene, url } = require('./support');
-const { inBatches } = require('..');
+const { inBatches, steadfast } = require('..');
 
 const names = (jobs) => jobs.map((job) => job.name).join(' ');
 const job = (name, opts) => ({ name, data: {}, opts });
@@ -216,4 +216,19 @@ test('a batch has at most its size, and a job of it can fail alone', async (t) =
   const [completed, [failed]] = await Promise.all([next(working, 'completed', 4), next(working, 'failed')]);
   assert.deepEqual(sizes, [3, 2]);
   assert.deepEqual([completed.map((job) => job.returnvalue).sort(), failed.failedReason], [[10, 30, 40, 50], 'two']);
+});
+
+test('a job whose result is too large fails without another attempt', async (t) => {
+  const { queue, worker } = scene(t);
+  await queue.add('job', 1, { attempts: 3 });
+  const [failed] = await next(worker(async () => 'x'.repeat(3 << 20)), 'failed');
+  assert.equal(await failed.getState(), 'failed');
+  assert.match(failed.failedReason, /the result has \d+ bytes/);
+});
+
+test('a worker closes although it has never reached the server', async (t) => {
+  const { worker } = scene(t, steadfast({ url: 'http://127.0.0.1:1', timeoutMs: 600_000 }));
+  const lonely = worker(async () => {});
+  await next(lonely, 'error');
+  await lonely.close();
 });

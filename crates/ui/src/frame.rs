@@ -228,6 +228,7 @@ fn attention(found: &ListProblemsResponse, place: Place) -> (i64, &'static str) 
         Place::Schedules => {
             (count(|problem| !problem.schedule_id.is_empty()), "missed runs or failed")
         }
+        Place::JobQueues => (count(|problem| !problem.job_queue.is_empty()), "without a worker"),
         Place::TaskQueues => (count(|problem| lacks_worker(problem)), "without a worker"),
         _ => (0, ""),
     }

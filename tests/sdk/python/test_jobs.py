@@ -95,7 +95,7 @@ async def test_a_job_goes_with_its_workflow_and_the_workflow_hears_of_its_remova
         canceled, terminated, removed = [await s.start(AddsJob.run, s.queue, "double", [1]) for _ in range(3)]
         await until_waiting(s.queue, 3)
         call(s.queue, "pause")
-        assert why(f"workflows/{removed.id}/why") == f"The activity double is a job. The queue {s.queue} is paused."
+        assert why(f"workflows/{removed.id}/why") == f"The activity double runs as a job. The queue {s.queue} is paused."
         await canceled.cancel()
         await terminated.terminate()
         await until_waiting(s.queue, 1)
@@ -118,9 +118,6 @@ async def test_a_job_starts_and_signals_a_workflow():
     async def exists(id):
         return request("GET", f"/api/v1/namespaces/default/workflows/{id}").status == 200
 
-    async def log(id):
-        return call(s.queue, "logs", id=id)["lines"]
-
     started, signaled = s.id(), s.id()
     async with s.worker(Follows):
         await work({"workflowId": started, **start}, "fail", error="starts nothing")
@@ -133,7 +130,7 @@ async def test_a_job_starts_and_signals_a_workflow():
         heard = await s.client.get_workflow_handle(signaled).result()
         assert heard == [{"queue": s.queue, "id": "3"}, {"queue": s.queue, "id": "4", "error": "no"}]
     late = await work({"workflowId": signaled, "signal": "done"}, "complete")
-    assert "no workflow with this id runs" in (await sdk.eventually(lambda: log(late)))[0]
+    eventually(lambda: "no workflow with this id runs" in why(f"job-queues/{s.queue}/jobs/{late}/why"))
 
 
 async def test_a_schedule_adds_jobs_by_its_policies():
@@ -164,6 +161,7 @@ async def test_a_schedule_adds_jobs_by_its_policies():
 
 async def test_a_due_job_without_a_worker_is_a_problem_until_one_comes():
     queue = (await sdk.connect()).queue
+    assert request("GET", f"/api/v1/namespaces/default/job-queues/{queue}/why").status == 404
     call(queue, "add", addedAt=0, delayMs=1)
     problems = lambda: request("GET", "/api/v1/namespaces/default/problems").json.get("problems", [])
     # After a start, the server gives workers 30 seconds to connect.
@@ -179,3 +177,12 @@ async def test_no_workflow_starts_on_a_job_queue():
     s = await sdk.connect()
     with pytest.raises(RPCError, match="add the job to its queue"):
         await s.start("Any", task_queue="jobs://q")
+    with pytest.raises(RPCError, match="add the job to its queue"):
+        await s.start("Any", task_queue="jobs://q", start_signal="s")
+
+
+async def test_a_schedule_with_a_bad_job_is_refused():
+    s = await sdk.connect()
+    action = ScheduleActionStartWorkflow("report", args=[1, {"priorty": 1}], id="report", task_queue="jobs://q")
+    with pytest.raises(RPCError, match="unknown field `priorty`"):
+        await s.client.create_schedule(s.id(), Schedule(action, ScheduleSpec()))

@@ -34,7 +34,7 @@ test('the pages say why each job is where it is', async () => {
   await call('exports', 'configure', { set: { concurrency: 1 } });
 
   const { page, close } = await open(QUEUES);
-  assert.match(await text(page), /a\/b <i>\s+1\s+0\s+0\s+0\s+0\s+exports\s+2\s+1\s+1\s+1\s+1/);
+  assert.match(await text(page), /a\/b <i>\s+1\s+0\s+0\s+0\s+0\s+0\s+exports\s+1\s+1\s+1\s+1\s+1\s+1/);
   await page.getByRole('link', { name: 'exports' }).click();
   await page.getByLabel('Find a job').fill('nord');
   await page.getByRole('button', { name: 'Find' }).click();

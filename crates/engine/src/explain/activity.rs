@@ -77,7 +77,7 @@ fn waits_for_job(activity: &Activity, around: &Surroundings) -> Option<Finding> 
         .filter(|why| !matches!(why.condition(), Condition::Completed | Condition::Failed))?;
     let words = |text: &Option<Text>| Words::from(text.clone().unwrap_or_default());
     let sentence =
-        named(activity).text(" is a ").text("job").link(Target::Job(job.clone())).text(". ");
+        named(activity).text(" runs as a ").text("job").link(Target::Job(job.clone())).text(". ");
     // `Paused` would say that the workflow is.
     let reason = if why.reason() == Reason::Paused { Reason::WaitsForTurn } else { why.reason() };
     let condition =

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Reason};
-use proto::steadfast::jobs::v1::{Group, Job, JobKey, JobState, Queue};
+use proto::steadfast::jobs::v1::{Group, Job, JobState, Queue};
 
 use super::around::Surroundings;
-use super::words::{Target, Words, counted, say};
+use super::words::{Words, counted, job_queue_link, say};
 use super::{Finding, explanation, whole};
 use crate::time::Timestamp;
 
@@ -21,9 +21,9 @@ pub struct JobQueue {
     pub workers: Option<usize>,
 }
 
-/// Since when jobs wait without a worker taking any. It is in the future if all jobs are delayed.
+/// Since when jobs wait without a worker taking any. It is in the future if all jobs are delayed or held back.
 pub fn jobs_wait_since(queue: &Queue) -> Option<Timestamp> {
-    queue.waiting_since.into_iter().chain(queue.due_at).min().map(Timestamp::from_millis)
+    queue.waiting_since.or(queue.due_at).map(Timestamp::from_millis)
 }
 
 /// Explains a job. `group` is its group, if it has one.
@@ -57,6 +57,9 @@ pub fn job(
 pub fn job_queue(queue: &JobQueue, around: &Surroundings) -> Explanation {
     let waits = || match jobs_wait_since(&queue.described) {
         Some(since) if since <= around.now => in_turn(queue, None, around),
+        _ if ready_count(&queue.described) > 0 => {
+            held(say("All jobs that wait are in groups that are paused or at their rate limit"))
+        }
         _ => Finding::new(
             Condition::Running,
             Reason::NoJobWaits,
@@ -67,14 +70,7 @@ pub fn job_queue(queue: &JobQueue, around: &Surroundings) -> Explanation {
     explanation(vec![found.unwrap_or_else(waits)])
 }
 
-/// The name of a queue, with its link.
-pub(super) fn queue_link(name: &str) -> Words {
-    Words::default()
-        .code(name)
-        .link(Target::Job(JobKey { queue: name.to_owned(), id: String::new() }))
-}
-
-pub(super) fn ready_count(queue: &Queue) -> u64 {
+fn ready_count(queue: &Queue) -> u64 {
     queue.counts.map_or(0, |counts| counts.waiting + counts.prioritized)
 }
 
@@ -97,12 +93,18 @@ fn last_failure(job: &Job) -> Option<Words> {
 fn ended(job: &Job) -> Option<Finding> {
     let at = Timestamp::from_millis(job.finished_at?);
     if job.state() == JobState::Completed {
-        let sentence = say("It completed at ").time(at).text(".").strong();
+        let sentence = say("It completed at ").time(at).strong();
+        let sentence = match &job.then_error {
+            Some(error) => sentence.text(", but ").code(error).text("."),
+            None => sentence.text("."),
+        };
         return Some(Finding::new(Condition::Completed, Reason::Completed, sentence).since(at));
     }
     let attempts = counted(job.attempts_made as usize, "attempt");
     let sentence = say(&format!("It failed after {attempts}: ")).code(job.error()).strong();
     let finding = Finding::new(Condition::Failed, Reason::JobFails, sentence).since(at);
+    let finding = finding
+        .know(Level::Warning, job.then_error.as_ref().map(|error| Words::default().code(error)));
     Some(finding.todo(say("Fix the cause.").strong().text(" Then retry the job.")))
 }
 
@@ -170,7 +172,7 @@ fn hindrance(
 ) -> Option<Finding> {
     let settings = queue.settings.clone().unwrap_or_default();
     let active = queue.counts.unwrap_or_default().active;
-    let named = || say("The queue ").words(queue_link(&queue.name));
+    let named = || say("The queue ").words(job_queue_link(&queue.name));
     let since = jobs_wait_since(queue).filter(|since| *since <= around.now);
     if queue.paused {
         let finding =
@@ -180,8 +182,9 @@ fn hindrance(
         )
     } else if let Some(since) = since.filter(|_| *workers == Some(0) && !around.has_just_started())
     {
-        let sentence =
-            say("No worker is connected to the queue ").words(queue_link(&queue.name)).text(".");
+        let sentence = say("No worker is connected to the queue ")
+            .words(job_queue_link(&queue.name))
+            .text(".");
         let start = say("Start a worker.")
             .strong()
             .text(" If one runs, check that it has the same queue, prefix and namespace.");
@@ -192,13 +195,11 @@ fn hindrance(
                 .todo(start)
                 .since(since),
         )
-    } else if queue.window_ms > 0
-        && queue.window_count >= settings.rate_limit.map_or(HELD_BACK, |limit| limit.max)
-    {
+    } else if queue.limited_ms > 0 {
         Some(held(
             named()
                 .text(" has reached its rate limit, for another ")
-                .span(Duration::from_millis(queue.window_ms)),
+                .span(Duration::from_millis(queue.limited_ms)),
         ))
     } else {
         let max = settings.concurrency.filter(|max| active >= *max && since.is_some())?;
@@ -206,29 +207,26 @@ fn hindrance(
     }
 }
 
-/// The count of a window that a worker has closed by hand.
-const HELD_BACK: u64 = (1 << 53) - 1;
-
-/// What keeps workers from the jobs of a group, by the group's own limits.
+/// What keeps workers from the jobs of a group.
 fn held_in(group: &Group) -> Option<Finding> {
-    let (named, limits) = (say("Its group ").code(&group.id), group.limits.unwrap_or_default());
+    let named = say("Its group ").code(&group.id);
     if group.paused {
         let finding =
             Finding::new(Condition::Paused, Reason::Paused, named.text(" is paused.").strong());
         Some(
             finding.todo(say("Resume it").strong().text(" with ").code("configureGroup").text(".")),
         )
-    } else if group.window_ms > 0
-        && group.window_count >= limits.rate_limit.map_or(HELD_BACK, |limit| limit.max)
-    {
+    } else if group.limited_ms > 0 {
         Some(held(
             named
                 .text(" has reached its rate limit, for another ")
-                .span(Duration::from_millis(group.window_ms)),
+                .span(Duration::from_millis(group.limited_ms)),
         ))
     } else {
-        let max = limits.concurrency.filter(|max| group.active >= *max)?;
-        Some(held(named.text(format!(" allows {} at a time, and has {}", jobs(max), group.active))))
+        let at_limit = || {
+            held(named.text(format!(" has {} active, and may have no more", jobs(group.active))))
+        };
+        group.is_at_concurrency.then(at_limit)
     }
 }
 
@@ -237,7 +235,6 @@ fn held(sentence: Words) -> Finding {
     Finding::new(Condition::Waiting, Reason::WaitsForTurn, sentence.text(".").strong()).todo(todo)
 }
 
-/// The server does not keep the limits that workers have in their own options. A window shows that there are some.
 fn in_turn(
     JobQueue { described: queue, workers }: &JobQueue,
     group: Option<&Group>,
@@ -248,7 +245,7 @@ fn in_turn(
         1 => say("1 job waits for a free worker of "),
         count => say(&format!("{count} jobs wait for a free worker of ")),
     };
-    let sentence = sentence.words(queue_link(&queue.name)).text(".").strong();
+    let sentence = sentence.words(job_queue_link(&queue.name)).text(".").strong();
     let active = queue.counts.unwrap_or_default().active;
     let busy = workers.map(|count| {
         say(&format!("The queue has {} and {active} active.", counted(count, "worker")))
@@ -260,7 +257,6 @@ fn in_turn(
             .time(since)
             .text(". The workers are busy or paused, or their limits hold the jobs back.")
     });
-    let limited = queue.window_ms > 0 || group.is_some_and(|group| group.window_ms > 0);
     let turns = group.map(|group| {
         let counts = format!(
             " has {} waiting and {} active. Jobs without a group go first.",
@@ -271,7 +267,6 @@ fn in_turn(
     Finding::new(Condition::Waiting, Reason::WaitsForTurn, sentence)
         .know(Level::Info, busy)
         .know(Level::Warning, neglected)
-        .know(Level::Info, limited.then(|| say("A rate limit applies.")))
         .know(Level::Info, turns)
         .todo(say("Nothing").strong().text(", or add workers."))
 }

@@ -10,8 +10,7 @@ use proto::temporal::api::enums::v1::TaskQueueType;
 use uuid::Uuid;
 
 use super::around::Surroundings;
-use super::job::{queue_link, ready_count};
-use super::words::{Target, Words, counted, say};
+use super::words::{Target, Words, counted, job_queue_link, say};
 use crate::deployment::Version;
 use crate::matching::Presence;
 use crate::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, PROBLEM_QUEUE};
@@ -402,7 +401,7 @@ pub fn schedule(schedule_id: &str, why: &Explanation) -> Option<Problem> {
 pub fn job_queue(queue: &Queue, why: &Explanation) -> Option<Problem> {
     let since = why.since.filter(|_| why.reason() == Reason::NoJobWorker)?;
     // Delayed jobs that are due do not count as waiting yet.
-    let count = ready_count(queue).max(1);
+    let count = queue.counts.map_or(0, |counts| counts.waiting + counts.prioritized).max(1);
     let waits = if count == 1 {
         "1 job is waiting.".to_owned()
     } else {
@@ -411,7 +410,7 @@ pub fn job_queue(queue: &Queue, why: &Explanation) -> Option<Problem> {
     let sentence = say("No worker")
         .strong()
         .text(" is connected to the job queue ")
-        .words(queue_link(&queue.name));
+        .words(job_queue_link(&queue.name));
     Some(Problem {
         level: Level::Warning.into(),
         reason: why.reason,

@@ -76,7 +76,7 @@ fn exhausted(schedule: &Schedule, info: &ScheduleInfo) -> Option<Finding> {
     };
     Some(
         Finding::new(Condition::Completed, Reason::ScheduleExhausted, sentence.strong())
-            .know(Level::Info, started(info.action_count))
+            .know(Level::Info, started(info))
             .todo(say("Nothing").strong().text(", or change the schedule."))
             .can(
                 say("Needed once more?").strong().text(" Trigger it by hand."),
@@ -85,9 +85,13 @@ fn exhausted(schedule: &Schedule, info: &ScheduleInfo) -> Option<Finding> {
     )
 }
 
-fn started(count: i64) -> Words {
-    let workflows = counted(usize::try_from(count).unwrap_or(0), "workflow");
-    Words::default().text(format!("It has started {workflows}."))
+fn started(info: &ScheduleInfo) -> Words {
+    let is_job = schedule_depends_on(info).is_some_and(|last| job_queue(&last.run_id).is_some());
+    let started = counted(
+        usize::try_from(info.action_count).unwrap_or(0),
+        if is_job { "job" } else { "workflow" },
+    );
+    Words::default().text(format!("It has started {started}."))
 }
 
 fn linked(execution: &WorkflowExecution) -> Words {
@@ -217,7 +221,7 @@ fn waits(info: &ScheduleInfo) -> Finding {
         None => say("Nothing is wrong."),
     };
     Finding::new(Condition::Waiting, Reason::ScheduleWaits, sentence.strong())
-        .know(Level::Info, started(info.action_count))
+        .know(Level::Info, started(info))
         .todo(say("Nothing.").strong())
 }
 

@@ -138,6 +138,13 @@ pub(super) fn workflow(id: &str, run_id: &str) -> Target {
     Target::Workflow(WorkflowExecution { workflow_id: id.to_owned(), run_id: run_id.to_owned() })
 }
 
+/// The name of a job queue, with its link.
+pub(super) fn job_queue_link(name: &str) -> Words {
+    Words::default()
+        .code(name)
+        .link(Target::Job(JobKey { queue: name.to_owned(), id: String::new() }))
+}
+
 /// "1 worker", "6 workers".
 pub(super) fn counted(count: usize, one: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };

@@ -183,12 +183,6 @@ impl Transaction<'_> {
         }
     }
 
-    pub(super) fn save(&mut self, job: &mut OpenJob) {
-        let locked_until = job.locked_until.take();
-        self.put(self.keys(job.queue).job(job.number), &job.stored);
-        job.locked_until = locked_until;
-    }
-
     /// Takes a job out of its line. The caller must put it into another one, or delete it.
     pub(super) fn take_out(&mut self, job: &mut OpenJob) -> Decided<()> {
         let (queue, state) = (job.queue, job.state());
@@ -226,8 +220,12 @@ impl Transaction<'_> {
         place: Key,
         side: Side,
     ) -> Decided<()> {
-        let position = self.next_position(job.queue);
         job.set_state(state);
+        if job.stored.is_withdrawn && job.finished_at.is_none() {
+            self.emit(job.queue, &job.event("removed", state));
+            return self.delete(job);
+        }
+        let position = self.next_position(job.queue);
         job.stored.place =
             place.signed(if side == Side::Front { -position } else { position }).done();
         self.put(job.stored.place.clone(), &job.entry());
@@ -317,6 +315,7 @@ impl Transaction<'_> {
         }
         let keys = self.keys(job.queue);
         self.remove(keys.job(job.number));
+        job.stored.large_keys(keys, job.number).for_each(|key| self.remove(key));
         if keys::number_in(&job.id).is_none() {
             self.remove(keys.id(&job.id));
         }

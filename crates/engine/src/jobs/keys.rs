@@ -174,7 +174,11 @@ impl Keys {
 
     /// By state, and the numbers of the child's queue and of the child: a `Child`.
     pub(super) fn children(self, job: u64) -> Key {
-        self.of(4).number(job)
+        self.all_children().number(job)
+    }
+
+    pub(super) fn all_children(self) -> Key {
+        self.of(4)
     }
 
     pub(super) fn children_in(self, job: u64, state: ChildState) -> Key {
@@ -218,6 +222,11 @@ impl Keys {
 
     pub(super) fn events_to(self, last: EventId) -> Bytes {
         self.events().signed(last.time).number(last.number).done()
+    }
+
+    /// The JSON of a large value of a job.
+    pub(super) fn large(self, job: u64, index: u8) -> Bytes {
+        self.of(13).number(job).bytes(&[index]).done()
     }
 
     /// `Metrics` with nothing but the minutes.

@@ -7,7 +7,7 @@
 //!
 //! - [`set`]: takes batches of operations, and says what to read, to write and to answer. [`waits`]: those that wait.
 //! - [`rows`]: the cache. [`keys`]: which rows there are. [`transaction`]: one operation on them.
-//! - [`job`]: a job, and its place in a line. [`operations`]: the rule of each operation.
+//! - [`job`]: a job, and its place in a line. [`large`]: its large values. [`operations`]: the rule of each operation.
 //! - [`request`]: jobs that workflows and schedules add. [`outbox`]: the messages to them.
 //! - [`read`]: the operations that need nothing but the store.
 //! - [`validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
@@ -16,6 +16,7 @@ mod class;
 mod execution_state;
 mod job;
 mod keys;
+mod large;
 mod operations;
 mod outbox;
 pub mod read;

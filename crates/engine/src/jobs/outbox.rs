@@ -1,9 +1,10 @@
 //! The messages of a set on their way. Each is a row until it is answered, so only those under way take memory.
 //!
-//! One that its receiver cannot take gives its place up, and has another turn after all others. So a workflow that cannot be read
-//! holds back no message to another one.
+//! One that its receiver cannot take gives its place up. Later, a pass over the old rows sends it again, in turn with new
+//! messages. So a workflow that cannot be read holds back no message to another one.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use uuid::Uuid;
 
@@ -13,63 +14,88 @@ use super::transaction::decode;
 use crate::formats::queue_set::OutboxEntry;
 use crate::machine::{Envelope, Kind, MessageAnswer};
 
-/// No further message is sent while so many are under way, or so many bytes.
-const UNDER_WAY_MAX: (usize, usize) = if cfg!(test) { (4, 4 << 20) } else { (256, 4 << 20) };
+/// No further message is sent while so many are under way, or so many bytes. After a crash, all of them may come again, and a
+/// workflow that has continued as new only recognises its last 64.
+const UNDER_WAY_MAX: (usize, usize) = if cfg!(test) { (4, 4 << 20) } else { (64, 4 << 20) };
 const AGAIN_AFTER_MS: i64 = 1000;
+/// The pause after a pass is also so many times as long as the pass.
+const PAUSE_FACTOR: i64 = 4;
 
 #[derive(Clone, Debug)]
 pub(super) struct Outbox {
-    /// The messages from this number on have not had their turn.
+    /// The messages from this number on have not had their first turn.
     next: u64,
     /// Whether there may be such messages.
     pub(super) has_more: bool,
+    resend: Resend,
+    /// Whether the last messages were new ones.
+    has_sent_new: bool,
     /// The size of each.
     under_way: BTreeMap<u64, usize>,
     /// Those whose rows must be removed.
     pub(super) answers: Vec<(u64, MessageAnswer)>,
-    /// When the messages that have failed get their next turn, in milliseconds since the epoch.
-    again_at: Option<i64>,
     /// It goes on when so many reads have ended.
     pub(super) needs_reads: u64,
+}
+
+/// For the messages that have failed. Times are in milliseconds since the epoch.
+#[derive(Clone, Debug, PartialEq)]
+enum Resend {
+    None,
+    At(i64),
+    Pass { rest: Range<u64>, began: i64, has_failed: bool },
 }
 
 impl Outbox {
     /// The store may have messages from before.
     pub(super) fn new() -> Self {
         let (under_way, answers) = Default::default();
-        Self { next: 0, has_more: true, under_way, answers, again_at: None, needs_reads: 0 }
+        Self {
+            next: 0,
+            has_more: true,
+            resend: Resend::None,
+            has_sent_new: false,
+            under_way,
+            answers,
+            needs_reads: 0,
+        }
     }
 
     /// Whether it knows that all messages are answered.
     pub(super) fn is_empty(&self) -> bool {
-        !self.has_more && self.under_way.is_empty() && self.again_at.is_none()
+        !self.has_more && self.under_way.is_empty() && self.resend == Resend::None
     }
 
     /// Whether it waits for nothing but the store.
     pub(super) fn has_work(&self) -> bool {
-        !self.answers.is_empty() || self.has_more && self.has_room()
+        !self.answers.is_empty() || self.can_send()
     }
 
-    fn has_room(&self) -> bool {
-        self.under_way.len() < UNDER_WAY_MAX.0
+    fn can_send(&self) -> bool {
+        (self.has_more || matches!(self.resend, Resend::Pass { .. }))
+            && self.under_way.len() < UNDER_WAY_MAX.0
             && self.under_way.values().sum::<usize>() < UNDER_WAY_MAX.1
     }
 
     /// When [`Self::wake`] has something to do.
     pub(super) fn next_wake(&self) -> Option<i64> {
-        self.again_at.filter(|_| !self.has_more)
+        if let Resend::At(at) = self.resend { Some(at) } else { None }
     }
 
     pub(super) fn wake(&mut self, now: i64) {
         if self.next_wake().is_some_and(|at| at <= now) {
-            (self.next, self.has_more, self.again_at) = (0, true, None);
+            self.resend = Resend::Pass { rest: 0..self.next, began: now, has_failed: false };
         }
     }
 
     /// The receiver could not take a message.
     pub(super) fn failed(&mut self, seq: u64, now: i64) {
         self.under_way.remove(&seq);
-        self.again_at.get_or_insert(now + AGAIN_AFTER_MS);
+        match &mut self.resend {
+            Resend::None => self.resend = Resend::At(now + AGAIN_AFTER_MS),
+            Resend::At(_) => {}
+            Resend::Pass { has_failed, .. } => *has_failed = true,
+        }
     }
 
     /// The row of a message is removed.
@@ -82,18 +108,40 @@ impl Outbox {
         &mut self,
         rows: &mut Rows,
         namespace_id: Uuid,
+        now: i64,
     ) -> Result<Vec<Envelope>, Missing> {
-        if !self.has_more || !self.has_room() {
+        if !self.can_send() {
             return Ok(Vec::new());
         }
-        let all = keys::outbox().range();
-        let count = UNDER_WAY_MAX.0 - self.under_way.len();
-        let found = rows.scan(keys::outbox().number(self.next).done()..all.end, count)?;
-        self.has_more = !found.is_empty();
+        let room = UNDER_WAY_MAX.0 - self.under_way.len();
+        let mut scan = |numbers: Range<u64>| {
+            let key = |number| keys::outbox().number(number).done();
+            let found = rows.scan(key(numbers.start)..key(numbers.end), room)?.into_iter();
+            Ok(Vec::from_iter(found.map(|(key, value)| (keys::number_at(&key, 1), value))))
+        };
+        let found = match &mut self.resend {
+            Resend::Pass { rest, began, has_failed } if self.has_sent_new || !self.has_more => {
+                let found = scan(rest.clone())?;
+                match found.last() {
+                    Some((last, _)) => rest.start = last + 1,
+                    None if *has_failed => {
+                        self.resend =
+                            Resend::At(now + AGAIN_AFTER_MS + PAUSE_FACTOR * (now - *began))
+                    }
+                    None => self.resend = Resend::None,
+                }
+                self.has_sent_new = false;
+                found
+            }
+            _ => {
+                let found = scan(self.next..u64::MAX)?;
+                self.next = found.last().map_or(self.next, |(last, _)| last + 1);
+                (self.has_more, self.has_sent_new) = (!found.is_empty(), true);
+                found
+            }
+        };
         let mut envelopes = Vec::new();
-        for (key, value) in found {
-            let seq = keys::number_at(&key, all.start.len());
-            self.next = seq + 1;
+        for (seq, value) in found {
             let size = value.len();
             // A row that cannot be read stays for a newer version.
             if !self.under_way.contains_key(&seq)

@@ -2,6 +2,7 @@
 //! list delays no worker.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -171,7 +172,14 @@ impl<'r> Reader<'r> {
         let delayed = |head: &QueueHead| {
             (head.counts.delayed > 0).then(|| Keys(head.number).line(JobState::Delayed).range())
         };
-        let lines = Vec::from_iter(heads.iter().filter_map(|(_, head)| delayed(head)));
+        // If no group has a turn while no job is active, the jobs wait for their groups and not for a worker.
+        let turns = |head: &QueueHead| {
+            (head.grouped > 0 && head.grouped == head.ready() && head.counts.active == 0)
+                .then(|| Keys(head.number).turns().range())
+        };
+        let lines = Vec::from_iter(
+            heads.iter().flat_map(|(_, head)| [delayed(head), turns(head)]).flatten(),
+        );
         let mut firsts =
             if lines.is_empty() { [].iter() } else { self.query(RowQuery::of(lines, 1))?.iter() };
         let describe = |(name, head): (String, QueueHead)| {
@@ -179,15 +187,18 @@ impl<'r> Reader<'r> {
             let due_at = delayed(&head).and_then(|line| {
                 Some(keys::signed_at(&firsts.next()?.first()?.0, line.start.len()))
             });
+            let is_held = turns(&head).is_some() && firsts.next().is_some_and(Vec::is_empty);
             api::Queue {
                 name,
+                exists: head.number != 0,
+                limited_ms: head.window.full_for(head.settings.rate_limit, self.now),
                 counts: Some(head.counts),
                 paused: head.paused,
                 settings: Some(head.settings),
                 window_count: shown_count(head.window.count, window_ms),
                 window_ms,
                 schedulers: head.schedulers,
-                waiting_since: head.waiting_since,
+                waiting_since: if is_held { head.next_group } else { head.waiting_since },
                 due_at,
                 completed_total: head.completed_total,
                 failed_total: head.failed_total,
@@ -218,7 +229,7 @@ impl<'r> Reader<'r> {
         let range = list.id.as_ref().map_or(all, |id| keys::just(&keys.groups().text(id).done()));
         let page = self.page(range, Paging { limit: LIMIT.1, cursor, ..Paging::default() })?;
         let group = |(key, value): &(Bytes, Bytes)| {
-            let StoredGroup { waiting, active, limits, paused, window, .. } =
+            let StoredGroup { waiting, active, limits, paused, window, place, .. } =
                 decode(value.clone())?;
             let (id, window_ms) = (text(&key[id_at..]), until(window.end, self.now));
             Ok(api::Group {
@@ -227,6 +238,8 @@ impl<'r> Reader<'r> {
                 active,
                 limits,
                 paused,
+                limited_ms: window.full_for(limits.and_then(|limits| limits.rate_limit), self.now),
+                is_at_concurrency: waiting > 0 && !paused && place.is_empty(),
                 window_count: shown_count(window.count, window_ms),
                 window_ms,
             })
@@ -261,26 +274,48 @@ impl<'r> Reader<'r> {
                 break;
             }
         }
-        let mut jobs = Vec::new();
-        for (number, values) in chunks
+        let rows = chunks.iter().flat_map(|(chunk, values)| {
+            chunk.iter().map(move |number| (*number, values.get(&keys.job(*number)).copied()))
+        });
+        let mut jobs = self.filled_in(keys, rows)?;
+        let values = chunks
             .iter()
-            .flat_map(|(chunk, values)| chunk.iter().map(move |number| (*number, values)))
-        {
-            let value = |key| values.get(&key).copied().cloned();
-            let mut job = value(keys.job(number))
-                .map(decode::<StoredJob>)
-                .transpose()?
-                .map(|stored| stored.job);
-            let lock = value(keys.lock(number))
-                .map(decode::<LineEntry>)
-                .transpose()?
-                .and_then(|entry| entry.lock);
-            if let (Some(job), Some(lock)) = (&mut job, lock) {
+            .flat_map(|(chunk, values)| chunk.iter().map(move |number| (*number, values)));
+        for (job, (number, values)) in jobs.iter_mut().zip(values) {
+            let entry =
+                values.get(&keys.lock(number)).map(|&value| decode::<LineEntry>(value.clone()));
+            if let (Some(job), Some(lock)) = (job, entry.transpose()?.and_then(|entry| entry.lock))
+            {
                 show_lock(job, &lock);
             }
-            jobs.push(job);
         }
         Ok(jobs)
+    }
+
+    /// The jobs in these rows, which come with their numbers. They have their large values, and are fewer if they are large.
+    fn filled_in(
+        &mut self,
+        keys: Keys,
+        rows: impl Iterator<Item = (u64, Option<&'r Bytes>)>,
+    ) -> Read<Vec<Option<Job>>> {
+        let (mut all, mut size) = (Vec::new(), 0);
+        for (number, row) in rows {
+            let stored = row.cloned().map(decode::<StoredJob>).transpose()?;
+            size += row.map_or(0, Bytes::len) + stored.as_ref().map_or(0, StoredJob::large_size);
+            all.push(stored.map(|stored| (number, stored)));
+            if size >= JOBS_BYTES {
+                break;
+            }
+        }
+        let large = self.values(
+            all.iter().flatten().flat_map(|(number, stored)| stored.large_keys(keys, *number)),
+        )?;
+        let fill_in = |(number, mut stored): (u64, StoredJob)| {
+            let Ok(()) = stored
+                .fill_in::<Infallible>((keys, number), |key| Ok(large.get(&key).copied().cloned()));
+            stored.job
+        };
+        Ok(all.into_iter().map(|found| found.map(fill_in)).collect())
     }
 
     fn get(&mut self, keys: Keys, ids: &[String]) -> Read<Jobs> {
@@ -332,9 +367,15 @@ impl<'r> Reader<'r> {
         let paging =
             Paging { reverse: true, skip: 0, limit: SEARCHED, cursor: search.cursor.as_deref() };
         let Page { rows, mut cursor } = self.page(all, paging)?;
+        let jobs = self.filled_in(
+            keys,
+            rows.iter().map(|(key, value)| (keys::number_at(key, number_at), Some(value))),
+        )?;
+        if jobs.len() < rows.len() {
+            cursor = rows[..jobs.len()].last().map(|(key, _)| cursor_at(key));
+        }
         let mut found = Vec::new();
-        for (key, value) in rows {
-            let job = decode::<StoredJob>(value.clone())?.job;
+        for ((key, _), job) in rows.iter().zip(jobs.into_iter().flatten()) {
             let texts =
                 [&*job.id, &job.name, job.data.as_ref().map_or("", |data| &data.text), job.error()];
             let may_have_state = [0, job.state].contains(&search.state)

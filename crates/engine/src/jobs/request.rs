@@ -4,8 +4,10 @@
 //! none.
 
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Batch, Json, Keep, NewJob, Operation, Outcome, Remove, outcome};
-use proto::temporal::api::common::v1::Payload;
+use proto::steadfast::jobs::v1::{
+    Batch, JobKey, Json, Keep, NewJob, Operation, Outcome, Remove, outcome,
+};
+use proto::temporal::api::common::v1::{Payload, Payloads};
 
 use super::refusal::Refusal;
 use super::{set_of, validate};
@@ -20,24 +22,38 @@ pub const OWN_SESSION: &str = "own:";
 /// # Errors
 /// The answer to a request that is not valid.
 pub fn batch(request: JobRequest, limits: &Limits) -> Result<Batch, MessageAnswer> {
-    let refused = |refusal: Refusal| MessageAnswer::JobRefused(refusal.to_string());
-    let (number, kind) = match request.withdraws {
-        false => (1, Kind::Add(new_job(&request).map_err(refused)?)),
-        true => (2, Kind::Remove(Remove { id: request.job.id.clone(), keep_children: false })),
-    };
+    let operation = operation(&request, limits)
+        .map_err(|refusal| MessageAnswer::JobRefused(refusal.to_string()))?;
     let JobRequest { requester, job, .. } = request;
-    let operation = Operation { queue: job.queue, number, is_repeat: false, kind: Some(kind) };
-    validate(&operation, set_of(&operation.queue), limits).map_err(refused)?;
     Ok(Batch {
+        confirmed: operation.number - 1,
         operations: vec![operation],
         session: format!(
             "{OWN_SESSION}server {} {} {}",
             requester.run_id, requester.number, job.id
         ),
-        confirmed: number - 1,
         now: None,
         requester: Some(Box::new(requester)),
     })
+}
+
+/// Checks the job that a schedule would add.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn check(queue: &str, input: Option<Payloads>, limits: &Limits) -> Result<(), Refusal> {
+    let job = JobKey { queue: queue.to_owned(), id: "any".to_owned() };
+    operation(&JobRequest { job, input, ..JobRequest::default() }, limits).map(drop)
+}
+
+fn operation(request: &JobRequest, limits: &Limits) -> Result<Operation, Refusal> {
+    let (number, kind) = match request.withdraws {
+        false => (1, Kind::Add(new_job(request)?)),
+        true => (2, Kind::Remove(Remove { id: request.job.id.clone(), keep_children: false })),
+    };
+    let operation =
+        Operation { queue: request.job.queue.clone(), number, is_repeat: false, kind: Some(kind) };
+    validate(&operation, set_of(&operation.queue), limits).map(|()| operation)
 }
 
 /// The answer to a request for a queue, whose batch had these outcomes.

@@ -54,6 +54,8 @@ struct Slot {
     value: Option<Bytes>,
     /// The commit that writes it. 0 if the store has it.
     commit: u64,
+    /// The last transaction that has set it.
+    set_by: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -62,6 +64,8 @@ pub(super) struct Rows {
     /// Ranges in which there is no row besides those in `slots`: the end of each, by its start. They do not touch.
     complete: BTreeMap<Bytes, Bytes>,
     bytes: usize,
+    /// The number of the present transaction, and each row as it was before that.
+    transaction: u64,
     undo: Vec<(Bytes, Option<Slot>)>,
     unwritten: Vec<Bytes>,
     /// The keys of each commit that is not known to be durable.
@@ -125,14 +129,20 @@ impl Rows {
     /// `None` removes the row.
     pub(super) fn set(&mut self, key: Bytes, value: Option<Bytes>) {
         self.uses += 1;
-        let before = self.replace(key.clone(), Some(Slot { value, commit: UNWRITTEN }));
-        self.undo.push((key, before));
+        self.transaction += u64::from(self.undo.is_empty());
+        let before = self.replace(
+            key.clone(),
+            Some(Slot { value, commit: UNWRITTEN, set_by: self.transaction }),
+        );
+        if before.as_ref().is_none_or(|slot| slot.set_by != self.transaction) {
+            self.undo.push((key, before));
+        }
     }
 
     /// Notes a row that follows from another one, so that nobody has to read it.
     pub(super) fn know(&mut self, key: Bytes, value: Option<Bytes>) {
         if !self.slots.contains_key(&key) {
-            self.replace(key, Some(Slot { value, commit: 0 }));
+            self.replace(key, Some(Slot { value, commit: 0, set_by: 0 }));
         }
     }
 

@@ -256,7 +256,7 @@ impl State {
             self.write_events(&mut round);
         }
         if self.can_advance_outbox() {
-            match self.outbox.send(&mut self.rows, self.namespace_id) {
+            match self.outbox.send(&mut self.rows, self.namespace_id, millis(round.now.time)) {
                 Ok(messages) => round.advanced.messages = messages,
                 Err(Missing) => self.outbox.needs_reads = self.reads_begun + 1,
             }

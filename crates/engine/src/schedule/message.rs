@@ -5,6 +5,7 @@ use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 use super::advance;
 use super::record::{ChangeKind, Closed, Paused, Refused, Started};
 use super::step::Step;
+use crate::machine::failure::server_failure;
 use crate::machine::{ActionClosed, ExecutionState, MessageAnswer};
 
 /// How many bytes of a failure's message the notes of a pause quote.
@@ -21,6 +22,18 @@ pub(super) fn answered(step: &mut Step<'_>, seq: u64, answer: MessageAnswer) {
         match answer {
             MessageAnswer::Started(run_id) => started(step, queued.number, run_id),
             MessageAnswer::AlreadyExists(()) => refused(step, queued.number, true),
+            // It counts as a failed action, so that people hear of it.
+            MessageAnswer::JobRefused(why) => {
+                let task_queue = step.state.action().and_then(|action| action.task_queue.clone());
+                let failed = ActionClosed {
+                    number: queued.number,
+                    first_execution_run_id: task_queue.unwrap_or_default().name,
+                    status: Status::Failed.into(),
+                    result: None,
+                    failure: Some(server_failure(&why, true)),
+                };
+                closed(step, failed);
+            }
             _ => refused(step, queued.number, false),
         }
     }

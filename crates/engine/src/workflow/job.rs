@@ -1,7 +1,7 @@
 //! Activities on a task queue `jobs://QUEUE` (docs/jobs-and-workflows.md). Each attempt is a job in that queue. A message adds
 //! the job in place of an offer, and the queue's news take the place of a worker's reports.
 
-use proto::steadfast::jobs::v1::{JobKey, Requester};
+use proto::steadfast::jobs::v1::JobKey;
 use proto::temporal::api::failure::v1::Failure;
 
 use super::input::ActivityCompleted;
@@ -16,8 +16,7 @@ use super::worker::{
 use crate::ids::EventId;
 use crate::machine::failure::{SERVER_IDENTITY, server_failure};
 use crate::machine::{
-    ActivityFailed, ActivityTarget, Envelope, JobNews, JobNewsKind, JobRequest, MessageAnswer,
-    job_queue, task_queue_of,
+    ActivityFailed, ActivityTarget, JobNews, JobNewsKind, MessageAnswer, job_queue, task_queue_of,
 };
 use crate::rejection::Rejection;
 
@@ -29,13 +28,15 @@ pub(super) fn withdraw_unwanted(step: &mut Step<'_>) {
     ids.into_iter().for_each(|id| withdraw(step, id));
 }
 
-/// Adds the job for the ready attempt of an activity, unless the attempt has one.
-pub(super) fn request(step: &mut Step<'_>, id: EventId) {
-    if step.state.jobs.get(&id).is_some_and(|job| !is_awaited(step.state, job)) {
-        withdraw(step, id);
-    }
-    if !step.state.jobs.contains(&id) {
-        step.change(ChangeKind::JobRequested(id));
+impl Step<'_> {
+    /// Adds the job for the ready attempt of an activity, unless the attempt has one.
+    pub(super) fn request_job(&mut self, id: EventId) {
+        if self.state.jobs.get(&id).is_some_and(|job| !is_awaited(self.state, job)) {
+            withdraw(self, id);
+        }
+        if !self.state.jobs.contains(&id) {
+            self.change(ChangeKind::JobRequested(id));
+        }
     }
 }
 
@@ -61,24 +62,6 @@ fn is_awaited(state: &State, job: &RequestedJob) -> bool {
 fn is_canceled(state: &State, job: &RequestedJob) -> bool {
     let activity = state.activities.get(&job.scheduled_event_id);
     activity.is_some_and(|activity| activity.cancel_requested_event_id != 0)
-}
-
-/// The message that adds a job, or withdraws it.
-pub(super) fn message(state: &State, seq: u64, job: &RequestedJob, withdraws: bool) -> Envelope {
-    let activity = state.activities.get(&job.scheduled_event_id).filter(|_| !withdraws);
-    let request = JobRequest {
-        requester: Requester {
-            workflow_id: state.workflow_id.to_string(),
-            run_id: state.run_id.to_string(),
-            number: job.scheduled_event_id,
-            schedule_id: None,
-        },
-        job: state.job_key(job),
-        withdraws,
-        name: activity.map(|activity| activity.type_name().to_owned()).unwrap_or_default(),
-        input: activity.and_then(|activity| activity.scheduled.input.clone()),
-    };
-    request.into_envelope(seq, state.namespace_id)
 }
 
 /// The queue has answered the message that adds the job of an activity.
@@ -151,7 +134,7 @@ impl State {
     }
 
     /// Whether the attempts of this activity are jobs.
-    pub(super) fn runs_as_job(&self, id: EventId) -> bool {
+    pub(crate) fn runs_as_job(&self, id: EventId) -> bool {
         self.activities.get(&id).is_some_and(|it| job_queue(it.task_queue()).is_some())
     }
 }

@@ -2,6 +2,7 @@
 
 mod completion;
 
+use proto::steadfast::jobs::v1::Requester;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::{
     ContinueAsNewVersioningBehavior as ContinuedBehavior, ParentClosePolicy,
@@ -12,15 +13,16 @@ use proto::temporal::api::workflowservice::v1::{
 };
 use uuid::Uuid;
 
+use super::priority;
 use super::state::State;
+use super::state::job::RequestedJob;
 use super::state::outbox::OutboxEntry;
 use super::state::versioning::inherited;
-use super::{job, priority};
 use crate::ids::EventId;
 use crate::machine::failure::SERVER_IDENTITY;
 use crate::machine::{
-    ActionClosed, ChildAwaits, ChildClosed, Envelope, Kind, Message, RequestCancelExternal, Sender,
-    SignalExternal, StartChild, ToChild,
+    ActionClosed, ChildAwaits, ChildClosed, Envelope, JobRequest, Kind, Message,
+    RequestCancelExternal, Sender, SignalExternal, StartChild, ToChild,
 };
 use crate::nexus::callback::message_to;
 
@@ -45,8 +47,8 @@ pub(crate) fn message(state: &State, seq: u64, entry: &OutboxEntry) -> Option<En
         OutboxEntry::ChildAwaits => child_awaits(state, seq),
         OutboxEntry::ActionClosed => action_closed(state, seq),
         OutboxEntry::Callback(index) => callback(state, seq, *index),
-        OutboxEntry::AddJob(id) => Some(job::message(state, seq, state.jobs.get(id)?, false)),
-        OutboxEntry::WithdrawJob(withdrawn) => Some(job::message(state, seq, withdrawn, true)),
+        OutboxEntry::AddJob(id) => Some(job_request(state, seq, state.jobs.get(id)?, false)),
+        OutboxEntry::WithdrawJob(withdrawn) => Some(job_request(state, seq, withdrawn, true)),
     }
 }
 
@@ -226,6 +228,24 @@ fn child_awaits(state: &State, seq: u64) -> Option<Envelope> {
         },
     });
     to_parent(state, seq, true, message)
+}
+
+/// The message that adds a job, or withdraws it.
+fn job_request(state: &State, seq: u64, job: &RequestedJob, withdraws: bool) -> Envelope {
+    let activity = state.activities.get(&job.scheduled_event_id).filter(|_| !withdraws);
+    let request = JobRequest {
+        requester: Requester {
+            workflow_id: state.workflow_id.to_string(),
+            run_id: state.run_id.to_string(),
+            number: job.scheduled_event_id,
+            schedule_id: None,
+        },
+        job: state.job_key(job),
+        withdraws,
+        name: activity.map(|activity| activity.type_name().to_owned()).unwrap_or_default(),
+        input: activity.and_then(|activity| activity.scheduled.input.clone()),
+    };
+    request.into_envelope(seq, state.namespace_id)
 }
 
 fn callback(state: &State, seq: u64, index: u64) -> Option<Envelope> {

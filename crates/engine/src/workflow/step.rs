@@ -16,7 +16,7 @@ use super::state::activity::Activity;
 use super::state::marks::Marks;
 use super::state::{Core, State, Volatile};
 use super::transition::NewRun;
-use super::{job, priority, withdraw};
+use super::{priority, withdraw};
 use crate::Env;
 use crate::ids::{EventId, Now};
 use crate::machine::{ActivityTaskOffer, Effect, Priority, Reply, UpdateNews};
@@ -236,7 +236,7 @@ impl<'a> Step<'a> {
         let offer = activity_offer(self.state, scheduled_event_id, activity);
         self.state.activities.update(&scheduled_event_id, |activity| activity.offered = true);
         if self.state.runs_as_job(scheduled_event_id) {
-            job::request(self, scheduled_event_id);
+            self.request_job(scheduled_event_id);
         } else {
             self.effects.push(Effect::OfferActivityTask(offer));
         }

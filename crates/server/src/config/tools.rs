@@ -15,6 +15,7 @@ Examples:
   steadfast why order-1                           a workflow
   steadfast why order-1 --activity-id 5           one of its activities
   steadfast why --schedule-id nightly             a schedule
+  steadfast why --job-queue emails --job-id 7     a job, or without its id the queue
   steadfast why order-1 -n billing --address steadfast.internal:7233")]
     Why(Box<Why>),
     /// Show and change how much of a server each namespace and each caller may use.
@@ -121,7 +122,7 @@ fn hide_unless_for_alerts(flag: clap::Arg) -> clap::Arg {
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Why {
     /// The workflow.
-    #[arg(required_unless_present_any = ["activity_id", "schedule_id", "job_queue"])]
+    #[arg(required_unless_present_any = ["activity_id", "schedule_id", "job_queue", "job_id"])]
     pub workflow_id: Option<String>,
 
     /// Temporal's command line has this flag before the workflow id.

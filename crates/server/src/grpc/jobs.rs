@@ -77,6 +77,10 @@ async fn carry_out(
 ) -> Answer {
     let mut batch = batch.unwrap_or_default();
     check(&batch, allowed)?;
+    // With another time, a worker could run delayed jobs, or move a scheduler far into the future.
+    if batch.now.is_some() && !metadata.principal.may(Access::Write, Target::Namespace(namespace)) {
+        return Err(WireError::invalid("a client with a fake clock needs the role write"));
+    }
     if batch.session.starts_with(OWN_SESSION) {
         batch.session = format!("{OWN_SESSION}{:?}{}", metadata.principal.name, batch.session);
     }

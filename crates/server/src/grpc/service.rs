@@ -198,6 +198,17 @@ impl Frontend {
         (namespace, result.map(wire::unframe))
     }
 
+    /// As [`Self::invoke`], for a call of the server itself to its own service.
+    pub(super) async fn invoke_own(
+        self: &Arc<Self>,
+        method: &str,
+        message: Bytes,
+    ) -> Result<Bytes, WireError> {
+        self.invoke(super::STEADFAST_SERVICE, method, Metadata::of(Caller::Program), message)
+            .await
+            .1
+    }
+
     /// Answers a call that another node has admitted, and that its metrics and quotas have counted.
     pub(crate) async fn answer_forwarded(self: &Arc<Self>, call: ForwardedCall) -> ForwardedAnswer {
         let (mut metadata, service, name) = (call.metadata(), &call.service, &call.method);

@@ -28,7 +28,7 @@ pub(crate) fn kind(code: i32) -> Kind {
         Failure::NOT_FOUND => (
             "NOT_FOUND",
             "It is not there.",
-            "Check the address. Closed workflows are deleted after the retention of their namespace.",
+            "Check the address. Closed workflows are deleted after the retention of their namespace, and jobs as their options say.",
         ),
         Failure::ALREADY_EXISTS => (
             "ALREADY_EXISTS",

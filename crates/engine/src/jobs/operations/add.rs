@@ -59,13 +59,12 @@ impl Transaction<'_> {
         let queue = self.queue_or_new(queue)?;
         let number = self.next_number(queue);
         let id = new.id.clone().unwrap_or_else(|| number.to_string());
+        if self.batch.requester.is_some() {
+            self.make_room(queue, &id)?;
+        }
         if new.id.is_some()
             && let Some(mut existing) = self.find(queue, &id)?
         {
-            // Its requester would wait for ever.
-            if self.batch.requester.is_some() {
-                return Err(Refusal::invalid(format!("the queue has a job {id} already")).into());
-            }
             if let Some(parent) = &new.parent {
                 self.adopt(&mut existing, parent)?;
                 self.save(&mut existing);
@@ -86,6 +85,16 @@ impl Transaction<'_> {
         self[queue].is_awaited |= job.requester.is_some();
         self.insert(job, new)?;
         Ok(Added::As(id))
+    }
+
+    /// A job of another requester must not stand for a new one, whose requester would then wait for ever. One that has ended
+    /// gives way, so that a schedule can repeat a time.
+    fn make_room(&mut self, queue: Queue, id: &str) -> Decided<()> {
+        match self.find(queue, id)?.filter(|job| job.requester != self.batch.requester) {
+            Some(job) if job.finished_at.is_some() && job.requester.is_some() => self.discard(job),
+            Some(_) => Err(Refusal::invalid(format!("the queue has a job {id} already")).into()),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn next_number(&mut self, queue: Queue) -> u64 {

@@ -4,10 +4,8 @@ use proto::steadfast::jobs::v1::{
     ChangeData, ChangeDelay, ChangePriority, Event, JobState, Progress, Retry,
 };
 
-use super::tell::payloads_of;
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::transaction::{Decided, Transaction, job_event};
-use crate::machine::JobNewsKind;
 
 impl Transaction<'_> {
     pub(super) fn promote(&mut self, id: &str) -> Decided<()> {
@@ -44,12 +42,8 @@ impl Transaction<'_> {
     pub(super) fn progress(&mut self, progress: &Progress) -> Decided<()> {
         let mut job = self.job(&progress.id)?;
         job.progress.clone_from(&progress.progress);
+        self.tell_progress(&mut job)?;
         self.save(&mut job);
-        if job.lock.is_some() {
-            self.tell_requester(&job, || {
-                JobNewsKind::Progress(payloads_of(job.progress.as_ref()))
-            })?;
-        }
         self.emit(
             job.queue,
             &Event { data: job.progress.take(), ..job_event("progress", &job.id) },
@@ -72,7 +66,8 @@ impl Transaction<'_> {
 
     /// Lets a finished job wait again.
     pub(super) fn run_again(&mut self, job: &mut OpenJob, side: Side) -> Decided<()> {
-        (job.started_at, job.finished_at) = (None, None);
+        (job.started_at, job.finished_at, job.stored.is_withdrawn) = (None, None, false);
+        job.then_error = None;
         match job.state() {
             JobState::Completed => job.result = None,
             _ => job.error = None,

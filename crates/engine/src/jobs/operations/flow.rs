@@ -54,6 +54,9 @@ impl Transaction<'_> {
         child.parent = Some(wanted.clone());
         self[child.queue].is_awaited = true;
         let is_completed = child.state() == JobState::Completed;
+        if is_completed {
+            self.fill_in(child)?;
+        }
         self.move_child(
             child,
             &mut parent,

@@ -1,16 +1,19 @@
 //! `remove` and `removeChildren`.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
+use bytes::Bytes;
 use proto::steadfast::jobs::v1::{Child, ChildState, JobState, Remove};
 
 use crate::jobs::job::OpenJob;
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
-use crate::jobs::transaction::{Decided, Queue, Stop, Transaction, decode};
+use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, decode};
 
 /// A job by its queue and its number. Its removal may change others, so each is loaded when its turn comes.
 type Member = (Queue, u64);
+type Descendant = ((u32, u64), u64, Child);
 
 impl Transaction<'_> {
     /// Returns whether the job has existed.
@@ -40,8 +43,7 @@ impl Transaction<'_> {
         let Some(mut job) = job.filter(is_its) else { return Ok(()) };
         match self.remove_job(remove) {
             Err(Stop::Refused(Refusal::Locked(_))) => {
-                job.deferred_error =
-                    Some("its workflow or schedule no longer wants the job".to_owned());
+                job.stored.is_withdrawn = true;
                 self.save(&mut job);
                 Ok(())
             }
@@ -72,13 +74,16 @@ impl Transaction<'_> {
         let (mut all, mut level) = (Vec::new(), vec![root]);
         while !level.is_empty() {
             let children = self.each(&level, |this, parent| this.children_of(parent, state))?;
-            let children = self.each(children.into_iter().flatten(), |this, (parent, child)| {
-                // The child may have been removed, and another job may have its id now.
-                let job = this.find_in(&child.queue, &child.id)?;
-                Ok(job.filter(|job| {
-                    job.stored.link.is_some_and(|link| (link.queue, link.job) == parent)
-                }))
-            })?;
+            let children =
+                self.each(children.into_iter().flatten(), |this, (parent, number, child)| {
+                    let Some(queue) = this.queue(&child.queue)? else { return Ok(None) };
+                    let (keys, job) = (this.keys(queue), this.load(queue, number));
+                    let job = this.or_read_ahead(job, keys.job(number)..keys.jobs().range().end)?;
+                    // The child may have been removed with its queue, and another job may have its number now.
+                    Ok(job.filter(|job| {
+                        job.stored.link.is_some_and(|link| (link.queue, link.job) == parent)
+                    }))
+                })?;
             level.clear();
             for job in children.into_iter().flatten() {
                 if seen.insert((self[job.queue].number, job.number)) && wanted(self, &job)? {
@@ -90,22 +95,33 @@ impl Transaction<'_> {
         Ok(all)
     }
 
-    /// Each with the numbers of the parent.
+    /// Each read begins the operation again. So a read for each level would take minutes for a long chain of jobs.
+    fn or_read_ahead<T>(&mut self, found: Decided<T>, next: Range<Bytes>) -> Decided<T> {
+        if let Err(Stop::Missing) = found {
+            self.rows.scan(next, PAGE)?;
+        }
+        found
+    }
+
+    /// Each with the numbers of the parent, and its own.
     fn children_of(
         &mut self,
         parent: &OpenJob,
         state: Option<ChildState>,
-    ) -> Decided<Vec<((u32, u64), Child)>> {
+    ) -> Decided<Vec<Descendant>> {
         let (keys, mut children) = (self.keys(parent.queue), Vec::new());
         let prefix = state
             .map_or(keys.children(parent.number), |state| keys.children_in(parent.number, state));
         let mut rest = prefix.range();
         while parent.children.is_some() {
-            let rows = self.rows.scan(rest.clone(), 10_000)?;
+            let rows = self.rows.scan(rest.clone(), 10_000).map_err(Stop::from);
+            let rows =
+                self.or_read_ahead(rows, rest.end.clone()..keys.all_children().range().end)?;
             let Some((last, _)) = rows.last() else { break };
             rest.start = keys::after(last);
-            for (_, value) in rows {
-                children.push(((keys.0, parent.number), decode(value)?));
+            for (key, value) in rows {
+                let number = keys::number_at(&key, key.len().saturating_sub(8));
+                children.push(((keys.0, parent.number), number, decode(value)?));
             }
         }
         Ok(children)

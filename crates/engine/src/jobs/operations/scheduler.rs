@@ -77,7 +77,27 @@ impl Transaction<'_> {
         let mut scheduler =
             Scheduler { count: before.as_ref().map_or(1, |before| before.count), ..wanted.clone() };
         let options = scheduler.next_options.as_mut().map(std::mem::take);
+        scheduler.previous_at = before.as_ref().and_then(|before| before.previous_at);
+        let same_pattern = |before: &&Scheduler| {
+            wanted.pattern.is_some()
+                && (&before.pattern, &before.time_zone) == (&wanted.pattern, &wanted.time_zone)
+        };
+        // A program upserts at each start. Near a time of the pattern, that must neither repeat the time nor skip it.
+        let kept = before.as_ref().filter(same_pattern).and_then(|before| {
+            let is_late =
+                wanted.next_at.is_some_and(|at| at <= now && Some(at) == before.previous_at);
+            before.next_at.filter(|at| is_late || *at <= now)
+        });
+        if let Some(at) = kept.filter(|_| !has_removed)
+            && let Some(running) =
+                self.find(queue, &job_id(&scheduler, at))?.filter(|job| job.lock.is_some())
+        {
+            // Its worker is about to add the next job.
+            self.put_scheduler(queue, scheduler, at);
+            return Ok(Scheduled { id: Some(running.stored.job.id), delay_ms: 0 });
+        }
         let at = match (wanted.every_ms, last) {
+            _ if has_removed && kept.is_some() => kept,
             // An upsert at each start of a program must not shift the times.
             (Some(_), Some(last)) if has_removed => Some(last),
             (Some(_), last) => next_time(wanted, last, now)?,
@@ -153,7 +173,7 @@ impl Transaction<'_> {
             return Ok(Scheduled::default());
         }
         self.take_scheduler(queue, &scheduler.id)?;
-        scheduler.count += 1;
+        (scheduler.count, scheduler.previous_at) = (scheduler.count + 1, scheduler.next_at);
         self.schedule(queue, scheduler, (at, at), options)
     }
 
@@ -172,7 +192,7 @@ impl Transaction<'_> {
     fn schedule(
         &mut self,
         queue: Queue,
-        mut scheduler: Scheduler,
+        scheduler: Scheduler,
         (at, due): (i64, i64),
         options: Option<Json>,
     ) -> Decided<Scheduled> {
@@ -183,12 +203,16 @@ impl Transaction<'_> {
         let mut job = self.new_job(queue, (number, id.clone()), &new);
         job.scheduler_id = Some(scheduler.id.clone());
         self.insert(job, &new)?;
+        self.put_scheduler(queue, scheduler, at);
+        Ok(Scheduled { id: Some(id), delay_ms })
+    }
+
+    fn put_scheduler(&mut self, queue: Queue, mut scheduler: Scheduler, at: i64) {
         scheduler.next_at = Some(at);
         let keys = self.keys(queue);
         self.put_text(keys.scheduler_times().signed(at).text(&scheduler.id).done(), &scheduler.id);
         self.put(keys.scheduler(&scheduler.id), &scheduler);
         self[queue].schedulers += 1;
-        Ok(Scheduled { id: Some(id), delay_ms })
     }
 
     /// Removes the rows of a scheduler, and returns it.

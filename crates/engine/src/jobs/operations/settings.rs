@@ -60,7 +60,7 @@ impl Transaction<'_> {
     /// Returns whether it has ended a window.
     pub(super) fn hold_back(&mut self, hold: &HoldBack) -> Decided<bool> {
         let (queue, now) = (self.queue_or_new(&self.operation.queue)?, self.time.now);
-        let window = Window { count: u64::MAX, end: later(now, hold.duration_ms) };
+        let window = Window { count: u64::MAX, end: later(now, hold.duration_ms), max: None };
         let mut before = Window::default();
         match &hold.group {
             None => before = std::mem::replace(&mut self[queue].window, window),

@@ -2,6 +2,7 @@
 //!
 //! Jobs without a priority go first, then those with one, and then the groups take turns.
 
+use prost::Message as _;
 use proto::steadfast::jobs::v1::{Job, JobState, Limits, RateLimit, Take, Taken};
 
 use super::report::End;
@@ -13,7 +14,7 @@ use crate::machine::JobNewsKind;
 
 const LOCK_MS: u64 = 30_000;
 const STALLED_MAX: u32 = 1;
-/// One operation takes no further job when it has so many bytes of data.
+/// One operation takes no further job when it has so many bytes.
 const TAKEN_BYTES: usize = 2 << 20;
 /// If the rows of the next group must be read, those of so many groups are.
 const GROUPS_AHEAD: usize = 32;
@@ -25,12 +26,18 @@ impl Window {
             .then_some(self.end)
     }
 
+    /// For how many milliseconds it is full. A reader only knows a worker's own limit from the window.
+    pub(in crate::jobs) fn full_for(self, limit: Option<RateLimit>, now: i64) -> u64 {
+        let limit = limit.or(self.max.map(|max| RateLimit { max, duration_ms: 0 }));
+        self.full_until(limit, now).map_or(0, |end| until(end, now))
+    }
+
     fn add(&mut self, limit: Option<RateLimit>, now: i64) {
         let Some(limit) = limit else { return };
         if self.end <= now {
-            *self = Self { count: 0, end: later(now, limit.duration_ms) };
+            *self = Self { end: later(now, limit.duration_ms), ..Self::default() };
         }
-        self.count = self.count.saturating_add(1);
+        (self.count, self.max) = (self.count.saturating_add(1), Some(limit.max));
     }
 }
 
@@ -54,11 +61,11 @@ impl Transaction<'_> {
             at_latest(&mut self.again_at, at);
             return Ok(taken);
         }
-        let (mut size, mut steps) = (0, 0);
-        while taken.jobs.len() < take.count.max(1) as usize && size < TAKEN_BYTES {
+        let (mut jobs, mut size, mut steps) = (Vec::new(), 0, 0);
+        while jobs.len() < take.count.max(1) as usize && size < TAKEN_BYTES {
             let head = &self[queue];
             if let Some(end) = head.window.full_until(rate_limit, now) {
-                taken.limited_ms = if taken.jobs.is_empty() { until(end, now) } else { 0 };
+                taken.limited_ms = if jobs.is_empty() { until(end, now) } else { 0 };
                 at_latest(&mut self.again_at, end);
                 break;
             }
@@ -79,10 +86,15 @@ impl Transaction<'_> {
             if job.deferred_error.is_none() {
                 self[queue].window.add(rate_limit, now);
             }
-            size += job.data.as_ref().map_or(0, |data| data.text.len());
-            taken.jobs.push(self.start(job, take)?);
+            size += job.stored.job.encoded_len() + job.stored.large_size();
+            jobs.push(self.start(job, take)?);
         }
+        taken.jobs = self.each(jobs, Self::for_worker)?;
         Ok(taken)
+    }
+
+    fn for_worker(&mut self, mut job: OpenJob) -> Decided<Job> {
+        self.fill_in(&mut job).map(|()| job.stored.job)
     }
 
     /// The jobs that this operation has got when the server had it for the first time.
@@ -97,7 +109,9 @@ impl Transaction<'_> {
         let mut own = self.active(queue)?;
         own.retain(|entry| !session.is_empty() && is_own(entry));
         own.sort_by_key(|entry| entry.lock.as_ref().map(|lock| lock.position));
-        self.each(own, |this, entry| Ok(this.load_entry(queue, &entry)?.stored.job))
+        self.each(own, |this, entry| {
+            this.load_entry(queue, &entry).and_then(|job| this.for_worker(job))
+        })
     }
 
     /// Does what has become due. Nobody does that earlier, because it only matters to workers.
@@ -218,7 +232,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    fn start(&mut self, mut job: OpenJob, take: &Take) -> Decided<Job> {
+    fn start(&mut self, mut job: OpenJob, take: &Take) -> Decided<OpenJob> {
         let (queue, now) = (job.queue, self.time.now);
         let lock_ms = if take.lock_ms == 0 { LOCK_MS } else { take.lock_ms };
         let lock = Lock {
@@ -238,6 +252,6 @@ impl Transaction<'_> {
         self.emit(queue, &job.event("active", JobState::Waiting));
         self.tell_requester(&job, || JobNewsKind::Started(()))?;
         self.follow_up(&job)?;
-        Ok(job.stored.job)
+        Ok(job)
     }
 }

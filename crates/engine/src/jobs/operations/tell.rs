@@ -24,6 +24,9 @@ use crate::machine::{
     ActionClosed, JobNews, JobNewsKind, Message, MessageAnswer, json_payloads, task_queue_of,
 };
 
+/// Workers may report their progress for each item, and each heartbeat is a record of the workflow.
+const PROGRESS_EVERY_MS: i64 = 1000;
+
 /// What the workflow of a `then` gets.
 #[derive(Serialize)]
 struct Argument<'j> {
@@ -35,7 +38,7 @@ struct Argument<'j> {
     error: Option<&'j str>,
 }
 
-pub(super) fn payloads_of(json: Option<&Json>) -> Payloads {
+fn payloads_of(json: Option<&Json>) -> Payloads {
     json.map(|json| json_payloads(json.text.clone())).unwrap_or_default()
 }
 
@@ -71,11 +74,23 @@ impl Transaction<'_> {
         self.post(job, requester.clone(), |_| message)
     }
 
+    /// The caller saves the job.
+    pub(super) fn tell_progress(&mut self, job: &mut OpenJob) -> Decided<()> {
+        let is_due = self.time.now >= job.stored.progress_told_at + PROGRESS_EVERY_MS;
+        if !is_due || job.requester.is_none() || job.lock.is_none() {
+            return Ok(());
+        }
+        job.stored.progress_told_at = self.time.now;
+        self.tell_requester(job, || JobNewsKind::Progress(payloads_of(job.progress.as_ref())))
+    }
+
     /// A job has completed, or has failed for good.
     pub(super) fn tell_end(&mut self, job: &OpenJob, end: &End<'_>) -> Decided<()> {
         let is_completed = end.state == JobState::Completed;
         self.tell_requester(job, || match is_completed {
             true => JobNewsKind::Completed(payloads_of(job.result.as_ref())),
+            // A schedule must not pause because of a job that it has canceled.
+            false if job.stored.is_withdrawn => JobNewsKind::Removed(()),
             false => JobNewsKind::Failed(failure_of(job, end)),
         })?;
         let Some(then) = job.then.as_deref().filter(|then| is_completed || then.also_on_failure)
@@ -117,23 +132,25 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Removes a message that is answered. If a workflow has refused it, the queue's events and the job's log say so.
+    /// Removes a message that is answered. If a workflow has refused it, the job and an event say so.
     pub(in crate::jobs) fn answered(&mut self, seq: u64, answer: &MessageAnswer) -> Decided<()> {
         let key = keys::outbox().number(seq).done();
         let why = match answer {
             MessageAnswer::Taken(()) | MessageAnswer::Started(_) => None,
             MessageAnswer::AlreadyExists(()) => Some("a workflow with this id runs already"),
             MessageAnswer::NotFound(()) => Some("no workflow with this id runs"),
-            _ => Some("it has reached one of its limits"),
+            MessageAnswer::SignalLimit(()) => Some("it takes no more signals"),
+            _ => Some("it has refused the request"),
         };
         if let Some(why) = why
-            && let Some(OutboxEntry { job, to, .. }) = self.get(&key)?
-            && to.run_id.is_empty()
+            && let Some(OutboxEntry { job, to, message }) = self.get(&key)?
+            && !matches!(message.kind, Some(Message::JobNews(_) | Message::ActionClosed(_)))
             && let Some(queue) = self.queue(&job.queue)?
         {
             let error = format!("the workflow {} was not told: {why}", to.workflow_id);
             if let Some(mut job) = self.find(queue, &job.id)? {
-                self.append_line(&mut job, &error, u64::MAX);
+                job.then_error = Some(error.clone());
+                self.save(&mut job);
             }
             self.emit(queue, &Event { error: Some(error), ..job_event("then-refused", &job.id) });
         }

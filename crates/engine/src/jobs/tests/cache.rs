@@ -68,7 +68,10 @@ impl Work {
                 "addMany",
                 json!({"jobs": Vec::from_iter((0..self.below(12)).map(|_| self.job()))}),
             ),
-            10..15 => ("complete", json!({"id": id, "token": "t", "result": 1})),
+            10..15 => (
+                "complete",
+                json!({"id": id, "token": "t", "result": "x".repeat(self.below(300) as usize)}),
+            ),
             15..17 => ("fail", json!({"id": id, "token": "t", "error": "no"})),
             17 => ("postpone", json!({"id": id, "token": "t", "delayMs": 500})),
             18 => ("release", json!({"id": id, "token": "t"})),
@@ -79,6 +82,9 @@ impl Work {
             ),
             31 => ("remove", json!({"id": id})),
             32 => ("retry", json!({"id": id})),
+            33 if self.below(2) == 0 => {
+                ("changeData", json!({"id": id, "data": "x".repeat(self.below(300) as usize)}))
+            }
             33 => ("changePriority", json!({"id": id, "priority": self.below(3)})),
             34 => ("log", json!({"id": id, "line": "l", "keep": 2})),
             35 => ("clean", json!({"state": STATES[self.below(7) as usize], "limit": 2})),

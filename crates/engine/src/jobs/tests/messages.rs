@@ -83,17 +83,52 @@ fn a_repeated_request_adds_no_job_even_if_the_first_one_is_gone() {
 
 #[test]
 fn a_withdrawn_job_ends_its_attempt_and_gets_no_further_one() {
+    for report in [
+        r#"q fail {"id": "runs"}"#,
+        r#"q fail {"id": "runs", "noRetry": true}"#,
+        r#"q postpone {"id": "runs", "delayMs": 9}"#,
+        r#"q release {"id": "runs"}"#,
+    ] {
+        let mut world = World::new();
+        for id in ["runs", "waits"] {
+            world.request(asked(id, &["1", r#"{"attempts": 5}"#]));
+        }
+        world.call(TAKE);
+        for id in ["runs", "waits"] {
+            world.request(withdrawal(id));
+        }
+        assert_eq!(world.count("active"), 1);
+        world.call(report);
+        assert_eq!(["waiting", "delayed", "active"].map(|state| world.count(state)), [0; 3]);
+        assert_eq!(world.hear(), ["runs started", "waits removed", "runs removed"], "{report}");
+    }
+}
+
+#[test]
+fn a_requester_hears_of_progress_once_a_second() {
     let mut world = World::new();
-    for id in ["runs", "waits"] {
-        world.request(asked(id, &["1", r#"{"attempts": 5}"#]));
-    }
+    world.request(asked("a", &[]));
     world.call(TAKE);
-    for id in ["runs", "waits"] {
-        world.request(withdrawal(id));
+    for _ in 0..15 {
+        world.call(r#"q progress {"id": "a", "progress": 1}"#);
+        world.pass(100);
     }
-    world.call(r#"q fail {"id": "runs", "token": "t"}"#);
-    assert_eq!(world.call(TAKE)["jobs"], serde_json::json!([]));
-    assert_eq!(world.hear(), ["runs started", "waits removed", "runs failed"]);
+    assert_eq!(world.hear(), ["a started", "a progress", "a progress"]);
+}
+
+#[test]
+fn a_schedule_can_repeat_a_time_whose_job_has_failed() {
+    let mut world = World::new();
+    for number in 1..=3 {
+        let mut action = asked("night", &[]);
+        (action.requester.schedule_id, action.requester.number) = (Some("s".to_owned()), number);
+        world.request(action);
+        if number == 1 {
+            world.call(TAKE);
+            world.call(r#"q fail {"id": "night"}"#);
+        }
+    }
+    assert_eq!(world.call(TAKE)["jobs"][0]["requester"]["number"], 2);
 }
 
 #[test]
@@ -130,7 +165,7 @@ fn a_request_with_bad_arguments_says_what_is_wrong() {
 }
 
 #[test]
-fn the_log_of_a_job_says_that_its_workflow_was_not_told() {
+fn a_job_says_that_its_workflow_was_not_told() {
     let mut world = World::new();
     world.call(r#"q add {"then": {"workflowId": "w", "signal": "done"}}"#);
     world.call(TAKE);
@@ -142,7 +177,7 @@ fn the_log_of_a_job_says_that_its_workflow_was_not_told() {
     world.set.message_answered(sent.seq, MessageAnswer::NotFound(()));
     world.settle();
     assert_eq!(
-        world.call(r#"q logs {"id": "1"}"#)["lines"][0],
+        world.call(r#"q get {"ids": ["1"]}"#)["jobs"][0]["thenError"],
         "the workflow w was not told: no workflow with this id runs"
     );
     assert!(world.sent.is_empty());

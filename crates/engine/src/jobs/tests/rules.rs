@@ -116,3 +116,91 @@ fn the_server_advances_a_scheduler_and_leaves_out_times_that_have_passed() {
     }
     assert_eq!(hours, [1, 2, 7]);
 }
+
+#[test]
+fn jobs_of_a_paused_group_wait_for_no_worker() {
+    let mut world = World::new();
+    add_to_groups(&mut world, "a1");
+    assert!(world.call("q describe")["waitingSince"].is_number());
+    world.call(r#"q configureGroup {"id": "a", "paused": true}"#);
+    assert!(world.call("q describe")["waitingSince"].is_null());
+}
+
+/// BullMQ computes the next time itself, and its upsert may arrive at any point of a tick.
+#[test]
+fn an_upsert_near_a_tick_neither_repeats_it_nor_skips_it() {
+    for (arrives, is_computed_before) in
+        [(0, false), (0, true), (1, false), (1, true), (2, false), (2, true)]
+    {
+        let mut world = World::new();
+        let (first, second) = (world.now_ms() + 1000, world.now_ms() + 2000);
+        let upsert = |at| {
+            format!(
+                r#"q upsertScheduler {{"id": "s", "pattern": "p", "job": {{}}, "nextAt": {at}, "nextOptions": {{}}}}"#
+            )
+        };
+        let take = r#"q take {"token": "t"}"#.to_owned();
+        let advance = format!(
+            r#"q advanceScheduler {{"id": "s", "jobId": "repeat:s:{first}", "nextAt": {second}}}"#
+        );
+        let mut calls = vec![take.clone(), advance];
+        calls.insert(arrives, upsert(if is_computed_before { first } else { second }));
+        world.call(&upsert(first));
+        world.pass(1000);
+        let mut outcomes = Vec::from_iter(calls.iter().map(|call| world.call(call)));
+        assert!(outcomes.iter().all(|outcome| outcome.get("code").is_none()), "{outcomes:?}");
+        world.pass(1000);
+        outcomes.extend([world.call(&take), world.call(&take)]);
+        let ran = Vec::from_iter(outcomes.iter().filter(|it| it["jobs"][0].is_object()).map(ids));
+        assert_eq!(ran, [first, second].map(|at| format!("repeat:s:{at}")), "{calls:?}");
+    }
+}
+
+#[test]
+fn a_small_change_of_a_large_job_writes_little() {
+    let mut world = World::new();
+    let large = "x".repeat(100_000);
+    world.call(&format!(
+        r#"q add {{"data": "{large}", "options": "{large}", "waitsForChildren": true}}"#
+    ));
+    let before = world.stored.clone();
+    world.call(r#"q add {"parent": {"queue": "q", "id": "1"}}"#);
+    world.call(r#"q log {"id": "1", "line": "l"}"#);
+    let changed = world.stored.iter().filter(|(key, value)| before.get(*key) != Some(value));
+    assert!(changed.map(|(_, value)| value.len()).sum::<usize>() < 1000);
+    assert_eq!(world.call(r#"q get {"ids": ["1"]}"#)["jobs"][0]["data"], large);
+    assert_eq!(ids(&world.call(r#"q search {"text": "xxx"}"#)), "1");
+}
+
+#[test]
+fn an_answer_has_few_large_jobs() {
+    let mut world = World::new();
+    for _ in 0..6 {
+        let id = world.call("q add")["id"].take();
+        world.call(&format!(r#"q progress {{"id": {id}, "progress": "{}"}}"#, "x".repeat(1 << 20)));
+    }
+    let again = format!(r#"q get {{"ids": {:?}}}"#, ["1"; 50]);
+    for (call, expected) in [
+        (&*again, "1 1 1 1"),
+        ("q search", "6 5 4 3"),
+        (r#"q take {"token": "t", "count": 6}"#, "1 2"),
+    ] {
+        assert_eq!(ids(&world.call(call)), expected);
+    }
+}
+
+#[test]
+fn the_removal_of_a_chain_needs_no_read_for_each_level() {
+    let mut world = World::new();
+    let link = |level: usize| serde_json::json!({"id": format!("j{level}"), "parent": {"queue": "q", "id": format!("j{}", level - 1)}});
+    world.call(r#"q add {"id": "j0"}"#);
+    world.call(&format!(
+        "q addMany {}",
+        serde_json::json!({"jobs": Vec::from_iter((1..100).map(link))})
+    ));
+    world.crash();
+    world.reads = 0;
+    world.call(r#"q remove {"id": "j0"}"#);
+    assert_eq!(world.call("q describe")["counts"]["waiting"], 0);
+    assert!(world.reads < 50, "{}", world.reads);
+}

@@ -35,6 +35,8 @@ pub(super) struct World {
     answers: BTreeMap<Ticket, Vec<Outcome>>,
     /// The messages that have left, and that no test has taken.
     pub(super) sent: Vec<Envelope>,
+    /// How often the set has waited for rows.
+    pub(super) reads: usize,
     pub(super) gone: BTreeSet<Ticket>,
     /// With it, the store is late at random.
     pub(super) delays: Option<Random>,
@@ -83,6 +85,7 @@ impl World {
             found: None,
             answers: BTreeMap::new(),
             sent: Vec::new(),
+            reads: 0,
             gone: BTreeSet::new(),
             delays: None,
         }
@@ -91,6 +94,10 @@ impl World {
     /// How many commits the store has made.
     pub(super) fn commits(&self) -> u64 {
         self.durable
+    }
+
+    pub(super) fn now_ms(&self) -> i64 {
+        self.time.0 / 1_000_000
     }
 
     pub(super) fn submit(&mut self, batch: Batch) -> Ticket {
@@ -174,6 +181,7 @@ impl World {
                 }
             }
             if let Some(queries) = advanced.reads {
+                self.reads += 1;
                 assert!(
                     self.found
                         .replace(queries.iter().map(|query| find(&self.stored, query)).collect())

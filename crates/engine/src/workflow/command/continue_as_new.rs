@@ -7,6 +7,7 @@ use proto::temporal::api::history::v1::WorkflowExecutionContinuedAsNewEventAttri
 
 use super::{BadCommand, Context, check_blob, refuse_unhandled, size};
 use crate::machine::activity_options::normal_queue;
+use crate::machine::job_queue;
 use crate::time::{duration, is_negative, wire};
 use crate::workflow::chain;
 use crate::workflow::open;
@@ -92,6 +93,9 @@ fn check(
         return bad(format!(
             "error validating {command} TaskQueue: taskQueue length exceeds limit. WorkflowType={workflow_type} TaskQueue=name:\"{queue}\""
         ));
+    }
+    if job_queue(&queue).is_some() {
+        return bad(format!("a workflow cannot continue on the job queue {queue}"));
     }
     let which = format!("WorkflowType={workflow_type} TaskQueue=name:\"{queue}\"");
     for (field, value) in [

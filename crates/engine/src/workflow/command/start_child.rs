@@ -12,6 +12,7 @@ use super::schedule_activity::check_priority;
 use super::{BadCommand, Context, check_blob, size};
 use crate::deployment::{normalised, validate_override_form};
 use crate::machine::activity_options::normal_queue;
+use crate::machine::job_queue;
 use crate::time::{duration, is_negative, wire};
 use crate::workflow::open::{self, shown_memo};
 use crate::workflow::step::{Extras, Step};
@@ -141,6 +142,10 @@ fn initiated(
         "" => step.state.core.start.task_queue.to_string(),
         name => name.to_owned(),
     };
+    if job_queue(&queue).is_some() {
+        let message = format!("a child cannot run on the job queue {queue}; use an activity");
+        return Err(BadCommand::new(Cause::BadStartChildExecutionAttributes, message));
+    }
     let execution_timeout = duration(a.workflow_execution_timeout.as_ref());
     let run_timeout =
         open::run_timeout(duration(a.workflow_run_timeout.as_ref()), execution_timeout);

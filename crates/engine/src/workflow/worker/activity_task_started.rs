@@ -32,7 +32,7 @@ pub(crate) fn start(step: &mut Step<'_>, claim: &StartActivityTask) -> Result<Re
         if *started.request_id != claim.request_id {
             return Err(Rejection::TaskGone);
         }
-    } else if activity.may_start() {
+    } else if activity.may_start() && !step.state.runs_as_job(id) {
         let offered = claim.directive.as_ref();
         match versioning::activity_task_for(step, claim.version.as_ref(), offered)? {
             versioning::Start::Now => {}

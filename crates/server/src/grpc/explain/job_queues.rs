@@ -14,7 +14,7 @@ use proto::Request as _;
 use proto::steadfast::api::v1::{Explanation, JobsResponse, Problem, ReadJobsRequest};
 
 use super::surroundings::Around;
-use crate::grpc::{Caller, Metadata, STEADFAST_SERVICE, WireError};
+use crate::grpc::WireError;
 
 /// How many jobs of one workflow are explained.
 const JOBS_MAX: usize = 4;
@@ -29,6 +29,13 @@ macro_rules! read {
     };
 }
 
+/// The fields are those of `Problems`.
+pub(super) struct JobProblems {
+    pub(super) problems: Vec<Problem>,
+    pub(super) is_complete: bool,
+    pub(super) changes_at: Option<Timestamp>,
+}
+
 fn operation(queue: &str, kind: Kind) -> Operation {
     Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() }
 }
@@ -37,14 +44,17 @@ impl Around<'_> {
     /// Explains a job, or its queue if `key` has no id.
     ///
     /// # Errors
-    /// NOT_FOUND if there is no such job, and errors of the store.
+    /// NOT_FOUND if there is no such job or queue, and errors of the store.
     pub(super) async fn job(
         self,
         key: &JobKey,
         server: &Surroundings,
     ) -> Result<Explanation, WireError> {
         let JobKey { queue: name, id } = key;
-        let described = read!(self, name, Kind::Describe(Nothing {}) => Queue);
+        let described: Queue = read!(self, name, Kind::Describe(Nothing {}) => Queue);
+        if !described.exists {
+            return Err(WireError::not_found(format!("there is no job queue {name}")));
+        }
         let queue = self.with_workers(described, server.now).await?;
         if id.is_empty() {
             return Ok(explain::job_queue(&queue, server));
@@ -73,8 +83,7 @@ impl Around<'_> {
         explained
     }
 
-    /// The queues without a worker, among the first `max` in which jobs have waited for long. Also returns when the answer may
-    /// change without a write.
+    /// The queues without a worker, among the `max` in which jobs have waited longest.
     ///
     /// # Errors
     /// Errors of the store.
@@ -82,29 +91,31 @@ impl Around<'_> {
         self,
         server: &Surroundings,
         max: usize,
-    ) -> Result<(Vec<Problem>, Option<Timestamp>), WireError> {
+    ) -> Result<JobProblems, WireError> {
         let queues = self.frontend.node.shards.all_job_queues(self.namespace, server.now).await?;
-        let (mut problems, mut changes, mut examined) = (Vec::new(), Vec::new(), 0);
-        for queue in queues.into_iter().filter(|queue| !queue.paused) {
-            let Some(neglected_at) =
-                jobs_wait_since(&queue).map(|since| since.after(NEGLECTED_AFTER))
-            else {
-                continue;
-            };
-            if neglected_at > server.now {
-                changes.push(neglected_at);
-            } else if examined < max {
-                examined += 1;
-                // Workers come and go without a write.
-                changes.push(server.now.after(NEGLECTED_AFTER));
-                let queue = self.with_workers(queue, server.now).await?;
-                problems.extend(problem::job_queue(
-                    &queue.described,
-                    &explain::job_queue(&queue, server),
-                ));
-            }
+        let neglected_at =
+            |queue: Queue| Some((jobs_wait_since(&queue)?.after(NEGLECTED_AFTER), queue));
+        let mut waiting = Vec::from_iter(
+            queues.into_iter().filter(|queue| !queue.paused).filter_map(neglected_at),
+        );
+        waiting.sort_by_key(|(at, _)| *at);
+        let later = waiting.split_off(waiting.partition_point(|(at, _)| *at <= server.now));
+        // Workers come and go without a write.
+        let again = (!waiting.is_empty()).then(|| server.now.after(NEGLECTED_AFTER));
+        let mut found = JobProblems {
+            problems: Vec::new(),
+            // Just after a start, no queue counts as one without a worker.
+            is_complete: waiting.is_empty() || waiting.len() <= max && !server.has_just_started(),
+            changes_at: again.into_iter().chain(later.first().map(|(at, _)| *at)).min(),
+        };
+        for (_, queue) in waiting.into_iter().take(max) {
+            let queue = self.with_workers(queue, server.now).await?;
+            found.is_complete &= queue.workers.is_some();
+            found
+                .problems
+                .extend(problem::job_queue(&queue.described, &explain::job_queue(&queue, server)));
         }
-        Ok((problems, changes.into_iter().min()))
+        Ok(found)
     }
 
     async fn with_workers(self, described: Queue, now: Timestamp) -> Result<JobQueue, WireError> {
@@ -132,11 +143,8 @@ impl Around<'_> {
         };
         let request =
             ReadJobsRequest { namespace: self.namespace.name.to_string(), batch: Some(batch) };
-        let (method, request) = (ReadJobsRequest::METHOD, request.encode_to_vec().into());
-        let (_, reply) = self
-            .frontend
-            .invoke(STEADFAST_SERVICE, method, Metadata::of(Caller::Program), request)
-            .await;
+        let reply =
+            self.frontend.invoke_own(ReadJobsRequest::METHOD, request.encode_to_vec().into()).await;
         let outcome::Kind::Clients(found) =
             JobsResponse::decode(reply.ok()?).ok()?.outcomes.pop()?.kind?
         else {

@@ -18,6 +18,7 @@ use store::{Column, Comparison, Filter, OrderBy, SearchAttributeType, Value};
 use tonic::Code;
 use uuid::Uuid;
 
+use super::job_queues::JobProblems;
 use super::surroundings::{Around, Inquiry};
 use crate::grpc::{Caller, Frontend, Metadata, WireError};
 use crate::matching::Survey;
@@ -188,14 +189,12 @@ impl Around<'_> {
             ProblemKind::TimedOut => new_failures(WorkflowExecutionStatus::TimedOut).await,
             ProblemKind::Schedules => self.schedules(server, max, schedules).await,
             ProblemKind::JobQueues => {
-                let (found, changes_at) = self.job_problems(server, max).await?;
-                let listed = found
-                    .into_iter()
-                    .map(|problem| Listed { workflow_type: String::new(), problem });
-                // Just after a start, no queue counts as one without a worker.
+                let JobProblems { problems, is_complete, changes_at } =
+                    self.job_problems(server, max).await?;
+                let listed = |problem| Listed { workflow_type: String::new(), problem };
                 Ok(Problems {
-                    listed: listed.collect(),
-                    is_complete: changes_at.is_none() || !server.has_just_started(),
+                    listed: problems.into_iter().map(listed).collect(),
+                    is_complete,
                     changes_at,
                 })
             }

@@ -63,7 +63,11 @@ pub(crate) fn check_action(
     let longest = format!("{}{TIME_APPENDED}", start.workflow_id);
     validate::workflow_id(&longest, limits)?;
     validate::workflow_type(start.workflow_type.as_ref(), limits)?;
-    validate::task_queue(start.task_queue.as_ref(), limits)?;
+    let (task_queue, _) = validate::task_queue(start.task_queue.as_ref(), limits)?;
+    if let Some(queue) = proto::job_queue(task_queue) {
+        engine::jobs::request::check(queue, start.input.clone(), limits)
+            .map_err(|refusal| WireError::invalid(format!("the job cannot be added: {refusal}")))?;
+    }
     if let Some(queue) = &mut start.task_queue
         && queue.kind() == TaskQueueKind::Unspecified
     {

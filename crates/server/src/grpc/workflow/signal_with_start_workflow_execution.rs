@@ -52,6 +52,7 @@ fn check(
     }
     validate::counted_length("workflow type name", name, limits)?;
     validate::task_queue(request.task_queue.as_ref(), limits)?;
+    validate::no_job_queue(request.task_queue.as_ref())?;
     validate::counted_length("Request ID", &request.request_id, limits)?;
     timeouts(
         request.workflow_execution_timeout.as_ref(),

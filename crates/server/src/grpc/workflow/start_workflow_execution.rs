@@ -22,7 +22,6 @@ pub(crate) async fn handle(
     Call { frontend, mut request, namespace, metadata }: Call<api::StartWorkflowExecutionRequest>,
 ) -> Result<Reply<api::StartWorkflowExecutionResponse>, WireError> {
     check(&mut request, &namespace, &frontend.limits, frontend.node.clock.now())?;
-    validate::no_job_queue(request.task_queue.as_ref())?;
     frontend.authorize_callbacks(&metadata, &namespace, &request.completion_callbacks)?;
     let workflow_id = request.workflow_id.clone();
     let attaches = request.on_conflict_options.is_some_and(|options| options.attach_request_id);
@@ -79,6 +78,7 @@ pub(crate) fn check(
     validate::first_task_delay(&request.cron_schedule, delay, now.0)?;
     validate::workflow_type(request.workflow_type.as_ref(), limits)?;
     validate::task_queue(request.task_queue.as_ref(), limits)?;
+    validate::no_job_queue(request.task_queue.as_ref())?;
     timeouts(
         request.workflow_execution_timeout.as_ref(),
         request.workflow_run_timeout.as_ref(),

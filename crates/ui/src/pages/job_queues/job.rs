@@ -50,16 +50,18 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let (look, room, path) =
         (look_of_job(&job), Room::new(DATA_BYTES), job_address(&view, &name, &id));
     let main = html! {
-        p.soft { a href=(queue_address(&view)) { (name::shown(&name, 200)) } }
-        h1 { (name::shown(&job.name, 200)) " " span.id.soft { (name::id(&id, 300)) } " " (copy(&id, "job id")) }
+        p.crumb { a href=(view.link(["job-queues"])) { "Job queues" } " / " a href=(queue_address(&view)) { (name::shown(&name, 200)) } }
         div.flow id="job" data-live {
-            p { (st(&look, look.word)) }
-            @if let Some(explained) = &explained { (why(&view, explained, &[], Runbook::for_reason(explained.reason()))) }
-            p.row {
-                @if job.state() == JobState::Failed { (Change::Retry.link(&view, Some(&id))) }
-                @if job.state() == JobState::Delayed { (Change::Promote.link(&view, Some(&id))) }
-                @if job.state() != JobState::Active { (Change::Remove.link(&view, Some(&id))) }
+            div.row {
+                h1 { (name::shown(&job.name, 200)) " " span.id.soft { "job " (name::id(&id, 300)) } " " (copy(&id, "job id")) }
+                " " (st(&look, look.word))
+                span.row.end {
+                    @if job.state() == JobState::Failed { (Change::Retry.link(&view, Some(&id))) }
+                    @if job.state() == JobState::Delayed { (Change::Promote.link(&view, Some(&id))) }
+                    @if job.state() != JobState::Active { (Change::Remove.link(&view, Some(&id))) }
+                }
             }
+            @if let Some(explained) = &explained { (why(&view, explained, &[], Runbook::for_reason(explained.reason()))) }
             (facts(&view, &job))
             @for (title, part) in parts { (payload::figures(title, &[part], &format!("{path}?download={title}"), &room)) }
             @if let Some(trace) = job.stack_traces.last() {
@@ -114,7 +116,9 @@ fn facts(view: &View, job: &Job) -> Markup {
             @if let Some(group) = &job.group { " to the group " (name::shown(group, 100)) }
             @if job.priority > 0 { ", with priority " (number(job.priority.into())) }
             ". "
-            @if let Some(then) = &job.then {
+            @if let Some(started) = job.started_at { "Its last attempt began " (view.when(moment(started))) ". " }
+            @if let Some(finished) = job.finished_at { "It ended " (view.when(moment(finished))) ". " }
+            @if let Some(then) = job.then.as_ref().filter(|_| job.then_error.is_none()) {
                 "When it has " (if then.also_on_failure { "ended" } else { "completed" }) ", the server "
                 (if then.signal.is_some() { "signals" } else { "starts" }) " the workflow "
                 a href=(workflow_address(view, &then.workflow_id, "")) { (name::id(&then.workflow_id, 300)) } ". "

@@ -9,7 +9,7 @@ use super::calls::read;
 use super::state::{count_of, neglected_since};
 use crate::api::Failure;
 use crate::component::count::since;
-use crate::component::{icon, name, none};
+use crate::component::{name, none};
 use crate::frame::{Page, Place};
 use crate::values::Values;
 use crate::view::View;
@@ -24,7 +24,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             (none("No job queues yet", html! { "A queue exists as soon as BullMQ or a script adds a job to it." }))
         } @else {
             table.cards {
-                thead { tr { th { "Queue" } th.r { "Waiting" } th.r { "Active" } th.r { "Delayed" } th.r { "Failed" } th.r { "Completed" } } }
+                thead { tr { th { "Queue" } th.r { "Waiting" } th.r { "Active" } th.r { "Delayed" } th.r { "Parents" } th.r { "Failed" } th.r { "Completed" } } }
                 tbody id="rows" data-live { @for queue in &queues { (row(&view, queue)) } }
             }
         }
@@ -37,21 +37,23 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
 
 fn row(view: &View, queue: &Queue) -> Markup {
     let count = |state| count_of(queue, state);
-    let waiting =
-        count(JobState::Waiting) + count(JobState::Prioritized) + count(JobState::WaitingChildren);
+    let waiting = count(JobState::Waiting) + count(JobState::Prioritized);
     html! {
         tr {
             td.all {
                 a href=(view.link(["job-queues", &queue.name])) { b { (name::shown(&queue.name, 200)) } } " "
                 @if queue.paused {
                     span.soft { "paused" }
+                } @else if queue.limited_ms > 0 {
+                    span.soft { "at its rate limit" }
                 } @else if let Some(neglected) = neglected_since(view, queue) {
-                    span.st.is-warn { (icon("s-stuck")) "no job taken for " (since(view, neglected)) }
+                    span.c.is-warn { "no job taken for " (since(view, neglected)) }
                 }
             }
             td.r data-l="waiting" { (number(waiting)) }
             td.r data-l="active" { (number(count(JobState::Active))) }
             td.r data-l="delayed" { (number(count(JobState::Delayed))) }
+            td.r data-l="parents" { (number(count(JobState::WaitingChildren))) }
             td.r data-l="failed" { @if count(JobState::Failed) > 0 { b.c.is-bad { (number(count(JobState::Failed))) } } @else { "0" } }
             td.r data-l="completed" { (number(count(JobState::Completed))) }
         }

@@ -68,7 +68,7 @@ pub(super) fn moment(millis: i64) -> Timestamp {
 
 /// Since when jobs wait in vain, if that is long.
 pub(super) fn neglected_since(view: &View, queue: &Queue) -> Option<Timestamp> {
-    let since = queue.waiting_since.into_iter().chain(queue.due_at).min().map(moment);
+    let since = queue.waiting_since.or(queue.due_at).map(moment);
     since.filter(|since| view.now.duration_since(*since) > NEGLECTED)
 }
 

@@ -16,6 +16,7 @@ use super::month::{Month, first_day};
 use super::runs::{Run, Runs, job_queue_of};
 use super::{State, describe, spec, started};
 use crate::api::Failure;
+use crate::component::chart::Mark;
 use crate::component::condition::Conditions;
 use crate::component::form::Typed;
 use crate::component::workflows_address;
@@ -291,7 +292,12 @@ async fn last_runs(view: &View, runs: &Runs, missed: &[Timestamp]) -> Markup {
                 @for (due, run) in rows {
                     tr {
                         @if let Some(run) = run {
-                            td.nw { a href=(workflow_address(view, &run.workflow_id, &run.run_id)) { (view.when(due)) } }
+                            // The queue removes a job of a schedule when it has completed.
+                            @if proto::job_queue(&run.run_id).is_some() && run.mark() == Mark::Ran {
+                                td.nw { (view.when(due)) }
+                            } @else {
+                                td.nw { a href=(workflow_address(view, &run.workflow_id, &run.run_id)) { (view.when(due)) } }
+                            }
                             td { (condition::shown(conditions.of(&run.run_id, run.status.as_str_name()))) }
                             td.r { (run_time(view, run)) }
                         } @else {

@@ -1,5 +1,6 @@
 //! The search box: takes any id, the beginning of one, or a filter.
 
+use proto::steadfast::api::v1::ExplainExecutionRequest;
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
 
 use crate::component::workflow_address;
@@ -17,13 +18,14 @@ pub(super) async fn find(view: &View, text: &str) -> String {
     if text.is_empty() {
         return workflows;
     }
-    let (workflow, run, activity, schedule) = tokio::join!(
+    let (workflow, run, activity, schedule, job_queue) = tokio::join!(
         workflow(view, text),
         run(view, text),
         activity(view, text),
-        schedule(view, text)
+        schedule(view, text),
+        job_queue(view, text)
     );
-    if let Some(found) = workflow.or(run).or(activity).or(schedule) {
+    if let Some(found) = workflow.or(run).or(activity).or(schedule).or(job_queue) {
         return found;
     }
     let query = match looks_like_filter(text) {
@@ -58,6 +60,12 @@ async fn run(view: &View, id: &str) -> Option<String> {
 async fn activity(view: &View, id: &str) -> Option<String> {
     activities::describe(view, id, "", false).await?;
     Some(view.link(["activities", id]))
+}
+
+async fn job_queue(view: &View, name: &str) -> Option<String> {
+    view.explain(ExplainExecutionRequest { job_queue: name.to_owned(), ..Default::default() })
+        .await?;
+    Some(view.link(["job-queues", name]))
 }
 
 async fn schedule(view: &View, id: &str) -> Option<String> {
