@@ -6,7 +6,7 @@ const { STATES, stateOf } = require('./getters');
 const { WorkerBackend } = require('./worker');
 
 /** `addBulk` sends so many jobs with one call, unless they have so many characters. Larger calls would delay other callers. */
-const BULK = { count: 250, length: 256 << 10 };
+const BULK = { count: 100, length: 256 << 10 };
 const SETTINGS = { concurrency: 'concurrency', max: 'rateLimit', duration: 'rateLimit', 'opts.maxLenEvents': 'eventsMax' };
 
 const PARENT_ERRORS = [-5, -7];

@@ -7,8 +7,8 @@ use bytes::Bytes;
 
 use super::keys;
 
-/// Above this size, all rows leave that the store has.
-const CACHE_BYTES: usize = if cfg!(test) { 16 << 10 } else { 4 << 20 };
+/// Above this size, all rows leave that the store has. To free them takes about a millisecond.
+const CACHE_BYTES: usize = if cfg!(test) { 16 << 10 } else { 1 << 20 };
 /// The memory of a row besides its key and its value.
 const ROW_BYTES: usize = 160;
 /// A scan ends with the row that reaches this size.

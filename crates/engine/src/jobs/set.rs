@@ -27,7 +27,7 @@ use crate::machine::{Envelope, MessageAnswer};
 use crate::time::Timestamp;
 
 /// After so many uses of rows, the set begins no further operation in this round. They take about a millisecond.
-const ROUND_USES: usize = if cfg!(test) { 64 } else { 2_000 };
+const ROUND_USES: usize = if cfg!(test) { 64 } else { 1_000 };
 /// While so many changes wait for the disk, the set makes no further ones.
 const PENDING_MAX: usize = 1_500;
 const WAIT_MAX_MS: u64 = 60_000;
