@@ -510,6 +510,12 @@ tests:
         values: '0+100x30'
     promql_expr_test:
       - expr: count by (namespace) (ALERTS{alertname="SteadfastJobsWait", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastJobsFail", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastJobsWait", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{ labels: '{namespace="bad"}', value: 1 }]
       - expr: count by (namespace) (ALERTS{alertname="SteadfastJobsFail", alertstate="firing"})

@@ -455,6 +455,7 @@ def test_prometheus_has_data_for_the_dashboard_and_the_rules(server, tmp_path):
         end_attempts_in_each_way(server.client)
         fail_workflow_tasks(server.client)
         start_and_skip_an_action(server.client)
+        request("POST", "/jobs/v1/default/mail/add", address=server.http_address)
 
     with prometheus(server, tmp_path) as prom:
         # All of this happens before the first scrape, and must still fire the alerts.

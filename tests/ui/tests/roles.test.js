@@ -25,7 +25,9 @@ await s.schedule('nightly', { interval: [{ interval: { seconds: 86_400 } }] }, {
 await s.service.startBatchOperation({ namespace: shop, jobId: 'batch', reason: SECRET, visibilityQuery: "WorkflowId = 'none'", cancellationOperation: {} });
 await s.service.createWorkerDeployment({ namespace: shop, deploymentName: 'release', requestId: randomUUID() });
 const { endpoint } = await s.operator.createNexusEndpoint({ spec: { name: 'payments', target: { worker: { namespace: shop, taskQueue: 'q' } } } });
-await fetch(`${server.http}/jobs/v1/${shop}/mail/add`, { method: 'POST', body: `{"name": "${SECRET}"}`, headers: { authorization: `Bearer ${ADMIN_KEY}` } });
+const AS_ADMIN = { authorization: `Bearer ${ADMIN_KEY}` };
+const addJob = (namespace, name) => fetch(`${server.http}/jobs/v1/${namespace}/mail/add`, { method: 'POST', body: JSON.stringify({ name }), headers: AS_ADMIN });
+await addJob(shop, SECRET);
 await server.user('spare', `${shop}:read`);
 
 /// The values of placeholders, by the part of the address before them.
@@ -48,7 +50,6 @@ const VALUES = {
 };
 const filled = (path) => Object.entries(VALUES).reduce((all, [from, to]) => all.replace(from, `${from.split('/')[0]}/${to}`), path);
 
-const AS_ADMIN = { authorization: `Bearer ${ADMIN_KEY}` };
 const { html } = await new Visitor(UI, AS_ADMIN).request('/access/pages');
 const ROUTES = [...html.matchAll(/<td>(GET|POST)<\/td><td><code>([^<]+)<\/code><\/td><td[^>]*>([^<]+)/g)]
   .map(([, method, path, needs]) => ({ method, path, needs, address: filled(path) }));
@@ -139,6 +140,7 @@ async function fullSpace() {
   await full.work(runActivity({ initialInterval: { nanos: 1_000_000 }, backoffCoefficient: 1 }));
   for (let attempt = 0; attempt < 5; attempt++) await full.workJob({ failure });
   await full.startActivity('waiting');
+  await addJob(namespace, 'welcome');
   await full.schedule('paused', { interval: [{ interval: { seconds: 86_400 } }] }, { state: { paused: true } });
   const build = { deploymentName: 'release', buildId: 'b1' };
   await full.start('done', { queue: 'versioned' });
