@@ -68,7 +68,7 @@ pub(super) fn trouble(activity: &Activity, around: &Surroundings) -> Option<Find
         .or_else(|| fails(activity, around))
 }
 
-/// The activity is as well or as badly off as its job.
+/// An activity that runs as a job has the explanation of that job.
 fn waits_for_job(activity: &Activity, around: &Surroundings) -> Option<Finding> {
     let job = activity.job.as_ref()?;
     let why = around

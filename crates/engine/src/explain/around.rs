@@ -153,6 +153,11 @@ impl Queue {
     }
 }
 
+/// The jobs of a queue that wait for a worker, with or without a priority.
+pub(super) fn ready_count(queue: &proto::steadfast::jobs::v1::Queue) -> u64 {
+    queue.counts.map_or(0, |counts| counts.waiting + counts.prioritized)
+}
+
 impl Surroundings {
     /// Whether workers may still be connecting again.
     pub fn has_just_started(&self) -> bool {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Reason};
 use proto::steadfast::jobs::v1::{Group, Job, JobState, Queue};
 
-use super::around::Surroundings;
+use super::around::{Surroundings, ready_count};
 use super::words::{Words, counted, job_queue_link, say};
 use super::{Finding, explanation, whole};
 use crate::time::Timestamp;
@@ -68,10 +68,6 @@ pub fn job_queue(queue: &JobQueue, around: &Surroundings) -> Explanation {
     };
     let found = whole::refuses_writes(around).or_else(|| hindrance(queue, around));
     explanation(vec![found.unwrap_or_else(waits)])
-}
-
-fn ready_count(queue: &Queue) -> u64 {
-    queue.counts.map_or(0, |counts| counts.waiting + counts.prioritized)
 }
 
 fn jobs(count: u64) -> String {
@@ -196,11 +192,7 @@ fn hindrance(
                 .since(since),
         )
     } else if queue.limited_ms > 0 {
-        Some(held(
-            named()
-                .text(" has reached its rate limit, for another ")
-                .span(Duration::from_millis(queue.limited_ms)),
-        ))
+        Some(at_rate_limit(named(), queue.limited_ms))
     } else {
         let max = settings.concurrency.filter(|max| active >= *max && since.is_some())?;
         Some(held(named().text(format!(" allows {} at a time, and has {active}", jobs(max)))))
@@ -217,17 +209,18 @@ fn held_in(group: &Group) -> Option<Finding> {
             finding.todo(say("Resume it").strong().text(" with ").code("configureGroup").text(".")),
         )
     } else if group.limited_ms > 0 {
-        Some(held(
-            named
-                .text(" has reached its rate limit, for another ")
-                .span(Duration::from_millis(group.limited_ms)),
-        ))
+        Some(at_rate_limit(named, group.limited_ms))
     } else {
         let at_limit = || {
             held(named.text(format!(" has {} active, and may have no more", jobs(group.active))))
         };
         group.is_at_concurrency.then(at_limit)
     }
+}
+
+fn at_rate_limit(named: Words, limited_ms: u64) -> Finding {
+    let rest = Duration::from_millis(limited_ms);
+    held(named.text(" has reached its rate limit, for another ").span(rest))
 }
 
 fn held(sentence: Words) -> Finding {

@@ -9,7 +9,7 @@ use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use uuid::Uuid;
 
-use super::around::Surroundings;
+use super::around::{Surroundings, ready_count};
 use super::words::{Target, Words, counted, job_queue_link, say};
 use crate::deployment::Version;
 use crate::matching::Presence;
@@ -401,7 +401,7 @@ pub fn schedule(schedule_id: &str, why: &Explanation) -> Option<Problem> {
 pub fn job_queue(queue: &Queue, why: &Explanation) -> Option<Problem> {
     let since = why.since.filter(|_| why.reason() == Reason::NoJobWorker)?;
     // Delayed jobs that are due do not count as waiting yet.
-    let count = queue.counts.map_or(0, |counts| counts.waiting + counts.prioritized).max(1);
+    let count = ready_count(queue).max(1);
     let waits = if count == 1 {
         "1 job is waiting.".to_owned()
     } else {

@@ -20,7 +20,7 @@ use crate::machine::{
 };
 use crate::rejection::Rejection;
 
-/// Makes the jobs fit the activities at the end of a step. So no rule about activities has to know of jobs.
+/// Runs at the end of each step, so the rules for timeouts, cancels and pauses need not withdraw jobs themselves.
 pub(super) fn withdraw_unwanted(step: &mut Step<'_>) {
     let ids = Vec::from_iter(step.state.jobs.iter().filter_map(|(id, job)| {
         (!is_awaited(step.state, job) || is_canceled(step.state, job)).then_some(*id)
@@ -78,7 +78,7 @@ pub(super) fn added(step: &mut Step<'_>, id: EventId, answer: MessageAnswer) {
 /// Records news about a job. A repeat finds the attempt started or the job forgotten, and changes nothing.
 ///
 /// # Errors
-/// None that the checks here leave possible.
+/// Those of a worker's report. The checks in this function rule them out.
 pub(super) fn hear(step: &mut Step<'_>, news: JobNews) -> Result<(), Rejection> {
     let id = news.scheduled_event_id;
     let job = step.state.jobs.get(&id).filter(|job| step.state.job_key(job).id == news.job_id);

@@ -89,7 +89,7 @@ impl Node {
             let counted = match self.count_namespace(namespace).await {
                 Ok(counted) => Some(Arc::new(counted)),
                 Err(error) => {
-                    tracing::debug!(namespace = %namespace.name, %error, "workflows are not counted");
+                    tracing::debug!(namespace = %namespace.name, %error, "workflows and jobs are not counted");
                     // Its age shows that it is old. Without it, alerts would end although nothing is better.
                     before.0.get(&namespace.id).cloned()
                 }

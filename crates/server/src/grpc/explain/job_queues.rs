@@ -70,7 +70,7 @@ impl Around<'_> {
         Ok(explain::job(&job, &queue, group.as_ref(), server))
     }
 
-    /// Explains the first of these jobs, by their ids. One that has just ended is missing.
+    /// Explains the first of these jobs, by their ids. A job that is gone or cannot be read is missing.
     pub(super) async fn jobs(
         self,
         keys: Vec<&JobKey>,
