@@ -230,6 +230,9 @@ async def test_the_disk_of_the_server_is_full(tmp_path):
         path = await s.begin("Order", "fine", {})
         # First large signals, then small ones, until there is no room for anything.
         for size in (100_000, 1000, 10):
+            if size == 10:
+                # A refused signal does not prove that the server's smaller probe has no room.
+                resource.prlimit(server.child.pid, resource.RLIMIT_FSIZE, (1, 1))
             with pytest.raises(grpc.RpcError):
                 while True:
                     RawClient(server.address)(
