@@ -171,6 +171,7 @@ async def test_a_due_job_without_a_worker_is_a_problem_until_one_comes():
     call(queue, "add")
     await take(queue)
     assert why(f"job-queues/{queue}/why") == f"1 job waits for a free worker of {queue}."
+    eventually(lambda: all(it.get("jobQueue") != queue for it in problems()), timeout=30, every=0.5)
 
 
 async def test_no_workflow_starts_on_a_job_queue():

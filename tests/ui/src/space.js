@@ -94,7 +94,7 @@ export async function space(name, attributes = {}) {
     },
 
     /// Takes the next activity and answers it.
-    async workJob(answer) {
+    async workActivity(answer) {
       const { taskToken } = await poll('pollActivityTaskQueue', { taskQueue: { name: 'exports' } });
       if (!taskToken?.length) throw new Error('no activity came');
       const request = { namespace, taskToken, identity };
@@ -102,7 +102,7 @@ export async function space(name, attributes = {}) {
       else if (answer.result !== undefined) await service.respondActivityTaskCompleted({ ...request, result: { payloads: [json(answer.result)] } });
     },
 
-    async jobStatus(activityId) {
+    async activityStatus(activityId) {
       const found = await service.describeActivityExecution({ namespace, activityId });
       return found.info.status;
     },
@@ -128,7 +128,7 @@ export const startChild = (workflowId) => [{
   commandType: 11,
   startChildWorkflowExecutionCommandAttributes: { workflowId, workflowType: { name: 'Shipment' }, taskQueue: { name: 'shipments' } },
 }];
-/// Schedules an activity that a test answers as an activity.
+/// Schedules an activity that a test answers with `workActivity`.
 export const runActivity = (retryPolicy) => [{
   commandType: 1,
   scheduleActivityTaskCommandAttributes: {

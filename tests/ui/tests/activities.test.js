@@ -12,13 +12,13 @@ let s;
 before(async () => {
   s = await space('activities');
   await s.startActivity('exp-failed', { input: [{ shop: 'nord', id: 1 }] });
-  await s.workJob(failure('ENOSPC: no space left on device', true));
+  await s.workActivity(failure('ENOSPC: no space left on device', true));
   await s.startActivity('exp-retrying', { retryPolicy: { initialInterval: { seconds: 3600 }, maximumAttempts: 5 } });
-  await s.workJob(failure('451 try again later'));
+  await s.workActivity(failure('451 try again later'));
   await s.startActivity('exp-completed', { type: 'resize' });
-  await s.workJob({ result: { id: 2 } });
+  await s.workActivity({ result: { id: 2 } });
   await s.startActivity('exp-active');
-  await s.workJob({});
+  await s.workActivity({});
   await s.startActivity('exp-delayed', { startDelay: { seconds: 7200 } });
   await s.startActivity('exp-waiting');
 });
@@ -82,7 +82,7 @@ test('a failed activity starts again with the same data', async () => {
   assert.match(await page.innerText('main'), /\{"shop":"nord","id":1\}/);
   await confirm(page, 'Terminate');
   assert.match(await page.innerText('#head'), /Terminated/);
-  assert.equal(await s.jobStatus('exp-failed'), STATUS.terminated);
+  assert.equal(await s.activityStatus('exp-failed'), STATUS.terminated);
   await close();
 });
 
@@ -96,10 +96,10 @@ test('an activity is paused, unpaused, canceled and deleted', async () => {
   assert.match(await page.innerText('#head'), /Waiting|Stuck/);
   await confirm(page, 'Cancel', 'Cancel activity');
   assert.match(await page.innerText('#head'), /Canceled/);
-  assert.equal(await s.jobStatus('act-1'), STATUS.canceled);
+  assert.equal(await s.activityStatus('act-1'), STATUS.canceled);
   await confirm(page, 'Delete');
   assert.ok(page.url().endsWith('/activities'));
-  await until(() => s.jobStatus('act-1').then(() => false, () => true), 'the deletion');
+  await until(() => s.activityStatus('act-1').then(() => false, () => true), 'the deletion');
   await close();
 });
 
@@ -146,8 +146,8 @@ test('several activities are terminated at once', async () => {
   await page.fill('[name=reason]', 'test');
   await page.fill('[name=count]', '2');
   await page.click('button:text("Terminate 2 activities")');
-  await until(async () => (await s.jobStatus('many-2')) === STATUS.terminated, 'the termination');
-  assert.equal(await s.jobStatus('many-3'), STATUS.running);
+  await until(async () => (await s.activityStatus('many-2')) === STATUS.terminated, 'the termination');
+  assert.equal(await s.activityStatus('many-3'), STATUS.running);
   await close();
 });
 
@@ -155,7 +155,7 @@ test('any id, type and message is shown as text', async () => {
   const h = await space('hostile-activities');
   for (const id of HOSTILE_IDS) {
     await h.startActivity(id, { type: id.slice(0, 200), input: [id] });
-    await h.workJob(failure(id, true));
+    await h.workActivity(failure(id, true));
   }
   await checkPage(h.path('activities'), 'activities-hostile');
   const { page, close } = await open(h.path('activities'));

@@ -126,7 +126,7 @@ test('a failing activity is retried at once', async () => {
   await s.start('Retry-0', { type: 'Retry' });
   const schedule = runActivity({ initialInterval: { seconds: 3600 } });
   await until(async () => (await s.work((task) => (task.workflowType.name === 'Retry' ? schedule : []))).workflowExecution?.workflowId === 'Retry-0');
-  await s.workJob({ failure: { message: '503', applicationFailureInfo: { type: 'X' } } });
+  await s.workActivity({ failure: { message: '503', applicationFailureInfo: { type: 'X' } } });
   const { page, close } = await open(s.path(`workflows?${new URLSearchParams({ query: "WorkflowType = 'Retry'" })}`));
   await select(page, 'Retry-0');
   await page.click('text=Retry now…');
@@ -135,7 +135,7 @@ test('a failing activity is retried at once', async () => {
   await page.click('button:text("Retry 1 workflow now")');
   await ended(page);
   // It would have waited for an hour.
-  await s.workJob({ result: 1 });
+  await s.workActivity({ result: 1 });
   await close();
 });
 

@@ -52,9 +52,9 @@ test('no page that links lead to takes a name, a value or an error for HTML', as
     await own.start(evil(name), { type: evil('type'), queue, Country: evil('country') });
     await own.work(commands, queue);
   }
-  await own.workJob({ failure });
+  await own.workActivity({ failure });
   await own.startActivity(evil('job'), { type: evil('type'), input: [evil('input')], retryPolicy: later });
-  await own.workJob({ failure });
+  await own.workActivity({ failure });
   await own.schedule(evil('schedule'), { interval: [{ interval: { seconds: 86_400 } }] }, { type: evil('type'), queue, state: { notes: evil('notes') } });
   const executions = [{ workflowId: evil('open') }];
   await service.startBatchOperation({ ...by, jobId: evil('batch'), executions, signalOperation: { ...by, signal: evil('signal') } });

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { checkPage, open, text } from '../src/browser.js';
-import { space } from '../src/space.js';
+import { space, until } from '../src/space.js';
 
 const s = await space('job-queues');
 after(() => s.close());
@@ -53,6 +53,8 @@ test('the pages say why each job is where it is', async () => {
   }
   await page.getByRole('link', { name: 'a/b <i> ../<i>' }).click();
   await page.getByText('is a child of').waitFor();
+  // After a start, the server gives workers 30 seconds to connect.
+  await until(async () => (await page.reload(), (await text(page)).includes('No worker is connected')), 'the missing worker');
   await close();
   await checkPage(QUEUES, 'job-queues');
   await checkPage(`${QUEUES}/exports`, 'job-queue');

@@ -135,10 +135,10 @@ async function fullSpace() {
   const { namespace, service } = full;
   const failure = { message: 'no stock', applicationFailureInfo: {} };
   await full.startActivity('failed', { retryPolicy: { maximumAttempts: 1 } });
-  await full.workJob({ failure });
+  await full.workActivity({ failure });
   await full.start('stuck');
   await full.work(runActivity({ initialInterval: { nanos: 1_000_000 }, backoffCoefficient: 1 }));
-  for (let attempt = 0; attempt < 5; attempt++) await full.workJob({ failure });
+  for (let attempt = 0; attempt < 5; attempt++) await full.workActivity({ failure });
   await full.startActivity('waiting');
   await addJob(namespace, 'welcome');
   await full.schedule('paused', { interval: [{ interval: { seconds: 86_400 } }] }, { state: { paused: true } });

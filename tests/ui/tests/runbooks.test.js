@@ -45,7 +45,7 @@ test('workflows and jobs lead to the runbook for their problem', async () => {
   assert.equal(await runbookOf(s.path('workflows', 'changed'), '#answer'), 'Non-determinism error');
 
   await s.startActivity('export-1');
-  await s.workJob({ failure: { message: 'no such table', applicationFailureInfo: { nonRetryable: true } } });
+  await s.workActivity({ failure: { message: 'no such table', applicationFailureInfo: { nonRetryable: true } } });
   assert.equal(await runbookOf(s.path('activities', 'export-1'), '#answer'), 'Failing activity');
 });
 

@@ -185,7 +185,7 @@ test('stuck workflows have a tab, and are retried from there', async () => {
   await h.start('order-1');
   await h.start('order-2');
   await h.work(runActivity({ initialInterval: { nanos: 1e6 }, backoffCoefficient: 1 }));
-  for (let i = 0; i < 6; i++) await h.workJob({ failure: { message: '503', applicationFailureInfo: { type: 'Http' } } });
+  for (let i = 0; i < 6; i++) await h.workActivity({ failure: { message: '503', applicationFailureInfo: { type: 'Http' } } });
   const { page, close } = await open(h.path('workflows'));
   await page.click('[aria-label="Saved views"] >> text=Stuck 1');
   assert.deepEqual(await ids(page), ['order-1']);
