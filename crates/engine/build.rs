@@ -75,6 +75,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(["."])
         .btree_map(["."])
         .extern_path(".temporal", "::proto::temporal")
+        .extern_path(".steadfast.api", "::proto::steadfast::api")
         .extern_path(".steadfast.jobs", "::proto::steadfast::jobs")
         .extern_path(".google.protobuf.Timestamp", "::proto::Timestamp")
         .extern_path(".steadfast.nexus.NexusOutcome", "crate::machine::NexusOutcome");

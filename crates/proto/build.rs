@@ -47,6 +47,7 @@ type Getter = (&'static str, &'static str, &'static [&'static str]);
 const TRAITS: &[(&str, &[Getter])] = &[
     ("NamesActivity", &[("activity_id", "str", &["activity_id"])]),
     ("NamesBatchOperation", &[("job_id", "str", &["job_id"])]),
+    ("NamesFunctionRun", &[("function_run_id", "str", &["function_run_id"])]),
     ("NamesNexusOperation", &[("operation_id", "str", &["operation_id"])]),
     ("NamesSchedule", &[("schedule_id", "str", &["schedule_id"])]),
     ("NamesTaskQueue", &[("task_queue", "str", &["task_queue.name", "task_queue"])]),

@@ -87,9 +87,11 @@ fn end_to_end(
         ),
         ("end to end, with the official TypeScript SDK", suite("tests/sdk/typescript/run", &[])),
         ("job queues, with BullMQ", suite("clients/bullmq/test/run", &[])),
+        ("events and functions, with Inngest's SDKs", suite("tests/functions/run", &[])),
         ("the web UI, in Chromium", suite("tests/ui/run", &[])),
         ("the samples, with the official TypeScript SDK", samples(&["--quiet"])),
         ("the samples of job queues", suite("samples/run", &["jobs"])),
+        ("the samples of events", suite("samples/run", &["events"])),
         ("the workflows for a first look", samples(&["first-look"])),
         (
             "the samples, with the official Python SDK",

@@ -7,7 +7,9 @@
 //! - `machine`: what all machines take and return. It knows none of them.
 //! - `formats`: what is stored and sent, generated from schemas.
 //! - [`workflow`]: the workflow machine, the largest part. [`activity`]: standalone activities.
-//! - [`jobs`]: job queues.
+//! - [`jobs`]: job queues. [`event_bus`]: events, and the flow control of functions. [`owned_rows`]: what these two share.
+//! - [`function_run`]: one run of a function with steps. [`functions`]: their settings, events and expressions.
+//! - [`slots`]: limits per key for workflows and activities.
 //! - [`schedule`]: the schedule machine: when to start which workflow.
 //! - [`deployment`]: worker deployments: their versions, and which of them a task goes to.
 //! - [`matching`]: pairs ready tasks with waiting pollers.
@@ -34,9 +36,12 @@ pub mod cron;
 pub mod deployment;
 mod downtime;
 mod earlier_starts;
+pub mod event_bus;
 pub mod execution;
 pub mod explain;
 mod formats;
+pub mod function_run;
+pub mod functions;
 pub mod ids;
 pub mod jobs;
 pub mod limits;
@@ -44,11 +49,13 @@ mod machine;
 pub mod matching;
 pub mod nexus;
 pub mod nexus_operation;
+pub mod owned_rows;
 pub mod rejection;
 pub mod retry;
 pub mod saved_view;
 pub mod schedule;
 pub mod search_attributes;
+pub mod slots;
 pub mod spelling;
 pub mod statistics;
 pub mod steady_time;

@@ -96,6 +96,10 @@ pub struct Limits {
     pub search_attributes_total_max: usize,
     /// Number of search attributes (`limit.searchAttributesNumberOfKeysLimit`).
     pub search_attributes_keys_max: usize,
+    /// `functions.retryInterval`: the pause before each retry of a function's step. `None`: the pauses grow.
+    pub function_retry_interval: Option<Duration>,
+    /// `functions.eventChainMax`: an event starts nothing if more runs in a row have led to it.
+    pub event_chain_max: u32,
 }
 
 /// The longest timeout of a workflow task. Longer ones are shortened (docs/behaviour.md#workflow-timeouts).
@@ -148,6 +152,8 @@ impl Default for Limits {
             batches_running_max: 1,
             batch_executions_max: 1000,
             time_skipping_enabled: false,
+            function_retry_interval: None,
+            event_chain_max: 100,
             time_skips_per_session_max: 200,
             search_attribute_value_max: 2 << 10,
             search_attributes_total_max: 40 << 10,

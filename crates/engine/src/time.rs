@@ -13,6 +13,11 @@ impl Timestamp {
         Self(millis.saturating_mul(1_000_000))
     }
 
+    /// In milliseconds since the epoch.
+    pub fn millis(self) -> i64 {
+        self.0.div_euclid(1_000_000)
+    }
+
     /// The distant past: a time that is always due.
     pub const MIN: Self = Self(0);
 

@@ -313,6 +313,20 @@ pub(crate) struct Dev {
     )]
     pub namespaces: Vec<String>,
 
+    /// Where an app serves its functions, such as http://localhost:3000/api/inngest. Repeatable.
+    ///
+    /// The server asks the app for its functions every few seconds, and keeps them in the namespace `default`.
+    #[arg(
+        short = 'u',
+        long = "app-url",
+        alias = "sdk-url",
+        env = "STEADFAST_APP_URL",
+        value_name = "URL",
+        value_delimiter = ',',
+        value_parser = NonEmptyStringValueParser::new()
+    )]
+    pub app_urls: Vec<String>,
+
     /// A search attribute to add to the namespaces above, as KEY=TYPE. Repeatable.
     ///
     /// Types: Text, Keyword, Int, Double, Bool, Datetime, KeywordList.
@@ -438,6 +452,7 @@ impl Dev {
             ui_codec_endpoint: None,
             ui_codec_pass_access_token: false,
             namespaces: Vec::new(),
+            app_urls: Vec::new(),
             search_attributes: Vec::new(),
             dynamic_config_values: Vec::new(),
             log_level: "warn".to_owned(),

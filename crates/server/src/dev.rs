@@ -226,6 +226,7 @@ async fn start(
         settings,
         search_attributes: dev.search_attributes(),
         namespaces: dev.namespaces.clone(),
+        app_urls: dev.app_urls.clone(),
         time_skipping: skipping,
         audit_retention: dev.audit.retention(dev.access.is_on()),
         codec: dev.codec(),

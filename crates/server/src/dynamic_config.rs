@@ -134,6 +134,10 @@ impl Settings {
             "history.workflowidreuseminimalinterval" => {
                 limits.chain_interval_min = span()?;
             }
+            "functions.retryinterval" => limits.function_retry_interval = Some(span()?),
+            "functions.eventchainmax" => {
+                limits.event_chain_max = u32::try_from(size()?).unwrap_or(u32::MAX)
+            }
             "history.maxinflightupdates" => limits.updates_in_flight_max = size()?,
             "history.maxinflightupdatepayloads" => limits.updates_in_flight_size_max = size()?,
             "history.maxtotalupdates" => limits.updates_total_max = size()?,

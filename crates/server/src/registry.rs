@@ -279,6 +279,11 @@ impl<V: Entry> Registry<V> {
         Ok(answer)
     }
 
+    /// Removes an entry. Returns whether there was one.
+    pub(crate) async fn remove(&self, key: &str) -> Result<bool, StoreError> {
+        self.change(|all| Ok((all.get(key).is_some(), vec![(key.to_owned(), None)]))).await
+    }
+
     pub(crate) async fn remove_below(&self, prefix: &str) -> Result<(), StoreError> {
         let remove = |all: &Entries<V>| {
             Ok(((), all.below(prefix).map(|(key, _)| (key.to_owned(), None)).collect()))

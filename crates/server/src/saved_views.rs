@@ -48,12 +48,7 @@ impl SavedViews {
 
     /// Deletes a view. Returns whether there was one.
     pub(crate) async fn delete(&self, namespace: Uuid, name: &str) -> Result<bool, StoreError> {
-        let key = format!("{}{name}", of_namespace(namespace));
-        let delete = |all: &Entries<SavedView>| {
-            let known = all.get(&key).is_some();
-            Ok((known, vec![(key.clone(), None)]))
-        };
-        self.0.change(delete).await
+        self.0.remove(&format!("{}{name}", of_namespace(namespace))).await
     }
 
     pub(crate) async fn remove_namespace(&self, namespace: Uuid) -> Result<(), StoreError> {

@@ -33,6 +33,7 @@ pub use crate::cluster::ClusterOptions;
 use crate::connections::{Connections, Listener, connections_max};
 use crate::drainage;
 use crate::dynamic_config::Settings;
+use crate::functions;
 use crate::grpc::{self, Caller, Frontend, Metadata};
 use crate::http::{self as http_port, CodecServer, PageOptions, PortKind};
 use crate::moving::notes::admit_server;
@@ -41,6 +42,7 @@ use crate::node::{Node, NodeOptions};
 use crate::peers::Peers;
 pub use crate::peers::{PeerHandler, Transport, TransportError};
 use crate::registry::Registries;
+use crate::sync::lock;
 use crate::time_skipping::{RETENTION_S, TimeSkipping};
 use crate::tls::{self, Tls};
 pub use crate::tls::{TlsError, TlsOptions, TlsPort};
@@ -55,6 +57,8 @@ pub struct Options {
     pub namespaces: Vec<String>,
     /// The search attributes of these namespaces: names, and the numbers of their types in the API.
     pub search_attributes: BTreeMap<String, i32>,
+    /// The server asks the apps at these URLs to register in the namespace `default`, again and again.
+    pub app_urls: Vec<String>,
     /// How long the audit log keeps its entries. `None` switches it off.
     pub audit_retention: Option<Duration>,
     /// Bytes of executions kept in memory.
@@ -87,6 +91,7 @@ impl Default for Options {
             settings: Settings::default(),
             namespaces: Vec::new(),
             search_attributes: BTreeMap::new(),
+            app_urls: Vec::new(),
             audit_retention: None,
             cache_bytes_max: 128 << 20,
             time_skipping: None,
@@ -282,6 +287,22 @@ impl Server {
             background.push(restarting("send alerts", run));
         }
         batch::serve(&frontend);
+        if let Some(offers) = lock(&node.function_offers).take() {
+            let caller = functions::Caller {
+                functions: node.functions.clone(),
+                shards: node.shards.clone(),
+                namespaces: frontend.namespaces.clone(),
+                access: frontend.access.clone(),
+                peers: node.peers.clone(),
+            };
+            background.push(tokio::spawn(caller.run(offers)));
+        }
+        for url in options.app_urls {
+            let frontend = frontend.clone();
+            background.push(restarting("sync an app", move || {
+                grpc::keep_in_sync(frontend.clone(), url.clone())
+            }));
+        }
         let cluster = match registries.peers() {
             Some(peers) => Some(Cluster::join(&frontend, peers, duty).await),
             None => None,

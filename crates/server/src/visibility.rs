@@ -139,7 +139,11 @@ impl Scoped {
     /// As [`filter_and_order`].
     pub(crate) fn parse(query: &str, namespace: &Namespace, kind: Kind) -> Result<Self, WireError> {
         let scope = match kind {
-            Kind::Workflow | Kind::BatchOperation | Kind::QueueSet => Scope::Workflows,
+            Kind::Workflow
+            | Kind::BatchOperation
+            | Kind::QueueSet
+            | Kind::EventBus
+            | Kind::FunctionRun => Scope::Workflows,
             Kind::Activity => Scope::Activities,
             Kind::Schedule => Scope::Schedules,
             Kind::NexusOperation => Scope::NexusOperations,
@@ -258,7 +262,12 @@ fn group_value(value: &Value, column: &Column, kind: Kind) -> Payload {
 fn status_name(kind: Kind, number: i64) -> String {
     let number = i32::try_from(number).unwrap_or_default();
     let name = match kind {
-        Kind::Workflow | Kind::Schedule | Kind::BatchOperation | Kind::QueueSet => {
+        Kind::Workflow
+        | Kind::Schedule
+        | Kind::BatchOperation
+        | Kind::QueueSet
+        | Kind::EventBus
+        | Kind::FunctionRun => {
             WorkflowExecutionStatus::try_from(number).unwrap_or_default().as_str_name()
         }
         Kind::Activity => {

@@ -2,6 +2,7 @@
 //! that `SSL_CERT_FILE` names, and it follows `HTTPS_PROXY` and `NO_PROXY`.
 
 use std::error::Error;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -29,11 +30,14 @@ use crate::hosts::is_loopback;
 
 /// How long an HTTP/2 connection with an open request may be silent.
 const PING_AFTER: Duration = Duration::from_secs(30);
+/// Web servers close idle connections after two seconds or more. A call that meets such a close would fail.
+const APP_IDLE_MAX: Duration = Duration::from_millis(1500);
+const APP_CONNECT_MAX: Duration = Duration::from_secs(5);
 
 /// A client that keeps its connections.
 #[derive(Debug, Clone)]
 pub(crate) struct WebClient {
-    plain: Client<HttpConnector, Full<Bytes>>,
+    plain: Client<Connector, Full<Bytes>>,
     /// Created for the first https address, because this reads all certificates of the system.
     secure: Arc<OnceLock<Secure>>,
     settings: Settings,
@@ -43,23 +47,45 @@ pub(crate) struct WebClient {
 struct Settings {
     buffer_max: usize,
     is_http2: bool,
+    /// Users choose the addresses.
+    is_for_apps: bool,
 }
 
-type Secure = Client<HttpsConnector<ProxyConnector>, Full<Bytes>>;
+/// Why a request has no answer, in words with all causes.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SendError {
+    /// The other server has certainly not got it.
+    #[error("{0}")]
+    NotSent(String),
+    #[error("{0}")]
+    Broken(String),
+}
+
+type Secure = Client<HttpsConnector<Connector>, Full<Bytes>>;
 
 impl WebClient {
     /// Creates a client whose connections buffer at most so many bytes.
     pub(crate) fn new(buffer_max: usize) -> Self {
-        Self::with(Settings { buffer_max, is_http2: false })
+        Self::with(Settings { buffer_max, is_http2: false, is_for_apps: false })
     }
 
     /// Creates a client that only speaks HTTP/2, as gRPC needs.
     pub(crate) fn for_http2(buffer_max: usize) -> Self {
-        Self::with(Settings { buffer_max, is_http2: true })
+        Self::with(Settings { buffer_max, is_http2: true, is_for_apps: false })
+    }
+
+    /// Creates a client for the addresses of apps and their steps. It refuses link-local ones: in a cloud, such an address gives out the
+    /// machine's credentials.
+    pub(crate) fn for_apps() -> Self {
+        Self::with(Settings { buffer_max: 64 << 10, is_http2: false, is_for_apps: true })
     }
 
     fn with(settings: Settings) -> Self {
-        Self { plain: builder(settings).build_http(), secure: Arc::default(), settings }
+        Self {
+            plain: builder(settings).build(Connector { proxies: None, settings }),
+            secure: Arc::default(),
+            settings,
+        }
     }
 
     /// Returns the head of the answer as soon as it is there.
@@ -70,12 +96,25 @@ impl WebClient {
         &self,
         request: Request<Full<Bytes>>,
     ) -> Result<Response<Incoming>, String> {
+        self.try_send(request).await.map_err(|error| error.to_string())
+    }
+
+    async fn try_send(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Response<Incoming>, SendError> {
         let answer = if request.uri().scheme() == Some(&Scheme::HTTPS) {
-            self.secure().await?.request(request)
+            self.secure().await.map_err(SendError::NotSent)?.request(request)
         } else {
             self.plain.request(request)
         };
-        answer.await.map_err(|error| whole_error(&error))
+        answer.await.map_err(|error| {
+            if error.is_connect() {
+                SendError::NotSent(whole_error(&error))
+            } else {
+                SendError::Broken(whole_error(&error))
+            }
+        })
     }
 
     /// Returns the whole answer, with its trailers.
@@ -87,10 +126,21 @@ impl WebClient {
         request: Request<Full<Bytes>>,
         size_max: usize,
     ) -> Result<Response<Collected<Bytes>>, String> {
-        let (head, body) = self.send(request).await?.into_parts();
+        self.try_fetch(request, size_max).await.map_err(|error| error.to_string())
+    }
+
+    /// As [`Self::fetch`]. The error says whether the request may have arrived.
+    pub(crate) async fn try_fetch(
+        &self,
+        request: Request<Full<Bytes>>,
+        size_max: usize,
+    ) -> Result<Response<Collected<Bytes>>, SendError> {
+        let (head, body) = self.try_send(request).await?.into_parts();
         match Limited::new(body, size_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body)),
-            Err(error) => Err(format!("the answer ({}) broke off: {error}", head.status)),
+            Err(error) => {
+                Err(SendError::Broken(format!("the answer ({}) broke off: {error}", head.status)))
+            }
         }
     }
 
@@ -136,6 +186,9 @@ fn builder(settings: Settings) -> legacy::Builder {
         // All requests share one connection. Without pings, a dead one would stay in use.
         builder.http2_only(true).timer(TokioTimer::new()).http2_keep_alive_interval(PING_AFTER);
     }
+    if settings.is_for_apps {
+        builder.pool_timer(TokioTimer::new()).pool_idle_timeout(APP_IDLE_MAX);
+    }
     builder
 }
 
@@ -147,7 +200,7 @@ fn secure(settings: Settings) -> Result<Secure, String> {
         .with_provider_and_native_roots(provider)
         .map_err(|error| format!("no trusted certificates for https: {error}"))?
         .https_only();
-    let tcp = ProxyConnector(Arc::new(Matcher::from_env()));
+    let tcp = Connector { proxies: Some(Arc::new(Matcher::from_env())), settings };
     let connector = match settings.is_http2 {
         true => connector.enable_http2().wrap_connector(tcp),
         false => connector.enable_http1().wrap_connector(tcp),
@@ -155,11 +208,14 @@ fn secure(settings: Settings) -> Result<Secure, String> {
     Ok(builder(settings).build(connector))
 }
 
-/// Opens the connection for an https address: a tunnel through the proxy, if the environment names one for it.
+/// Opens a connection: a tunnel through the proxy, if one is named for the address.
 #[derive(Debug, Clone)]
-struct ProxyConnector(Arc<Matcher>);
+struct Connector {
+    proxies: Option<Arc<Matcher>>,
+    settings: Settings,
+}
 
-impl Service<Uri> for ProxyConnector {
+impl Service<Uri> for Connector {
     type Response = TokioIo<TcpStream>;
     type Error = Box<dyn Error + Send + Sync>;
     type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
@@ -171,17 +227,43 @@ impl Service<Uri> for ProxyConnector {
     fn call(&mut self, address: Uri) -> Self::Future {
         let mut direct = HttpConnector::new();
         let is_local = address.host().is_some_and(is_loopback);
-        let proxy = self.0.intercept(&address).filter(|_| !is_local);
+        let proxy = self
+            .proxies
+            .as_ref()
+            .and_then(|proxies| proxies.intercept(&address))
+            .filter(|_| !is_local);
         // `ALL_PROXY` often names a SOCKS proxy, which this client does not speak.
         let Some(proxy) = proxy.filter(|proxy| proxy.uri().scheme() == Some(&Scheme::HTTP)) else {
             direct.enforce_http(false);
-            return direct.call(address).err_into().boxed();
+            if !self.settings.is_for_apps {
+                return direct.call(address).err_into().boxed();
+            }
+            direct.set_nodelay(true);
+            direct.set_connect_timeout(Some(APP_CONNECT_MAX));
+            direct.set_keepalive(Some(PING_AFTER));
+            // The address of the connection counts, because a name can lead anywhere.
+            let check = async |stream: TokioIo<TcpStream>| match is_link_local(
+                stream.inner().peer_addr()?.ip(),
+            ) {
+                true => Err("the server calls no link-local address".into()),
+                false => Ok(stream),
+            };
+            return direct.call(address).err_into().and_then(check).boxed();
         };
         let mut tunnel = Tunnel::new(proxy.uri().clone(), direct);
         if let Some(login) = proxy.basic_auth() {
             tunnel = tunnel.with_auth(login.clone());
         }
         tunnel.call(address).err_into().boxed()
+    }
+}
+
+fn is_link_local(address: IpAddr) -> bool {
+    /// Where EC2 has its metadata over IPv6.
+    const EC2: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254);
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local() || address == EC2,
     }
 }
 

@@ -22,11 +22,14 @@ pub(crate) enum Place {
     Workflows,
     Activities,
     JobQueues,
+    Events,
+    Functions,
     Schedules,
     Batches,
     TaskQueues,
     WorkerDeployments,
     Quotas,
+    LimitRules,
     Namespaces,
     NexusEndpoints,
     Server,
@@ -47,6 +50,8 @@ const NAVIGATION: [(&str, &[Entry]); 4] = [
             (Place::Workflows, "Workflows", "workflows", true),
             (Place::Activities, "Activities", "activities", true),
             (Place::JobQueues, "Job queues", "job-queues", true),
+            (Place::Events, "Events", "events", true),
+            (Place::Functions, "Functions", "functions", true),
             (Place::Schedules, "Schedules", "schedules", true),
             (Place::Batches, "Batches", "batch-operations", true),
         ],
@@ -57,6 +62,7 @@ const NAVIGATION: [(&str, &[Entry]); 4] = [
             (Place::TaskQueues, "Queues and workers", "task-queues", true),
             (Place::WorkerDeployments, "Deployments", "worker-deployments", true),
             (Place::Quotas, "Quotas", "quotas", true),
+            (Place::LimitRules, "Limits per key", "limit-rules", true),
         ],
     ),
     (
@@ -229,6 +235,7 @@ fn attention(found: &ListProblemsResponse, place: Place) -> (i64, &'static str) 
             (count(|problem| !problem.schedule_id.is_empty()), "missed runs or failed")
         }
         Place::JobQueues => (count(|problem| !problem.job_queue.is_empty()), "without a worker"),
+        Place::Functions => (count(|problem| !problem.function_id.is_empty()), "stuck or failed"),
         Place::TaskQueues => (count(|problem| lacks_worker(problem)), "without a worker"),
         _ => (0, ""),
     }

@@ -18,6 +18,7 @@ pub enum Runbook {
     SlowOrFailingServer,
     FailingNode,
     StuckJobs,
+    StuckFunctions,
 }
 
 /// The name of a runbook, and its Markdown.
@@ -28,11 +29,12 @@ macro_rules! page {
 }
 
 impl Runbook {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::StuckWorkflow,
         Self::FailingActivity,
         Self::GrowingBacklog,
         Self::StuckJobs,
+        Self::StuckFunctions,
         Self::NonDeterminism,
         Self::ReplayTests,
         Self::ScalingWorkers,
@@ -55,6 +57,7 @@ impl Runbook {
             | Reason::RateLimit
             | Reason::Backlog => Some(Self::GrowingBacklog),
             Reason::NoJobWorker | Reason::JobWorkerGone | Reason::JobFails => Some(Self::StuckJobs),
+            Reason::AppUnreachable | Reason::FunctionFails => Some(Self::StuckFunctions),
             Reason::Nondeterminism => Some(Self::NonDeterminism),
             Reason::ActivityFails | Reason::ActivityWorkerGone | Reason::ActivityPaused => {
                 Some(Self::FailingActivity)
@@ -85,6 +88,9 @@ impl Runbook {
             | Reason::ScheduleExhausted
             | Reason::JobRuns
             | Reason::NoJobWaits
+            | Reason::FunctionRuns
+            | Reason::WaitsForEvent
+            | Reason::ConcurrencyLimit
             | Reason::ScheduleWaits => None,
         }
     }
@@ -101,6 +107,14 @@ impl Runbook {
         Self::for_explanation(why).map(|runbook| match runbook {
             Self::StuckWorkflow => Self::FailingActivity,
             other => other,
+        })
+    }
+
+    /// Like [`Runbook::for_explanation`], for the run of a function.
+    pub fn for_function(why: &Explanation) -> Option<Self> {
+        Self::for_explanation(why).map(|runbook| match runbook {
+            Self::FullDisk => Self::FullDisk,
+            _ => Self::StuckFunctions,
         })
     }
 
@@ -137,6 +151,7 @@ impl Runbook {
             Self::ReplayTests => page!("replay-tests"),
             Self::ScalingWorkers => page!("scaling-workers"),
             Self::StuckJobs => page!("stuck-jobs"),
+            Self::StuckFunctions => page!("stuck-functions"),
             Self::FullDisk => page!("full-disk"),
             Self::Upgrade => page!("upgrade"),
             Self::SlowOrFailingServer => page!("slow-or-failing-server"),

@@ -28,6 +28,14 @@ const { endpoint } = await s.operator.createNexusEndpoint({ spec: { name: 'payme
 const AS_ADMIN = { authorization: `Bearer ${ADMIN_KEY}` };
 const addJob = (namespace, name) => fetch(`${server.http}/jobs/v1/${namespace}/mail/add`, { method: 'POST', body: JSON.stringify({ name }), headers: AS_ADMIN });
 await addJob(shop, SECRET);
+const api = async (path, body) => (await fetch(`${server.http}/api/v1/namespaces/${shop}/${path}`, { method: body && 'POST', body: JSON.stringify(body), headers: AS_ADMIN })).json();
+const url = 'http://127.0.0.1:1/';
+const functions = [{ id: 'f', triggers: [{ event: SECRET }], steps: { step: { runtime: { url } } } }];
+const headers = { ...AS_ADMIN, 'x-inngest-env': shop };
+await fetch(`${server.http}/fn/register`, { method: 'POST', body: JSON.stringify({ appName: 'app', url, functions }), headers });
+const [eventId] = (await api('events', { json: JSON.stringify({ name: SECRET }) })).ids;
+let functionRunId;
+await until(async () => (functionRunId = (await api('function-runs')).runs?.[0].id));
 await server.user('spare', `${shop}:read`);
 
 /// The values of placeholders, by the part of the address before them.
@@ -40,6 +48,9 @@ const VALUES = {
   'activities/{activity_id}': 'a',
   'job-queues/{name}': 'mail',
   'jobs/{id}': '1',
+  'events/{id}': eventId,
+  'functions/{id}': 'f',
+  'function-runs/{id}': functionRunId,
   'schedules/{id}': 'nightly',
   'batch-operations/{id}': 'batch',
   'task-queues/{name}': 'orders',

@@ -1,5 +1,7 @@
 //! Spans of time in Go's notation, as API users write them: `1h30m`, `-1.5h`, `300ms`.
 
+const DAY_NS: i128 = 24 * 3_600_000_000_000;
+
 /// Parses a span into nanoseconds: a sign, then numbers with units `ns`, `us`, `µs`, `ms`, `s`,
 /// `m` or `h`, or a plain `0`. None for anything else, and for more than 292 years.
 pub fn parse(text: &str) -> Option<i64> {
@@ -9,7 +11,16 @@ pub fn parse(text: &str) -> Option<i64> {
 /// As [`parse`], with one more unit: `d`, of 24 hours.
 pub(crate) fn parse_with_days(text: &str) -> Option<i64> {
     parse_units(text, |unit| match unit {
-        "d" => Some(24 * 3_600_000_000_000),
+        "d" => Some(DAY_NS),
+        _ => unit_ns(unit),
+    })
+}
+
+/// As [`parse_with_days`], with one more unit: `w`, of seven days.
+pub(crate) fn parse_with_weeks(text: &str) -> Option<i64> {
+    parse_units(text, |unit| match unit {
+        "w" => Some(7 * DAY_NS),
+        "d" => Some(DAY_NS),
         _ => unit_ns(unit),
     })
 }

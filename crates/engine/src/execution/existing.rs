@@ -14,8 +14,13 @@ use crate::machine::{
     CallbackAnswer, ExecutionState, JournalError, Journaled, Kind, Message, MessageAnswer,
     NexusAnswer, NexusCompletion,
 };
+use crate::owned_rows::RowOwner;
 use crate::rejection::Rejection;
-use crate::{Env, activity, batch, jobs, machine, nexus_operation, schedule, workflow};
+use crate::slots::Limited;
+use crate::{
+    Env, activity, batch, event_bus, function_run, jobs, machine, nexus_operation, schedule,
+    workflow,
+};
 
 /// The state of an execution of any kind.
 #[expect(
@@ -30,6 +35,8 @@ pub enum Execution {
     NexusOperation(Box<nexus_operation::State>),
     BatchOperation(Box<batch::State>),
     QueueSet(Box<jobs::State>),
+    EventBus(Box<event_bus::State>),
+    FunctionRun(Box<function_run::State>),
 }
 
 /// The inputs of an existing execution.
@@ -40,6 +47,7 @@ pub enum Input {
     Schedule(schedule::Input),
     NexusOperation(nexus_operation::Input),
     BatchOperation(batch::Input),
+    FunctionRun(function_run::Input),
     /// A deadline may have passed.
     Deadline,
     Message(Message),
@@ -85,7 +93,9 @@ pub fn nexus_answered(
             | Kind::Activity
             | Kind::Schedule
             | Kind::BatchOperation
-            | Kind::QueueSet,
+            | Kind::QueueSet
+            | Kind::EventBus
+            | Kind::FunctionRun,
             cancel,
         ) => match cancel {
             false => workflow::Input::NexusStartAnswered(id, attempt, answer).into(),
@@ -103,7 +113,9 @@ pub fn callback_answered(kind: Kind, index: u64, attempt: i32, answer: CallbackA
         | Kind::Schedule
         | Kind::NexusOperation
         | Kind::BatchOperation
-        | Kind::QueueSet => workflow::Input::CallbackAnswered(index, attempt, answer).into(),
+        | Kind::QueueSet
+        | Kind::EventBus
+        | Kind::FunctionRun => workflow::Input::CallbackAnswered(index, attempt, answer).into(),
     }
 }
 
@@ -116,7 +128,9 @@ pub fn completed(kind: Kind, completion: Box<NexusCompletion>) -> Input {
         | Kind::Activity
         | Kind::Schedule
         | Kind::BatchOperation
-        | Kind::QueueSet => workflow::Input::NexusOperationCompleted(completion).into(),
+        | Kind::QueueSet
+        | Kind::EventBus
+        | Kind::FunctionRun => workflow::Input::NexusOperationCompleted(completion).into(),
     }
 }
 
@@ -132,6 +146,12 @@ impl From<batch::Input> for Input {
     }
 }
 
+impl From<function_run::Input> for Input {
+    fn from(input: function_run::Input) -> Self {
+        Self::FunctionRun(input)
+    }
+}
+
 impl Input {
     /// The kind that it is for. `None` if it is for any kind.
     pub fn kind(&self) -> Option<Kind> {
@@ -141,6 +161,7 @@ impl Input {
             Self::Schedule(_) => Some(Kind::Schedule),
             Self::NexusOperation(_) => Some(Kind::NexusOperation),
             Self::BatchOperation(_) => Some(Kind::BatchOperation),
+            Self::FunctionRun(_) => Some(Kind::FunctionRun),
             Self::Deadline | Self::Message(_) | Self::MessageAnswered(..) | Self::Delete => None,
         }
     }
@@ -173,6 +194,10 @@ impl Input {
                     | nexus_operation::Input::CancelAnswered(..)
                     | nexus_operation::Input::Completed(_)
             ),
+            Self::FunctionRun(input) => matches!(
+                input,
+                function_run::Input::Answered(..) | function_run::Input::Checkpoint(..)
+            ),
             Self::Schedule(_) | Self::BatchOperation(_) => false,
             Self::Deadline | Self::Message(_) | Self::MessageAnswered(..) | Self::Delete => false,
         }
@@ -186,7 +211,10 @@ impl Input {
                 workflow::Input::StartWorkflowTask(_) | workflow::Input::StartActivityTask(_)
             ),
             Self::Activity(input) => matches!(input, activity::Input::StartActivityTask(_)),
-            Self::NexusOperation(_) | Self::Schedule(_) | Self::BatchOperation(_) => false,
+            Self::NexusOperation(_)
+            | Self::Schedule(_)
+            | Self::BatchOperation(_)
+            | Self::FunctionRun(_) => false,
             Self::Deadline | Self::Message(_) | Self::MessageAnswered(..) | Self::Delete => false,
         }
     }
@@ -203,6 +231,8 @@ impl Deref for Execution {
             Self::NexusOperation(state) => &**state,
             Self::BatchOperation(state) => &**state,
             Self::QueueSet(state) => &**state,
+            Self::EventBus(state) => &**state,
+            Self::FunctionRun(state) => &**state,
         }
     }
 }
@@ -216,6 +246,8 @@ impl DerefMut for Execution {
             Self::NexusOperation(state) => &mut **state,
             Self::BatchOperation(state) => &mut **state,
             Self::QueueSet(state) => &mut **state,
+            Self::EventBus(state) => &mut **state,
+            Self::FunctionRun(state) => &mut **state,
         }
     }
 }
@@ -293,12 +325,24 @@ impl Execution {
                 };
                 machine::handle(&mut **state, input, now, env).map(Transition::from)
             }
-            // Its operations are not inputs: see `jobs::State::submit`.
-            Self::QueueSet(state) => {
+            Self::FunctionRun(state) => {
+                let input = match input {
+                    Input::FunctionRun(input) => input,
+                    Input::Deadline => function_run::Input::Deadline,
+                    Input::Delete => function_run::Input::Delete,
+                    Input::Message(Message::ToFunctionRun(news)) => function_run::Input::News(news),
+                    Input::MessageAnswered(seq, _) => function_run::Input::MessageAnswered(seq),
+                    _ => return Err(of_another_kind()),
+                };
+                machine::handle(&mut **state, input, now, env).map(Transition::from)
+            }
+            // Their requests are not inputs: see `Self::submit`.
+            Self::QueueSet(_) | Self::EventBus(_) => {
+                let owner = self.row_owner_mut().ok_or_else(of_another_kind)?;
                 match input {
-                    Input::Deadline => state.wake(now.time),
-                    Input::Delete => state.delete(now.time),
-                    Input::MessageAnswered(seq, answer) => state.message_answered(seq, answer),
+                    Input::Deadline => owner.wake(now.time),
+                    Input::Delete => owner.delete(now.time),
+                    Input::MessageAnswered(seq, answer) => owner.message_answered(seq, answer),
                     _ => return Err(of_another_kind()),
                 }
                 let (reply, effects) = (machine::Reply::Done, Vec::new());
@@ -331,6 +375,10 @@ impl Execution {
                 .map(|state| Self::BatchOperation(Box::new(state))),
             Kind::QueueSet => machine::load(id, run_id, snapshot, records)
                 .map(|state| Self::QueueSet(Box::new(state))),
+            Kind::EventBus => machine::load(id, run_id, snapshot, records)
+                .map(|state| Self::EventBus(Box::new(state))),
+            Kind::FunctionRun => machine::load(id, run_id, snapshot, records)
+                .map(|state| Self::FunctionRun(Box::new(state))),
         }
     }
 
@@ -342,7 +390,8 @@ impl Execution {
             Self::Schedule(state) => machine::snapshot(&**state),
             Self::NexusOperation(state) => machine::snapshot(&**state),
             Self::BatchOperation(state) => machine::snapshot(&**state),
-            Self::QueueSet(_) => None,
+            Self::FunctionRun(state) => machine::snapshot(&**state),
+            Self::QueueSet(_) | Self::EventBus(_) => None,
         }
     }
 
@@ -355,16 +404,34 @@ impl Execution {
             (Self::NexusOperation(one), Self::NexusOperation(other)) => one.same_durable(other),
             (Self::BatchOperation(one), Self::BatchOperation(other)) => one.same_durable(other),
             (Self::QueueSet(one), Self::QueueSet(other)) => one.same_durable(other),
+            (Self::EventBus(one), Self::EventBus(other)) => one.same_durable(other),
+            (Self::FunctionRun(one), Self::FunctionRun(other)) => one.same_durable(other),
             _ => false,
         }
     }
 
-    pub fn queue_set(&self) -> Option<&jobs::State> {
-        if let Self::QueueSet(state) = self { Some(state) } else { None }
+    pub fn row_owner(&self) -> Option<&dyn RowOwner> {
+        match self {
+            Self::QueueSet(state) => Some(&**state),
+            Self::EventBus(state) => Some(&**state),
+            _ => None,
+        }
     }
 
-    pub fn queue_set_mut(&mut self) -> Option<&mut jobs::State> {
-        if let Self::QueueSet(state) = self { Some(state) } else { None }
+    pub fn row_owner_mut(&mut self) -> Option<&mut dyn RowOwner> {
+        match self {
+            Self::QueueSet(state) => Some(&mut **state),
+            Self::EventBus(state) => Some(&mut **state),
+            _ => None,
+        }
+    }
+
+    pub fn limited(&self) -> Option<Limited<'_>> {
+        self.workflow().map(Limited::Workflow).or(self.activity().map(Limited::Standalone))
+    }
+
+    pub fn function_run(&self) -> Option<&function_run::State> {
+        if let Self::FunctionRun(state) = self { Some(state) } else { None }
     }
 
     pub fn workflow(&self) -> Option<&workflow::State> {

@@ -28,12 +28,14 @@
 mod attempts;
 mod existing;
 mod reset;
+mod row_requests;
 mod start;
 mod workflow_requests;
 
 pub use attempts::AttemptReader;
 pub use existing::{Execution, Input, callback_answered, completed, nexus_answered};
 pub use reset::{JournalSeen, Reset, ResetOutcome};
+pub use row_requests::{RowAnswer, RowRequest};
 pub use start::{NewRun, StartInput, StartOutcome, StartReply, start, start_answer, start_message};
 pub use workflow_requests::{child_deleted, history_of};
 

@@ -11,10 +11,14 @@ use uuid::Uuid;
 use super::existing::of_another_kind;
 use super::{Execution, Record, Transition};
 use crate::Env;
+use crate::formats::functions::Start;
+use crate::functions::BUS_ID;
 use crate::ids::Now;
 use crate::machine::{Effect, Kind, Message, MessageAnswer, UpdateStage, WorkflowTask};
 use crate::rejection::Rejection;
-use crate::{activity, batch, jobs, machine, nexus_operation, schedule, workflow};
+use crate::{
+    activity, batch, event_bus, function_run, jobs, machine, nexus_operation, schedule, workflow,
+};
 
 #[derive(Clone, Debug)]
 pub enum StartInput {
@@ -26,6 +30,9 @@ pub enum StartInput {
     BatchOperation(Box<(batch::Job, batch::Progress)>),
     /// Its id and its run id. The id must have no run yet.
     QueueSet(Arc<str>, Uuid),
+    /// Its run id. The namespace must have no bus yet.
+    EventBus(Uuid),
+    FunctionRun(Box<Start>),
 }
 
 /// A new execution with its first record applied.
@@ -64,6 +71,8 @@ impl StartInput {
             Self::NexusOperation(_) => Kind::NexusOperation,
             Self::BatchOperation(_) => Kind::BatchOperation,
             Self::QueueSet(..) => Kind::QueueSet,
+            Self::EventBus(_) => Kind::EventBus,
+            Self::FunctionRun(_) => Kind::FunctionRun,
         }
     }
 
@@ -76,6 +85,8 @@ impl StartInput {
             Self::NexusOperation(start) => start.request.operation_id.as_str().into(),
             Self::BatchOperation(start) => start.0.id().into(),
             Self::QueueSet(id, _) => (**id).into(),
+            Self::EventBus(_) => BUS_ID.into(),
+            Self::FunctionRun(start) => start.run_id.as_str().into(),
         }
     }
 
@@ -225,6 +236,15 @@ pub fn start(
             let outcome = batch::start(current, *job, now, env)?;
             Ok(StartOutcome::of(outcome, |state| Execution::BatchOperation(Box::new(state))))
         }
+        StartInput::FunctionRun(start) => {
+            let outcome = function_run::start(current.map(|run| run.run_id()), *start, now, env)?;
+            Ok(StartOutcome::of(outcome, |state| Execution::FunctionRun(Box::new(state))))
+        }
+        StartInput::EventBus(run_id) => {
+            Ok(StartOutcome::of(event_bus::start(run_id, now, env), |state| {
+                Execution::EventBus(Box::new(state))
+            }))
+        }
         StartInput::QueueSet(id, run_id) => {
             Ok(StartOutcome::of(jobs::start((id, run_id), now, env), |state| {
                 Execution::QueueSet(Box::new(state))
@@ -243,12 +263,13 @@ pub fn start_message(message: Message) -> Result<StartInput, Message> {
         Message::StartScheduled(action) => {
             Ok(StartInput::Workflow(workflow::StartInput::Scheduled(action)))
         }
-        Message::StartAfterJob(request) => {
+        Message::StartWorkflow(request) => {
             Ok(StartInput::Workflow(workflow::StartInput::Start(request)))
         }
-        Message::SignalWithStartAfterJob(request) => {
+        Message::SignalWithStartWorkflow(request) => {
             Ok(StartInput::Workflow(workflow::StartInput::SignalWithStart(request)))
         }
+        Message::StartFunctionRun(start) => Ok(StartInput::FunctionRun(start)),
         message => Err(message),
     }
 }

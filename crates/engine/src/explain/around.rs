@@ -9,6 +9,7 @@ use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::enums::v1::TaskQueueType;
 
 use super::recent::Recent;
+use crate::event_bus::read::Line;
 use crate::ids::EventId;
 use crate::machine::error;
 use crate::matching::{Presence, PresentWorker};
@@ -60,6 +61,8 @@ pub struct Surroundings {
     pub children: BTreeMap<EventId, Explanation>,
     /// Explanations of the jobs that its activities wait for, by the ids of the jobs.
     pub jobs: BTreeMap<String, Explanation>,
+    /// The line of a limit rule in which one of its tasks waits, with the id of the activity. That is empty for the workflow's start.
+    pub line: Option<(String, Line)>,
     /// The Nexus endpoints that it calls, by name.
     pub endpoints: BTreeMap<String, Endpoint>,
     /// What a worker says about the workflow's code, if it was asked.

@@ -7,8 +7,8 @@
 //!
 //! - `workflow`: what the rules read of a workflow. `recent`: what the end of its history adds. `around`: what they must
 //!   know besides. `attempt`: whether the worker of an activity is gone.
-//! - `whole`, `code`, `activity`, `elsewhere`, `waiting`, `ended`: the rules, in this order.
-//! - `standalone`, `schedule`, `job`: the same for standalone activities, schedules and jobs.
+//! - `whole`, `code`, `activity`, `elsewhere`, `waiting`, `ended`: the rules, in this order. `limit` corrects them.
+//! - `standalone`, `schedule`, `job`, `function_run`: the same for the other kinds.
 //! - [`problem`]: problems that several executions share.
 //! - `words`: sentences in parts.
 
@@ -18,7 +18,9 @@ mod attempt;
 mod code;
 mod elsewhere;
 mod ended;
+mod function_run;
 mod job;
+mod limit;
 pub mod problem;
 mod queue;
 mod recent;
@@ -37,6 +39,7 @@ use proto::steadfast::api::v1::{
 
 pub use self::around::{Code, Endpoint, Queue, QueueName, Surroundings};
 pub use self::attempt::Attempt;
+pub use self::function_run::{FunctionRun, function_run};
 pub use self::job::{JobQueue, NEGLECTED_AFTER, job, job_queue, jobs_wait_since};
 pub use self::queue::similar;
 pub use self::recent::Recent;
@@ -152,7 +155,9 @@ pub fn activity(alone: &Workflow, around: &Surroundings) -> Explanation {
     let trouble = || alone.activities.iter().find_map(|it| activity::trouble(it, around));
     let finding = whole::refuses_writes(around).or_else(trouble);
     let finding = finding.or_else(|| activity::in_turn(alone, around));
-    explanation(finding.into_iter().collect())
+    let mut findings = Vec::from_iter(finding);
+    limit::correct(&mut findings, around);
+    explanation(findings)
 }
 
 /// Says in a few words where a workflow is, for lists.
@@ -184,6 +189,7 @@ fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
     found.extend(elsewhere::children(workflow, around));
     found.extend(elsewhere::nexus_operations(workflow, around));
     found.extend(activity::in_turn(workflow, around));
+    limit::correct(&mut found, around);
     if found.is_empty() {
         found.push(waiting::waiting(workflow, around));
     }

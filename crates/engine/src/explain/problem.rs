@@ -428,6 +428,52 @@ pub fn job_queue(queue: &Queue, why: &Explanation) -> Option<Problem> {
     })
 }
 
+/// An app that the server cannot reach. `function_id` is one of its functions that has a run.
+pub fn unreachable_app(app: &str, function_id: &str) -> Problem {
+    Problem {
+        level: Level::Warning.into(),
+        reason: Reason::AppUnreachable.into(),
+        sentence: Some(say("The server cannot reach the app ").code(app).strong().text(".").end()),
+        detail: Some(say("Its runs wait, and go on as soon as it answers.").end()),
+        count: 1,
+        function_id: function_id.to_owned(),
+        ..Problem::default()
+    }
+}
+
+/// Runs of a function that failed with an error that none had before, first at `at`. The function is the group's type.
+pub fn new_function_failure(group: &Group, at: Timestamp) -> Problem {
+    let count = usize::try_from(group.count).unwrap_or(usize::MAX);
+    let sentence =
+        say(&format!("{} of ", counted(count, "run"))).code(&group.workflow_type).strong();
+    let sentence = sentence.text(" failed with an error not seen before: ").code(&group.error);
+    Problem {
+        level: Level::Error.into(),
+        reason: Reason::FunctionFails.into(),
+        sentence: Some(sentence.text(".").end()),
+        detail: Some(say("First at ").time(at).text(".").end()),
+        count: i64::try_from(group.count).unwrap_or(i64::MAX),
+        since: Some(at.to_proto()),
+        function_id: group.workflow_type.clone(),
+        ..Problem::default()
+    }
+}
+
+/// Runs of a function that failed with too many different errors to name. Without `function_id`, they are of many functions.
+pub fn many_function_failures(function_id: &str, count: i64) -> Problem {
+    let runs = say(&format!("{} of ", counted(count.try_into().unwrap_or_default(), "run")));
+    let runs =
+        if function_id.is_empty() { runs.text("many functions") } else { runs.code(function_id) };
+    Problem {
+        level: Level::Error.into(),
+        reason: Reason::FunctionFails.into(),
+        sentence: Some(runs.strong().text(" failed with many different errors.").end()),
+        count,
+        function_id: function_id.to_owned(),
+        ..Problem::default()
+    }
+}
+
 /// The server accepts no changes.
 pub fn server(fault: &str) -> Problem {
     Problem {

@@ -6,11 +6,13 @@ use proto::temporal::api::enums::v1::{ActivityExecutionStatus as Status, Pending
 
 use super::activity::{runs, trouble};
 use super::around::{QueueName, Surroundings};
+use super::limit;
 use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, Pause, short_text};
 use super::{Finding, action, explanation, queue, whole};
 use crate::activity::{self, Include, State};
 use crate::machine::error;
+use crate::slots::{Holder, Limited};
 use crate::time::{Timestamp, duration};
 
 /// An activity that belongs to no workflow, as far as the rules need it. Small enough to leave the shard.
@@ -18,6 +20,8 @@ use crate::time::{Timestamp, duration};
 pub struct Standalone {
     info: ActivityExecutionInfo,
     pause: Option<Pause>,
+    /// As that of a workflow.
+    pub unstarted: Vec<(Holder, String)>,
 }
 
 impl Standalone {
@@ -26,6 +30,7 @@ impl Standalone {
         let core = &state.core;
         let request = core.pause.as_ref().filter(|_| state.status().shown() == Status::Paused);
         Self {
+            unstarted: limit::unstarted(Limited::Standalone(state), None),
             info: activity::describe(state, include, now).info.unwrap_or_default(),
             pause: request.map(|request| Pause {
                 // Earlier versions did not record the time.
@@ -61,11 +66,13 @@ pub fn standalone(activity: &Standalone, around: &Surroundings) -> Explanation {
             trouble.unwrap_or_else(|| in_turn(&pending, around))
         }
     };
-    explanation(vec![finding])
+    let mut findings = vec![finding];
+    limit::correct(&mut findings, around);
+    explanation(findings)
 }
 
 /// The activity in the form that activities of workflows have.
-fn pending(Standalone { info, pause }: &Standalone) -> Activity {
+fn pending(Standalone { info, pause, .. }: &Standalone) -> Activity {
     let time = |time: &Option<proto::Timestamp>| time.as_ref().map(Timestamp::from_proto);
     let scheduled = time(&info.schedule_time).unwrap_or_default();
     let ready = time(&info.next_attempt_schedule_time).or(time(&info.execution_time));

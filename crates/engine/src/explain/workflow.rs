@@ -16,11 +16,13 @@ use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::HistoryEvent;
 
 use super::around::QueueName;
+use super::limit;
 use super::problem::Group;
 use crate::deployment::Directive;
 use crate::ids::EventId;
 use crate::machine::error;
 use crate::machine::job_queue;
+use crate::slots::{Holder, Limited};
 use crate::time::{Timestamp, duration};
 use crate::workflow::state::activity::Activity as PendingActivity;
 use crate::workflow::state::{FirstTask, Problem};
@@ -64,6 +66,8 @@ pub struct Workflow {
     pub(super) has_run: bool,
     /// The events of its history, and their bytes.
     pub(super) history: (i64, i64),
+    /// Some of its tasks that may wait for a limit rule, each with the id of its activity.
+    pub unstarted: Vec<(Holder, String)>,
 }
 
 /// Why there is this run.
@@ -244,6 +248,7 @@ impl Workflow {
             next_timer: timers().min(),
             timer_count: timers().count(),
             update_count: state.updates.len(),
+            unstarted: limit::unstarted(Limited::Workflow(state), None),
             has_run: core.previous_started_event_id > 0,
             history: (core.next_event_id - 1, core.history_size),
         }
@@ -253,7 +258,12 @@ impl Workflow {
     pub fn of_activity(state: &State, id: &str, now: Timestamp) -> Option<Self> {
         let mut pending = state.activities.iter().filter(|(_, activity)| !activity.closing);
         let (_, activity) = pending.find(|(_, it)| it.scheduled.activity_id == id)?;
-        Some(Self { activities: vec![Activity::of(state, activity)], ..Self::of(state, now) })
+        let unstarted = limit::unstarted(Limited::Workflow(state), Some(id));
+        Some(Self {
+            activities: vec![Activity::of(state, activity)],
+            unstarted,
+            ..Self::of(state, now)
+        })
     }
 
     /// The task queues of everything that waits for a worker, or is with one.

@@ -14,6 +14,7 @@ use crate::machine::token::id;
 use crate::machine::{
     ExecutionState, Identity, IndexRow, Journaled, Kind, STATE_BYTES, StartOutcome,
 };
+use crate::owned_rows::RowOwner as _;
 use crate::time::Timestamp;
 use crate::{Env, Namespace};
 

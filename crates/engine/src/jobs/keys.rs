@@ -12,83 +12,9 @@ use proto::steadfast::jobs::v1::{ChildState, JobState};
 
 use super::refusal::Refusal;
 use crate::formats::queue_set::{Cursor, EventId};
-
-/// A key, or the beginning of several.
-#[derive(Clone)]
-pub(super) struct Key(Vec<u8>);
-
-impl Key {
-    fn new(tag: u8) -> Self {
-        let mut bytes = Vec::with_capacity(32);
-        bytes.push(tag);
-        Self(bytes)
-    }
-
-    pub(super) fn bytes(mut self, bytes: &[u8]) -> Self {
-        self.0.extend_from_slice(bytes);
-        self
-    }
-
-    pub(super) fn number(self, number: u64) -> Self {
-        self.bytes(&number.to_be_bytes())
-    }
-
-    /// Negative numbers come first.
-    pub(super) fn signed(self, number: i64) -> Self {
-        self.number(number.cast_unsigned() ^ (1 << 63))
-    }
-
-    pub(super) fn priority(self, priority: u32) -> Self {
-        self.bytes(&priority.to_be_bytes())
-    }
-
-    pub(super) fn text(self, text: &str) -> Self {
-        self.bytes(text.as_bytes())
-    }
-
-    pub(super) fn done(self) -> Bytes {
-        self.0.into()
-    }
-
-    /// All keys that begin with this one.
-    pub(super) fn range(self) -> Range<Bytes> {
-        with_prefix(self.done())
-    }
-}
-
-/// The prefix must have a byte other than 0xFF, as all tags are.
-pub(super) fn with_prefix(prefix: Bytes) -> Range<Bytes> {
-    let mut end = prefix.to_vec();
-    while end.pop_if(|last| *last == 0xFF).is_some() {}
-    if let Some(last) = end.last_mut() {
-        *last += 1;
-    }
-    prefix..end.into()
-}
-
-/// The next possible key.
-pub(super) fn after(key: &[u8]) -> Bytes {
-    [key, &[0]].concat().into()
-}
-
-pub(super) fn just(key: &Bytes) -> Range<Bytes> {
-    key.clone()..after(key)
-}
-
-/// The [`Key::number`] at this index. 0 if the key is too short.
-pub(super) fn number_at(key: &[u8], index: usize) -> u64 {
-    let bytes = key.get(index..).and_then(|rest| rest.first_chunk());
-    bytes.map_or(0, |bytes| u64::from_be_bytes(*bytes))
-}
-
-/// The [`Key::signed`] at this index.
-pub(super) fn signed_at(key: &[u8], index: usize) -> i64 {
-    (number_at(key, index) ^ (1 << 63)).cast_signed()
-}
-
-pub(super) fn everything() -> Range<Bytes> {
-    Bytes::new()..Bytes::from_static(&[0xFF])
-}
+pub(super) use crate::owned_rows::key::{
+    Key, after, everything, just, number_at, signed_at, with_prefix,
+};
 
 /// A `SetHead`.
 pub(super) fn set_head() -> Bytes {
@@ -110,10 +36,7 @@ pub(super) fn expiries() -> Key {
     Key::new(3)
 }
 
-/// By number: an `OutboxEntry`.
-pub(super) fn outbox() -> Key {
-    Key::new(5)
-}
+// The rows of the outbox begin with 5.
 
 /// The keys of the queue with this number.
 #[derive(Clone, Copy)]

@@ -15,12 +15,11 @@ use proto::steadfast::jobs::v1::{
 use super::job::{may_be_active, show_lock};
 use super::keys::{self, Keys};
 use super::refusal::Refusal;
-use super::rows::{FoundRows, RowQuery};
-use super::set::millis;
 use super::transaction::{decode, until};
 use crate::formats::queue_set::{
     Cursor, Holder, JobNumber, LineEntry, QueueHead, StoredGroup, StoredJob,
 };
+use crate::owned_rows::{FoundRows, RowQuery};
 use crate::time::Timestamp;
 
 /// The length of a page: the default, and the most. A page of ids may be ten times as long.
@@ -42,7 +41,7 @@ pub fn read(
     found: &[FoundRows],
     now: Timestamp,
 ) -> Result<Outcome, RowQuery> {
-    let mut reader = Reader { found: found.iter(), now: millis(now) };
+    let mut reader = Reader { found: found.iter(), now: now.millis() };
     match reader.carry_out(operation) {
         Ok(kind) => Ok(Outcome { kind: Some(kind) }),
         Err(Stop::Refused(refusal)) => Ok(refusal.into()),

@@ -15,15 +15,16 @@ use uuid::Uuid;
 
 use super::keys::Keys;
 use super::operations::events_max;
-use super::outbox::Outbox;
 use super::refusal::Refusal;
-use super::rows::{FoundRows, Missing, RowQuery, Rows};
 use super::session::needs_receipt;
 use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, later};
-use super::waits::{Awaited, Task, Ticket, Waits};
-use crate::formats::queue_set::{EventBatch, EventId, Session};
+use super::waits::{Awaited, Task, Waits};
+use crate::formats::queue_set::{EventBatch, EventId, OutboxEntry, Session};
 use crate::ids::Now;
-use crate::machine::{Envelope, MessageAnswer};
+use crate::machine::{self, Envelope, MessageAnswer};
+use crate::owned_rows::cache::{Missing, Rows};
+use crate::owned_rows::outbox::Outbox;
+use crate::owned_rows::{Advanced, FoundRows, RowOwner, Ticket};
 use crate::time::Timestamp;
 
 /// After so many uses of rows, the set begins no further operation in this round. They take about a millisecond.
@@ -64,28 +65,13 @@ pub struct State {
     reads_ended: u64,
 }
 
-/// What the shard must do after [`State::advance`].
-#[derive(Debug, Default)]
-pub struct Advanced {
-    /// Rows to write with the next commit. `None` removes a row.
-    pub writes: Vec<(Bytes, Option<Bytes>)>,
-    /// The batches that have caused them.
-    pub writers: Vec<Ticket>,
-    /// For the callers, when all writes so far are durable.
-    pub answers: Vec<(Ticket, Vec<Outcome>)>,
-    /// To send when all writes so far are durable.
-    pub messages: Vec<Envelope>,
-    /// Rows to read. Their results go to [`State::rows_read`].
-    pub reads: Option<Vec<RowQuery>>,
-}
-
 /// One call of [`State::advance`].
 struct Round<'r> {
     now: &'r mut Now,
     is_gone: &'r dyn Fn(Ticket) -> bool,
     /// The new events by the name of their queue, with its number and the id of the last event.
     events: BTreeMap<String, (Keys, EventId, EventBatch)>,
-    advanced: Advanced,
+    advanced: Advanced<Vec<Outcome>>,
 }
 
 /// Why a task stops.
@@ -95,10 +81,6 @@ enum Pause {
     Missing,
     /// It has found no job or no event, and may find one at this time.
     Waits(i64),
-}
-
-pub(super) fn millis(time: Timestamp) -> i64 {
-    time.0.div_euclid(1_000_000)
 }
 
 impl State {
@@ -135,7 +117,7 @@ impl State {
             (_, Some(Kind::Events(list))) => list.wait_ms,
             _ => 0,
         };
-        task.until = later(millis(now), wait_ms.min(WAIT_MAX_MS));
+        task.until = later(now.millis(), wait_ms.min(WAIT_MAX_MS));
         self.push(task)
     }
 
@@ -166,45 +148,6 @@ impl State {
             .min()
     }
 
-    /// Turns what has become due into tasks.
-    pub(crate) fn wake(&mut self, now: Timestamp) {
-        let now = millis(now);
-        self.outbox.wake(now);
-        self.tasks.extend(std::iter::from_fn(|| self.waits.pop_due(now)));
-        if self.attended_until.take_if(|until| *until <= now).is_some() {
-            self.clients.clear();
-        }
-        if self.is_deleting || self.next_expiry.is_some_and(|at| at <= now) {
-            self.add_chore("", None);
-        }
-    }
-
-    /// Begins to remove all its rows.
-    pub(crate) fn delete(&mut self, now: Timestamp) {
-        self.is_deleting = true;
-        self.wake(now);
-    }
-
-    pub(crate) fn message_answered(&mut self, seq: u64, answer: MessageAnswer) {
-        self.outbox.answers.push((seq, answer));
-    }
-
-    /// The receiver could not take a message. The set sends it again after a deadline.
-    pub fn message_failed(&mut self, seq: u64, now: Timestamp) {
-        self.outbox.failed(seq, millis(now));
-    }
-
-    /// Whether [`Self::advance`] has something to do, now that the commits up to `durable` are.
-    pub fn can_advance(&self, durable: u64) -> bool {
-        (self.next_task().is_some() || self.can_advance_outbox())
-            && self.rows.pending(durable) < PENDING_MAX
-    }
-
-    /// Whether it has tasks that wait for nothing but the store.
-    pub fn has_tasks(&self) -> bool {
-        !self.tasks.is_empty() || self.outbox_has_work()
-    }
-
     fn outbox_has_work(&self) -> bool {
         self.outbox.has_work() && !self.is_deleting
     }
@@ -213,19 +156,8 @@ impl State {
         self.outbox_has_work() && self.outbox.needs_reads <= self.reads_ended
     }
 
-    /// The batches of which an operation has been carried out, and another one not yet.
-    pub fn begun(&self) -> impl Iterator<Item = Ticket> {
-        self.tasks.iter().filter(|task| !task.outcomes.is_empty()).map(|task| task.ticket)
-    }
-
     fn next_task(&self) -> Option<usize> {
         self.tasks.iter().position(|task| task.needs_reads <= self.reads_ended)
-    }
-
-    /// Takes the results of [`Advanced::reads`], in their order.
-    pub fn rows_read(&mut self, results: Vec<FoundRows>) {
-        self.rows.end_read(results);
-        self.reads_ended += 1;
     }
 
     /// Carries out operations for about a millisecond. `commits` are the last durable one, and the one that gets the writes.
@@ -235,7 +167,7 @@ impl State {
         now: &mut Now,
         commits: (u64, u64),
         is_gone: &dyn Fn(Ticket) -> bool,
-    ) -> Advanced {
+    ) -> Advanced<Vec<Outcome>> {
         self.rows.set_durable(commits.0);
         self.rows.uses = 0;
         let mut round =
@@ -256,7 +188,8 @@ impl State {
             self.write_events(&mut round);
         }
         if self.can_advance_outbox() {
-            match self.outbox.send(&mut self.rows, self.namespace_id, millis(round.now.time)) {
+            let envelope = |seq, row| envelope(self.namespace_id, seq, row);
+            match self.outbox.send(&mut self.rows, round.now.time.millis(), envelope) {
                 Ok(messages) => round.advanced.messages = messages,
                 Err(Missing) => self.outbox.needs_reads = self.reads_begun + 1,
             }
@@ -280,7 +213,7 @@ impl State {
                 .transact(&batch, &none, round, |transaction| transaction.answered(seq, &answer))
             {
                 Ok(_) => self.outbox.done(seq),
-                Err(Stop::Refused(_)) => self.outbox.failed(seq, millis(round.now.time)),
+                Err(Stop::Refused(_)) => self.outbox.failed(seq, round.now.time.millis()),
                 Err(Stop::Missing) => {
                     self.outbox.answers.push((seq, answer));
                     self.outbox.needs_reads = self.reads_begun + 1;
@@ -365,14 +298,14 @@ impl State {
             if let Some(session) = session {
                 has_receipts |= session.remember(operation.number, &outcome);
             }
-            if millis(round.now.time) < task.until && is_empty(&outcome) {
+            if round.now.time.millis() < task.until && is_empty(&outcome) {
                 if let (Some(Kind::Events(list)), Some(outcome::Kind::Events(found))) =
                     (&mut batch.operations[0].kind, outcome.kind)
                 {
                     list.after = Some(found.last_id);
                 }
                 return Pause::Waits(
-                    again_at.unwrap_or(task.until).min(task.until).max(millis(round.now.time) + 1),
+                    again_at.unwrap_or(task.until).min(task.until).max(round.now.time.millis() + 1),
                 );
             }
             outcomes.push(outcome);
@@ -416,7 +349,7 @@ impl State {
             }
             Some(Kind::Clients(_)) => {
                 return Ok((
-                    self.clients_of(&operation.queue, millis(round.now.time)),
+                    self.clients_of(&operation.queue, round.now.time.millis()),
                     Writes::None,
                 ));
             }
@@ -425,7 +358,7 @@ impl State {
                     &operation.queue,
                     attend.client.clone().unwrap_or_default(),
                     attend.leaves,
-                    millis(round.now.time),
+                    round.now.time.millis(),
                 );
             }
             _ => {}
@@ -441,7 +374,7 @@ impl State {
         });
         if let (None, Err(Stop::Refused(_))) = (&operation.kind, &decided) {
             // A damaged row would be found again at once.
-            self.next_expiry = Some(millis(round.now.time) + 60_000);
+            self.next_expiry = Some(round.now.time.millis() + 60_000);
         }
         decided.map(|(outcome, writes)| (outcome, if is_repeat { Writes::None } else { writes }))
     }
@@ -474,8 +407,8 @@ impl State {
     }
 
     fn times(&self, batch: &Batch, now: &Now) -> Times {
-        let now = millis(now.time);
-        Times { now, of_jobs: batch.now.unwrap_or(now), server_back: millis(self.server_back) }
+        let now = now.time.millis();
+        Times { now, of_jobs: batch.now.unwrap_or(now), server_back: self.server_back.millis() }
     }
 
     /// Tries the operations behind one that has missed a row, and undoes them. So one read gets the rows of all.
@@ -541,6 +474,59 @@ impl State {
             waiting_takes: self.waits.count_takers(queue) as u64,
         })
     }
+}
+
+impl RowOwner for State {
+    fn has_tasks(&self) -> bool {
+        !self.tasks.is_empty() || self.outbox_has_work()
+    }
+
+    fn can_advance(&self, durable: u64) -> bool {
+        (self.next_task().is_some() || self.can_advance_outbox())
+            && self.rows.pending(durable) < PENDING_MAX
+    }
+
+    fn begun(&self) -> Vec<Ticket> {
+        self.tasks.iter().filter(|task| !task.outcomes.is_empty()).map(|task| task.ticket).collect()
+    }
+
+    fn rows_read(&mut self, results: Vec<FoundRows>) {
+        self.rows.end_read(results);
+        self.reads_ended += 1;
+    }
+
+    fn wake(&mut self, now: Timestamp) {
+        let now = now.millis();
+        self.outbox.wake(now);
+        self.tasks.extend(std::iter::from_fn(|| self.waits.pop_due(now)));
+        if self.attended_until.take_if(|until| *until <= now).is_some() {
+            self.clients.clear();
+        }
+        if self.is_deleting || self.next_expiry.is_some_and(|at| at <= now) {
+            self.add_chore("", None);
+        }
+    }
+
+    fn delete(&mut self, now: Timestamp) {
+        self.is_deleting = true;
+        self.wake(now);
+    }
+
+    fn message_answered(&mut self, seq: u64, answer: MessageAnswer) {
+        self.outbox.answers.push((seq, answer));
+    }
+
+    fn message_failed(&mut self, seq: u64, now: Timestamp) {
+        self.outbox.failed(seq, now.millis());
+    }
+}
+
+fn envelope(namespace_id: Uuid, seq: u64, row: Bytes) -> Option<Envelope> {
+    let OutboxEntry { to, message, .. } = OutboxEntry::decode(row).ok()?;
+    let kind =
+        if to.schedule_id.is_some() { machine::Kind::Schedule } else { machine::Kind::Workflow };
+    let run_id = Uuid::parse_str(&to.run_id).ok();
+    Some(Envelope { seq, namespace_id, kind, id: to.workflow_id, run_id, message: message.kind? })
 }
 
 /// Whether a transaction has changed rows.

@@ -8,9 +8,9 @@ use proto::steadfast::jobs::v1::{Batch, Event, JobState, Operation};
 
 use super::keys::{self, Keys};
 use super::refusal::Refusal;
-use super::rows::{Missing, Rows};
 use crate::formats::queue_set::{EventId, QueueHead, SetHead};
 use crate::ids::Now;
+use crate::owned_rows::cache::{Missing, Rows};
 
 /// How many jobs or rows one operation deals with, if they may be many. This takes about a millisecond.
 pub(super) const PAGE: usize = if cfg!(test) { 8 } else { 200 };

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Batch, Outcome};
 
-/// The number of a batch in its set. Earlier batches have smaller ones.
-pub type Ticket = u64;
+use crate::owned_rows::Ticket;
 
 /// A batch that has not been answered.
 #[derive(Clone, Debug, Default)]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use proto::temporal::api::common::v1::Priority as Wire;
 
-use super::{Envelope, Observation, OutsideCall};
+use super::{Envelope, FunctionOffer, Observation, OutsideCall};
 use crate::deployment::Directive;
 use crate::ids::EventId;
 use crate::matching::Reserved;
@@ -14,6 +14,7 @@ use crate::time::Timestamp;
 pub enum Effect {
     OfferWorkflowTask(WorkflowTaskOffer),
     OfferActivityTask(ActivityTaskOffer),
+    OfferFunctionCall(Box<FunctionOffer>),
     /// The workflow task or activity of this scheduled event no longer waits for a worker.
     Withdraw(EventId),
     /// The run is closed, so none of its tasks waits for a worker.

@@ -14,16 +14,20 @@ pub enum Kind {
     NexusOperation = 3,
     BatchOperation = 4,
     QueueSet = 5,
+    EventBus = 6,
+    FunctionRun = 7,
 }
 
 impl Kind {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 8] = [
         Self::Workflow,
         Self::Activity,
         Self::Schedule,
         Self::NexusOperation,
         Self::BatchOperation,
         Self::QueueSet,
+        Self::EventBus,
+        Self::FunctionRun,
     ];
 
     /// The number in the store.
@@ -36,6 +40,11 @@ impl Kind {
         Self::ALL.into_iter().find(|kind| kind.number() == number)
     }
 
+    /// Whether its state is [rows in the store](crate::owned_rows).
+    pub const fn owns_rows(self) -> bool {
+        matches!(self, Self::QueueSet | Self::EventBus)
+    }
+
     /// The namespace division of its index rows. It keeps them out of lists of workflows.
     pub const fn division(self) -> Option<&'static str> {
         match self {
@@ -45,6 +54,8 @@ impl Kind {
             Self::NexusOperation => Some("TemporalNexusOperation"),
             Self::BatchOperation => Some("TemporalBatcher"),
             Self::QueueSet => Some("SteadfastQueueSet"),
+            Self::EventBus => Some("SteadfastEventBus"),
+            Self::FunctionRun => Some("SteadfastFunctionRun"),
         }
     }
 }
@@ -55,13 +66,17 @@ pub fn missing(kind: u8, id: &str, run_id: Option<Uuid>) -> Rejection {
     match Kind::of(kind) {
         Some(Kind::Activity) => Rejection::StandaloneActivityNotFound { activity_id: id },
         Some(Kind::NexusOperation) => Rejection::NexusOperationNotFound { operation_id: id },
-        Some(Kind::Workflow | Kind::Schedule | Kind::BatchOperation | Kind::QueueSet) | None => {
-            match run_id {
-                Some(run_id) => {
-                    Rejection::RunNotFound { workflow_id: id, run_id: run_id.to_string() }
-                }
-                None => Rejection::WorkflowNotFound { workflow_id: id },
-            }
-        }
+        Some(Kind::FunctionRun) => Rejection::NotFound(format!("There is no function run {id}.")),
+        Some(
+            Kind::Workflow
+            | Kind::Schedule
+            | Kind::BatchOperation
+            | Kind::QueueSet
+            | Kind::EventBus,
+        )
+        | None => match run_id {
+            Some(run_id) => Rejection::RunNotFound { workflow_id: id, run_id: run_id.to_string() },
+            None => Rejection::WorkflowNotFound { workflow_id: id },
+        },
     }
 }

@@ -51,11 +51,14 @@ impl Message {
             // A start creates its receiver, so it never gets here.
             Self::StartChild(_)
             | Self::StartScheduled(_)
-            | Self::StartAfterJob(_)
-            | Self::SignalWithStartAfterJob(_) => MessageAnswer::AlreadyExists(()),
+            | Self::StartWorkflow(_)
+            | Self::StartFunctionRun(_)
+            | Self::SignalWithStartWorkflow(_) => MessageAnswer::AlreadyExists(()),
             Self::Signal(_)
-            | Self::SignalAfterJob(_)
+            | Self::SignalWorkflow(_)
             | Self::JobRequest(_)
+            | Self::ToFunctionRun(_)
+            | Self::SlotGranted(_)
             | Self::RequestCancel(_)
             | Self::ChildAwaits(_)
             | Self::ParentAwaits(_)
@@ -67,6 +70,8 @@ impl Message {
             | Self::ChildDeleted(_)
             | Self::StopAction(_)
             | Self::JobNews(_)
+            | Self::ToEventBus(_)
+            | Self::SlotRequest(_)
             | Self::ActionClosed(_) => MessageAnswer::Taken(()),
         }
     }
@@ -116,7 +121,7 @@ mod tests {
     #[test]
     fn every_message_and_answer_can_cross_to_another_node() {
         let messages = empty(Message::from_bytes);
-        assert_eq!(messages.len(), 19);
+        assert_eq!(messages.len(), 24);
         for message in messages {
             assert_eq!(Message::from_bytes(message.to_bytes()), Some(message));
         }

@@ -9,6 +9,7 @@ mod client_request;
 mod effect;
 pub(crate) mod error;
 pub(crate) mod failure;
+mod function_call;
 mod index_row;
 mod job;
 mod journal;
@@ -21,6 +22,7 @@ mod start;
 mod state;
 mod step;
 pub mod token;
+mod workflow_target;
 
 pub use activity_task::{ActivityFailed, ActivityTarget, StartActivityTask};
 pub(crate) use attempts::Attempts;
@@ -31,6 +33,7 @@ pub use call::{
 };
 pub use client_request::{Attached, ClientRequest};
 pub use effect::{ActivityTaskOffer, Effect, Priority, WorkflowTaskOffer};
+pub use function_call::{AppCall, Fetch, FunctionCall, FunctionOffer};
 pub use index_row::IndexRow;
 pub(crate) use index_row::typed_attributes;
 pub(crate) use job::json_payloads;
@@ -55,3 +58,4 @@ pub use start::{OpenedRun, StartedRun};
 pub use state::{ExecutionState, Identity};
 pub(crate) use state::{STATE_BYTES, STUCK_AFTER};
 pub(crate) use step::{Machine, Step, Transition, handle};
+pub(crate) use workflow_target::WorkflowTarget;

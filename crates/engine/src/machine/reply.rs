@@ -12,8 +12,8 @@ use proto::temporal::api::workflow::v1::WorkflowExecutionOptions;
 use proto::temporal::api::workflowservice::v1::PollActivityTaskQueueResponse;
 use uuid::Uuid;
 
-use super::MessageAnswer;
 use super::token::WorkflowTaskToken;
+use super::{FunctionCall, MessageAnswer};
 use crate::ids::EventId;
 use crate::rejection::Rejection;
 use crate::time::Timestamp;
@@ -40,6 +40,7 @@ pub enum Reply {
     /// The new options of a run. If they have changed, also the time of the change.
     WorkflowOptions(Box<WorkflowExecutionOptions>, Option<Timestamp>),
     ActivityTaskFailed,
+    FunctionCall(Box<FunctionCall>),
     MessageAnswer(MessageAnswer),
 }
 

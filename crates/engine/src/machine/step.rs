@@ -119,6 +119,11 @@ impl<'a, S: Machine> Step<'a, S> {
         self.effects.push(effect);
     }
 
+    /// Ends the first step of a new execution.
+    pub(crate) fn into_record(self) -> (Bytes, Vec<Effect>) {
+        (encode_record(self.state, self.changes, self.time), self.effects)
+    }
+
     pub(crate) fn done(self, reply: Reply) -> Transition {
         let record =
             (!self.changes.is_empty()).then(|| encode_record(self.state, self.changes, self.time));

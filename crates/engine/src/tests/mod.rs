@@ -2,6 +2,7 @@
 //! machine.
 
 pub(crate) mod random;
+pub(crate) mod rows;
 pub(crate) mod story;
 pub(crate) mod why;
 pub(crate) mod words;

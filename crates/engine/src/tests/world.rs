@@ -44,7 +44,7 @@ pub(crate) trait Tested: Machine + Clone + Debug {
 }
 
 /// What surrounds every step.
-struct TestEnv {
+pub(crate) struct TestEnv {
     namespace: Namespace,
     limits: Limits,
     routing: Routing,
@@ -66,7 +66,7 @@ impl Default for TestEnv {
 }
 
 impl TestEnv {
-    fn env(&self) -> Env<'_> {
+    pub(crate) fn env(&self) -> Env<'_> {
         Env {
             namespace: &self.namespace,
             limits: &self.limits,

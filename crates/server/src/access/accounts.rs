@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use engine::time::Timestamp;
 use prost::Message;
+use proto::steadfast::api::v1::KeyPurpose;
 use uuid::Uuid;
 
 use super::principal::{Grant, Place, Principal, Role};
@@ -36,6 +37,11 @@ pub(crate) struct Record {
     /// The id of the namespace whose admins manage this API key. Without one, only admins of the server do.
     #[prost(bytes = "vec", optional, tag = "8")]
     pub owner: Option<Vec<u8>>,
+    #[prost(enumeration = "KeyPurpose", tag = "9")]
+    pub key_purpose: i32,
+    /// The secret of a signing key.
+    #[prost(string, optional, tag = "10")]
+    pub signing_key: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]

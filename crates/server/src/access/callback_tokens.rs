@@ -62,6 +62,11 @@ impl CallbackTokens {
         Ok(Self(hmac::Key::new(hmac::HMAC_SHA256, &key.bytes)))
     }
 
+    /// The signature of the token of a realtime subscriber. No token of a callback has the same one.
+    pub(crate) fn of_subscription(&self, token: &str) -> String {
+        URL_SAFE_NO_PAD.encode(hmac::sign(&self.0, format!("\0subscription {token}").as_bytes()))
+    }
+
     /// The same token with its holder and a signature. `None` if the text is not a token.
     pub(crate) fn sign(&self, token: &str, holder: TokenHolder) -> Option<String> {
         let mut fields: Map<String, Value> = serde_json::from_str(token).ok()?;

@@ -88,6 +88,9 @@ pub(crate) fn create(all: &Accounts, record: Record) -> Result<Writes, Rejection
     if all.get(&record.name).is_some() {
         return Err(Rejection::AlreadyExists(format!("{} exists already.", record.name)));
     }
+    if record.key_digest.as_ref().is_some_and(|digest| all.named(digest).is_some()) {
+        return Err(Rejection::AlreadyExists("Another key has this secret.".to_owned()));
+    }
     write(all, Account::from(record))
 }
 
@@ -112,6 +115,11 @@ pub(crate) fn grant(
         return write(all, author.record(name.to_owned(), std::slice::from_ref(grant)).into());
     };
     let mut record = account.record.clone();
+    if record.key_purpose != 0 {
+        return Err(Rejection::FailedPrecondition(
+            "The key of an app can have no further role.".to_owned(),
+        ));
+    }
     if !record.grants.contains(grant) {
         record.grants.push(grant.clone());
     }

@@ -11,6 +11,7 @@
 //! - [`callback_tokens`]: proves that this server gave out the token of a Nexus callback.
 
 mod accounts;
+mod app_keys;
 mod callback_tokens;
 pub(crate) mod changes;
 mod control;
@@ -25,6 +26,7 @@ pub(crate) mod sign_in;
 mod signatures;
 
 pub(crate) use self::accounts::{Account, StoredGrant};
+pub(crate) use self::app_keys::{hex, without_key_prefix};
 pub(crate) use self::callback_tokens::{CallbackTokens, TokenHolder};
 pub use self::control::AccessOptions;
 pub(crate) use self::control::{AccessControl, Credential, OpenError};

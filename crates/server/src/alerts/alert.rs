@@ -37,9 +37,14 @@ pub(super) struct Alert {
 }
 
 impl Alert {
-    /// Whether it is about workflows that have ended. Nobody can repair those, so the alert ends when it is no longer new.
+    /// Whether it is about runs that have ended. Nobody can repair those, so the alert ends when it is no longer new.
     pub(super) fn is_failure(&self) -> bool {
-        matches!(self.source, Source::Store(ProblemKind::Failed | ProblemKind::TimedOut))
+        matches!(
+            self.source,
+            Source::Store(
+                ProblemKind::Failed | ProblemKind::TimedOut | ProblemKind::FailedFunctions
+            )
+        )
     }
 }
 

@@ -44,6 +44,8 @@ pub(super) fn reasons_of(kind: ProblemKind) -> Vec<String> {
         ProblemKind::Failed => vec![name(Reason::Failed)],
         ProblemKind::TimedOut => vec![name(Reason::TimedOut)],
         ProblemKind::JobQueues => vec![name(Reason::NoJobWorker)],
+        ProblemKind::UnreachableApps => vec![name(Reason::AppUnreachable)],
+        ProblemKind::FailedFunctions => vec![name(Reason::FunctionFails)],
         ProblemKind::Schedules => {
             [Reason::ScheduleMissedRuns, Reason::ScheduleActionFails, Reason::ScheduleExhausted]
                 .map(name)
@@ -63,10 +65,12 @@ pub(super) fn of_problem(
     source: Source,
     now: Timestamp,
 ) -> Alert {
-    let Problem { query, task_queue, schedule_id, job_queue, .. } = problem;
+    let Problem { query, task_queue, schedule_id, job_queue, function_id, .. } = problem;
     let reason = name(problem.reason());
     let page = match (schedule_id.as_str(), task_queue.as_str()) {
         _ if !job_queue.is_empty() => format!("job-queues/{}", segment(job_queue)),
+        _ if !function_id.is_empty() => format!("functions/{}", segment(function_id)),
+        _ if problem.reason() == Reason::FunctionFails => "functions".to_owned(),
         ("", "") => format!("workflows?query={}", segment(query)),
         ("", queue) => format!("task-queues/{}", segment(queue)),
         (schedule, _) => format!("schedules/{}", segment(schedule)),

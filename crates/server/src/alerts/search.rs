@@ -333,8 +333,8 @@ mod tests {
         found.search_again(&env.frontend, THRESHOLDS, &["Failed".to_owned()]).await;
         assert_eq!(
             store.searches.load(SeqCst),
-            4,
-            "stuck, timed out, schedules and job queues, in `default`"
+            6,
+            "stuck, timed out, schedules, job queues, apps and functions, in `default`"
         );
     }
 
@@ -350,9 +350,9 @@ mod tests {
         };
         *lock(&store.uncountable) = Some("\"TimedOut\"");
         let found = InNamespaces::default().search_again(&env.frontend, THRESHOLDS, &[]).await;
-        assert_eq!(searched(&found), [true, true, false, true, true]);
+        assert_eq!(searched(&found), [true, true, false, true, true, true, true]);
         *lock(&store.uncountable) = None;
-        assert_eq!(searched(&found.search_again(&env.frontend, THRESHOLDS, &[]).await), [true; 5]);
+        assert_eq!(searched(&found.search_again(&env.frontend, THRESHOLDS, &[]).await), [true; 7]);
     }
 
     #[tokio::test]

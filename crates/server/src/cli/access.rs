@@ -12,7 +12,7 @@ use super::print::{json, table};
 use crate::access::changes::{KEY, USER};
 use crate::access::{Secret, role_name};
 use crate::config::TextOrJson;
-use crate::config::access_command::{Access, AccessCommand, RoleOf};
+use crate::config::access_command::{Access, AccessCommand, Purpose, RoleOf};
 
 pub(super) async fn access(asked: &Access, look: Look) -> Result<String, String> {
     let dialog = Dialog { server: Server::connect(&asked.remote).await?, output: asked.output };
@@ -22,10 +22,21 @@ pub(super) async fn access(asked: &Access, look: Look) -> Result<String, String>
         AccessCommand::List => {
             dialog.ask(own::ListPrincipalsRequest {}, |all| principals(&all.principals, look)).await
         }
-        AccessCommand::CreateKey { name, roles, expires_in } => {
+        AccessCommand::CreateKey { name, roles, expires_in, purpose, key_stdin } => {
             let lifetime = expires_in.map(engine::time::wire);
-            let request =
-                own::CreateApiKeyRequest { name: bare(KEY, &name), grants: roles, lifetime };
+            let purpose = match purpose {
+                None => own::KeyPurpose::Unspecified,
+                Some(Purpose::Events) => own::KeyPurpose::Events,
+                Some(Purpose::Signing) => own::KeyPurpose::Signing,
+            };
+            let secret = if key_stdin { password(true)? } else { String::new() };
+            let request = own::CreateApiKeyRequest {
+                name: bare(KEY, &name),
+                grants: roles,
+                lifetime,
+                purpose: purpose.into(),
+                secret,
+            };
             let show = |created: own::CreateApiKeyResponse| {
                 let name = created.principal.unwrap_or_default().name;
                 note(&format!(

@@ -16,6 +16,7 @@ pub(super) struct Target {
     pub schedule_id: String,
     pub job_queue: String,
     pub job_id: String,
+    pub function_run_id: String,
     /// `None` if Temporal's command line uses the same ones by itself.
     pub namespace: Option<String>,
     pub address: Option<String>,

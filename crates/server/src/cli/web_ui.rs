@@ -42,6 +42,7 @@ fn host(ui: SocketAddr, server: &str) -> Option<String> {
 /// The path of the page about an execution.
 pub(super) fn path(namespace: &str, target: &Target) -> String {
     let ids: &[&str] = match target {
+        Target { function_run_id: id, .. } if !id.is_empty() => &["function-runs", id],
         Target { job_queue, job_id, .. } if !job_id.is_empty() => {
             &["job-queues", job_queue, "jobs", job_id]
         }

@@ -37,6 +37,7 @@ pub(super) async fn why(asked: &Why, look: Look) -> Result<String, String> {
         run_id: id(&asked.run_id),
         job_queue: id(&asked.job_queue),
         job_id: id(&asked.job_id),
+        function_run_id: id(&asked.function_run),
     };
     // Temporal's command line reads the same environment variables.
     let unless = |value: &str, variable: &str, default: &str| {
@@ -50,6 +51,7 @@ pub(super) async fn why(asked: &Why, look: Look) -> Result<String, String> {
         schedule_id: request.schedule_id.clone(),
         job_queue: request.job_queue.clone(),
         job_id: request.job_id.clone(),
+        function_run_id: request.function_run_id.clone(),
         namespace: unless(&asked.namespace, "TEMPORAL_NAMESPACE", "default"),
         address: unless(&asked.remote.address, "TEMPORAL_ADDRESS", "127.0.0.1:7233"),
         tls: temporal::tls_flags(&asked.remote),
@@ -66,6 +68,7 @@ pub(super) async fn why(asked: &Why, look: Look) -> Result<String, String> {
     let origin = web_ui::origin(&client, &asked.remote).await;
     let help = match asked.activity_id {
         Some(_) => Runbook::for_activity(&explanation),
+        None if asked.function_run.is_some() => Runbook::for_function(&explanation),
         None => Runbook::for_explanation(&explanation),
     };
     if let Some(help) = help {

@@ -40,6 +40,12 @@ pub(crate) enum AccessCommand {
         /// How long the key works, such as 90d. Default: until it is revoked.
         #[arg(long, value_name = "SPAN", value_parser = parse_span)]
         expires_in: Option<Duration>,
+        /// Create a key for an app with functions. Its role must be NAMESPACE:write.
+        #[arg(long = "for", value_name = "PURPOSE")]
+        purpose: Option<Purpose>,
+        /// Read a key that the app already has from stdin.
+        #[arg(long, requires = "purpose")]
+        key_stdin: bool,
     },
     /// Revoke an API key. It stops working at once.
     RevokeKey {
@@ -106,4 +112,12 @@ fn parse_grant(text: &str) -> Result<Grant, String> {
         }
         _ => Err("give a namespace or '*', a colon, and read, worker, write or admin, such as default:write".to_owned()),
     }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Purpose {
+    /// For INNGEST_EVENT_KEY.
+    Events,
+    /// For INNGEST_SIGNING_KEY.
+    Signing,
 }

@@ -122,7 +122,7 @@ fn hide_unless_for_alerts(flag: clap::Arg) -> clap::Arg {
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Why {
     /// The workflow.
-    #[arg(required_unless_present_any = ["activity_id", "schedule_id", "job_queue", "job_id"])]
+    #[arg(required_unless_present_any = ["activity_id", "schedule_id", "job_queue", "job_id", "function_run"])]
     pub workflow_id: Option<String>,
 
     /// Temporal's command line has this flag before the workflow id.
@@ -148,6 +148,11 @@ pub(crate) struct Why {
     /// A job in that queue.
     #[arg(short, long, requires = "job_queue")]
     pub job_id: Option<String>,
+
+    /// The run of a function, by its id.
+    #[arg(short, long, value_name = "RUN_ID")]
+    #[arg(conflicts_with_all = ["workflow_id", "run_id", "activity_id", "schedule_id", "job_queue"])]
+    pub function_run: Option<String>,
 
     /// The namespace.
     #[arg(short, long, env = "TEMPORAL_NAMESPACE", default_value = "default")]

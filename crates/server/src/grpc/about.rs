@@ -11,8 +11,8 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeNamespaceRequest, ExecuteMultiOperationRequest,
 };
 use proto::{
-    NamesActivity, NamesBatchOperation, NamesNexusOperation, NamesSchedule, NamesTaskQueue,
-    NamesWorkflow,
+    NamesActivity, NamesBatchOperation, NamesFunctionRun, NamesNexusOperation, NamesSchedule,
+    NamesTaskQueue, NamesWorkflow,
 };
 
 use crate::access::ALL;
@@ -64,6 +64,10 @@ pub(super) fn deleted_namespace_id(request: &DeleteNamespaceRequest) -> About<'_
 
 pub(super) fn workflow_id<R: NamesWorkflow>(request: &R) -> About<'_> {
     About::Execution(Kind::Workflow, request.workflow_id())
+}
+
+pub(super) fn function_run_id<R: NamesFunctionRun>(request: &R) -> About<'_> {
+    About::Execution(Kind::FunctionRun, request.function_run_id())
 }
 
 pub(super) fn activity_id<R: NamesActivity>(request: &R) -> About<'_> {

@@ -16,7 +16,7 @@ use super::rule::Access;
 use super::{Call, Frontend, Metadata};
 use crate::access::Target;
 use crate::error::{CallError, WireError};
-use crate::peers::{Contact, JOBS_LEVEL};
+use crate::peers::JOBS_LEVEL;
 
 pub(crate) const OPERATIONS_MAX: usize = 1000;
 const SESSION_MAX: usize = 1000;
@@ -109,7 +109,7 @@ async fn carry_out(
         // A reader must not create sets.
         vec![nothing_to_watch(first).await]
     } else {
-        check_nodes(frontend)?;
+        frontend.node.check_level(JOBS_LEVEL, "job queues")?;
         let mut refusals = refusals.iter();
         batch.operations.retain(|_| refusals.next().is_some_and(Option::is_none));
         shards.submit_jobs(namespace, &set, batch).await?
@@ -169,17 +169,4 @@ fn check(batch: &Batch, allowed: &[Class]) -> Result<(), WireError> {
         return Ok(());
     };
     Err(WireError::invalid(mistake))
-}
-
-/// An older node could get the shard of a set, and would not know what it is (docs/architecture.md#the-cluster).
-fn check_nodes(frontend: &Frontend) -> Result<(), WireError> {
-    let Some(peers) = &frontend.node.peers else { return Ok(()) };
-    let view = peers.view();
-    match view.members.iter().find(|member| Contact::of(member).is_below(JOBS_LEVEL)) {
-        Some(old) => Err(WireError::unavailable(format!(
-            "the node {} has no job queues yet; finish the upgrade",
-            old.name
-        ))),
-        None => Ok(()),
-    }
 }

@@ -48,6 +48,7 @@ mod batch;
 mod cluster;
 mod deployment;
 mod explain;
+mod function;
 pub(crate) mod jobs;
 mod namespace;
 mod nexus;
@@ -81,6 +82,7 @@ pub(crate) use table::{OPERATOR_SERVICE, STEADFAST_SERVICE, WORKFLOW_SERVICE};
 pub(crate) use self::authorization::is_about_role;
 pub(crate) use self::cluster::describe_cluster::DescribeNode;
 pub(crate) use self::explain::problem_search::{ProblemKind, unserved_problems};
+pub(crate) use self::function::apps::keep_in_sync;
 pub(crate) use self::nexus::complete_operation::{Completion, NEXUS_SERVICE};
 pub(crate) use crate::error::WireError;
 

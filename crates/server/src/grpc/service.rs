@@ -204,9 +204,17 @@ impl Frontend {
         method: &str,
         message: Bytes,
     ) -> Result<Bytes, WireError> {
-        self.invoke(super::STEADFAST_SERVICE, method, Metadata::of(Caller::Program), message)
-            .await
-            .1
+        self.invoke_own_as(Metadata::of(Caller::Program), method, message).await
+    }
+
+    /// As [`Self::invoke_own`], for another caller.
+    pub(super) async fn invoke_own_as(
+        self: &Arc<Self>,
+        metadata: Metadata,
+        method: &str,
+        message: Bytes,
+    ) -> Result<Bytes, WireError> {
+        self.invoke(super::STEADFAST_SERVICE, method, metadata, message).await.1
     }
 
     /// Answers a call that another node has admitted, and that its metrics and quotas have counted.

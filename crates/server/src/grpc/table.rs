@@ -15,6 +15,7 @@ use super::batch::*;
 use super::cluster::*;
 use super::deployment::*;
 use super::explain::*;
+use super::function::*;
 use super::method::{Method, rpc, task};
 use super::namespace::*;
 use super::nexus::*;
@@ -128,6 +129,32 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(list_schedule_matching_times::handle,             Namespace,  schedule_id,         Read),
         rpc(list_schedules::list,                             Namespace,  nothing,             Read),
         rpc(list_schedules::count,                            Namespace,  nothing,             Read),
+
+        // Events and functions
+        rpc(events::send,                                     Namespace,  nothing,             Write).starts(),
+        rpc(events::list,                                     Namespace,  nothing,             Read),
+        rpc(events::describe,                                 Namespace,  nothing,             Read),
+        rpc(event_rules::set,                                 Namespace,  nothing,             Write).runs_to_end(),
+        rpc(event_rules::delete,                              Namespace,  nothing,             Write).runs_to_end(),
+        rpc(event_rules::list,                                Namespace,  nothing,             Read),
+        rpc(limit_rules::set,                                 Namespace,  nothing,             Write).runs_to_end(),
+        rpc(limit_rules::delete,                              Namespace,  nothing,             Write).runs_to_end(),
+        rpc(limit_rules::list,                                Namespace,  nothing,             Read),
+        rpc(apps::register,                                   Namespace,  nothing,             Write).runs_to_end(),
+        rpc(apps::sync,                                       Namespace,  nothing,             Write).asks_worker(),
+        rpc(apps::delete,                                     Namespace,  nothing,             Write).runs_to_end(),
+        rpc(apps::list,                                       Namespace,  nothing,             Read),
+        rpc(function_runs::list,                              Namespace,  nothing,             Read),
+        rpc(function_runs::describe,                          Namespace,  function_run_id,     ReadOrWork),
+        rpc(function_runs::cancel,                            Namespace,  function_run_id,     Write),
+        rpc(function_runs::rerun,                             Namespace,  function_run_id,     Write).starts(),
+        rpc(function_runs::signal,                            Namespace,  nothing,             Write),
+        rpc(cancellations::create,                            Namespace,  nothing,             Write),
+        rpc(cancellations::list,                              Namespace,  nothing,             Read),
+        rpc(cancellations::delete,                            Namespace,  nothing,             Write),
+        rpc(of_sdk::checkpoint,                               Namespace,  function_run_id,     Worker).report(),
+        rpc(of_sdk::respond,                                  Namespace,  nothing,             Worker).report().on_all_nodes(),
+        rpc(of_sdk::publish,                                  Namespace,  nothing,             Worker).on_all_nodes(),
 
         // Job queues
         rpc(jobs::change,                                     Namespace,  job_queue,           Write),

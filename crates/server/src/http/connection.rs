@@ -13,7 +13,6 @@ use axum::http::{HeaderValue, Request, Response, StatusCode, header};
 use axum::response::IntoResponse;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt as _;
-use futures_util::future::BoxFuture;
 use http_body::Body as _;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -22,6 +21,7 @@ use tokio::sync::{mpsc, watch};
 use tower_service::Service;
 
 use super::strangers::{Strangers, Unread};
+use super::web_socket::Upgrade;
 use crate::connections::{Connection, NoRoom, Priority, STOP_GRACE, Stream};
 use crate::grpc::Caller;
 use crate::wire::RECEIVE_MAX;
@@ -34,23 +34,6 @@ const SMALL_BODY_MAX: usize = 16 << 10;
 const BODY_TIME: Duration = Duration::from_secs(60);
 /// The paths that need no client certificate, because the probes of Kubernetes cannot show one.
 const PROBES: [&str; 3] = ["/health", "/healthz", "/readyz"];
-
-/// The extension of each request by which a route changes the protocol of its connection.
-#[derive(Clone)]
-pub(super) struct Upgrade(mpsc::UnboundedSender<Protocol>);
-
-type Protocol = Box<dyn FnOnce(Arc<Connection>) -> BoxFuture<'static, ()> + Send>;
-
-impl Upgrade {
-    /// Runs `serve` after the answer, in the connection's own task. So the limits for connections still apply.
-    pub(super) fn then<F>(self, serve: impl FnOnce(Arc<Connection>) -> F + Send + 'static)
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        // The connection may have ended.
-        let _ = self.0.send(Box::new(|connection| Box::pin(serve(connection))));
-    }
-}
 
 /// Serves until the client disconnects, or until `stopping` is true and the last answer is sent. Without access
 /// control, there are no `strangers`.

@@ -1,15 +1,17 @@
-//! The HTTP ports: the API as JSON, its documents, the job protocol, the Nexus protocol, health, readiness and metrics. One of them also
+//! The HTTP ports: the API as JSON, its documents, the protocols of jobs, functions and Nexus, health, readiness and metrics. One of them also
 //! serves the web UI. May depend on `grpc`.
 
 mod api;
 mod callers;
 mod codec;
 mod connection;
+mod functions;
 mod jobs;
 mod metrics;
 mod nexus;
 mod pages;
 mod strangers;
+mod web_socket;
 
 use std::sync::Arc;
 
@@ -37,7 +39,7 @@ use crate::node::Fault;
 pub(crate) enum PortKind {
     /// Nothing.
     Metrics,
-    /// The API as JSON, its documents, the job protocol, and the Nexus protocol.
+    /// The API as JSON, its documents, and the protocols of jobs, functions and Nexus.
     Api,
     /// The web UI, and the Nexus protocol and documents of `Api`.
     Pages(PageOptions),
@@ -145,10 +147,13 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         PortKind::Pages(options) => {
             documents_and_nexus().merge(pages::router(frontend.clone(), options.clone()))
         }
-        PortKind::Api => documents_and_nexus().merge(jobs::router(frontend.clone())).fallback({
-            let frontend = frontend.clone();
-            move |Extension(caller), request| api::serve(frontend.clone(), caller, request)
-        }),
+        PortKind::Api => documents_and_nexus()
+            .merge(jobs::router(frontend.clone()))
+            .merge(functions::router(frontend.clone()))
+            .fallback({
+                let frontend = frontend.clone();
+                move |Extension(caller), request| api::serve(frontend.clone(), caller, request)
+            }),
     };
     let loopback = callers.loopback;
     let hosts = from_fn_with_state(Arc::clone(&callers), guard_hosts);
@@ -156,7 +161,13 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         true => for_all_hosts.merge(for_allowed_hosts).layer(hosts),
         false => for_all_hosts.merge(for_allowed_hosts.layer(hosts)),
     };
-    let guarded = guarded.layer(from_fn_with_state(callers, guard_pages));
+    let guard_pages = from_fn_with_state(callers, guard_pages);
+    let subscribers = || functions::subscribers(frontend.clone());
+    let guarded = match &kind {
+        PortKind::Api if frontend.access.is_on() => guarded.layer(guard_pages).merge(subscribers()),
+        PortKind::Api => guarded.merge(subscribers()).layer(guard_pages),
+        PortKind::Pages(_) | PortKind::Metrics => guarded.layer(guard_pages),
+    };
     match &kind {
         PortKind::Pages(options) => {
             pages::protect(pages::accept_own_origin(guarded, options), options)

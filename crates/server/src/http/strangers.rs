@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::http::request::Parts;
 use engine::nexus::callback::TOKEN_HEADER;
 
-use super::{PageOptions, api, pages};
+use super::{PageOptions, api, functions, pages};
 use crate::access::TokenHolder;
 use crate::grpc::{Caller, Frontend};
 
@@ -32,6 +32,7 @@ impl Strangers {
         access.principal(&credential).unknown.is_some()
             && !self.pages.as_ref().is_some_and(has_session)
             && !self.is_signed_callback(head)
+            && !functions::has_key(&self.frontend, head).await
     }
 
     /// Only a handler on another server has nothing but its token.

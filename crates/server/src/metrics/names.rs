@@ -105,6 +105,12 @@ metrics! {
     JOBS_WAITING: Gauge "steadfast_jobs_waiting_seconds"
         "Seconds for which jobs have waited without a worker taking any. It is 0 for a paused queue.";
 
+    // Functions
+    FUNCTION_RUNS_OPEN: Gauge "steadfast_function_runs_open"
+        "Runs of a function that have not ended.";
+    FUNCTION_RUNS_FAILED: Gauge "steadfast_function_runs_failed"
+        "Runs of a function that have failed in the last 24 hours.";
+
     // Activities
     ACTIVITY_SUCCESS: Counter "activity_success"
         "Activities that have completed.";

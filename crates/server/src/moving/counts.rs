@@ -56,6 +56,8 @@ impl fmt::Display for Counts {
                 Some(Kind::NexusOperation) => "Nexus operations",
                 Some(Kind::BatchOperation) => "batch operations",
                 Some(Kind::QueueSet) => "sets of job queues",
+                Some(Kind::EventBus) => "event buses",
+                Some(Kind::FunctionRun) => "function runs",
                 None => "of a newer version",
             };
             line(name, &format_args!("{open} open, {closed} closed"))?;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Namespace;
+use engine::execution::Kind;
 use engine::jobs::api::Queue;
 use engine::search_attributes::PROBLEM;
 use engine::time::Timestamp;
@@ -22,7 +23,7 @@ use crate::metrics::{Exposition, Labels, OTHER, ROWS_MAX, expose_job_queues, nam
 use crate::peers::{DUTY_SHARD, Peers};
 use crate::shard::CallError;
 use crate::sync::{Mutex, lock};
-use crate::visibility::{closed_recently, count_groups, open, stuck};
+use crate::visibility::{closed_recently, count_groups, kind_is, open, stuck};
 
 /// A count is fresh for so many times longer than it took. So scrapes use at most a fiftieth of a core for it.
 const FRESH_FOR: u32 = 50;
@@ -50,7 +51,11 @@ struct OfNamespace {
     types: Vec<(String, OfType)>,
     /// With the time at which they were described.
     job_queues: (Vec<Queue>, Timestamp),
+    functions: Functions,
 }
+
+/// For each function, its open runs and those that have failed lately.
+type Functions = BTreeMap<String, [u64; 2]>;
 
 #[derive(Default)]
 struct OfType {
@@ -101,7 +106,24 @@ impl Node {
 
     async fn count_namespace(&self, namespace: &Arc<Namespace>) -> Result<OfNamespace, CallError> {
         let (types, now) = (self.count_types(namespace.id).await?, self.clock.now());
-        Ok(OfNamespace::new(types, (self.shards.all_job_queues(namespace, now).await?, now)))
+        let job_queues = (self.shards.all_job_queues(namespace, now).await?, now);
+        let functions = self.count_functions(namespace.id).await?;
+        Ok(OfNamespace { functions, ..OfNamespace::new(types, job_queues) })
+    }
+
+    async fn count_functions(&self, namespace: Uuid) -> Result<Functions, StoreError> {
+        let mut functions = Functions::new();
+        let filters = [open(), closed_recently(Status::Failed, self.clock.now())];
+        for (index, filter) in filters.into_iter().enumerate() {
+            let filter = Filter::And(vec![kind_is(Kind::FunctionRun), filter]);
+            for (values, count) in self.groups(namespace, &filter, &[Column::WorkflowType]).await? {
+                let has_room =
+                    |id: &&str| functions.len() < ROWS_MAX || functions.contains_key(*id);
+                let id = text(values.first()).filter(has_room).unwrap_or(OTHER);
+                functions.entry(id.to_owned()).or_default()[index] += count;
+            }
+        }
+        Ok(functions)
     }
 
     async fn count_types(&self, namespace: Uuid) -> Result<HashMap<String, OfType>, StoreError> {
@@ -179,7 +201,7 @@ impl OfNamespace {
         }
         types.push((OTHER.to_owned(), other));
         types.shrink_to_fit();
-        Self { at: Instant::now(), types, job_queues }
+        Self { at: Instant::now(), types, job_queues, functions: Functions::new() }
     }
 }
 
@@ -189,6 +211,11 @@ impl Counted {
         let labels = Labels::namespace(&namespace.name);
         out.at_least(&names::WORKFLOW_COUNTS_AGE, &labels, counted.at.elapsed().as_secs_f64());
         expose_job_queues(&counted.job_queues.0, counted.job_queues.1, &labels, out);
+        for (id, [open, failed]) in &counted.functions {
+            let labels = labels.with("function", id);
+            out.count(&names::FUNCTION_RUNS_OPEN, &labels, *open);
+            out.count(&names::FUNCTION_RUNS_FAILED, &labels, *failed);
+        }
         for (name, of_type) in &counted.types {
             let labels = labels.with("workflowType", name);
             out.count(&names::WORKFLOWS_OPEN, &labels, of_type.open);

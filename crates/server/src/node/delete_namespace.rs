@@ -34,10 +34,11 @@ impl Node {
         });
     }
 
-    /// Deletes the executions, task queue settings, saved views, quota, statistics, metrics and worker deployments of a namespace.
+    /// Deletes the executions, task queue settings, saved views, apps, quota, statistics, metrics and worker deployments of a namespace.
     async fn empty(&self, namespace: &Arc<Namespace>) -> Result<(), CallError> {
         self.task_queue_configs.remove_namespace(namespace.id).await?;
         self.saved_views.remove_namespace(namespace.id).await?;
+        self.functions.apps.remove_namespace(namespace.id).await?;
         self.quotas.remove_namespace(namespace.id).await?;
         self.deployments.forget_namespace(namespace.id).await?;
         self.shards.delete_all(namespace).await?;

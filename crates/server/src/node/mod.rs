@@ -55,10 +55,12 @@ use crate::access::CallbackTokens;
 use crate::background::{Vital, restarting};
 use crate::clock::{Clock, SystemClock};
 use crate::deployments::Deployments;
+use crate::error::WireError;
+use crate::functions::{Functions, Offers};
 use crate::matching::{Matching, PendingRequests, Query};
 use crate::metrics::Metrics;
 use crate::nexus::{Breakers, CallLimits, Endpoints, HttpClient, NexusTasks, OutsideCalls};
-use crate::peers::Peers;
+use crate::peers::{Contact, Peers};
 use crate::quotas::Quotas;
 use crate::registry::Registries;
 use crate::saved_views::SavedViews;
@@ -126,6 +128,9 @@ pub(crate) struct Node {
     pub task_queue_configs: Arc<TaskQueueConfigs>,
     pub deployments: Arc<Deployments>,
     pub saved_views: SavedViews,
+    pub functions: Arc<Functions>,
+    /// The calls of function runs, for the server, which has the keys that sign them.
+    pub(crate) function_offers: Mutex<Option<Offers>>,
     pub quotas: Quotas,
     pub statistics: Arc<Statistics>,
     pub metrics: Arc<Metrics>,
@@ -178,6 +183,7 @@ impl Node {
         let endpoints = Arc::new(Endpoints::open(registries).await?);
         let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
         let saved_views = SavedViews::open(registries).await?;
+        let functions = Functions::open(registries).await?;
         let quotas = Quotas::open(registries, options.namespace_quota).await?;
         let deployments = Arc::new(Deployments::open(registries).await?);
         let statistics = Statistics::new(Arc::clone(&options.clock));
@@ -192,6 +198,7 @@ impl Node {
         );
         let (calls_to, calls) = mpsc::unbounded_channel();
         let (batch_operations_to, batch_operations) = mpsc::unbounded_channel();
+        let (function_offers_to, function_offers) = mpsc::unbounded_channel();
         let (recovering, recovered) = mpsc::channel(1);
         let shards = Shards::start_shards(ShardOptions {
             cache_bytes_max: options.cache_bytes_max,
@@ -204,6 +211,8 @@ impl Node {
             statistics: Arc::clone(&statistics),
             metrics: Arc::clone(&metrics),
             calls: calls_to,
+            function_offers: function_offers_to,
+            catalogs: Arc::clone(&functions.apps.catalogs),
             batch_operations: batch_operations_to,
             namespaces: Arc::clone(&namespaces),
             vital: vital.clone(),
@@ -246,6 +255,8 @@ impl Node {
             task_queue_configs: configs,
             deployments,
             saved_views,
+            functions,
+            function_offers: Mutex::new(Some(function_offers)),
             quotas,
             statistics,
             metrics,
@@ -273,6 +284,22 @@ impl Node {
     /// `None` unless the node is a member of a cluster.
     pub(crate) fn id(&self) -> Option<Uuid> {
         self.peers.as_ref().map(|peers| peers.id)
+    }
+
+    /// Checks that all nodes have a level. An older one could get the shard of a new kind of execution, and would not know what it is
+    /// (docs/architecture.md#the-cluster).
+    ///
+    /// # Errors
+    /// UNAVAILABLE with the node that lacks the `capability`.
+    pub(crate) fn check_level(&self, level: u32, capability: &str) -> Result<(), WireError> {
+        let Some(view) = self.peers.as_ref().map(|peers| peers.view()) else { return Ok(()) };
+        match view.members.iter().find(|member| Contact::of(member).is_below(level)) {
+            Some(old) => Err(WireError::unavailable(format!(
+                "the node {} has no {capability} yet; finish the upgrade",
+                old.name
+            ))),
+            None => Ok(()),
+        }
     }
 
     fn id_for_tokens(&self) -> Bytes {

@@ -184,7 +184,9 @@ impl Node {
                 | Kind::Schedule
                 | Kind::NexusOperation
                 | Kind::BatchOperation
-                | Kind::QueueSet,
+                | Kind::QueueSet
+                | Kind::EventBus
+                | Kind::FunctionRun,
             )
             | None => Input::StartActivityTask(claim).into(),
         };

@@ -68,6 +68,8 @@ pub(crate) struct Contact {
 
 /// The level of a node that knows queue sets.
 pub(crate) const JOBS_LEVEL: u32 = 1;
+/// The level of a node that also knows event buses and function runs.
+pub(crate) const EVENTS_LEVEL: u32 = 2;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -108,7 +110,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: JOBS_LEVEL,
+            level: EVENTS_LEVEL,
         }
         .encode_to_vec()
         .into()

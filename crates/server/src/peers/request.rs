@@ -52,6 +52,8 @@ pub(crate) enum Kind {
     Statistics = 26,
     /// How a node is, for people.
     DescribeNode = 27,
+    /// A call of a function, for a worker that is connected to the peer.
+    ConnectCall = 28,
 }
 
 pub(crate) trait PeerRequest: Message + Default {

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{
-    Input, Message, MessageAnswer, Reply, Reset, StartInput, StartReply, UpdateStage, missing,
+    Input, Message, MessageAnswer, Reply, Reset, RowAnswer, RowRequest, StartInput, StartReply,
+    UpdateStage, missing,
 };
-use engine::jobs::api::{Batch, Outcome};
 use engine::rejection::Rejection;
 use engine::time::Timestamp;
 use engine::workflow::UpdateWorkflow;
@@ -97,7 +97,8 @@ pub(super) enum Call {
     Update(Box<UpdateCall>),
     Delete(AnswerTo<()>),
     Reset(Box<ResetCall>),
-    Jobs(Box<JobsCall>),
+    /// To a queue set or an event bus.
+    Rows(Box<RowCall>),
     Message(Box<MessageCall>),
     /// The answer to a message that this execution sent.
     MessageAnswered(u64, MessageAnswer),
@@ -128,7 +129,7 @@ impl Call {
     pub(super) fn is_report(&self) -> bool {
         match self {
             Self::Step(input, _) => input.is_report(),
-            Self::Jobs(call) => call.is_report,
+            Self::Rows(call) => call.is_report,
             _ => false,
         }
     }
@@ -162,7 +163,7 @@ impl Call {
             Self::Update(call) => drop(call.answer.send(Err(error))),
             Self::Delete(answer) => drop(answer.send(Err(error))),
             Self::Reset(call) => drop(call.answer.send(Err(error))),
-            Self::Jobs(call) => drop(call.answer.send(Err(error))),
+            Self::Rows(call) => drop(call.answer.send(Err(error))),
             Self::Message(_)
             | Self::MessageAnswered(..)
             | Self::MessageFailed(_)
@@ -171,11 +172,11 @@ impl Call {
     }
 }
 
-pub(super) struct JobsCall {
-    pub(super) batch: Batch,
+pub(super) struct RowCall {
+    pub(super) request: RowRequest,
     /// It has only operations of workers.
     pub(super) is_report: bool,
-    pub(super) answer: AnswerTo<Vec<Outcome>>,
+    pub(super) answer: AnswerTo<RowAnswer>,
 }
 
 /// A message on its way to its receiver.

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::execution::{Execution, Record};
+use engine::execution::{Execution, Record, RowAnswer};
 use engine::ids::EventId;
-use engine::jobs::Ticket;
-use engine::jobs::api::Outcome;
+use engine::owned_rows::Ticket;
 use engine::time::Timestamp;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{ExecutionKey, FoundRows, NewRecord, StoreFuture};
@@ -68,8 +67,8 @@ pub(super) struct Cell {
     pub(super) snapshot_bytes: usize,
     /// Callers that wait for it. Few cells have any.
     pub(super) waiting: Option<Box<Waiting>>,
-    /// Only a queue set has this.
-    pub(super) jobs: Option<Box<Jobs>>,
+    /// Only a row owner has this.
+    pub(super) row_work: Option<Box<RowWork>>,
     /// The audit entries of updates that are not accepted yet, by the ids of the updates.
     pub(super) update_entries: Vec<(Arc<str>, Arc<PendingEntry>)>,
     /// A whole short journal, for [`Cell::check_fold`].
@@ -77,17 +76,17 @@ pub(super) struct Cell {
     pub(super) journal: Option<Vec<bytes::Bytes>>,
 }
 
-/// What a shard keeps beside a queue set. It leaves memory with the set, so no read can reach a set that was loaded later.
+/// What a shard keeps beside a row owner. It leaves memory with the owner, so no read can reach one that was loaded later.
 #[derive(Default)]
-pub(super) struct Jobs {
-    pub(super) callers: BTreeMap<Ticket, JobCaller>,
+pub(super) struct RowWork {
+    pub(super) callers: BTreeMap<Ticket, RowCaller>,
     pub(super) read: Option<StoreFuture<Vec<FoundRows>>>,
-    /// It is among the shard's busy sets.
+    /// It is among the shard's busy owners.
     pub(super) is_listed: bool,
 }
 
-pub(super) struct JobCaller {
-    pub(super) answer: AnswerTo<Vec<Outcome>>,
+pub(super) struct RowCaller {
+    pub(super) answer: AnswerTo<RowAnswer>,
     pub(super) context: CallContext,
 }
 
@@ -177,7 +176,7 @@ impl Cell {
             bytes_since: 0,
             snapshot_bytes: 0,
             waiting: None,
-            jobs: None,
+            row_work: None,
             #[cfg(debug_assertions)]
             journal: Some(Vec::new()),
         }
@@ -319,15 +318,17 @@ impl Cell {
         bring(&mut self.pinned_share, pinned, if is_pinned { self.weight } else { 0 });
     }
 
-    /// Refuses the batches that a set has not answered.
-    pub(super) fn refuse_job_callers(&mut self, error: &CallError) {
-        let (Some(jobs), Some(set)) = (self.jobs.take(), self.state.queue_set()) else { return };
-        let begun = Vec::from_iter(set.begun());
-        for (ticket, caller) in jobs.callers {
+    /// Refuses the requests that a row owner has not answered.
+    pub(super) fn refuse_row_callers(&mut self, error: &CallError) {
+        let (Some(work), Some(owner)) = (self.row_work.take(), self.state.row_owner()) else {
+            return;
+        };
+        let begun = owner.begun();
+        for (ticket, caller) in work.callers {
             let error = match error {
-                // The frontend would pass the whole batch on to the next owner.
+                // The frontend would pass the whole request on to the next owner.
                 CallError::ShardNotHere(_) if begun.contains(&ticket) => CallError::Unavailable(
-                    "the queue has moved to another node during the batch".to_owned(),
+                    "the shard has moved to another node during the request".to_owned(),
                 ),
                 error => error.clone(),
             };

@@ -209,6 +209,7 @@ impl Shard {
         }
         self.cache.insert(cell);
         Counters::add(&self.counters.loads, 1);
+        self.follow_slots(key.run_id, &mut effects, true, self.clock.now());
         if !effects.is_empty() {
             carry_out_effects(&key, effects, None, &self.outside);
         }
@@ -355,7 +356,7 @@ impl Shard {
             Call::Update(call) => self.update(&target.namespace, run_id, *call),
             Call::Delete(answer) => self.delete(&target.namespace, run_id, answer),
             Call::Reset(call) => self.reset(&target, Some(run_id), *call),
-            Call::Jobs(call) => self.submit_jobs(run_id, *call),
+            Call::Rows(call) => self.submit(run_id, *call),
             Call::Message(call) => self.message(&target, Some(run_id), *call),
             Call::MessageAnswered(seq, answer) => {
                 let input = Input::MessageAnswered(seq, answer);
@@ -384,7 +385,7 @@ impl Shard {
         match call {
             Call::Start(input, answer) => self.start(target, None, *input, answer),
             Call::Reset(call) => self.reset(target, None, *call),
-            Call::Jobs(call) => self.create_queue_set(target, *call),
+            Call::Rows(call) => self.create_row_owner(target, *call),
             Call::Message(call) => self.message(target, None, *call),
             Call::MessageAnswered(..) | Call::MessageFailed(_) | Call::WakeUp(_) => {}
             call => {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::execution::Kind;
+use engine::execution::{Kind, RowAnswer, RowRequest};
 use engine::jobs::api::{Batch, ListPage, Operation, Outcome, Queue, Queues, operation, outcome};
 use engine::jobs::{Class, read};
 use engine::time::Timestamp;
@@ -12,13 +12,13 @@ use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use super::CallError;
-use super::call::{Call, JobsCall, Target};
-use super::job_rows::{read_rows, run_of_set};
-use super::shards::{Shards, target};
+use super::call::{Call, RowCall, Target};
+use super::owned_rows::{read_rows, run_of_owner};
+use super::shards::{Shards, of_another_kind, target};
 use crate::visibility::kind_is;
 
 fn set_target(namespace: &Arc<Namespace>, set: &str) -> Target {
-    target(namespace, Kind::QueueSet, set.into(), Some(run_of_set(namespace.id, set)))
+    target(namespace, Kind::QueueSet, set.into(), Some(run_of_owner(namespace.id, set)))
 }
 
 impl Shards {
@@ -40,9 +40,12 @@ impl Shards {
         let (answer, receiver) = oneshot::channel();
         self.send(
             set_target(namespace, set),
-            Call::Jobs(Box::new(JobsCall { batch, is_report, answer })),
+            Call::Rows(Box::new(RowCall { request: RowRequest::Jobs(batch), is_report, answer })),
         );
-        self.receive(receiver).await
+        match self.receive(receiver).await? {
+            RowAnswer::Jobs(outcomes) => Ok(outcomes),
+            RowAnswer::Events(_) => Err(of_another_kind()),
+        }
     }
 
     /// Carries out a valid operation of the class `Read`, on any node.

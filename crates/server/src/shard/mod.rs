@@ -7,7 +7,8 @@
 //! - [`shards`]: how others reach the shards. [`shard`], [`sleep`]: the loop of a shard. [`inbox`]: what it does with a call.
 //! - [`step`], [`start`], [`update`], [`query`], [`reset`], [`outbox`]: what is done to an execution.
 //!   [`remote_messages`]: messages to executions on other nodes.
-//! - [`jobs`]: how others reach job queues. [`queue_sets`]: how a shard runs them. [`job_rows`]: their reads.
+//! - [`jobs`], [`event_bus`]: how others reach job queues and events. [`row_owners`]: how a shard runs these.
+//!   [`owned_rows`]: their reads.
 //! - [`cell`], [`cache`], [`tail`]: executions in memory. [`load`]: how they get there. [`deadlines`]: when they have work.
 //!   [`wake_ups`], [`wake_times`]: when executions that are not in memory have work.
 //! - [`pipeline`], [`release`]: writes, and what waits until they are durable.
@@ -23,30 +24,32 @@ mod cell;
 mod check;
 mod counters;
 mod deadlines;
+mod event_bus;
 mod events;
 mod eviction;
 mod history;
 mod inbox;
 mod inboxes;
-mod job_rows;
 mod jobs;
 mod load;
 mod look;
 mod outbox;
+mod owned_rows;
 mod pipeline;
 mod quarantine;
 mod query;
-mod queue_sets;
 mod release;
 mod remote_messages;
 mod reset;
 mod row;
+mod row_owners;
 mod running_attempts;
 #[expect(clippy::module_inception, reason = "it has the type of that name")]
 mod shard;
 mod shards;
 mod sleep;
 mod slot;
+mod slots;
 mod start;
 mod step;
 mod steps;

@@ -11,8 +11,8 @@ impl Shard {
     pub(super) fn message_failed(&mut self, run_id: Uuid, seq: u64) {
         let now = self.now();
         let Some(cell) = self.cache.get_mut(run_id) else { return };
-        if let Some(set) = cell.state.queue_set_mut() {
-            set.message_failed(seq, now);
+        if let Some(owner) = cell.state.row_owner_mut() {
+            owner.message_failed(seq, now);
             let commit = cell.last_commit;
             self.after_step(run_id, commit);
         } else {

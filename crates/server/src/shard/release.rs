@@ -3,18 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::execution::{Effect, Envelope, Kind, Message, MessageAnswer, OutsideCall, UpdateStage};
+use engine::execution::{
+    Effect, Envelope, FunctionOffer, Message, MessageAnswer, OutsideCall, UpdateStage,
+};
 use store::ExecutionKey;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
+use uuid::Uuid;
 
 use super::answer::{Answer, News};
 use super::call::{Call, MessageCall, ReplyTo, Target};
 use super::inboxes::Inboxes;
-use super::job_rows::run_of_set;
+use super::owned_rows::run_of_owner;
 use super::slot::slot_of;
 use super::wake_ups::WakeUps;
 use super::{CallError, NamespaceById, NamespaceLookup};
 use crate::call_context::CallContext;
+use crate::catalogs::Catalogs;
+use crate::fair_semaphore::FairSemaphore;
 use crate::matching::Matching;
 use crate::metrics::Metrics;
 use crate::routes::Routes;
@@ -24,6 +29,9 @@ use crate::traces::SpanContext;
 /// How long a shard waits before it sends a message between executions again.
 pub(super) const RESEND_AFTER: Duration = Duration::from_secs(1);
 
+/// For [`Outside::loose_messages`].
+pub(super) const LOOSE_MESSAGES_MAX: usize = 256;
+
 /// What waits for a commit.
 pub(super) enum Release {
     /// To a caller: the answer, or an error in its place.
@@ -32,6 +40,8 @@ pub(super) enum Release {
     UpdateNews(mpsc::UnboundedSender<News>, UpdateStage),
     /// Tasks to offer and messages to send, of this run. The span is that of the call that has caused them.
     Effects(ExecutionKey, Vec<Effect>, Option<Arc<SpanContext>>),
+    /// A message that no journal has. It is sent until its receiver takes it, or the node stops.
+    Message(Box<Envelope>),
     /// To the sender of a message.
     MessageAnswer(ReplyTo, MessageAnswer),
     /// To the caller for whom there is no execution.
@@ -41,6 +51,9 @@ pub(super) enum Release {
 
 /// Where shards put calls to servers outside.
 pub(crate) type CallsTo = mpsc::UnboundedSender<(ExecutionKey, OutsideCall)>;
+
+/// Where shards offer the calls of function runs.
+pub(crate) type FunctionOffersTo = mpsc::UnboundedSender<(ExecutionKey, Box<FunctionOffer>)>;
 
 /// Where shards ask for drivers of batch operations.
 pub(crate) type BatchOperationsTo = mpsc::UnboundedSender<ExecutionKey>;
@@ -52,6 +65,10 @@ pub(super) struct Outside {
     pub(super) inboxes: Inboxes,
     pub(super) wake_ups: WakeUps,
     pub(super) calls: CallsTo,
+    pub(super) function_offers: FunctionOffersTo,
+    pub(super) catalogs: Arc<Catalogs>,
+    /// Limits each namespace's [`Release::Message`]s under way. After a restart, all tasks in a line claim their slots again.
+    pub(super) loose_messages: Arc<FairSemaphore<Uuid>>,
     /// Gets the messages for shards that are not here. It is closed unless the node is a member of a cluster.
     pub(super) remote: mpsc::UnboundedSender<(Target, MessageCall)>,
     pub(super) batch_operations: BatchOperationsTo,
@@ -69,6 +86,7 @@ impl Release {
             Self::Answer(answer, outcome) => answer.send(outcome),
             Self::UpdateNews(to, stage) => drop(to.send(Ok(stage))),
             Self::Effects(key, effects, span) => carry_out_effects(&key, effects, span, outside),
+            Self::Message(sent) => drop(tokio::spawn(send_until_taken(*sent, outside.clone()))),
             Self::MessageAnswer(to, answer) => {
                 debug_assert_eq!(
                     MessageAnswer::from_bytes(answer.to_bytes()).as_ref(),
@@ -90,7 +108,7 @@ impl Release {
             Self::MessageAnswer(to, _) => reply(to, None, outside),
             Self::Refusal(call, _) => call.refuse(error.clone()),
             // The run is loaded again, and then offers its tasks and sends its messages.
-            Self::Effects(..) | Self::Wake(_) => {}
+            Self::Effects(..) | Self::Message(_) | Self::Wake(_) => {}
         }
     }
 }
@@ -112,9 +130,12 @@ pub(super) fn carry_out_effects(
             }
             Effect::Withdraw(id) => outside.matching.withdraw(key.run_id, id),
             Effect::WithdrawAll => outside.matching.withdraw_all(key.run_id),
-            Effect::Send(sent) => send(key.clone(), sent, outside),
+            Effect::Send(sent) => send(ReplyTo::Sender(key.clone(), sent.seq), sent, outside),
             // The receiver ends only when the node stops.
             Effect::Call(call) => drop(outside.calls.send((key.clone(), call))),
+            Effect::OfferFunctionCall(offer) => {
+                drop(outside.function_offers.send((key.clone(), offer)))
+            }
             Effect::RunBatchOperation => drop(outside.batch_operations.send(key.clone())),
             Effect::Observe(observation) => {
                 outside.metrics.observe(key.namespace, &observation);
@@ -124,34 +145,45 @@ pub(super) fn carry_out_effects(
     }
 }
 
+async fn send_until_taken(sent: Envelope, outside: Outside) {
+    // The receiver of calls ends only when the node stops.
+    while !outside.calls.is_closed() {
+        let (reply_to, answer) = oneshot::channel();
+        let turn = outside.loose_messages.take(sent.namespace_id).await;
+        send(ReplyTo::Peer(reply_to), sent.clone(), &outside);
+        if answer.await.is_ok() {
+            return;
+        }
+        drop(turn);
+        tokio::time::sleep(RESEND_AFTER).await;
+    }
+}
+
 /// Brings a message to its receiver's shard.
-fn send(from: ExecutionKey, sent: Envelope, outside: &Outside) {
-    let Envelope { seq, message, .. } = sent;
+fn send(reply_to: ReplyTo, sent: Envelope, outside: &Outside) {
+    let message = sent.message;
     // The encoding must keep all of it, so that a message can go to another node.
     debug_assert_eq!(Message::from_bytes(message.to_bytes()).as_ref(), Some(&message));
     let namespace = match outside.namespaces.namespace_by_id(sent.namespace_id) {
         NamespaceLookup::Known(namespace) => namespace,
         NamespaceLookup::Deleted(_) => {
-            let answer = message.answer_for_missing();
-            return tell_sender(&from, Call::MessageAnswered(seq, answer), outside);
+            return reply(reply_to, Some(message.answer_for_missing()), outside);
         }
-        NamespaceLookup::Unknown => {
-            return tell_sender(&from, Call::MessageFailed(seq), outside);
-        }
+        NamespaceLookup::Unknown => return reply(reply_to, None, outside),
     };
     let target = Target {
         slot: slot_of(namespace.id, &sent.id),
         kind: sent.kind.number(),
         id: sent.id.as_str().into(),
-        run_id: if sent.kind == Kind::QueueSet {
-            Some(run_of_set(namespace.id, &sent.id))
+        run_id: if sent.kind.owns_rows() {
+            Some(run_of_owner(namespace.id, &sent.id))
         } else {
             sent.run_id
         },
         namespace,
         context: CallContext::default(),
     };
-    let call = MessageCall { reply_to: ReplyTo::Sender(from, seq), message };
+    let call = MessageCall { reply_to, message };
     if let Some(call) = deliver(target.clone(), call, &outside.inboxes)
         && let Err(mpsc::error::SendError((_, call))) = outside.remote.send((target, call))
     {

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use engine::execution::Execution;
 use engine::limits::Limits;
+use engine::slots::Slots;
 use engine::time::Timestamp;
 use store::{ExecutionKey, Store, StoreError, StoreFuture};
 use tokio::sync::{mpsc, oneshot};
@@ -109,6 +110,8 @@ pub(super) struct Shard {
     /// Runs that left memory while matching held their tasks, and when they left. Tasks from before that time are not
     /// offered again when the run is loaded.
     pub(super) offered_until: HashMap<Uuid, Timestamp>,
+    /// For each run that holds a slot of a limit rule, or waits for one.
+    pub(super) slots: HashMap<Uuid, Slots>,
     /// Runs whose steps or writes failed, or that cannot be read.
     pub(super) broken: HashMap<Uuid, Broken>,
     /// When this shard began to serve, or went on after the process was frozen.
@@ -116,7 +119,7 @@ pub(super) struct Shard {
     /// When it last opened an epoch.
     pub(super) store_back: Timestamp,
     /// The queue sets that have tasks or wait for rows, in the order of their turns.
-    pub(super) busy_sets: VecDeque<Uuid>,
+    pub(super) busy_owners: VecDeque<Uuid>,
     /// When the shard last looked at deadlines.
     fired_at: Timestamp,
     /// How far the server's time was ahead of the wall clock then.
@@ -171,10 +174,11 @@ impl Shard {
             expired: VecDeque::new(),
             resend: VecDeque::new(),
             offered_until: HashMap::default(),
+            slots: HashMap::default(),
             broken: HashMap::default(),
             server_back: parts.clock.now(),
             store_back: Timestamp::MIN,
-            busy_sets: VecDeque::new(),
+            busy_owners: VecDeque::new(),
             fired_at: Timestamp::MIN,
             ahead: Duration::ZERO,
             phase: Phase::Opening(opening),
@@ -235,7 +239,7 @@ impl Shard {
             let time = self.clock.read();
             now = time.time();
             self.fire(now, time.ahead());
-            self.advance_sets();
+            self.advance_owners();
             self.delete_some(now);
             self.wake_some();
             self.evict_some(now);
@@ -275,7 +279,7 @@ impl Shard {
         let evicted = self.offered_until.into_keys();
         evicted.for_each(|run_id| self.outside.matching.withdraw_all(run_id));
         for mut cell in self.cache.into_cells() {
-            cell.refuse_job_callers(&CallError::ShardNotHere(self.id));
+            cell.refuse_row_callers(&CallError::ShardNotHere(self.id));
             self.outside.matching.withdraw_all(cell.key.run_id);
             cell.waiting.into_iter().for_each(|waiting| waiting.shard_closes(self.id));
         }
@@ -335,7 +339,7 @@ impl Shard {
             woken = true;
             self.loaded(ended);
         }
-        woken |= self.poll_job_rows(context);
+        woken |= self.poll_owned_rows(context);
         woken |= alarm.is_some_and(|alarm| alarm.poll(context).is_ready());
         match inbox.poll_recv_many(context, entries, RECEIVED_MAX) {
             Poll::Ready(count) => Poll::Ready(count > 0),
@@ -487,8 +491,9 @@ impl Shard {
             self.phase = Phase::Lost;
             return;
         }
-        self.drop_queue_sets(&unavailable);
+        self.drop_row_owners(&unavailable);
         for cell in self.cache.drop_undurable(durable) {
+            self.slots.remove(&cell.key.run_id);
             self.refuse_waiting(cell.waiting, durable, &unavailable);
         }
         self.phase = self.reopen();

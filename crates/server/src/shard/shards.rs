@@ -27,7 +27,7 @@ use super::counters::Counters;
 use super::history::{TaskHistoryPlan, View};
 use super::inboxes::{Inbox, Inboxes};
 use super::look::Reader;
-use super::release::{BatchOperationsTo, CallsTo, Outside};
+use super::release::{BatchOperationsTo, CallsTo, FunctionOffersTo, LOOSE_MESSAGES_MAX, Outside};
 use super::remote_messages::{self, Answers, Messages};
 use super::running_attempts::RunningAttempts;
 use super::shard::{Parts, Shard};
@@ -39,7 +39,9 @@ use super::{
 };
 use crate::background::Vital;
 use crate::call_context::CallContext;
+use crate::catalogs::Catalogs;
 use crate::clock::Clock;
+use crate::fair_semaphore::FairSemaphore;
 use crate::hash::HashMap;
 use crate::matching::Matching;
 use crate::memory_budget::MemoryBudget;
@@ -65,6 +67,8 @@ pub(crate) struct ShardOptions {
     pub store: Arc<dyn Store>,
     pub matching: Matching,
     pub calls: CallsTo,
+    pub function_offers: FunctionOffersTo,
+    pub catalogs: Arc<Catalogs>,
     /// Gets the batch operations that must be carried out.
     pub batch_operations: BatchOperationsTo,
     pub namespaces: Arc<dyn NamespaceById>,
@@ -129,6 +133,9 @@ impl Shards {
                 inboxes: inboxes.clone(),
                 wake_ups: wake_ups.clone(),
                 calls: options.calls,
+                function_offers: options.function_offers,
+                catalogs: options.catalogs,
+                loose_messages: FairSemaphore::new(LOOSE_MESSAGES_MAX, usize::MAX),
                 remote,
                 batch_operations: options.batch_operations,
                 namespaces: options.namespaces,
@@ -627,7 +634,7 @@ pub(super) fn target(
 }
 
 /// An id leads to executions of its kind, so this does not happen.
-fn of_another_kind() -> CallError {
+pub(super) fn of_another_kind() -> CallError {
     CallError::Rejected(Rejection::Internal("the execution is of another kind".to_owned()))
 }
 

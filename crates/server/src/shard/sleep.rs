@@ -25,7 +25,7 @@ impl Shard {
             || !self.expiring.is_empty() && self.expired.len() < EXPIRED_MAX
             || !self.due.is_empty() && self.pipeline.has_room_for_due()
             || !self.requests.is_empty() && self.pipeline.has_room()
-            || self.has_set_to_advance()
+            || self.has_owner_to_advance()
     }
 
     fn first_deadline(&self) -> Option<Timestamp> {

@@ -1,8 +1,9 @@
 //! Starting runs: for clients, and for other executions.
 
+use engine::event_bus;
 use engine::execution::{
-    Input, Message, MessageAnswer, Reply, StartInput, StartOutcome, StartReply, start,
-    start_answer, start_message,
+    Input, Message, MessageAnswer, Reply, RowAnswer, RowRequest, StartInput, StartOutcome,
+    StartReply, start, start_answer, start_message,
 };
 use engine::rejection::Rejection;
 use uuid::Uuid;
@@ -92,9 +93,26 @@ impl Shard {
 
     pub(super) fn message(&mut self, target: &Target, run_id: Option<Uuid>, call: MessageCall) {
         let MessageCall { reply_to, message } = call;
-        if let Message::JobRequest(request) = message {
-            return self.request_job(target, run_id, *request, reply_to);
-        }
+        let of_bus =
+            |answer| matches!(answer, RowAnswer::Events(Ok(_))).then_some(MessageAnswer::Taken(()));
+        let message = match message {
+            Message::JobRequest(request) => {
+                return self.request_job(target, run_id, *request, reply_to);
+            }
+            Message::ToEventBus(requests) => {
+                let request = RowRequest::Events(event_bus::Request::OfRun(*requests));
+                return self.submit_message(target, run_id, request, reply_to, of_bus);
+            }
+            Message::SlotRequest(request) => {
+                let request = RowRequest::Events(event_bus::Request::Slot(*request));
+                return self.submit_message(target, run_id, request, reply_to, of_bus);
+            }
+            Message::SlotGranted(grant) => match run_id {
+                Some(run_id) => return self.slot_granted(run_id, &grant, reply_to),
+                None => Message::SlotGranted(grant),
+            },
+            message => message,
+        };
         let (answer, commit) = match (start_message(message), run_id) {
             (Ok(input), current) => {
                 let (outcome, commit) = self.decide_start(target, current, input);

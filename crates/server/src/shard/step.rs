@@ -130,7 +130,7 @@ impl Shard {
         transition: Transition,
         now: Timestamp,
     ) -> (Result<Reply, Rejection>, CommitId) {
-        let Transition { record, reply, effects, row_changed, successor, updates } = transition;
+        let Transition { record, reply, mut effects, row_changed, successor, updates } = transition;
         let Some(cell) = self.cache.get_mut(run_id) else {
             return (reply, 0);
         };
@@ -147,12 +147,13 @@ impl Shard {
         }
         audit::settle_updates(cell, &mut self.pipeline);
         let (slot, commit) = (cell.key.slot, cell.last_commit);
-        let effects = (!effects.is_empty())
-            .then(|| Release::Effects(cell.key.clone(), effects, self.pipeline.span()));
+        let key = (!effects.is_empty()).then(|| cell.key.clone());
         if closes {
             cell.was_open = false;
             self.cache.closed(run_id);
         }
+        self.follow_slots(run_id, &mut effects, false, now);
+        let effects = key.map(|key| Release::Effects(key, effects, self.pipeline.span()));
         if let Some(successor) = successor {
             self.open_run(namespace, slot, successor, now);
         }
@@ -172,7 +173,7 @@ impl Shard {
         now: Timestamp,
     ) -> CommitId {
         let copied = new_run.take_copied();
-        let (state, record, effects) = new_run.into_parts();
+        let (state, record, mut effects) = new_run.into_parts();
         let run_id = state.run_id();
         let key = key_of(slot, &state);
         let mut cell = Box::new(Cell::new(state, key));
@@ -181,10 +182,12 @@ impl Shard {
         let write = write_of(&mut cell, namespace, record, first_event_id, true, false, now);
         let commit = self.pipeline.write(write);
         cell.last_commit = commit;
-        if !effects.is_empty() {
-            self.hold(commit, Release::Effects(cell.key.clone(), effects, self.pipeline.span()));
-        }
+        let key = (!effects.is_empty()).then(|| cell.key.clone());
         self.cache.insert(cell);
+        self.follow_slots(run_id, &mut effects, true, now);
+        if let Some(key) = key {
+            self.hold(commit, Release::Effects(key, effects, self.pipeline.span()));
+        }
         self.rearm(run_id);
         commit
     }
@@ -216,7 +219,7 @@ impl Shard {
             return;
         };
         let is_deleted = cell.state.is_deleting() && !cell.state.is_open();
-        let is_queue_set = cell.state.queue_set().is_some();
+        let owns_rows = cell.state.row_owner().is_some();
         if cell.waiting.is_some() {
             let has_task = cell.state.has_task_for_query();
             for look in cell.take_satisfied() {
@@ -226,7 +229,7 @@ impl Shard {
                 self.return_query(run_id, commit);
             }
         }
-        if is_queue_set {
+        if owns_rows {
             self.list_if_busy(run_id);
         }
         self.cache.recount(run_id);
@@ -324,6 +327,7 @@ impl Shard {
         let commit = self.write_deletion(key.clone());
         self.cache.put_tombstone(key, run.current, Tombstone::Deleted(commit));
         self.broken.remove(&key.run_id);
+        self.slots.remove(&key.run_id);
         self.outside.matching.withdraw_all(key.run_id);
         if let Some(parent) = &run.parent {
             let tell = child_deleted(key.namespace, parent, &key.id);

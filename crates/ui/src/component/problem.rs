@@ -29,6 +29,9 @@ fn buttons(view: &View, problem: &Problem) -> Markup {
     let example = problem.example.as_ref().filter(|run| !run.workflow_id.is_empty());
     let why = match (&problem.schedule_id[..], example, &problem.task_queue[..]) {
         _ if !problem.job_queue.is_empty() => Some(view.link(["job-queues", &problem.job_queue])),
+        _ if !problem.function_id.is_empty() => {
+            Some(view.link(["functions", &problem.function_id]))
+        }
         ("", Some(run), _) => Some(workflow_address(view, &run.workflow_id, &run.run_id)),
         ("", None, "") => None,
         ("", None, queue) => Some(view.link(["task-queues", queue])),

@@ -244,6 +244,10 @@ fn place(address: &str) -> Place {
     match parts[..] {
         ["namespaces", _, "workflows", ..] => Place::Workflows,
         ["namespaces", _, "activities", ..] => Place::Activities,
+        ["namespaces", _, "job-queues", ..] => Place::JobQueues,
+        ["namespaces", _, "events" | "event-rules", ..] => Place::Events,
+        ["namespaces", _, "functions" | "function-runs" | "apps", ..] => Place::Functions,
+        ["namespaces", _, "limit-rules", ..] => Place::LimitRules,
         ["namespaces", _, "schedules", ..] => Place::Schedules,
         ["namespaces", _, "batch-operations", ..] => Place::Batches,
         ["namespaces", _, "task-queues", ..] => Place::TaskQueues,

@@ -8,9 +8,12 @@ mod audit;
 mod batches;
 mod bulk;
 mod deployments;
+mod events;
 pub(crate) mod failed_call;
+mod functions;
 mod guard;
 mod job_queues;
+mod limit_rules;
 mod namespaces;
 mod nexus_endpoints;
 mod nodes;
@@ -48,6 +51,8 @@ pub(crate) fn routes(server: Server) -> Router {
         .merge(batches::routes())
         .merge(bulk::routes())
         .merge(job_queues::routes())
+        .merge(events::routes())
+        .merge(functions::routes())
         .merge(activities::routes())
         .merge(overview::routes())
         .merge(workflow::routes())
@@ -55,6 +60,7 @@ pub(crate) fn routes(server: Server) -> Router {
         .merge(namespaces::routes())
         .merge(nexus_endpoints::routes())
         .merge(quotas::routes())
+        .merge(limit_rules::routes())
         .merge(server::routes())
         .merge(nodes::routes())
         .merge(runbooks::routes())

@@ -2,14 +2,10 @@
 //! written with the change that causes it.
 
 use proto::steadfast::jobs::v1::{Event, JobKey, JobState, Json, Requester, Then};
-use proto::temporal::api::common::v1::{Payloads, WorkflowType};
+use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::failure::v1::{ApplicationFailureInfo, Failure};
-use proto::temporal::api::workflowservice::v1::{
-    SignalWithStartWorkflowExecutionRequest, SignalWorkflowExecutionRequest,
-    StartWorkflowExecutionRequest,
-};
 use serde::Serialize;
 
 use super::report::End;
@@ -19,9 +15,9 @@ use crate::jobs::job::OpenJob;
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Transaction, job_event};
-use crate::machine::activity_options::normal_queue;
 use crate::machine::{
-    ActionClosed, JobNews, JobNewsKind, Message, MessageAnswer, json_payloads, task_queue_of,
+    ActionClosed, JobNews, JobNewsKind, Message, MessageAnswer, WorkflowTarget, json_payloads,
+    task_queue_of,
 };
 
 /// Workers may report their progress for each item, and each heartbeat is a record of the workflow.
@@ -41,6 +37,7 @@ struct Argument<'j> {
 fn payloads_of(json: Option<&Json>) -> Payloads {
     json.map(|json| json_payloads(json.text.clone())).unwrap_or_default()
 }
+use crate::owned_rows::outbox::Outbox;
 
 impl Transaction<'_> {
     /// Tells the requester of a job, if it has one. A schedule only hears of the end.
@@ -107,7 +104,9 @@ impl Transaction<'_> {
         let input = json_payloads(serde_json::to_vec(&argument).map_err(|_| Refusal::Damaged)?);
         let identity = task_queue_of(queue);
         let to = Requester { workflow_id: then.workflow_id.clone(), ..Requester::default() };
-        self.post(job, to, |request_id| message_of(then.clone(), input, identity, request_id))
+        let Then { workflow_id, workflow_type, task_queue, signal, .. } = then.clone();
+        let target = WorkflowTarget { workflow_id, workflow_type, task_queue, signal };
+        self.post(job, to, |request_id| target.message(input, identity, request_id))
     }
 
     /// `message` gets an id that no other message has.
@@ -127,22 +126,15 @@ impl Transaction<'_> {
             to,
             message: machine::Message { kind: Some(message(request_id)) },
         };
-        self.put(keys::outbox().number(set.last_message).done(), &entry);
+        self.put(Outbox::key(set.last_message), &entry);
         self.has_posted = true;
         Ok(())
     }
 
     /// Removes a message that is answered. If a workflow has refused it, the job and an event say so.
     pub(in crate::jobs) fn answered(&mut self, seq: u64, answer: &MessageAnswer) -> Decided<()> {
-        let key = keys::outbox().number(seq).done();
-        let why = match answer {
-            MessageAnswer::Taken(()) | MessageAnswer::Started(_) => None,
-            MessageAnswer::AlreadyExists(()) => Some("a workflow with this id runs already"),
-            MessageAnswer::NotFound(()) => Some("no workflow with this id runs"),
-            MessageAnswer::SignalLimit(()) => Some("it takes no more signals"),
-            _ => Some("it has refused the request"),
-        };
-        if let Some(why) = why
+        let key = Outbox::key(seq);
+        if let Some(why) = WorkflowTarget::refusal(answer)
             && let Some(OutboxEntry { job, to, message }) = self.get(&key)?
             && !matches!(message.kind, Some(Message::JobNews(_) | Message::ActionClosed(_)))
             && let Some(queue) = self.queue(&job.queue)?
@@ -170,41 +162,5 @@ fn failure_of(job: &OpenJob, end: &End<'_>) -> Failure {
         stack_trace: job.stack_traces.last().cloned().unwrap_or_default(),
         failure_info: Some(FailureInfo::ApplicationFailureInfo(info)),
         ..Failure::default()
-    }
-}
-
-fn message_of(then: Then, input: Payloads, identity: String, request_id: String) -> Message {
-    let Then { workflow_id, workflow_type, task_queue, signal, .. } = then;
-    let (input, workflow_type) = (Some(input), workflow_type.map(|name| WorkflowType { name }));
-    let task_queue = task_queue.as_deref().map(normal_queue);
-    match signal {
-        None => Message::StartAfterJob(Box::new(StartWorkflowExecutionRequest {
-            workflow_id,
-            workflow_type,
-            task_queue,
-            input,
-            identity,
-            request_id,
-            ..Default::default()
-        })),
-        Some(signal_name) if workflow_type.is_some() => {
-            Message::SignalWithStartAfterJob(Box::new(SignalWithStartWorkflowExecutionRequest {
-                workflow_id,
-                workflow_type,
-                task_queue,
-                signal_name,
-                signal_input: input,
-                identity,
-                request_id,
-                ..Default::default()
-            }))
-        }
-        Some(signal_name) => Message::SignalAfterJob(Box::new(SignalWorkflowExecutionRequest {
-            signal_name,
-            input,
-            identity,
-            request_id,
-            ..Default::default()
-        })),
     }
 }

@@ -10,6 +10,7 @@ use crate::limits::Limits;
 use crate::machine::{
     ExecutionState as _, JobNewsKind, JobRequest, Message, MessageAnswer, json_payloads,
 };
+use crate::owned_rows::RowOwner as _;
 use crate::tests::random::Random;
 use crate::time::Timestamp;
 
@@ -171,7 +172,7 @@ fn a_job_says_that_its_workflow_was_not_told() {
     world.call(TAKE);
     world.call(r#"q complete {"id": "1", "result": 7}"#);
     let sent = world.sent.pop().unwrap();
-    let Message::SignalAfterJob(signal) = sent.message else { panic!("{sent:?}") };
+    let Message::SignalWorkflow(signal) = sent.message else { panic!("{sent:?}") };
     assert_eq!(signal.input, Some(json_payloads(r#"{"queue":"q","id":"1","result":7}"#)));
     world.crash();
     world.set.message_answered(sent.seq, MessageAnswer::NotFound(()));

@@ -10,13 +10,13 @@ use uuid::Uuid;
 use crate::ids::Now;
 use crate::jobs::api::{Batch, Operation, Outcome};
 use crate::jobs::read::read;
-use crate::jobs::{Class, FoundRows, RowQuery, State, Ticket, validate};
+use crate::jobs::{Class, State, validate};
 use crate::limits::Limits;
 use crate::machine::Envelope;
+use crate::owned_rows::{FoundRows, RowOwner as _, Ticket};
 use crate::tests::random::Random;
+use crate::tests::rows::{Rows, find};
 use crate::time::Timestamp;
-
-type Rows = BTreeMap<Bytes, Bytes>;
 
 struct Commit {
     writes: Vec<(Bytes, Option<Bytes>)>,
@@ -59,19 +59,6 @@ fn new_set() -> State {
 
 fn json(outcome: &Outcome) -> Value {
     serde_json::from_str(&serde_json::to_string(&outcome.kind).unwrap()).unwrap()
-}
-
-fn find(stored: &Rows, query: &RowQuery) -> FoundRows {
-    let rows = |range: &std::ops::Range<Bytes>| {
-        let mut all =
-            if range.is_empty() { Vec::new() } else { Vec::from_iter(stored.range(range.clone())) };
-        if query.reverse {
-            all.reverse();
-        }
-        let wanted = all.into_iter().skip(query.skip as usize).take(query.count_max);
-        wanted.map(|(key, value)| (key.clone(), value.clone())).collect()
-    };
-    query.ranges.iter().map(rows).collect()
 }
 
 impl World {

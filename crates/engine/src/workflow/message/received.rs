@@ -22,8 +22,8 @@ pub(crate) fn received(step: &mut Step<'_>, message: Message) -> Result<Reply, R
         // These open a run. If they arrive here, the child exists already.
         Message::StartChild(_)
         | Message::StartScheduled(_)
-        | Message::StartAfterJob(_)
-        | Message::SignalWithStartAfterJob(_) => MessageAnswer::AlreadyExists(()),
+        | Message::StartWorkflow(_)
+        | Message::SignalWithStartWorkflow(_) => MessageAnswer::AlreadyExists(()),
         Message::ParentReady(()) => {
             parent_ready(step);
             MessageAnswer::Taken(())
@@ -63,9 +63,15 @@ pub(crate) fn received(step: &mut Step<'_>, message: Message) -> Result<Reply, R
             job::hear(step, *news)?;
             MessageAnswer::Taken(())
         }
-        Message::SignalAfterJob(request) => take_signal_of_job(step, *request),
+        Message::SignalWorkflow(request) => take_signal_request(step, *request),
         // These are for other kinds. A workflow ignores them.
-        Message::ActionClosed(_) | Message::JobRequest(_) => MessageAnswer::Taken(()),
+        Message::ActionClosed(_)
+        | Message::JobRequest(_)
+        | Message::StartFunctionRun(_)
+        | Message::ToFunctionRun(_)
+        | Message::SlotRequest(_)
+        | Message::SlotGranted(_)
+        | Message::ToEventBus(_) => MessageAnswer::Taken(()),
         Message::NexusOperationCompleted(completion) => match nexus::complete(step, *completion) {
             Ok(()) => MessageAnswer::Taken(()),
             Err(_) => MessageAnswer::NotFound(()),
@@ -169,7 +175,7 @@ fn take_signal(step: &mut Step<'_>, signal: SignalExternal) -> MessageAnswer {
     MessageAnswer::Taken(())
 }
 
-fn take_signal_of_job(
+fn take_signal_request(
     step: &mut Step<'_>,
     request: SignalWorkflowExecutionRequest,
 ) -> MessageAnswer {

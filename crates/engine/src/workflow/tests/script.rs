@@ -278,6 +278,7 @@ impl Script {
                 line.flag("unchanged", changed.is_none());
                 line.0 + "\n"
             }
+            Reply::FunctionCall(_) => unreachable!("only function runs give this"),
             Reply::ActivityOptions(options) => {
                 let mut line = Line("reply".to_owned());
                 show_event::options(&mut line, options);

@@ -270,6 +270,7 @@ impl<'a> Show<'a> {
                     line.text(name, value);
                 }
             }
+            Effect::OfferFunctionCall(_) => unreachable!("only function runs have this"),
             Effect::RunBatchOperation => line.0.push_str("run"),
             Effect::Call(OutsideCall::Callback(call)) => {
                 line.0.push_str("call");
@@ -484,9 +485,14 @@ fn message(line: &mut Line, sent: &Envelope) {
         Message::JobRequest(request) if request.withdraws => "WithdrawJob",
         Message::JobRequest(_) => "AddJob",
         Message::JobNews(_)
-        | Message::StartAfterJob(_)
-        | Message::SignalWithStartAfterJob(_)
-        | Message::SignalAfterJob(_) => unreachable!("only jobs send these"),
+        | Message::StartWorkflow(_)
+        | Message::SignalWithStartWorkflow(_)
+        | Message::SignalWorkflow(_)
+        | Message::StartFunctionRun(_)
+        | Message::ToFunctionRun(_)
+        | Message::SlotRequest(_)
+        | Message::SlotGranted(_)
+        | Message::ToEventBus(_) => unreachable!("no workflow sends these"),
         Message::StartScheduled(_) => "StartScheduled",
         Message::StopAction(_) => "StopAction",
         Message::ActionClosed(_) => "ActionClosed",

@@ -428,6 +428,7 @@ impl World {
                 // Stories give these answers in their own lines.
                 Effect::Call(_) | Effect::Observe(_) => {}
                 Effect::RunBatchOperation => panic!("a run is no batch operation"),
+                Effect::OfferFunctionCall(_) => panic!("a run is no function run"),
             }
         }
         self.happened.push(Happened { run, record, effects, updates });

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use engine::time::{duration, is_negative};
-use proto::steadfast::api::v1::{CreateApiKeyRequest, CreateApiKeyResponse};
+use proto::steadfast::api::v1::{CreateApiKeyRequest, CreateApiKeyResponse, KeyPurpose};
 
 use super::grants::{author, created, stored};
 use crate::access::changes::{self, KEY};
@@ -32,8 +32,15 @@ pub(crate) async fn handle(
     if let Some(entry) = CallContext::current().audit {
         entry.set_subject(format!("Principal {name}"));
     }
-    let (author, key) = (author(&metadata), Secret::api_key());
+    let (author, mut key) = (author(&metadata), Secret::api_key());
     let mut record = author.key(name, &grants, &key);
+    match request.purpose() {
+        KeyPurpose::Unspecified if request.secret.is_empty() => {}
+        KeyPurpose::Unspecified => {
+            return Err(WireError::invalid("Only the key of an app can have a given secret."));
+        }
+        purpose => key = record.give_purpose(purpose, &request.secret)?,
+    }
     record.owner = owner.map(|owner| owner.namespace.id.as_bytes().to_vec());
     record.expire_time = lifetime.map(|_| author.now.after(duration(lifetime)).0);
     frontend.access.change(|all| changes::create(all, record.clone())).await?;

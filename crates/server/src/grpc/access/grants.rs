@@ -80,6 +80,7 @@ pub(super) fn seen_by(
         creator: record.creator.clone(),
         expire_time: record.expire_time.map(|time| Timestamp(time).to_proto()),
         last_use_time: account.last_use().map(Timestamp::to_proto),
+        key_purpose: record.key_purpose,
     })
 }
 

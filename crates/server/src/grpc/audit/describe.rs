@@ -137,6 +137,20 @@ describers! { |r, to, frontend|
 
     own::ChangeJobsRequest => describe_jobs(&mut to.detail, r);
 
+    own::SendEventsRequest => to.of("Events", "").value("bytes", r.json.len()).text("function", &r.function_id);
+    own::SetEventRuleRequest => to.of("EventRule", name!(r.rule)).text("event", r.rule.as_ref().map_or("", |rule| &rule.event));
+    own::DeleteEventRuleRequest => to.of("EventRule", &r.name);
+    own::SetLimitRuleRequest => to.of("LimitRule", name!(r.rule)).value("concurrency", r.rule.as_ref().map_or(0, |rule| rule.concurrency)).value("rate", r.rule.as_ref().map_or(0, |rule| rule.rate));
+    own::DeleteLimitRuleRequest => to.of("LimitRule", &r.name);
+    own::RegisterAppRequest => to.of("App", name!(r.app)).text("signing key", r.app.as_ref().map_or("", |app| &app.signing_key));
+    own::SyncAppRequest => to.of("App", "");
+    own::DeleteAppRequest => to.of("App", &r.name);
+    own::CancelFunctionRunRequest => to.detail.text("reason", &r.reason);
+    own::RerunFunctionRequest => to.of("FunctionRun", &r.function_run_id);
+    own::SignalFunctionRunRequest => to.of("FunctionSignal", "");
+    own::CreateCancellationRequest => to.of("Function", r.cancellation.as_ref().map_or("", |it| &it.function_id));
+    own::DeleteCancellationRequest => to.of("Cancellation", &r.id);
+
     api::StartBatchOperationRequest => batch(&mut to.detail, r);
     api::StopBatchOperationRequest => to.detail.text("reason", &r.reason);
 

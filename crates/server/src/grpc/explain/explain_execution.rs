@@ -13,6 +13,7 @@ use proto::steadfast::api::v1::{
 use tonic::Code;
 
 use super::surroundings::{Around, Inquiry};
+use crate::grpc::function::function_runs;
 use crate::grpc::{Call, WireError, schedule, validate};
 
 pub(crate) async fn handle(
@@ -52,10 +53,19 @@ async fn execution(
     if !request.job_queue.is_empty() {
         return around.job(&JobKey { queue: request.job_queue, id: request.job_id }, server).await;
     }
+    if !request.function_run_id.is_empty() {
+        return function_runs::explain(
+            around.frontend,
+            around.namespace,
+            &request.function_run_id,
+            server,
+        )
+        .await;
+    }
     let ids = (&*request.workflow_id, &*request.activity_id, &*request.schedule_id);
     let explanation = match ids {
         ("", "", "") => {
-            let text = "set workflow_id, activity_id, schedule_id or job_queue: what to explain";
+            let text = "set workflow_id, activity_id, schedule_id, job_queue or function_run_id: what to explain";
             return Err(WireError::invalid(text));
         }
         ("", "", id) => schedule_of(around, id, server, true).await?,
@@ -72,7 +82,9 @@ async fn execution(
             let survey = &around.inquiry.survey;
             survey.include([(around.namespace.id, Arc::clone(&name.name))]).await;
             let queue = around.queue(&name, found.id(), &Directive::default()).await;
-            let server = Surroundings { queues: [(name, queue)].into(), ..around.surveyed(server) };
+            let line = around.line(&found.unstarted).await;
+            let server =
+                Surroundings { queues: [(name, queue)].into(), line, ..around.surveyed(server) };
             explain::standalone(&found, &server)
         }
         (id, "", _) => around.workflow(id, run_id, server, 0, true).await?,

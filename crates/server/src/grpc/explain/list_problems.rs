@@ -66,8 +66,12 @@ impl Around<'_> {
         unserved.truncate(QUEUES_MAX);
         let schedules = search(ProblemKind::Schedules, SCHEDULES_MAX).await;
         let job_queues = search(ProblemKind::JobQueues, QUEUES_MAX).await;
+        let apps = search(ProblemKind::UnreachableApps, LISTED_MAX).await;
+        let functions = search(ProblemKind::FailedFunctions, LISTED_MAX).await;
         let mut failure = None;
-        for found in [stuck_ones, Ok(unserved), job_queues, failed, timed_out, schedules] {
+        for found in
+            [stuck_ones, Ok(unserved), job_queues, apps, failed, timed_out, functions, schedules]
+        {
             match found {
                 Ok(found) => problems.extend(found),
                 Err(error) => failure = Some(error),

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use engine::Namespace;
+use engine::execution::Kind;
 use engine::explain::Surroundings;
 use engine::explain::problem::{self, Group};
 use engine::schedule::WORKFLOW_ID_PREFIX;
 use engine::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
+use engine::spelling::camel;
 use engine::time::Timestamp;
-use proto::steadfast::api::v1::Problem;
+use proto::steadfast::api::v1::{Problem, Reason};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use serde::{Deserialize, Serialize};
@@ -24,7 +26,7 @@ use crate::grpc::{Caller, Frontend, Metadata, WireError};
 use crate::matching::Survey;
 use crate::node::{self, Node};
 use crate::visibility::{
-    self, RECENT_FOR, closed_recently, count_groups, open, status_is, stuck, text_is,
+    self, RECENT_FOR, closed_recently, count_groups, kind_is, open, status_is, stuck, text_is,
 };
 
 /// If the store refuses to count all errors at once, it counts them for this many workflow types and activities.
@@ -43,6 +45,8 @@ pub(crate) enum ProblemKind {
     TimedOut,
     Schedules,
     JobQueues,
+    UnreachableApps,
+    FailedFunctions,
 }
 
 /// The problems of one kind. Workflow types take turns, so many errors of one type hide no other type if the list is cut.
@@ -69,8 +73,15 @@ impl Problems {
 }
 
 impl ProblemKind {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Stuck, Self::Failed, Self::TimedOut, Self::Schedules, Self::JobQueues];
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Stuck,
+        Self::Failed,
+        Self::TimedOut,
+        Self::Schedules,
+        Self::JobQueues,
+        Self::UnreachableApps,
+        Self::FailedFunctions,
+    ];
 
     /// Searches without a caller. `max` and `schedules` are as for `Around::search`.
     ///
@@ -182,12 +193,28 @@ impl Around<'_> {
         max: usize,
         schedules: &BTreeSet<String>,
     ) -> Result<Problems, WireError> {
-        let new_failures = |status| self.new_failures(status, server.now, max);
+        let new_failures = |status| {
+            self.new_failures(status, ended(status), server.now, max, problem::new_failure)
+        };
         match kind {
             ProblemKind::Stuck => self.stuck(server, max).await,
             ProblemKind::Failed => new_failures(WorkflowExecutionStatus::Failed).await,
             ProblemKind::TimedOut => new_failures(WorkflowExecutionStatus::TimedOut).await,
             ProblemKind::Schedules => self.schedules(server, max, schedules).await,
+            ProblemKind::UnreachableApps => self.unreachable_apps(max).await,
+            ProblemKind::FailedFunctions => {
+                let status = WorkflowExecutionStatus::Failed;
+                let ended = Filter::And(vec![kind_is(Kind::FunctionRun), ended(status)]);
+                let say = |group: &Group, (_, at)| problem::new_function_failure(group, at);
+                let mut found = self.new_failures(status, ended, server.now, max, say).await?;
+                for Listed { workflow_type, problem } in &mut found.listed {
+                    // The problems for too many errors speak of workflows.
+                    if problem.function_id.is_empty() {
+                        *problem = problem::many_function_failures(workflow_type, problem.count);
+                    }
+                }
+                Ok(found)
+            }
             ProblemKind::JobQueues => {
                 let JobProblems { problems, is_complete, changes_at } =
                     self.job_problems(server, max).await?;
@@ -218,23 +245,47 @@ impl Around<'_> {
         Ok(problems)
     }
 
-    /// Failures of the last day that no workflow in the store had before.
+    /// One problem for each app that a run has not reached.
+    async fn unreachable_apps(self, max: usize) -> Result<Problems, WireError> {
+        let reason = camel(Reason::AppUnreachable.as_str_name(), "REASON_");
+        let has_problem = text_is(attribute(PROBLEM), reason);
+        let filter = Filter::And(vec![kind_is(Kind::FunctionRun), open(), has_problem]);
+        let groups = self.count_by(&filter, &[Column::TaskQueue, Column::WorkflowType]).await?;
+        let mut apps = BTreeMap::new();
+        for Counted { group, values } in groups.iter().flatten() {
+            if let Some((_, Value::Text(app))) = values.first() {
+                // The same function each time, because an alert is known by its page.
+                let function = apps.entry(app).or_insert(&group.workflow_type);
+                *function = (&group.workflow_type).min(function);
+            }
+        }
+        let listed = apps.iter().take(max + 1).map(|(app, function_id)| Listed {
+            workflow_type: String::new(),
+            problem: problem::unreachable_app(app, function_id),
+        });
+        let is_complete = groups.is_some() && apps.len() <= max;
+        Ok(Problems { listed: listed.collect(), is_complete, changes_at: None })
+    }
+
+    /// Failures of the last day that none of the executions in `ended` had before.
     async fn new_failures(
         self,
         status: WorkflowExecutionStatus,
+        ended: Filter,
         now: Timestamp,
         max: usize,
+        say: fn(&Group, (WorkflowExecution, Timestamp)) -> Problem,
     ) -> Result<Problems, WireError> {
-        let recent = Filter::And(vec![ended(status), closed_recently(status, now)]);
+        let recent = Filter::And(vec![ended.clone(), closed_recently(status, now)]);
         let (groups, mut problems) = self.groups(recent).await?;
         for (index, counted) in groups.iter().enumerate() {
             if index == EXAMINED_MAX || problems.listed.len() > max {
                 problems.is_complete = false;
                 break;
             }
-            let first = self.first(counted.filter(ended(status)), Column::CloseTime).await?;
+            let first = self.first(counted.filter(ended.clone()), Column::CloseTime).await?;
             if let Some(first) = first.filter(|(_, at)| *at >= now.before(RECENT_FOR)) {
-                problems.push(&counted.group, problem::new_failure(&counted.group, first));
+                problems.push(&counted.group, say(&counted.group, first));
             }
         }
         Ok(problems)

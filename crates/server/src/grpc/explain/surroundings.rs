@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use engine::Namespace;
 use engine::deployment::{Directive, Version};
+use engine::event_bus::read::{Line, line_of};
 use engine::explain::{self, Code, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow};
 use engine::matching::PresentWorker;
 use engine::rejection::Rejection;
+use engine::slots::Holder;
 use futures_util::future::BoxFuture;
 use prost::Message as _;
 use proto::steadfast::api::v1::Explanation;
@@ -228,10 +230,25 @@ impl Around<'_> {
         Surroundings {
             queues,
             jobs: self.jobs(workflow.jobs().collect(), server).await,
+            line: self.line(&workflow.unstarted).await,
             sticky: sticky.unwrap_or_default(),
             endpoints,
             ..self.surveyed(server)
         }
+    }
+
+    /// The first of these tasks that waits for a limit rule, and its line. The explanation does without it if the store does not answer.
+    pub(super) async fn line(self, tasks: &[(Holder, String)]) -> Option<(String, Line)> {
+        let node = &self.frontend.node;
+        let catalog = node.functions.apps.catalogs.of(self.namespace.id);
+        for (holder, activity_id) in tasks.iter().filter(|_| catalog.has_limits()) {
+            let read =
+                node.shards.read_bus(self.namespace, |found| line_of(holder, &catalog, found));
+            if let Some(line) = read.await.ok()? {
+                return Some((activity_id.clone(), line));
+            }
+        }
+        None
     }
 
     /// Who handles the operations of an endpoint. `None` if the server does not know it.

@@ -20,7 +20,7 @@ impl Suite {
     fn read() -> Self {
         let tests = repository().join("tests");
         let read = |path: &Path| fs::read_to_string(path).unwrap();
-        let mut files: Vec<_> = ["wire", "operations"]
+        let mut files: Vec<_> = ["wire", "operations", "functions"]
             .into_iter()
             .flat_map(|suite| fs::read_dir(tests.join(suite)).unwrap())
             .map(|entry| entry.unwrap().path())

@@ -9,6 +9,7 @@ use engine::execution::{Kind, Reply as EngineReply};
 use engine::workflow::Input;
 use engine::workflow::input::WorkflowTaskCompleted;
 use prost::Message;
+use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::temporal::api::command::v1::Command;
 use proto::temporal::api::command::v1::command::Attributes;
 use proto::temporal::api::enums::v1::QueryResultType;
@@ -44,12 +45,17 @@ pub(crate) async fn handle(
         }
     }
     for command in &mut request.commands {
-        // An eager activity does not pass through its task queue, and so not through the queue's rate limit.
+        // An eager activity does not pass through its task queue, and so not through the queue's rate limit or a limit rule.
         if let Some(Attributes::ScheduleActivityTaskCommandAttributes(a)) = &mut command.attributes
             && let (true, Some(queue)) = (a.request_eager_execution, &a.task_queue)
         {
+            let (catalog, kind) =
+                (frontend.node.functions.apps.catalogs.of(namespace.id), a.activity_type.as_ref());
+            let kind = kind.map_or("", |kind| &kind.name);
+            let has_rule =
+                catalog.limits_for(Subject::Activities, &queue.name, kind).next().is_some();
             a.request_eager_execution =
-                !frontend.node.matching.limits_activities(namespace.id, &queue.name);
+                !has_rule && !frontend.node.matching.limits_activities(namespace.id, &queue.name);
         }
     }
     let (workflow_id, run_id) = (token.workflow_id.clone(), token::id(&token.run_id));

@@ -12,6 +12,8 @@ use uuid::Uuid;
 
 use super::signal_workflow_execution::request_link;
 use super::{task_view, time_skipping};
+use proto::steadfast::api::v1::limit_rule::Subject;
+
 use crate::grpc::{Call, WireError, api, deployment, validate};
 use crate::wire::{self, Reply};
 
@@ -22,6 +24,15 @@ pub(crate) async fn handle(
     Call { frontend, mut request, namespace, metadata }: Call<api::StartWorkflowExecutionRequest>,
 ) -> Result<Reply<api::StartWorkflowExecutionResponse>, WireError> {
     check(&mut request, &namespace, &frontend.limits, frontend.node.clock.now())?;
+    // An eager task would not wait for a limit rule.
+    if request.request_eager_execution
+        && let (Some(queue), Some(kind)) = (&request.task_queue, &request.workflow_type)
+    {
+        let catalog = frontend.node.functions.apps.catalogs.of(namespace.id);
+        let has_rule =
+            catalog.limits_for(Subject::Workflows, &queue.name, &kind.name).next().is_some();
+        request.request_eager_execution = !has_rule;
+    }
     frontend.authorize_callbacks(&metadata, &namespace, &request.completion_callbacks)?;
     let workflow_id = request.workflow_id.clone();
     let attaches = request.on_conflict_options.is_some_and(|options| options.attach_request_id);

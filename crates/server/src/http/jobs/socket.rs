@@ -7,26 +7,19 @@ use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::{Path, Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::{IntoResponse, Response};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use axum::response::Response;
 use engine::jobs::Class;
 use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{Batch, Operation, Refusal, outcome};
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
-use hyper::upgrade::Upgraded;
-use hyper_util::rt::TokioIo;
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
-use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
-use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 
 use super::call::{Client, invalid, kind_of, refusal_of};
@@ -35,7 +28,7 @@ use super::refused;
 use crate::connections::{Connection, STOP_GRACE};
 use crate::grpc::{Caller, Frontend};
 use crate::http::api::forwarded;
-use crate::http::connection::Upgrade;
+use crate::http::web_socket::{self, Socket};
 use crate::{offload, wire};
 
 const PING_AFTER: Duration = Duration::from_secs(10);
@@ -45,12 +38,9 @@ const WAITS_MAX: usize = 10_000;
 const WAIT_BYTES_MAX: usize = 8 << 10;
 /// How many calls read the events of one queue at a time. Each gets its own copy of them. Further calls wait for a place.
 const LISTENERS_MAX: usize = 32;
-/// The library fills this buffer with zeros before each read.
-const READ_BYTES: usize = 16 << 10;
 /// What a call takes in memory besides its arguments.
 const CALL_BYTES: usize = 64;
 
-type Socket = WebSocketStream<TokioIo<Upgraded>>;
 type Outcomes = Vec<(u64, outcome::Kind)>;
 
 #[derive(Deserialize)]
@@ -87,55 +77,20 @@ enum Answer<'a> {
 pub(super) async fn accept(
     State(frontend): State<Arc<Frontend>>,
     Extension(caller): Extension<Caller>,
-    Extension(upgrade): Extension<Upgrade>,
     Path(namespace): Path<String>,
-    mut request: Request,
+    request: Request,
 ) -> Response {
     let metadata = frontend.identify(caller, &forwarded(request.headers()), Instant::now()).await;
     let client = Client { frontend, metadata, namespace };
     if let Err(error) = client.refuse_stranger() {
         return refused(&refusal_of(&error));
     }
-    let Some(response) = handshake(request.headers()) else {
-        let needed = [(header::SEC_WEBSOCKET_VERSION, "13")];
-        return (StatusCode::UPGRADE_REQUIRED, needed, "This path is for WebSockets.\n")
-            .into_response();
-    };
     let mut parameters = request.uri().query().unwrap_or_default().split('&');
     let session =
         parameters.find_map(|pair| pair.strip_prefix("session=")).unwrap_or_default().to_owned();
-    let upgraded = hyper::upgrade::on(&mut request);
-    upgrade.then(move |connection| async move {
-        // The client may have disconnected.
-        let Ok(upgraded) = upgraded.await else { return };
-        let size = Some(wire::RECEIVE_MAX);
-        let config = WebSocketConfig::default()
-            .read_buffer_size(READ_BYTES)
-            .max_message_size(size)
-            .max_frame_size(size);
-        let socket =
-            Socket::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+    web_socket::accept(request, wire::RECEIVE_MAX, move |socket, connection| async move {
         Session::new(&client, session, connection).run(socket).await;
-    });
-    response
-}
-
-/// The answer that RFC 6455 demands. The library's own would add a second library for cryptography.
-fn handshake(headers: &HeaderMap) -> Option<Response> {
-    const GUID: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-    let is = |name, value: &[u8]| {
-        headers.get(name).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(value))
-    };
-    let is_asked = is(header::UPGRADE, b"websocket") && is(header::SEC_WEBSOCKET_VERSION, b"13");
-    let key = headers.get(header::SEC_WEBSOCKET_KEY).filter(|_| is_asked)?;
-    let accept =
-        STANDARD.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, &[key.as_bytes(), GUID].concat()));
-    let headers = [
-        (header::CONNECTION, "upgrade"),
-        (header::UPGRADE, "websocket"),
-        (header::SEC_WEBSOCKET_ACCEPT, &accept),
-    ];
-    Some((StatusCode::SWITCHING_PROTOCOLS, headers).into_response())
+    })
 }
 
 struct Session<'c> {

@@ -72,7 +72,12 @@ pub(super) async fn key_form(view: View, mut typed: Typed) -> Response {
 
 pub(super) async fn key(view: View, mut typed: Typed) -> Response {
     let (name, lifetime) = (typed.required("name"), typed.span("lifetime"));
-    let request = CreateApiKeyRequest { name, lifetime, grants: vec![typed_grant(&mut typed)] };
+    let request = CreateApiKeyRequest {
+        name,
+        lifetime,
+        grants: vec![typed_grant(&mut typed)],
+        ..CreateApiKeyRequest::default()
+    };
     match typed.send(&view, request, refused).await {
         // No redirect follows: the key would have to be in an address or in the server's memory.
         Some(created) => show_once(&view, created).await,

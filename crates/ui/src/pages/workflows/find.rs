@@ -1,6 +1,6 @@
 //! The search box: takes any id, the beginning of one, or a filter.
 
-use proto::steadfast::api::v1::ExplainExecutionRequest;
+use proto::steadfast::api::v1::{DescribeEventRequest, ExplainExecutionRequest};
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
 
 use crate::component::workflow_address;
@@ -18,14 +18,15 @@ pub(super) async fn find(view: &View, text: &str) -> String {
     if text.is_empty() {
         return workflows;
     }
-    let (workflow, run, activity, schedule, job_queue) = tokio::join!(
+    let (workflow, run, activity, schedule, job_queue, by_ulid) = tokio::join!(
         workflow(view, text),
         run(view, text),
         activity(view, text),
         schedule(view, text),
-        job_queue(view, text)
+        job_queue(view, text),
+        event_or_function_run(view, text)
     );
-    if let Some(found) = workflow.or(run).or(activity).or(schedule).or(job_queue) {
+    if let Some(found) = workflow.or(run).or(activity).or(schedule).or(job_queue).or(by_ulid) {
         return found;
     }
     let query = match looks_like_filter(text) {
@@ -66,6 +67,20 @@ async fn job_queue(view: &View, name: &str) -> Option<String> {
     view.explain(ExplainExecutionRequest { job_queue: name.to_owned(), ..Default::default() })
         .await?;
     Some(view.link(["job-queues", name]))
+}
+
+async fn event_or_function_run(view: &View, id: &str) -> Option<String> {
+    const ULID_LENGTH: usize = 26;
+    if id.len() != ULID_LENGTH {
+        return None;
+    }
+    let event = DescribeEventRequest { namespace: view.namespace.clone(), id: id.to_owned() };
+    if view.call(event).await.is_ok() {
+        return Some(view.link(["events", id]));
+    }
+    view.explain(ExplainExecutionRequest { function_run_id: id.to_owned(), ..Default::default() })
+        .await?;
+    Some(view.link(["function-runs", id]))
 }
 
 async fn schedule(view: &View, id: &str) -> Option<String> {

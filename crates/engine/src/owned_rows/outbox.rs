@@ -1,4 +1,4 @@
-//! The messages of a set on their way. Each is a row until it is answered, so only those under way take memory.
+//! The messages of a row owner on their way. Each is a row until it is answered, so only those under way take memory.
 //!
 //! One that its receiver cannot take gives its place up. Later, a pass over the old rows sends it again, in turn with new
 //! messages. So a workflow that cannot be read holds back no message to another one.
@@ -6,13 +6,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use uuid::Uuid;
+use bytes::Bytes;
 
-use super::keys;
-use super::rows::{Missing, Rows};
-use super::transaction::decode;
-use crate::formats::queue_set::OutboxEntry;
-use crate::machine::{Envelope, Kind, MessageAnswer};
+use super::cache::{Missing, Rows};
+use super::key::{Key, number_at};
+use crate::machine::{Envelope, MessageAnswer};
 
 /// No further message is sent while so many are under way, or so many bytes. After a crash, all of them may come again, and a
 /// workflow that has continued as new only recognises its last 64.
@@ -22,20 +20,20 @@ const AGAIN_AFTER_MS: i64 = 1000;
 const PAUSE_FACTOR: i64 = 4;
 
 #[derive(Clone, Debug)]
-pub(super) struct Outbox {
+pub(crate) struct Outbox {
     /// The messages from this number on have not had their first turn.
     next: u64,
     /// Whether there may be such messages.
-    pub(super) has_more: bool,
+    pub(crate) has_more: bool,
     resend: Resend,
     /// Whether the last messages were new ones.
     has_sent_new: bool,
     /// The size of each.
     under_way: BTreeMap<u64, usize>,
     /// Those whose rows must be removed.
-    pub(super) answers: Vec<(u64, MessageAnswer)>,
+    pub(crate) answers: Vec<(u64, MessageAnswer)>,
     /// It goes on when so many reads have ended.
-    pub(super) needs_reads: u64,
+    pub(crate) needs_reads: u64,
 }
 
 /// For the messages that have failed. Times are in milliseconds since the epoch.
@@ -47,8 +45,13 @@ enum Resend {
 }
 
 impl Outbox {
+    /// The key of the message with this number. It is stored, so it never changes.
+    pub(crate) fn key(seq: u64) -> Bytes {
+        Key::new(5).number(seq).done()
+    }
+
     /// The store may have messages from before.
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let (under_way, answers) = Default::default();
         Self {
             next: 0,
@@ -62,12 +65,12 @@ impl Outbox {
     }
 
     /// Whether it knows that all messages are answered.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         !self.has_more && self.under_way.is_empty() && self.resend == Resend::None
     }
 
     /// Whether it waits for nothing but the store.
-    pub(super) fn has_work(&self) -> bool {
+    pub(crate) fn has_work(&self) -> bool {
         !self.answers.is_empty() || self.can_send()
     }
 
@@ -78,18 +81,18 @@ impl Outbox {
     }
 
     /// When [`Self::wake`] has something to do.
-    pub(super) fn next_wake(&self) -> Option<i64> {
+    pub(crate) fn next_wake(&self) -> Option<i64> {
         if let Resend::At(at) = self.resend { Some(at) } else { None }
     }
 
-    pub(super) fn wake(&mut self, now: i64) {
+    pub(crate) fn wake(&mut self, now: i64) {
         if self.next_wake().is_some_and(|at| at <= now) {
             self.resend = Resend::Pass { rest: 0..self.next, began: now, has_failed: false };
         }
     }
 
     /// The receiver could not take a message.
-    pub(super) fn failed(&mut self, seq: u64, now: i64) {
+    pub(crate) fn failed(&mut self, seq: u64, now: i64) {
         self.under_way.remove(&seq);
         match &mut self.resend {
             Resend::None => self.resend = Resend::At(now + AGAIN_AFTER_MS),
@@ -99,25 +102,26 @@ impl Outbox {
     }
 
     /// The row of a message is removed.
-    pub(super) fn done(&mut self, seq: u64) {
+    pub(crate) fn done(&mut self, seq: u64) {
         self.under_way.remove(&seq);
     }
 
-    /// The next messages, as far as there is room. The caller sends them when all its writes are durable.
-    pub(super) fn send(
+    /// The next messages, as far as there is room. The caller sends them when all its writes are durable. `envelope` reads a
+    /// row.
+    pub(crate) fn send(
         &mut self,
         rows: &mut Rows,
-        namespace_id: Uuid,
         now: i64,
+        envelope: impl Fn(u64, Bytes) -> Option<Envelope>,
     ) -> Result<Vec<Envelope>, Missing> {
         if !self.can_send() {
             return Ok(Vec::new());
         }
         let room = UNDER_WAY_MAX.0 - self.under_way.len();
         let mut scan = |numbers: Range<u64>| {
-            let key = |number| keys::outbox().number(number).done();
-            let found = rows.scan(key(numbers.start)..key(numbers.end), room)?.into_iter();
-            Ok(Vec::from_iter(found.map(|(key, value)| (keys::number_at(&key, 1), value))))
+            let found =
+                rows.scan(Self::key(numbers.start)..Self::key(numbers.end), room)?.into_iter();
+            Ok(Vec::from_iter(found.map(|(key, value)| (number_at(&key, 1), value))))
         };
         let found = match &mut self.resend {
             Resend::Pass { rest, began, has_failed } if self.has_sent_new || !self.has_more => {
@@ -145,19 +149,9 @@ impl Outbox {
             let size = value.len();
             // A row that cannot be read stays for a newer version.
             if !self.under_way.contains_key(&seq)
-                && let Ok(OutboxEntry { to, message, .. }) = decode(value)
-                && let Some(message) = message.kind
+                && let Some(envelope) = envelope(seq, value)
             {
-                let kind = if to.schedule_id.is_some() { Kind::Schedule } else { Kind::Workflow };
-                let run_id = Uuid::parse_str(&to.run_id).ok();
-                envelopes.push(Envelope {
-                    seq,
-                    namespace_id,
-                    kind,
-                    id: to.workflow_id,
-                    run_id,
-                    message,
-                });
+                envelopes.push(envelope);
                 self.under_way.insert(seq, size);
             }
         }

@@ -1,14 +1,15 @@
-//! Reads the rows of queue sets from the store.
+//! Reads the rows of queue sets and event buses from the store.
 
-use engine::jobs::RowQuery;
+use engine::owned_rows::RowQuery;
 use futures_util::future::try_join_all;
 use ring::digest::{SHA256, digest};
 use store::{ExecutionKey, FoundRows, Store, StoreFuture};
 use uuid::Uuid;
 
-/// The run id follows from the names, so a read needs no look at the set. It never changes: stored keys have it.
-pub(super) fn run_of_set(namespace: Uuid, set: &str) -> Uuid {
-    let digest = digest(&SHA256, &[namespace.as_bytes(), set.as_bytes()].concat());
+/// The run id follows from the names, so a read needs no look at the owner. It never changes: stored keys have it. The id of a
+/// set begins with a brace, so it is never that of the bus.
+pub(super) fn run_of_owner(namespace: Uuid, id: &str) -> Uuid {
+    let digest = digest(&SHA256, &[namespace.as_bytes(), id.as_bytes()].concat());
     uuid::Builder::from_custom_bytes(std::array::from_fn(|index| digest.as_ref()[index]))
         .into_uuid()
 }

@@ -1,11 +1,11 @@
-//! What a set knows of its rows: those that it has read, and its changes. It can undo the changes of one transaction.
+//! What an execution knows of its rows: those that it has read, and its changes. It can undo the changes of one transaction.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::keys;
+use super::key;
 
 /// Above this size, all rows leave that the store has. To free them takes about a millisecond.
 const CACHE_BYTES: usize = if cfg!(test) { 16 << 10 } else { 1 << 20 };
@@ -33,12 +33,12 @@ pub struct RowQuery {
 pub type FoundRows = Vec<Vec<(Bytes, Bytes)>>;
 
 impl RowQuery {
-    pub(super) fn of(ranges: Vec<Range<Bytes>>, count_max: usize) -> Self {
+    pub(crate) fn of(ranges: Vec<Range<Bytes>>, count_max: usize) -> Self {
         Self { ranges, reverse: false, skip: 0, count_max, bytes_max: SCAN_BYTES }
     }
 
     /// Whether a range may have more rows than these.
-    pub(super) fn is_cut(&self, rows: &[(Bytes, Bytes)]) -> bool {
+    pub(crate) fn is_cut(&self, rows: &[(Bytes, Bytes)]) -> bool {
         rows.len() >= self.count_max
             || rows.iter().map(|(_, value)| value.len()).sum::<usize>() >= self.bytes_max
     }
@@ -46,7 +46,7 @@ impl RowQuery {
 
 /// The cache lacks a row, and has noted that.
 #[derive(Debug)]
-pub(super) struct Missing;
+pub(crate) struct Missing;
 
 #[derive(Clone, Debug)]
 struct Slot {
@@ -59,7 +59,7 @@ struct Slot {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Rows {
+pub(crate) struct Rows {
     slots: BTreeMap<Bytes, Slot>,
     /// Ranges in which there is no row besides those in `slots`: the end of each, by its start. They do not touch.
     complete: BTreeMap<Bytes, Bytes>,
@@ -76,11 +76,11 @@ pub(super) struct Rows {
     wanted_ranges: BTreeMap<Bytes, (Bytes, usize)>,
     reading: Option<Vec<RowQuery>>,
     /// How often rows were used. The caller limits its work by this.
-    pub(super) uses: usize,
+    pub(crate) uses: usize,
 }
 
 impl Rows {
-    pub(super) fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, Missing> {
+    pub(crate) fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, Missing> {
         self.uses += 1;
         match self.slots.get(key) {
             Some(slot) => Ok(slot.value.clone()),
@@ -93,7 +93,7 @@ impl Rows {
     }
 
     /// The first `count` rows of a range. They are fewer if the range ends, or if they are large.
-    pub(super) fn scan(
+    pub(crate) fn scan(
         &mut self,
         range: Range<Bytes>,
         count: usize,
@@ -127,7 +127,7 @@ impl Rows {
     }
 
     /// `None` removes the row.
-    pub(super) fn set(&mut self, key: Bytes, value: Option<Bytes>) {
+    pub(crate) fn set(&mut self, key: Bytes, value: Option<Bytes>) {
         self.uses += 1;
         self.transaction += u64::from(self.undo.is_empty());
         let before = self.replace(
@@ -140,7 +140,7 @@ impl Rows {
     }
 
     /// Notes a row that follows from another one, so that nobody has to read it.
-    pub(super) fn know(&mut self, key: Bytes, value: Option<Bytes>) {
+    pub(crate) fn know(&mut self, key: Bytes, value: Option<Bytes>) {
         if !self.slots.contains_key(&key) {
             self.replace(key, Some(Slot { value, commit: 0, set_by: 0 }));
         }
@@ -161,12 +161,12 @@ impl Rows {
     }
 
     /// Whether the present transaction has changed a row.
-    pub(super) fn is_changed(&self) -> bool {
+    pub(crate) fn is_changed(&self) -> bool {
         !self.undo.is_empty()
     }
 
     /// Ends a transaction, and keeps its changes.
-    pub(super) fn keep(&mut self) {
+    pub(crate) fn keep(&mut self) {
         let is_first =
             |before: &Option<Slot>| before.as_ref().is_none_or(|slot| slot.commit != UNWRITTEN);
         self.unwritten
@@ -174,14 +174,14 @@ impl Rows {
     }
 
     /// Ends a transaction, and takes its changes back.
-    pub(super) fn undo(&mut self) {
+    pub(crate) fn undo(&mut self) {
         while let Some((key, before)) = self.undo.pop() {
             self.replace(key, before);
         }
     }
 
     /// The changes since the last call. The caller writes them with this commit.
-    pub(super) fn write(&mut self, commit: u64) -> Vec<(Bytes, Option<Bytes>)> {
+    pub(crate) fn write(&mut self, commit: u64) -> Vec<(Bytes, Option<Bytes>)> {
         let keys = std::mem::take(&mut self.unwritten);
         let write = |key: &Bytes| {
             let slot = self.slots.get_mut(key)?;
@@ -196,7 +196,7 @@ impl Rows {
     }
 
     /// How many changes are not durable yet.
-    pub(super) fn pending(&self, durable: u64) -> usize {
+    pub(crate) fn pending(&self, durable: u64) -> usize {
         self.written
             .iter()
             .filter(|(commit, _)| *commit > durable)
@@ -205,7 +205,7 @@ impl Rows {
     }
 
     /// Notes that the store has all commits up to this one.
-    pub(super) fn set_durable(&mut self, durable: u64) {
+    pub(crate) fn set_durable(&mut self, durable: u64) {
         self.durable = durable;
         // A read that has begun earlier may find the rows as they were. Only the slots say that this is out of date.
         while self.reading.is_none()
@@ -223,12 +223,12 @@ impl Rows {
     }
 
     /// Begins to read the rows that were missing, unless a read is under way.
-    pub(super) fn begin_read(&mut self) -> Option<Vec<RowQuery>> {
+    pub(crate) fn begin_read(&mut self) -> Option<Vec<RowQuery>> {
         if self.reading.is_some() || (self.wanted_keys.is_empty() && self.wanted_ranges.is_empty())
         {
             return None;
         }
-        let keys = Vec::from_iter(std::mem::take(&mut self.wanted_keys).iter().map(keys::just));
+        let keys = Vec::from_iter(std::mem::take(&mut self.wanted_keys).iter().map(key::just));
         let ranges = std::mem::take(&mut self.wanted_ranges);
         let count = ranges.values().map(|(_, count)| (*count).max(READ_AHEAD / ranges.len())).max();
         let ranges = Vec::from_iter(ranges.into_iter().map(|(start, (end, _))| start..end));
@@ -239,7 +239,7 @@ impl Rows {
     }
 
     /// Takes the results of [`Self::begin_read`].
-    pub(super) fn end_read(&mut self, results: Vec<FoundRows>) {
+    pub(crate) fn end_read(&mut self, results: Vec<FoundRows>) {
         for (query, found) in self.reading.take().unwrap_or_default().into_iter().zip(results) {
             for (range, rows) in query.ranges.iter().zip(found) {
                 match rows.last() {
@@ -247,7 +247,7 @@ impl Rows {
                     None if query.count_max == 1 => self.know(range.start.clone(), None),
                     Some(_) if query.count_max == 1 => {}
                     Some((last, _)) if query.is_cut(&rows) => {
-                        self.add_complete(range.start.clone()..keys::after(last))
+                        self.add_complete(range.start.clone()..key::after(last))
                     }
                     _ => self.add_complete(range.clone()),
                 }
@@ -268,12 +268,12 @@ impl Rows {
         self.complete.insert(start, end);
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes + self.complete.len() * ROW_BYTES
     }
 
     /// Forgets the rows that the store has, if they are too many.
-    pub(super) fn evict_if_full(&mut self) {
+    pub(crate) fn evict_if_full(&mut self) {
         if self.bytes() <= CACHE_BYTES {
             return;
         }

@@ -1,0 +1,59 @@
+//! Functions that a cron expression triggers. Each expression has a row and a timer, until its function no longer has it.
+
+use bytes::Bytes;
+
+use super::keys::{self, Table};
+use super::transaction::{Decided, Transaction, later};
+use crate::formats::event_bus::Cron;
+use crate::functions::config::CronTrigger;
+use crate::functions::event::TIMER;
+use crate::functions::json::quoted;
+use crate::functions::{Event, Function};
+use crate::time::Timestamp;
+
+impl Transaction<'_> {
+    /// Sets the timers that a function does not have yet.
+    pub(super) fn add_crons(&mut self, function: &Function) -> Decided {
+        for trigger in &function.crons {
+            let key = Table::Crons.row(keys::digest(&[&function.id, &trigger.text]));
+            if self.get::<Cron>(&key)?.is_none() {
+                self.plan(key, &function.id, trigger, self.now.wall().0);
+            }
+        }
+        Ok(())
+    }
+
+    /// A cron names times of day, so `after` and `next` are times of the wall clock.
+    fn plan(&mut self, key: Bytes, function_id: &str, trigger: &CronTrigger, after: i64) {
+        let Some(next) = trigger.cron.next_after(after) else { return self.remove(key) };
+        let jitter = trigger.jitter.mul_f64(self.now.fraction());
+        self.set_timer(later(later(next, jitter), self.now.ahead), &key);
+        self.put(
+            key,
+            &Cron { function_id: function_id.to_owned(), cron: trigger.text.clone(), next },
+        );
+    }
+
+    /// Of the times that have passed while the server was down, only the first gets a run.
+    pub(super) fn fire_cron(&mut self, key: &Bytes) -> Decided {
+        let Some(Cron { function_id, cron, next }) = self.get(key)? else { return Ok(()) };
+        let around = self.around;
+        let function = around.catalog.function(&function_id);
+        let Some(trigger) = function
+            .and_then(|function| function.crons.iter().find(|trigger| trigger.text == cron))
+        else {
+            self.remove(key.clone());
+            return Ok(());
+        };
+        let event = Event::internal(
+            TIMER,
+            format!(r#"{{"cron":{}}}"#, quoted(&cron)).as_bytes(),
+            Timestamp(next),
+            self.now,
+        );
+        // Each try of this transaction draws another id. To look for a repeat of it would miss rows for ever.
+        self.store(Event { function_id: function_id.clone(), ..event })?;
+        self.plan(key.clone(), &function_id, trigger, next.max(self.now.wall().0));
+        Ok(())
+    }
+}

@@ -1,0 +1,34 @@
+//! The event bus of a namespace (docs/architecture.md#events-and-functions). It stores events, finds who gets them, and has the flow control
+//! of all functions. All of that is [rows that it owns](crate::owned_rows).
+//!
+//! - [`state`]: takes requests, and says what to read, to write and to answer. [`transaction`]: one piece of work. [`keys`]: the rows.
+//! - [`request`]: what callers and runs ask for. [`agenda`]: what is due, in the order of time.
+//! - [`events`]: accepts events, and removes old ones. [`dispatch`]: passes one on.
+//! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`]: slots for calls. [`waits`]: runs that wait.
+//! - [`slots`]: the same gates for workflows and activities.
+//! - [`crons`], [`cancellations`]: work that goes on by timers.
+//! - [`read`]: what needs nothing but the store.
+
+mod agenda;
+mod cancellations;
+mod crons;
+mod dispatch;
+mod events;
+mod execution_state;
+mod flow;
+mod gates;
+mod keys;
+pub mod read;
+mod request;
+mod runs;
+mod slots;
+mod state;
+#[cfg(test)]
+mod tests;
+mod transaction;
+mod waits;
+
+pub(crate) use self::execution_state::start;
+pub use self::request::{Request, Response};
+pub use self::state::State;
+pub use self::transaction::Surroundings;

@@ -1,0 +1,8 @@
+//! Stories of a bus together with its runs. The real SDKs are in `tests/functions`.
+
+mod app;
+mod flow;
+mod runs;
+mod slots;
+mod waits;
+mod world;

@@ -1,0 +1,121 @@
+//! docs/events.md#event-or-wait-first
+
+use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Running};
+use serde_json::{Value, json};
+
+use super::world::{DAY, World, story};
+use crate::event_bus::Request;
+
+const SAME_KEY: &str = "async.data.key == event.data.key";
+
+fn wait(condition: &str) -> Value {
+    json!({"id": "w", "op": "WaitForEvent", "name": "paid", "opts": {"timeout": "100s", "if": condition}})
+}
+
+/// The `n` of the event that has ended the wait.
+fn got(world: &World) -> Value {
+    assert_eq!(world.statuses("f")[0], Completed);
+    world.output("f")["w"]["data"]["n"].clone()
+}
+
+#[test]
+fn the_first_event_that_matches_ends_a_wait() {
+    let conditions = [
+        SAME_KEY,
+        "event.data.key == async.data.key && async.data.n > 0",
+        "async.data.key.startsWith(event.data.key)",
+    ];
+    for condition in conditions {
+        story(&json!({"id": "f", "program": [wait(condition)]}), |world| {
+            world.send("f", 0, "x");
+            (1..).zip(["y", "", "x", "x"]).for_each(|(n, key)| world.send("paid", n, key));
+            assert_eq!(got(world), 3);
+            world.until(3 * DAY);
+            world.is_clean();
+        });
+    }
+}
+
+#[test]
+fn an_event_counts_if_it_came_after_the_step_before_the_wait() {
+    // The second run holds the only slot from 10 to 20, so the first cannot begin its wait.
+    let program = json!([{"id": "a", "takes": 10}, wait(SAME_KEY)]);
+    let limit = json!([{"limit": 1, "key": "1", "scope": "env"}]);
+    let other = json!({"id": "g", "concurrency": limit, "priority": {"run": "600"}, "program": [{"id": "a", "takes": 10}]});
+    story(&json!([{"id": "f", "concurrency": limit, "program": program}, other]), |world| {
+        world.send("f", 0, "x");
+        world.send("g", 0, "");
+        for n in [5, 11, 12, 13, 14, 15, 16] {
+            world.until(n.into());
+            world.send("paid", n, if (11..15).contains(&n) { "y" } else { "x" });
+        }
+        assert_eq!(world.statuses("f"), [Running]);
+        world.until(20);
+        assert_eq!(got(world), 15);
+    });
+}
+
+#[test]
+fn an_event_in_the_same_request_as_the_trigger_counts_if_it_follows_it() {
+    story(&json!({"id": "f", "program": [wait("")]}), |world| {
+        let event = |name, n| json!({"name": name, "data": {"n": n}});
+        world.send_all(&json!([event("paid", 1), event("f", 2), event("paid", 3)]));
+        assert_eq!(got(world), 3);
+    });
+}
+
+#[test]
+fn an_event_after_the_timeout_is_too_late_even_if_the_server_was_down() {
+    story(&json!({"id": "f", "program": [wait(SAME_KEY)]}), |world| {
+        world.send("f", 0, "x");
+        world.crash_until(101);
+        world.send("paid", 1, "x");
+        assert_eq!(got(world), Value::Null);
+    });
+}
+
+#[test]
+fn an_event_resumes_all_runs_that_wait_for_it_and_reads_no_others() {
+    let mut world = World::new(&json!({"id": "f", "program": [wait(SAME_KEY)]}), 0);
+    (0..10).for_each(|n| world.send("f", n, "x"));
+    (10..200).for_each(|n| world.send("f", n, &n.to_string()));
+    world.crash_until(1);
+    world.rows_read = 0;
+    world.send("paid", 0, "x");
+    assert_eq!(world.statuses("f").iter().filter(|status| **status == Completed).count(), 10);
+    assert!(world.rows_read < 100, "{}", world.rows_read);
+}
+
+#[test]
+fn an_event_cancels_a_run_until_the_timeout_of_the_option() {
+    let cancel = json!([{"event": "stop", "if": SAME_KEY, "timeout": "10s"}]);
+    let program = json!([{"id": "nap", "op": "Sleep", "name": "1m"}, {"id": "a"}]);
+    story(&json!({"id": "f", "cancel": cancel, "program": program}), |world| {
+        world.send("stop", 0, "y");
+        world.send("f", 1, "x");
+        world.send("f", 2, "y");
+        world.send("stop", 0, "x");
+        world.until(11);
+        world.send("stop", 0, "y");
+        world.until(3 * DAY);
+        assert_eq!(world.statuses("f"), [Canceled, Completed]);
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_signal_has_one_receiver() {
+    let options = json!({"signal": "go", "timeout": "1h", "conflict": "fail"});
+    story(
+        &json!({"id": "f", "program": [{"id": "w", "op": "WaitForSignal", "opts": options}]}),
+        |world| {
+            world.send("f", 1, "");
+            world.send("f", 2, "");
+            assert!(world.runs("f")[1].output_json.contains("error"));
+            let signal = Request::Signal { name: "go".to_owned(), data: "7".to_owned() };
+            assert_eq!(world.ask(signal.clone()).ids, [world.runs("f")[0].id.clone()]);
+            assert!(world.ask(signal).ids.is_empty());
+            assert_eq!(world.output("f")["w"]["data"], json!({"signal": "go", "data": 7}));
+        },
+    );
+}

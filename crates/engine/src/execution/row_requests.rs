@@ -1,0 +1,50 @@
+//! Requests to executions that own rows. A request gets a ticket, and its answer comes when the execution has advanced.
+
+use super::Execution;
+use crate::event_bus::{self, Surroundings};
+use crate::ids::Now;
+use crate::jobs::api::{Batch, Outcome};
+use crate::owned_rows::{Advanced, Ticket};
+use crate::rejection::Rejection;
+use crate::time::Timestamp;
+
+#[derive(Debug)]
+pub enum RowRequest {
+    Jobs(Batch),
+    Events(event_bus::Request),
+}
+
+#[derive(Debug)]
+pub enum RowAnswer {
+    Jobs(Vec<Outcome>),
+    Events(Result<event_bus::Response, Rejection>),
+}
+
+impl Execution {
+    /// `None` if the request is for another kind.
+    pub fn submit(&mut self, request: RowRequest, now: Timestamp) -> Option<Ticket> {
+        match (self, request) {
+            (Self::QueueSet(set), RowRequest::Jobs(batch)) => Some(set.submit(batch, now)),
+            (Self::EventBus(bus), RowRequest::Events(request)) => Some(bus.submit(request)),
+            _ => None,
+        }
+    }
+
+    /// Works for about a millisecond. `commits` are the last durable one, and the one that gets the writes. `is_gone` says whether
+    /// the caller of a request has disconnected.
+    pub fn advance<'s>(
+        &mut self,
+        now: &mut Now,
+        commits: (u64, u64),
+        is_gone: &dyn Fn(Ticket) -> bool,
+        surroundings: impl FnOnce() -> Surroundings<'s>,
+    ) -> Advanced<RowAnswer> {
+        match self {
+            Self::QueueSet(set) => set.advance(now, commits, is_gone).map(RowAnswer::Jobs),
+            Self::EventBus(bus) => {
+                bus.advance(now, commits, &surroundings()).map(RowAnswer::Events)
+            }
+            _ => Advanced::default(),
+        }
+    }
+}

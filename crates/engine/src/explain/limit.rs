@@ -1,0 +1,46 @@
+//! A workflow or an activity that waits for a limit rule (docs/limits-per-key.md).
+
+use proto::steadfast::api::v1::{Condition, Level, Reason};
+
+use super::Finding;
+use super::around::Surroundings;
+use super::words::say;
+use crate::event_bus::read::Line;
+use crate::formats::slots::Holder;
+use crate::slots::Limited;
+
+/// The server looks for so many tasks of an execution in the lines.
+const LOOKED_AT_MAX: usize = 3;
+
+/// The tasks that may wait in a line, each with the id of its activity.
+pub(super) fn unstarted(run: Limited<'_>, only: Option<&str>) -> Vec<(Holder, String)> {
+    let tasks = run.unstarted().filter(|(_, id)| only.is_none_or(|only| only == *id));
+    tasks.take(LOOKED_AT_MAX).map(|(holder, id)| (holder, id.to_owned())).collect()
+}
+
+/// A task in a line is in no task queue. So this replaces what the other rules say about its turn there.
+pub(super) fn correct(findings: &mut Vec<Finding>, around: &Surroundings) {
+    let Some((activity_id, Line { rule, limit, is_rate, key, held, waiting })) = &around.line
+    else {
+        return;
+    };
+    let subject = if activity_id.is_empty() {
+        say("Its start")
+    } else {
+        say("The activity ").code(activity_id)
+    };
+    let mut sentence =
+        subject.text(" waits for the limit ").code(rule).strong().text(" (").text(limit).text(")");
+    if !key.is_empty() {
+        sentence = sentence.text(", for the key ").code(key);
+    }
+    let reason = if *is_rate { Reason::RateLimit } else { Reason::ConcurrencyLimit };
+    let finding = Finding::new(Condition::Waiting, reason, sentence.text("."))
+        .know(Level::Info, (!is_rate).then(|| say(&format!("Slots in use: {held}."))))
+        .know(Level::Info, say(&format!("In this line: {waiting}.")))
+        .todo(say("If this takes too long, raise the limit, or end what holds its slots."))
+        .step(activity_id, format!("waits for the limit {rule}"));
+    findings.retain(|it| !matches!(it.reason, Reason::Backlog | Reason::WaitsForTurn));
+    findings.insert(0, finding);
+    findings.sort_by_key(super::urgency);
+}

@@ -1,0 +1,378 @@
+//! What an app answers to a call, and the operations in it. The server reads all of this before the shard gets it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
+
+use crate::formats::function_run::Fetch;
+use crate::functions::event::NAME_MAX;
+use crate::functions::json::{self, well_formed};
+use crate::functions::when::When;
+use crate::machine::error::cut;
+
+/// The limit for the result of one step or run, in bytes.
+pub const RESULT_MAX: usize = 4 << 20;
+
+#[derive(Clone, Debug)]
+pub struct Answer {
+    pub outcome: Outcome,
+    /// Of the protocol, if the app has named one.
+    pub version: Option<i32>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Outcome {
+    /// The function has returned this JSON.
+    Returned(Bytes),
+    /// The failure has no error. It says how to treat one among the operations.
+    Operations(Vec<Operation>, Failure),
+    /// The result of a request that the server has made for a step.
+    Fetched(Bytes),
+    Failed(Failure),
+    /// The call has certainly not reached the app, for this reason.
+    Unreachable(String),
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Failure {
+    /// JSON.
+    pub(super) error: Bytes,
+    /// Whether a retry is of no use.
+    pub(super) is_final: bool,
+    pub(super) retry_after: Option<When>,
+    /// The name of the step that has failed, if it is known.
+    pub(super) step: String,
+}
+
+impl Failure {
+    /// One that the server has found, and that a retry may get over.
+    pub fn of_server(message: &str) -> Self {
+        Self { error: json::error("ServerError", message).into(), ..Self::default() }
+    }
+
+    #[must_use]
+    pub fn without_retry(self) -> Self {
+        Self { is_final: true, ..self }
+    }
+
+    /// Takes the value of the header `Retry-After`: seconds, or a date.
+    #[must_use]
+    pub fn retry_after(self, header: &str) -> Self {
+        let seconds =
+            header.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        let date = || {
+            let date = header
+                .parse()
+                .or_else(|_| jiff::fmt::rfc2822::parse(header).map(|date| date.timestamp()));
+            date.ok().map(|date: jiff::Timestamp| {
+                When::At(crate::time::Timestamp::from_millis(date.as_millisecond()))
+            })
+        };
+        Self { retry_after: seconds.map(When::After).or_else(date), ..self }
+    }
+}
+
+impl From<Outcome> for Answer {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, version: None }
+    }
+}
+
+impl From<Failure> for Answer {
+    fn from(failure: Failure) -> Self {
+        Outcome::Failed(failure).into()
+    }
+}
+
+/// A response that has come from an SDK, over HTTP or Connect.
+pub struct Response {
+    /// 200: the function has returned. 206: operations. Any other is a failure.
+    pub status: u16,
+    pub no_retry: bool,
+    pub retry_after: String,
+    pub version: Option<i32>,
+    pub body: Bytes,
+}
+
+impl Response {
+    pub fn read(self) -> Answer {
+        let failure = Failure { is_final: self.no_retry, ..Failure::default() }
+            .retry_after(&self.retry_after);
+        let text = String::from_utf8_lossy(&self.body);
+        let text = well_formed(text.trim());
+        let text = if text.is_empty() { "null" } else { &text };
+        let is_json = || serde_json::from_str::<IgnoredAny>(text).is_ok();
+        let outcome = match self.status {
+            206 => match Operation::read_all(text) {
+                Ok(operations) => Outcome::Operations(operations, failure),
+                Err(why) => Outcome::Failed(Failure::of_server(&why)),
+            },
+            _ if text.len() > RESULT_MAX => {
+                Outcome::Failed(Failure::of_server(&too_large(text.len())).without_retry())
+            }
+            200 if is_json() => Outcome::Returned(Bytes::copy_from_slice(text.as_bytes())),
+            400.. if text.starts_with('{') && is_json() => Outcome::Failed(Failure {
+                error: Bytes::copy_from_slice(text.as_bytes()),
+                ..failure
+            }),
+            status => {
+                let message = format!("the app has answered {status}: {}", cut(text, 500));
+                Outcome::Failed(Failure { error: Failure::of_server(&message).error, ..failure })
+            }
+        };
+        Answer { outcome, version: self.version }
+    }
+}
+
+fn too_large(size: usize) -> String {
+    format!("the result has {size} bytes, and may have {RESULT_MAX}")
+}
+
+#[derive(Clone, Debug)]
+pub struct Operation {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) races: bool,
+    pub(super) kind: OperationKind,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum OperationKind {
+    /// A step has run, with this result.
+    Ran(Bytes),
+    /// A step has failed, or the server cannot carry it out.
+    Failed {
+        error: Bytes,
+        is_final: bool,
+    },
+    Planned,
+    Sleep(When),
+    WaitForEvent {
+        event: String,
+        condition: String,
+        timeout: Option<When>,
+    },
+    WaitForSignal {
+        signal: String,
+        replaces: bool,
+        timeout: Option<When>,
+    },
+    /// The payload is an event without a name.
+    Invoke {
+        function_id: String,
+        payload: String,
+        timeout: Option<When>,
+    },
+    Fetch(Box<Fetch>),
+    /// The function has returned: its result, or why the server cannot take that.
+    Complete(Result<Bytes, String>),
+    /// The app wants another call.
+    Discover,
+    /// It needs no action, or the server does not know it.
+    Other,
+}
+
+/// The SDKs send many more fields.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Written<'j> {
+    #[serde(default)]
+    id: String,
+    op: String,
+    name: Option<String>,
+    display_name: Option<String>,
+    #[serde(borrow)]
+    opts: Option<&'j RawValue>,
+    #[serde(borrow)]
+    data: Option<&'j RawValue>,
+    #[serde(borrow)]
+    error: Option<&'j RawValue>,
+}
+
+#[derive(Default, Deserialize)]
+struct Options<'j> {
+    #[serde(rename = "parallelMode")]
+    parallel_mode: Option<String>,
+    duration: Option<String>,
+    event: Option<String>,
+    r#if: Option<String>,
+    timeout: Option<String>,
+    signal: Option<String>,
+    conflict: Option<String>,
+    function_id: Option<String>,
+    #[serde(borrow)]
+    payload: Option<&'j RawValue>,
+    method: Option<String>,
+    url: Option<String>,
+    headers: Option<BTreeMap<String, String>>,
+    #[serde(borrow)]
+    body: Option<&'j RawValue>,
+    auth_key: Option<String>,
+    format: Option<String>,
+}
+
+impl Operation {
+    /// Reads a list of operations, or one.
+    ///
+    /// # Errors
+    /// In words.
+    pub fn read_all(json: &str) -> Result<Vec<Self>, String> {
+        let json = well_formed(json);
+        let written: Result<Vec<Written<'_>>, _> = match json.trim_start().starts_with('[') {
+            true => serde_json::from_str(&json),
+            false => serde_json::from_str(&json).map(|one| vec![one]),
+        };
+        let written =
+            written.map_err(|error| format!("the app's operations cannot be read: {error}"))?;
+        written.into_iter().map(Self::read).collect()
+    }
+
+    fn read(written: Written<'_>) -> Result<Self, String> {
+        let options = written
+            .opts
+            .map(|options| serde_json::from_str::<Options<'_>>(options.get()))
+            .transpose();
+        let races = options
+            .iter()
+            .flatten()
+            .any(|options| options.parallel_mode.as_deref() == Some("race"));
+        let options = options
+            .map(Option::unwrap_or_default)
+            .map_err(|error| format!("its options cannot be read: {error}"));
+        let kind = kind_of(&written, options).unwrap_or_else(|why| OperationKind::Failed {
+            error: json::error("InvalidStep", &why).into(),
+            is_final: true,
+        });
+        let is_step = !matches!(
+            kind,
+            OperationKind::Complete(_) | OperationKind::Discover | OperationKind::Other
+        );
+        let Written { id, display_name, name, .. } = written;
+        // An id is a hash. It goes into the query of a URL as it is.
+        let is_plain =
+            id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte));
+        if is_step
+            && (!is_plain || !(1..=NAME_MAX).contains(&id.len()) || id == super::state::DISCOVERY)
+        {
+            return Err(format!("the app has reported a step with the id {:?}", cut(&id, 100)));
+        }
+        let name = cut(display_name.or(name).as_ref().unwrap_or(&id), 200);
+        Ok(Self { id, name, races, kind })
+    }
+
+    /// Whether a step has ended with it for good.
+    pub(super) fn is_result(&self) -> bool {
+        matches!(self.kind, OperationKind::Ran(_) | OperationKind::Failed { is_final: true, .. })
+    }
+}
+
+fn kind_of(
+    written: &Written<'_>,
+    options: Result<Options<'_>, String>,
+) -> Result<OperationKind, String> {
+    let value = |json: Option<&RawValue>| match json.map_or("null", RawValue::get) {
+        json if json.len() > RESULT_MAX => Err(too_large(json.len())),
+        json => Ok(Bytes::copy_from_slice(json.as_bytes())),
+    };
+    let error = || {
+        if written.error.is_some() {
+            value(written.error)
+        } else {
+            Ok(json::error("Error", "the step has failed").into())
+        }
+    };
+    let timeout = |options: &Options<'_>| options.timeout.as_deref().map(When::parse).transpose();
+    let name = |given: Option<String>| {
+        let name = given
+            .or_else(|| written.name.clone())
+            .filter(|name| (1..=NAME_MAX).contains(&name.len()));
+        name.ok_or_else(|| format!("it needs a name of at most {NAME_MAX} bytes"))
+    };
+    Ok(match written.op.as_str() {
+        "Step" | "StepRun" if written.error.is_none() => OperationKind::Ran(value(written.data)?),
+        "Step" | "StepRun" | "StepError" => {
+            OperationKind::Failed { error: error()?, is_final: false }
+        }
+        "StepFailed" => OperationKind::Failed { error: error()?, is_final: true },
+        "StepPlanned" => OperationKind::Planned,
+        "Sleep" => OperationKind::Sleep(When::parse(
+            options?.duration.as_ref().or(written.name.as_ref()).map_or("", String::as_str),
+        )?),
+        "WaitForEvent" => {
+            let options = options?;
+            OperationKind::WaitForEvent {
+                timeout: timeout(&options)?,
+                event: name(options.event)?,
+                condition: options.r#if.unwrap_or_default(),
+            }
+        }
+        "WaitForSignal" => {
+            let options = options?;
+            let replaces = options.conflict.as_deref() == Some("replace");
+            OperationKind::WaitForSignal {
+                timeout: timeout(&options)?,
+                signal: name(options.signal)?,
+                replaces,
+            }
+        }
+        "InvokeFunction" => {
+            let options = options?;
+            let payload = options.payload.map_or("{}", RawValue::get).to_owned();
+            OperationKind::Invoke {
+                timeout: timeout(&options)?,
+                function_id: name(options.function_id)?,
+                payload,
+            }
+        }
+        "Gateway" => OperationKind::Fetch(Box::new(fetch(options?)?)),
+        "AIGateway" => OperationKind::Fetch(Box::new(inference(options?)?)),
+        "RunComplete" => OperationKind::Complete(value(written.data)),
+        "DiscoveryRequest" => OperationKind::Discover,
+        _ => OperationKind::Other,
+    })
+}
+
+fn fetch(options: Options<'_>) -> Result<Fetch, String> {
+    let body = options.body.map(|body| serde_json::from_str::<String>(body.get())).transpose();
+    Ok(Fetch {
+        method: options.method.unwrap_or_else(|| "GET".to_owned()),
+        url: options.url.ok_or("it needs a URL")?,
+        headers: options.headers.unwrap_or_default(),
+        body: body.map_err(|_| "the body of a request must be a text")?.unwrap_or_default().into(),
+        is_inference: false,
+    })
+}
+
+/// A request to a model. Its format says where the key goes.
+fn inference(options: Options<'_>) -> Result<Fetch, String> {
+    let key = options.auth_key.unwrap_or_default();
+    let (header, value) = match options.format.as_deref() {
+        Some("anthropic") => ("x-api-key", key),
+        Some("gemini") => ("x-goog-api-key", key),
+        Some("azure-openai") => ("api-key", key),
+        _ => ("authorization", format!("Bearer {key}")),
+    };
+    let mut headers = BTreeMap::from([
+        (header.to_owned(), value),
+        ("content-type".to_owned(), "application/json".to_owned()),
+    ]);
+    headers.extend(
+        options
+            .headers
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| (name.to_ascii_lowercase(), value)),
+    );
+    let body = Bytes::copy_from_slice(options.body.map_or("{}", RawValue::get).as_bytes());
+    Ok(Fetch {
+        method: "POST".to_owned(),
+        url: options.url.ok_or("it needs a URL")?,
+        headers,
+        body,
+        is_inference: true,
+    })
+}

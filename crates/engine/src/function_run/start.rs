@@ -1,0 +1,61 @@
+//! The start of a run, by a message of the event bus.
+
+use bytes::Bytes;
+use uuid::Uuid;
+
+use super::close::cancel_id;
+use super::input::settle;
+use super::state::{ChangeKind, DISCOVERY, State, Step};
+use super::steps::known;
+use crate::Env;
+use crate::formats::function_run::{Call, Created, Stored};
+use crate::formats::functions::{Start, Wait, request};
+use crate::functions::id_bits;
+use crate::ids::Now;
+use crate::machine::{OpenedRun, StartOutcome, StartedRun};
+use crate::rejection::Rejection;
+
+/// `current` is the run with this id, if the message is a repeat.
+///
+/// # Errors
+/// The id is no ULID.
+pub(crate) fn start(
+    current: Option<Uuid>,
+    start: Start,
+    now: &mut Now,
+    env: Env<'_>,
+) -> Result<StartOutcome<State>, Rejection> {
+    if let Some(run_id) = current {
+        return Ok(StartOutcome::found(run_id));
+    }
+    let run_id = id_bits(&start.run_id)
+        .ok_or_else(|| Rejection::InvalidArgument("the run id is no ULID".to_owned()))?;
+    let mut state = State::of(start.run_id.as_str().into(), run_id, Stored::default());
+    let mut step = Step::begin(&mut state, now, env);
+    let (time, cancel_on) = (step.time().0, start.cancel_on.clone());
+    let due = start.not_before().max(time);
+    let namespace_id = Bytes::copy_from_slice(env.namespace.id.as_bytes());
+    step.change(ChangeKind::Created(Box::new(Created { namespace_id, start, time })));
+    for (index, on) in cancel_on.into_iter().enumerate() {
+        // The registration has checked the expression.
+        let Ok(known) = known(step.state, &on.condition) else { continue };
+        step.change(request::Kind::Wait(Wait {
+            step_id: cancel_id(index),
+            name: on.event,
+            condition: on.condition,
+            known,
+            since: step.state.stored.last_end,
+            until: on.until,
+            cancels: true,
+            ..Wait::default()
+        }));
+    }
+    step.change(ChangeKind::Call(Call { step_id: DISCOVERY.to_owned(), due, ..Call::default() }));
+    settle(&mut step);
+    let (record, effects) = step.into_record();
+    Ok(StartOutcome {
+        current: None,
+        new_run: Some(OpenedRun { state, record, effects }),
+        reply: StartedRun { run_id, started: true },
+    })
+}

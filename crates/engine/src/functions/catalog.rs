@@ -1,0 +1,97 @@
+//! All functions, rules and limits of a namespace, and which of them an event reaches.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use proto::steadfast::api::v1::limit_rule::Subject;
+
+use super::event::is_covered;
+use super::{Function, LimitRule, Rule};
+
+#[derive(Clone, Debug, Default)]
+pub struct Catalog {
+    functions: BTreeMap<String, Arc<Function>>,
+    /// The ids of functions, by the name of an event that triggers them.
+    by_event: BTreeMap<String, BTreeSet<String>>,
+    /// The triggers that end with `*`, each with the id of its function.
+    wildcards: Vec<(String, String)>,
+    rules: BTreeMap<String, Arc<Rule>>,
+    limits: BTreeMap<String, Arc<LimitRule>>,
+}
+
+impl Catalog {
+    #[must_use]
+    pub fn with_rules(&self, rules: impl IntoIterator<Item = Arc<Rule>>) -> Self {
+        let rules = rules.into_iter().map(|rule| (rule.given.name.clone(), rule)).collect();
+        Self { rules, ..self.clone() }
+    }
+
+    #[must_use]
+    pub fn with_limits(&self, limits: impl IntoIterator<Item = Arc<LimitRule>>) -> Self {
+        let limits = limits.into_iter().map(|rule| (rule.given.name.clone(), rule)).collect();
+        Self { limits, ..self.clone() }
+    }
+
+    #[must_use]
+    pub fn with_functions(&self, functions: impl IntoIterator<Item = Arc<Function>>) -> Self {
+        let (rules, limits) = (self.rules.clone(), self.limits.clone());
+        let mut catalog = Self { rules, limits, ..Self::default() };
+        for function in functions {
+            for (event, _) in &function.triggers {
+                if event.ends_with('*') {
+                    catalog.wildcards.push((event.clone(), function.id.clone()));
+                } else {
+                    catalog.by_event.entry(event.clone()).or_default().insert(function.id.clone());
+                }
+            }
+            catalog.functions.insert(function.id.clone(), function);
+        }
+        catalog
+    }
+
+    pub fn function(&self, id: &str) -> Option<&Arc<Function>> {
+        self.functions.get(id)
+    }
+
+    /// By id.
+    pub fn functions(&self) -> impl Iterator<Item = &Arc<Function>> {
+        self.functions.values()
+    }
+
+    pub(crate) fn limit(&self, name: &str) -> Option<&Arc<LimitRule>> {
+        self.limits.get(name)
+    }
+
+    pub fn has_limits(&self) -> bool {
+        !self.limits.is_empty()
+    }
+
+    /// The limits for the workflows or activities of a task queue and a type, by name.
+    pub fn limits_for<'c>(
+        &'c self,
+        subject: Subject,
+        task_queue: &'c str,
+        kind: &'c str,
+    ) -> impl Iterator<Item = &'c Arc<LimitRule>> {
+        self.limits.values().filter(move |rule| rule.covers(subject, task_queue, kind))
+    }
+
+    /// The functions with a trigger for this name, by id. Their conditions are not checked.
+    pub(crate) fn triggered_by(
+        &self,
+        name: &str,
+    ) -> impl Iterator<Item = &Arc<Function>> + use<'_> {
+        let wild = self
+            .wildcards
+            .iter()
+            .filter(|(trigger, _)| is_covered(name, trigger))
+            .map(|(_, id)| id);
+        let ids = BTreeSet::from_iter(self.by_event.get(name).into_iter().flatten().chain(wild));
+        ids.into_iter().filter_map(|id| self.functions.get(id))
+    }
+
+    /// The rules for this name, by their own names. Their conditions are not checked.
+    pub(crate) fn rules_for(&self, name: &str) -> impl Iterator<Item = &Arc<Rule>> {
+        self.rules.values().filter(move |rule| is_covered(name, &rule.given.event))
+    }
+}

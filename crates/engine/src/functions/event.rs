@@ -1,0 +1,205 @@
+//! Reads the events that senders write, and makes those of the server (docs/events.md#sending).
+
+use std::io::Write as _;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value};
+use ulid::Ulid;
+
+use super::json::{quoted, well_formed};
+use super::{Event, new_id};
+use crate::ids::Now;
+use crate::rejection::Rejection;
+use crate::time::Timestamp;
+
+/// The limits for the JSON of one event, for the events in one request, and for names and ids.
+pub const SIZE_MAX: usize = 3 << 20;
+const COUNT_MAX: usize = 5000;
+pub(crate) const NAME_MAX: usize = 512;
+
+/// Only the server sends events whose names begin with this.
+pub const INTERNAL: &str = "inngest/";
+pub(crate) const INVOKED: &str = "inngest/function.invoked";
+pub(crate) const FINISHED: &str = "inngest/function.finished";
+pub(crate) const FAILED: &str = "inngest/function.failed";
+pub(crate) const CANCELLED: &str = "inngest/function.cancelled";
+pub(crate) const TIMER: &str = "inngest/scheduled.timer";
+
+const NO_OBJECT: &str = "its data must be an object";
+
+/// An event as a sender or a step writes it.
+#[derive(Default, Deserialize)]
+#[serde(default, expecting = "an event: an object with a name")]
+pub(crate) struct Written<'j> {
+    pub(crate) name: String,
+    #[serde(borrow)]
+    pub(crate) data: Option<&'j RawValue>,
+    #[serde(borrow)]
+    user: Option<&'j RawValue>,
+    meta: Option<Map<String, Value>>,
+    id: Option<String>,
+    ts: Option<f64>,
+    v: Option<String>,
+}
+
+/// The id of the first event in a request. The following ones count up from it.
+#[derive(Clone, Copy)]
+pub struct FirstId(Ulid);
+
+impl FirstId {
+    /// From the header `x-inngest-event-id-seed`: milliseconds, a comma, and ten bytes in Base64. Without a valid one, `random` is used.
+    pub fn new(seed: &str, now: Timestamp, random: u128) -> Self {
+        let seeded = seed.split_once(',').and_then(|(millis, entropy)| {
+            let entropy = STANDARD.decode(entropy).ok().filter(|bytes| bytes.len() == 10)?;
+            Some((
+                millis.parse().ok()?,
+                entropy.iter().fold(0, |bits, byte| bits << 8 | u128::from(*byte)),
+            ))
+        });
+        let (millis, entropy) = seeded.unwrap_or((now.millis().cast_unsigned(), random));
+        Self(Ulid::from_parts(millis, entropy))
+    }
+}
+
+/// Reads the body of a request: an event, a list of events, or one event in each line. With `function_id`, they invoke that function.
+///
+/// # Errors
+/// INVALID_ARGUMENT if any of them is not valid.
+pub fn read(
+    json: &str,
+    function_id: &str,
+    first: FirstId,
+    now: Timestamp,
+) -> Result<Vec<Event>, Rejection> {
+    let json = well_formed(json);
+    let written: Result<Vec<Written<'_>>, _> = match json.trim_start().starts_with('[') {
+        true => serde_json::from_str(&json),
+        false => {
+            serde_json::Deserializer::from_str(&json).into_iter().take(COUNT_MAX + 1).collect()
+        }
+    };
+    let written = written.map_err(|error| {
+        Rejection::InvalidArgument(format!("the events cannot be read: {error}"))
+    })?;
+    if written.len() > COUNT_MAX {
+        return Err(Rejection::InvalidArgument(format!("a request may have {COUNT_MAX} events")));
+    }
+    let events = (0..).zip(written).map(|(index, written): (u128, Written<'_>)| {
+        let id = Ulid(first.0.0.wrapping_add(index)).to_string();
+        let event = if !function_id.is_empty() {
+            written.into_invocation(function_id, id, now)
+        } else if written.name.starts_with(INTERNAL) {
+            Err(format!("only the server sends events whose names begin with {INTERNAL}"))
+        } else {
+            written.into_event(id, now)
+        };
+        event.map_err(|why| Rejection::InvalidArgument(format!("event {}: {why}", index + 1)))
+    });
+    events.collect()
+}
+
+impl Written<'_> {
+    /// An event for one function. As the SDKs expect, its data has a field `_inngest`.
+    ///
+    /// # Errors
+    /// In words.
+    pub(crate) fn into_invocation(
+        self,
+        function_id: &str,
+        id: String,
+        now: Timestamp,
+    ) -> Result<Event, String> {
+        let fields = self.data.map_or("{}", RawValue::get).strip_suffix('}').ok_or(NO_OBJECT)?;
+        let comma = if fields.trim_end() == "{" { "" } else { "," };
+        let data = format!(r#"{fields}{comma}"_inngest":{{"fn_id":{}}}}}"#, quoted(function_id));
+        let data = RawValue::from_string(data).map_err(|error| error.to_string())?;
+        let written = Written { name: INVOKED.to_owned(), data: Some(&data), ..self };
+        Ok(Event { function_id: function_id.to_owned(), ..written.into_event(id, now)? })
+    }
+
+    fn into_event(self, id: String, now: Timestamp) -> Result<Event, String> {
+        if !(1..=NAME_MAX).contains(&self.name.len()) {
+            return Err(format!("it needs a name of at most {NAME_MAX} bytes"));
+        }
+        let own_id = self.id.unwrap_or_default();
+        if own_id.len() > NAME_MAX {
+            return Err(format!("its id has more than {NAME_MAX} bytes"));
+        }
+        let data = self.data.map_or("{}", RawValue::get);
+        if !data.starts_with('{') {
+            return Err(NO_OBJECT.to_owned());
+        }
+        // The Python SDK sends 0 for none.
+        let millis = self.ts.filter(|millis| *millis != 0.0).map(|millis| millis as i64);
+        let mut rest = format!(r#""user":{}"#, self.user.map_or("{}", RawValue::get));
+        rest.extend(self.v.map(|version| format!(r#","v":{}"#, quoted(&version))));
+        rest.extend(self.meta.map(|meta| format!(r#","meta":{}"#, with_final_sessions(meta))));
+        let shown_id = if own_id.is_empty() { &id } else { &own_id };
+        let json =
+            json_of(&self.name, shown_id, millis.unwrap_or(now.millis()), data.as_bytes(), &rest);
+        if json.len() > SIZE_MAX {
+            return Err(format!("it has {} bytes, and may have {SIZE_MAX}", json.len()));
+        }
+        // The parser refuses more than 128 levels, and a call or the event of a failure adds some.
+        let nested = [b"[[[[[[[[", &json[..], b"]]]]]]]]"].concat();
+        serde_json::from_slice::<Value>(&nested)
+            .map_err(|error| format!("its data cannot be read: {error}"))?;
+        let not_before = millis.map_or(0, |millis| Timestamp::from_millis(millis).0);
+        Ok(Event { id, name: self.name, json: json.into(), own_id, not_before, ..Event::default() })
+    }
+}
+
+/// An SDK sends the sessions of the sending run apart from those that the code names. Receivers read one object, in which the named
+/// ones win. `null` removes one session, or all.
+fn with_final_sessions(mut meta: Map<String, Value>) -> Value {
+    let object = |value| if let Some(Value::Object(fields)) = value { fields } else { Map::new() };
+    let (inherited, named) = (meta.remove("propagated_sessions"), meta.remove("sessions"));
+    let mut sessions = object(inherited.filter(|_| named != Some(Value::Null)));
+    sessions.extend(object(named));
+    sessions.retain(|_, id| !id.is_null());
+    meta.extend((!sessions.is_empty()).then(|| ("sessions".to_owned(), sessions.into())));
+    meta.into()
+}
+
+fn json_of(name: &str, id: &str, millis: i64, data: &[u8], rest: &str) -> Vec<u8> {
+    let mut json = Vec::with_capacity(name.len() + data.len() + 96);
+    // A write to memory cannot fail.
+    let _ = write!(
+        json,
+        r#"{{"name":{},"id":{},"ts":{millis},{rest},"data":"#,
+        quoted(name),
+        quoted(id)
+    );
+    json.extend_from_slice(data);
+    json.push(b'}');
+    json
+}
+
+impl Event {
+    /// An event of the server. `data` is a JSON object.
+    pub(crate) fn internal(name: &str, data: &[u8], ts: Timestamp, now: &mut Now) -> Self {
+        let id = new_id(now);
+        let json = json_of(name, &id, ts.millis(), data, r#""user":{}"#).into();
+        Self { id, name: name.to_owned(), json, ..Self::default() }
+    }
+
+    /// `null` if it cannot be parsed.
+    pub(crate) fn parsed(&self) -> Value {
+        serde_json::from_slice(&self.json).unwrap_or_default()
+    }
+}
+
+/// Whether a trigger's name covers the name of an event. One that ends with `*` covers all that begin like it.
+pub(crate) fn is_covered(name: &str, trigger: &str) -> bool {
+    match trigger.strip_suffix('*') {
+        // Otherwise `*` would start a run for the end of each run.
+        Some(prefix) => {
+            name.starts_with(prefix)
+                && (prefix.starts_with(INTERNAL) || !name.starts_with(INTERNAL))
+        }
+        None => name == trigger,
+    }
+}

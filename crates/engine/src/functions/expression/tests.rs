@@ -1,0 +1,91 @@
+use serde_json::json;
+
+use super::*;
+
+fn event() -> Value {
+    json!({"name": "shop/paid", "data": {
+        "id": 7, "total": 12.5, "user": "Ada", "vip": true, "tags": ["a", "b"], "a-b": {"c/d": 1}, "whole": 2.0,
+    }})
+}
+
+fn compile(text: &str) -> Expression {
+    Expression::compile(text, Variables::EventAndAsync).unwrap()
+}
+
+#[test]
+fn expressions_accept_what_javascript_would() {
+    for (text, expected) in [
+        ("event.data.total > 10 && event.data.id < 7.5", json!(true)),
+        ("event.data.id == 7.0 && event.data.whole % 2 == 0", json!(true)),
+        ("event.data.id * 1.5 + 1 / 2", json!(11)),
+        ("event.data.user + '-' + event.data.id", json!("Ada-7")),
+        ("event.data.none.deeper == null && event.data.none != 'a'", json!(true)),
+        ("!event.data.none && event.data.user", json!(true)),
+        ("event.data.none || event.data.other || 'nobody'", json!("nobody")),
+        ("event.data.none == null || event.data.none.contains('a')", json!(true)),
+        ("event.data.none ? 120 : event.data.vip ? -5 : 0", json!(-5)),
+        ("event.data.none == event.data.other", json!(false)),
+        ("has(event.data.id) && !has(event.data.none.deeper)", json!(true)),
+        ("event.data['a-b']['c/d'] == 1 && event.data.tags[1] == 'b'", json!(true)),
+        ("'a' in event.data.tags && event.data.tags.exists(tag, tag == 'b')", json!(true)),
+        ("event.data.tags.filter(tag, tag != 'a')", json!(["b"])),
+        (
+            "event.name.matches('^shop/') && event.name.startsWith('s') && size(event.name) == 9",
+            json!(true),
+        ),
+        (
+            "{'who': lowercase(event.data.user), 'n': string(event.data.id)}",
+            json!({"who": "ada", "n": "7"}),
+        ),
+    ] {
+        assert_eq!(compile(text).value(&event()), Ok(expected), "{text}");
+    }
+}
+
+#[test]
+fn mistakes_are_named() {
+    let deep = vec!["1"; 1000].join("+");
+    let brackets = "(".repeat(2000);
+    for (text, expected) in [
+        ("event.data.id == == 1", "at line 1, column 18"),
+        ("event.data.plan == pro", "names `pro`"),
+        ("async.data.id == 1", "names `async`"),
+        ("event.name.reverse()", "calls `reverse`"),
+        ("event.data.tags.all(a, event.data.tags.all(b, a == b))", "a loop in a loop"),
+        ("event.data.tags.map(a, [a, a]).map(a, [a, a])", "a loop in a loop"),
+        (&deep, "levels"),
+        (&brackets, "is not valid"),
+    ] {
+        let error = Expression::compile(text, Variables::Event).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn costly_expressions_fail_before_they_run() {
+    let event = json!({"list": vec![1; 5000], "text": "a".repeat(1 << 20)});
+    let copies = format!("size([{}]) > 0", ["event"; 10].join(","));
+    let costly = ["event.list.all(item, item in event.list)", "event.text.matches('(a*)*b')"];
+    for text in costly.into_iter().chain(["size('' + ['' + [event.text]]) > 0", &copies]) {
+        assert!(compile(text).matches(&event).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn the_index_gets_a_term_that_all_accepted_events_have() {
+    for (text, expected) in [
+        ("event.data.id == async.data.id", Some(("/data/id", json!(7)))),
+        (
+            "async.data.kind == 'a' && async.data.who == event.data.user && async.data.n > 1",
+            Some(("/data/who", json!("Ada"))),
+        ),
+        ("async.data.key == 'order-' + event.data.id", Some(("/data/key", json!("order-7")))),
+        ("async.data.id == 1 || async.data.id == 2", None),
+        ("!(async.data.id == 1)", None),
+        ("async.data.id == async.data.other", None),
+        ("async.data.tags == event.data.tags", None),
+    ] {
+        let expression = compile(text);
+        assert_eq!(expression.equality(&expression.known(&event())), expected, "{text}");
+    }
+}

@@ -1,0 +1,82 @@
+//! Builds keys whose bytes sort as their parts do.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+
+/// A key, or the beginning of several.
+#[derive(Clone)]
+pub(crate) struct Key(Vec<u8>);
+
+impl Key {
+    pub(crate) fn new(tag: u8) -> Self {
+        let mut bytes = Vec::with_capacity(32);
+        bytes.push(tag);
+        Self(bytes)
+    }
+
+    pub(crate) fn bytes(mut self, bytes: &[u8]) -> Self {
+        self.0.extend_from_slice(bytes);
+        self
+    }
+
+    pub(crate) fn number(self, number: u64) -> Self {
+        self.bytes(&number.to_be_bytes())
+    }
+
+    /// Negative numbers come first.
+    pub(crate) fn signed(self, number: i64) -> Self {
+        self.number(number.cast_unsigned() ^ (1 << 63))
+    }
+
+    pub(crate) fn priority(self, priority: u32) -> Self {
+        self.bytes(&priority.to_be_bytes())
+    }
+
+    pub(crate) fn text(self, text: &str) -> Self {
+        self.bytes(text.as_bytes())
+    }
+
+    pub(crate) fn done(self) -> Bytes {
+        self.0.into()
+    }
+
+    /// All keys that begin with this one.
+    pub(crate) fn range(self) -> Range<Bytes> {
+        with_prefix(self.done())
+    }
+}
+
+/// The prefix must have a byte other than 0xFF, as all tags are.
+pub(crate) fn with_prefix(prefix: Bytes) -> Range<Bytes> {
+    let mut end = prefix.to_vec();
+    while end.pop_if(|last| *last == 0xFF).is_some() {}
+    if let Some(last) = end.last_mut() {
+        *last += 1;
+    }
+    prefix..end.into()
+}
+
+/// The next possible key.
+pub(crate) fn after(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}
+
+pub(crate) fn just(key: &Bytes) -> Range<Bytes> {
+    key.clone()..after(key)
+}
+
+/// The [`Key::number`] at this index. 0 if the key is too short.
+pub(crate) fn number_at(key: &[u8], index: usize) -> u64 {
+    let bytes = key.get(index..).and_then(|rest| rest.first_chunk());
+    bytes.map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
+
+/// The [`Key::signed`] at this index.
+pub(crate) fn signed_at(key: &[u8], index: usize) -> i64 {
+    (number_at(key, index) ^ (1 << 63)).cast_signed()
+}
+
+pub(crate) fn everything() -> Range<Bytes> {
+    Bytes::new()..Bytes::from_static(&[0xFF])
+}

@@ -1,0 +1,301 @@
+//! The slots that a workflow or an activity needs under the limit rules of its namespace (docs/architecture.md#limits-per-key).
+//!
+//! The event bus stores who holds a slot. Whether a holder still needs it follows from its own state, so its journal has nothing about slots.
+//! The shard holds an offer back until the bus grants the claim.
+
+use std::collections::BTreeMap;
+
+use proto::steadfast::api::v1::limit_rule::Subject;
+use proto::temporal::api::common::v1::{Payload, Payloads};
+use proto::temporal::api::enums::v1::ContinueAsNewInitiator;
+use serde_json::{Map, Value, json};
+
+use crate::formats::activity::Status;
+use crate::formats::slots::RuleKey;
+pub use crate::formats::slots::{Holder, SlotGrant, SlotRequest};
+use crate::functions::{Catalog, LimitRule};
+use crate::ids::EventId;
+use crate::machine::{Effect, ExecutionState, Priority, job_queue};
+use crate::matching::{PRIORITY_DEFAULT, PRIORITY_MAX};
+use crate::time::Timestamp;
+use crate::workflow::state::FirstTask;
+use crate::{activity, workflow};
+
+/// A key reads no larger payload, because the shard would have to parse it.
+const PAYLOAD_MAX: usize = 256 << 10;
+/// Longer keys count as one if they begin alike.
+const KEY_CHARS_MAX: usize = 1000;
+
+/// An execution whose tasks a rule can cover.
+#[derive(Clone, Copy)]
+pub enum Limited<'s> {
+    Workflow(&'s workflow::State),
+    Standalone(&'s activity::State),
+}
+
+/// A holder within its run: the scheduled event and the attempt of an activity, or [`WHOLE`].
+type Slot = (EventId, i32);
+/// The workflow itself.
+const WHOLE: Slot = (0, 0);
+
+/// A holder that needs its slots now.
+struct Task<'s> {
+    subject: Subject,
+    task_queue: &'s str,
+    kind: &'s str,
+    activity_id: &'s str,
+    input: Option<&'s Payloads>,
+    is_with_worker: bool,
+}
+
+impl<'s> Limited<'s> {
+    fn task(self, slot: Slot) -> Option<Task<'s>> {
+        match self {
+            Self::Workflow(state) if !state.is_open() => None,
+            Self::Workflow(state) if slot == WHOLE => {
+                let (core, start) = (&state.core, &state.core.start);
+                // A run that waits for its cron time or a retry needs none. One that has continued as new keeps its slots.
+                let continues = start.attributes.initiator() == ContinueAsNewInitiator::Workflow
+                    && start.attributes.cron_schedule.is_empty();
+                let has_task =
+                    core.workflow_task.as_ref().is_some_and(|task| task.started.is_some());
+                // An update gives a run a task before its time.
+                let is_with_worker = has_task || core.previous_started_event_id > 0;
+                let is_due = core.first_task == FirstTask::Scheduled
+                    || continues
+                    || core.workflow_task.is_some();
+                (is_with_worker || is_due && (continues || !state.is_paused())).then(|| Task {
+                    subject: Subject::Workflows,
+                    task_queue: &start.task_queue,
+                    kind: &start.workflow_type,
+                    activity_id: "",
+                    input: start.attributes.input.as_ref(),
+                    is_with_worker,
+                })
+            }
+            Self::Workflow(state) => {
+                let activity = state.activities.get(&slot.0)?;
+                let is_with_worker = activity.started.is_some() && !activity.closing;
+                // A reset changes the number of the attempt that a worker has, so the number does not count then.
+                let is_due = activity.offered && activity.may_start() && activity.attempt == slot.1;
+                let is_job = job_queue(activity.task_queue()).is_some();
+                ((is_with_worker || is_due) && !is_job).then(|| Task {
+                    subject: Subject::Activities,
+                    task_queue: activity.task_queue(),
+                    kind: activity.type_name(),
+                    activity_id: &activity.scheduled.activity_id,
+                    input: activity.scheduled.input.as_ref(),
+                    is_with_worker,
+                })
+            }
+            Self::Standalone(state) => {
+                let is_with_worker = state.status().has_attempt();
+                let is_due = state.offered && state.status() == Status::Scheduled;
+                (is_with_worker || is_due && slot == (0, state.core.attempt)).then(|| Task {
+                    subject: Subject::Activities,
+                    task_queue: state.task_queue(),
+                    kind: state.activity_type(),
+                    activity_id: &state.activity_id,
+                    input: state.core.start.input.as_ref(),
+                    is_with_worker,
+                })
+            }
+        }
+    }
+
+    fn tasks(self) -> impl Iterator<Item = (Slot, Task<'s>)> {
+        let (own, workflow) = match self {
+            Self::Workflow(state) => (WHOLE, Some(state)),
+            Self::Standalone(state) => ((0, state.core.attempt), None),
+        };
+        let activities = workflow.into_iter().flat_map(|state| state.activities.iter());
+        let slots = [own].into_iter().chain(activities.map(|(id, it)| (*id, it.attempt)));
+        slots.filter_map(move |slot| Some((slot, self.task(slot)?)))
+    }
+
+    fn holder(self, slot: Slot) -> Holder {
+        let (id, run_id) = match self {
+            Self::Workflow(state) if slot == WHOLE => {
+                (state.id(), state.first_execution_run_id().to_owned())
+            }
+            Self::Workflow(state) => (state.id(), state.run_id.to_string()),
+            Self::Standalone(state) => (state.id(), state.run_id.to_string()),
+        };
+        let is_standalone = matches!(self, Self::Standalone(_));
+        Holder {
+            is_standalone,
+            id: id.to_string(),
+            run_id,
+            scheduled_event_id: slot.0,
+            attempt: slot.1,
+        }
+    }
+
+    /// The holders whose tasks no worker has yet, each with the id of its activity.
+    pub(crate) fn unstarted(self) -> impl Iterator<Item = (Holder, &'s str)> {
+        let tasks = self.tasks().filter(|(_, task)| !task.is_with_worker);
+        tasks.map(move |(slot, task)| (self.holder(slot), task.activity_id))
+    }
+
+    /// The slot that an effect needs first, with its priority and since when it is ready.
+    fn slot_of(self, effect: &Effect) -> Option<(Slot, &Priority, Timestamp)> {
+        match (self, effect) {
+            // Only the start of a workflow waits.
+            (Self::Workflow(state), Effect::OfferWorkflowTask(offer)) => (state
+                .core
+                .previous_started_event_id
+                == 0)
+                .then_some((WHOLE, &offer.priority, offer.scheduled_time)),
+            (_, Effect::OfferActivityTask(offer)) => {
+                let id =
+                    if matches!(self, Self::Workflow(_)) { offer.scheduled_event_id } else { 0 };
+                Some(((id, offer.attempt), &offer.priority, offer.scheduled_time))
+            }
+            _ => None,
+        }
+    }
+
+    fn key(self, rule: &LimitRule, task: &Task<'_>, priority: &Priority) -> RuleKey {
+        let mut variable = json!({
+            "taskQueue": task.task_queue,
+            "type": task.kind,
+            "activityId": task.activity_id,
+            "fairnessKey": &*priority.fairness_key,
+        });
+        if rule.key.reads("input") {
+            variable["input"] =
+                task.input.iter().flat_map(|input| &input.payloads).map(parsed).collect();
+        }
+        if let Self::Workflow(state) = self {
+            variable["workflowId"] = state.id().as_ref().into();
+            variable["workflowType"] = state.core.start.workflow_type.as_ref().into();
+            let (memo, attributes) =
+                (&state.core.memo.fields, &state.core.search_attributes.indexed_fields);
+            for (name, fields) in [("memo", memo), ("searchAttributes", attributes)] {
+                let fields = fields.iter().filter(|_| rule.key.reads(name));
+                variable[name] =
+                    Map::from_iter(fields.map(|(key, value)| (key.clone(), parsed(value)))).into();
+            }
+        }
+        let key = rule.key.key(&variable).chars().take(KEY_CHARS_MAX).collect();
+        RuleKey { rule: rule.given.name.clone(), key }
+    }
+}
+
+/// `null` unless it is plain JSON.
+fn parsed(payload: &Payload) -> Value {
+    let data = Some(&payload.data).filter(|data| data.len() <= PAYLOAD_MAX);
+    data.and_then(|data| serde_json::from_slice(data).ok()).unwrap_or_default()
+}
+
+/// By Temporal's priority, and then by age.
+fn rank(priority: &Priority, ready: Timestamp) -> i64 {
+    let key =
+        if priority.key == 0 { PRIORITY_DEFAULT } else { priority.key.clamp(1, PRIORITY_MAX) };
+    (i64::from(key) << 56) + ready.0 / 1000
+}
+
+/// What a shard knows about the slots of one run. It is in memory only, and outlasts the run's time in the cache.
+#[derive(Debug, Default)]
+pub struct Slots(BTreeMap<Slot, Use>);
+
+#[derive(Debug, Default)]
+struct Use {
+    /// Of the last claim. 0 if that was before the run was loaded.
+    ticket: i64,
+    /// The offer that waits for a grant, and its claim.
+    held_back: Option<Box<(Effect, SlotRequest)>>,
+}
+
+impl Slots {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Notes which slots a run may hold that was loaded or opened.
+    pub fn note(&mut self, run: Limited<'_>, catalog: &Catalog) {
+        for (slot, task) in run.tasks() {
+            if catalog.limits_for(task.subject, task.task_queue, task.kind).next().is_some() {
+                self.0.entry(slot).or_default();
+            }
+        }
+    }
+
+    /// Takes the offers that need slots out of the effects of a step. Returns the requests for the bus, to send when the step is durable.
+    pub fn follow(
+        &mut self,
+        run: Limited<'_>,
+        catalog: &Catalog,
+        effects: &mut [Effect],
+        now: Timestamp,
+    ) -> Vec<SlotRequest> {
+        let ended = self.0.extract_if(.., |slot, _| run.task(*slot).is_none());
+        let mut requests = Vec::from_iter(ended.map(|(slot, Use { ticket, held_back })| {
+            // Without the ticket, the bus asks the current run first. A successor or a reset may need the slots.
+            let ticket = if slot == WHOLE && held_back.is_none() { 0 } else { ticket };
+            SlotRequest { holder: run.holder(slot), ticket, ..SlotRequest::default() }
+        }));
+        for effect in effects {
+            let Some((slot, priority, ready)) = run.slot_of(effect) else { continue };
+            let Some(task) = run.task(slot) else { continue };
+            let rules = catalog.limits_for(task.subject, task.task_queue, task.kind);
+            let keys = Vec::from_iter(rules.map(|rule| run.key(rule, &task, priority)));
+            if keys.is_empty() {
+                // It has left its rules. Its earlier offer must not follow this one.
+                if let Some(Use { ticket, .. }) = self.0.remove(&slot) {
+                    requests.push(SlotRequest {
+                        holder: run.holder(slot),
+                        ticket,
+                        ..SlotRequest::default()
+                    });
+                }
+                continue;
+            }
+            let known = self.0.entry(slot).or_default();
+            known.ticket = now.0.max(known.ticket + 1);
+            let (holder, rank) = (run.holder(slot), rank(priority, ready));
+            let claim = SlotRequest { holder, ticket: known.ticket, keys, rank };
+            // Matching may still have an earlier offer, for example from before a pause.
+            let withdrawal = Effect::Withdraw(match effect {
+                Effect::OfferWorkflowTask(offer) => offer.scheduled_event_id,
+                Effect::OfferActivityTask(offer) => offer.scheduled_event_id,
+                _ => continue,
+            });
+            known.held_back =
+                Some(Box::new((std::mem::replace(effect, withdrawal), claim.clone())));
+            requests.push(claim);
+        }
+        requests
+    }
+
+    pub fn granted(&mut self, run: Limited<'_>, grant: &SlotGrant) -> Granted {
+        let slot = (grant.holder.scheduled_event_id, grant.holder.attempt);
+        if run.task(slot).is_none() || run.holder(slot) != grant.holder {
+            return Granted::NotNeeded;
+        }
+        let known = self.0.entry(slot).or_default();
+        match known.held_back.as_deref_mut() {
+            None => Granted::InUse,
+            Some((_, claim)) if claim.ticket != grant.ticket => {
+                // The grant is for an earlier claim, whose keys may differ. That claim may be from a node whose clock is ahead.
+                known.ticket = known.ticket.max(grant.ticket + 1);
+                claim.ticket = known.ticket;
+                Granted::ClaimAgain(claim.clone())
+            }
+            Some((offer, _)) => {
+                let offer = offer.clone();
+                known.held_back = None;
+                Granted::Offer(offer)
+            }
+        }
+    }
+}
+
+/// What follows from a grant.
+#[derive(Debug)]
+pub enum Granted {
+    Offer(Effect),
+    ClaimAgain(SlotRequest),
+    InUse,
+    NotNeeded,
+}

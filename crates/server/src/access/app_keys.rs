@@ -1,0 +1,139 @@
+//! The keys of apps: event keys and signing keys (docs/functions.md#keys). They are API keys with a purpose. Their digests are of a text with
+//! a dot, which no other key has, so they only work on the paths that look for them.
+
+use engine::rejection::Rejection;
+use proto::steadfast::api::v1::KeyPurpose;
+use ring::digest::{SHA256, digest};
+use uuid::Uuid;
+
+use super::accounts::Record;
+use super::control::{AccessControl, Credential};
+use super::principal::Role;
+use super::secret::{Secret, random_bytes};
+use crate::clock::wall_time;
+use crate::digest::Digest;
+
+/// The limits for the characters of a key that an operator brings.
+const LENGTH: std::ops::RangeInclusive<usize> = 16..=256;
+
+/// A key that an app has presented.
+pub(crate) struct AppKey {
+    pub(crate) credential: Credential,
+    pub(crate) principal: String,
+    pub(crate) namespace: Uuid,
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes
+        .iter()
+        .flat_map(|byte| [byte >> 4, byte & 15])
+        .filter_map(|digit| char::from_digit(digit.into(), 16))
+        .collect()
+}
+
+/// A signing key or its hash without a beginning such as `signkey-prod-`.
+pub(crate) fn without_key_prefix(key: &str) -> &str {
+    key.strip_prefix("signkey-").and_then(|rest| rest.split_once('-')).map_or(key, |(_, key)| key)
+}
+
+/// What an app presents for a signing key. `None` if the key is not hexadecimal.
+fn hashed(signing_key: &str) -> Option<String> {
+    let digits = without_key_prefix(signing_key)
+        .chars()
+        .map(|digit| digit.to_digit(16))
+        .collect::<Option<Vec<_>>>()?;
+    let (pairs, []) = digits.as_chunks() else { return None };
+    Some(hex(digest(
+        &SHA256,
+        &Vec::from_iter(pairs.iter().map(|[high, low]| (high << 4 | low) as u8)),
+    )
+    .as_ref()))
+}
+
+fn digest_of(purpose: KeyPurpose, presented: &str) -> Digest {
+    Digest::of(&format!("{}.{presented}", purpose as i32))
+}
+
+impl Record {
+    /// Gives a new API key its purpose, and returns its secret. `given` is the operator's, or empty.
+    ///
+    /// # Errors
+    /// INVALID_ARGUMENT if the roles or the secret do not fit the purpose.
+    pub(crate) fn give_purpose(
+        &mut self,
+        purpose: KeyPurpose,
+        given: &str,
+    ) -> Result<Secret, Rejection> {
+        let invalid = |text: &str| Rejection::InvalidArgument(text.to_owned());
+        if !matches!(&self.grants[..], [grant] if grant.namespace_id().is_some() && grant.to_grant().role == Role::Write)
+        {
+            return Err(invalid(
+                "The key of an app needs the role write in one namespace, and no other role.",
+            ));
+        }
+        let secret = match (given, purpose) {
+            ("", KeyPurpose::Signing) => format!("signkey-prod-{}", hex(&random_bytes::<32>())),
+            ("", _) => Secret::api_key().expose().to_owned(),
+            _ if LENGTH.contains(&given.len())
+                && given
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) =>
+            {
+                given.to_owned()
+            }
+            _ => {
+                return Err(invalid(
+                    "A key must have from 16 to 256 letters, digits, hyphens and underscores.",
+                ));
+            }
+        };
+        let presented = match purpose {
+            KeyPurpose::Signing => hashed(&secret).ok_or_else(|| {
+                invalid("A signing key must be an even number of hexadecimal digits.")
+            })?,
+            _ => secret.clone(),
+        };
+        self.key_purpose = purpose.into();
+        self.key_digest = Some(digest_of(purpose, &presented).as_str().to_owned());
+        self.signing_key = (purpose == KeyPurpose::Signing).then(|| secret.clone());
+        Ok(secret.into())
+    }
+}
+
+impl AccessControl {
+    /// The key with this purpose that an app presents. It also names the app's namespace if access control is off.
+    pub(crate) fn app_key(&self, purpose: KeyPurpose, presented: &str) -> Option<AppKey> {
+        let digest = digest_of(
+            purpose,
+            if purpose == KeyPurpose::Signing { without_key_prefix(presented) } else { presented },
+        );
+        let accounts = self.accounts();
+        let record = &accounts.named(digest.as_str())?.record;
+        let namespace = record.grants.iter().find_map(|grant| grant.namespace_id())?;
+        Some(AppKey {
+            credential: Credential::Key(digest),
+            principal: record.name.clone(),
+            namespace,
+        })
+    }
+
+    /// The signing keys of a namespace that have not expired, each with its principal. The newest is first.
+    pub(crate) fn signing_keys(&self, namespace: Uuid) -> Vec<(String, Secret)> {
+        let (accounts, now) = (self.accounts(), wall_time());
+        let is_usable = |record: &&Record| {
+            record.signing_key.is_some()
+                && record.expire_time.is_none_or(|end| now.0 < end)
+                && record.grants.iter().any(|grant| grant.namespace_id() == Some(namespace))
+        };
+        let mut keys = Vec::from_iter(
+            accounts
+                .below(super::changes::KEY)
+                .map(|(_, account)| &account.record)
+                .filter(is_usable),
+        );
+        keys.sort_by_key(|record| -record.create_time);
+        keys.into_iter()
+            .filter_map(|record| Some((record.name.clone(), record.signing_key.clone()?.into())))
+            .collect()
+    }
+}

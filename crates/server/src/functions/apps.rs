@@ -1,0 +1,217 @@
+//! Apps, rules for events and limit rules, in the [registry](crate::registry). Each change makes a new catalog for its namespace.
+
+use std::borrow::Borrow;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use engine::functions::{Catalog, Function, LimitRule, Rule, read_functions};
+use engine::rejection::Rejection;
+use engine::time::Timestamp;
+use prost::Message as _;
+use proto::steadfast::api::v1::{self as api, App, EventRule};
+use store::StoreError;
+use uuid::Uuid;
+
+use crate::catalogs::Catalogs;
+use crate::error::WireError;
+use crate::registry::{Entries, Entry, Registries, Registry, Write, put};
+
+/// The limits of a namespace. Each node has all of this in memory.
+const APPS_MAX: usize = 1000;
+const APPS_BYTES_MAX: usize = 8 << 20;
+const RULES_MAX: usize = 200;
+
+#[derive(Clone)]
+pub(crate) struct Registered {
+    pub(crate) app: App,
+    pub(crate) functions: Vec<Arc<Function>>,
+}
+
+impl From<App> for Registered {
+    fn from(app: App) -> Self {
+        let functions = read_functions(&app.name, &app.functions_json).unwrap_or_else(|error| {
+            tracing::error!(app = app.name, %error, "the functions of an app cannot be used until it registers again");
+            Vec::new()
+        });
+        Self { app, functions }
+    }
+}
+
+impl Borrow<App> for Registered {
+    fn borrow(&self) -> &App {
+        &self.app
+    }
+}
+
+impl Entry for Registered {
+    type Record = App;
+    const PREFIX: &'static str = "app/";
+}
+
+impl Entry for EventRule {
+    type Record = Self;
+    const PREFIX: &'static str = "event-rule/";
+}
+
+impl Entry for api::LimitRule {
+    type Record = Self;
+    const PREFIX: &'static str = "limit-rule/";
+}
+
+/// The key of an app or a rule. Without a name, the prefix of all those of the namespace.
+fn key(namespace: Uuid, name: &str) -> String {
+    format!("{namespace}/{name}")
+}
+
+fn changed_namespaces<V>(writes: &[Write<V>]) -> BTreeSet<Uuid> {
+    writes.iter().filter_map(|(key, _)| key.split_once('/')?.0.parse().ok()).collect()
+}
+
+fn limit(what: String) -> WireError {
+    WireError::failed_precondition(format!("The namespace has reached its limit of {what}."))
+}
+
+pub(crate) struct Apps {
+    apps: Registry<Registered>,
+    pub(crate) rules: Rules<EventRule>,
+    pub(crate) limits: Rules<api::LimitRule>,
+    pub(crate) catalogs: Arc<Catalogs>,
+}
+
+impl Apps {
+    pub(super) async fn open(registries: &Registries) -> Result<Self, StoreError> {
+        let catalogs = Arc::<Catalogs>::default();
+        let of_apps = Arc::clone(&catalogs);
+        let apps = Registry::open_with(registries, move |all: &Entries<Registered>, writes| {
+            for namespace in changed_namespaces(writes) {
+                let functions = Vec::from_iter(
+                    all.below(&key(namespace, "")).flat_map(|(_, app)| app.functions.clone()),
+                );
+                of_apps.change(namespace, |old| old.with_functions(functions.clone()));
+            }
+        });
+        let rules = Rules::open(registries, &catalogs, |old, rules: Vec<EventRule>| {
+            old.with_rules(rules.into_iter().flat_map(Rule::new).map(Arc::new))
+        });
+        let limits = Rules::open(registries, &catalogs, |old, rules: Vec<api::LimitRule>| {
+            old.with_limits(rules.into_iter().flat_map(LimitRule::new).map(Arc::new))
+        });
+        Ok(Self { apps: apps.await?, rules: rules.await?, limits: limits.await?, catalogs })
+    }
+
+    pub(crate) fn get(&self, namespace: Uuid, name: &str) -> Option<Arc<Registered>> {
+        self.apps.get(&key(namespace, name))
+    }
+
+    /// By name.
+    pub(crate) fn list(&self, namespace: Uuid) -> Vec<Arc<Registered>> {
+        self.apps.entries().below(&key(namespace, "")).map(|(_, app)| Arc::clone(app)).collect()
+    }
+
+    /// Returns whether anything has changed.
+    ///
+    /// # Errors
+    /// Another app has one of its functions, or the namespace has reached a limit.
+    pub(crate) async fn register(
+        &self,
+        namespace: Uuid,
+        new: Registered,
+        now: Timestamp,
+    ) -> Result<bool, WireError> {
+        let (prefix, own) = (key(namespace, ""), key(namespace, &new.app.name));
+        let ids = BTreeSet::from_iter(new.functions.iter().map(|function| &function.id));
+        let register = |all: &Entries<Registered>| {
+            if all
+                .get(&own)
+                .is_some_and(|old| App { update_time: None, ..old.app.clone() } == new.app)
+            {
+                return Ok((false, Vec::new()));
+            }
+            let others = Vec::from_iter(
+                all.below(&prefix).filter(|(key, _)| *key != own).map(|(_, other)| other),
+            );
+            if let Some(taken) = others
+                .iter()
+                .flat_map(|other| &other.functions)
+                .find(|function| ids.contains(&function.id))
+            {
+                return Err(Rejection::AlreadyExists(format!(
+                    "The app {} already has a function {}.",
+                    taken.app, taken.id
+                ))
+                .into());
+            }
+            if others.len() >= APPS_MAX {
+                return Err(limit(format!("{APPS_MAX} apps")));
+            }
+            if others.iter().map(|other| other.app.encoded_len()).sum::<usize>()
+                + new.app.encoded_len()
+                > APPS_BYTES_MAX
+            {
+                return Err(limit(format!("{APPS_BYTES_MAX} bytes for the settings of functions")));
+            }
+            let app = App { update_time: Some(now.to_proto()), ..new.app.clone() };
+            Ok((true, put(&own, Registered { app, functions: new.functions.clone() }).1))
+        };
+        self.apps.change(register).await
+    }
+
+    /// Returns whether there was such an app.
+    pub(crate) async fn delete(&self, namespace: Uuid, name: &str) -> Result<bool, StoreError> {
+        self.apps.remove(&key(namespace, name)).await
+    }
+
+    pub(crate) async fn remove_namespace(&self, namespace: Uuid) -> Result<(), StoreError> {
+        self.apps.remove_below(&key(namespace, "")).await?;
+        self.rules.0.remove_below(&key(namespace, "")).await?;
+        self.limits.0.remove_below(&key(namespace, "")).await
+    }
+}
+
+/// The rules of one kind, by namespace and name.
+pub(crate) struct Rules<R: Entry>(Registry<R>);
+
+impl<R: Entry + Clone> Rules<R> {
+    /// `renew` makes a catalog that has these rules.
+    async fn open(
+        registries: &Registries,
+        catalogs: &Arc<Catalogs>,
+        renew: fn(&Catalog, Vec<R>) -> Catalog,
+    ) -> Result<Self, StoreError> {
+        let catalogs = Arc::clone(catalogs);
+        let registry = Registry::open_with(registries, move |all: &Entries<R>, writes| {
+            for namespace in changed_namespaces(writes) {
+                catalogs.change(namespace, |old| renew(old, Self::of(all, namespace)));
+            }
+        });
+        registry.await.map(Self)
+    }
+
+    fn of(all: &Entries<R>, namespace: Uuid) -> Vec<R> {
+        all.below(&key(namespace, "")).map(|(_, rule)| R::clone(rule)).collect()
+    }
+
+    /// By name.
+    pub(crate) fn list(&self, namespace: Uuid) -> Vec<R> {
+        Self::of(&self.0.entries(), namespace)
+    }
+
+    /// # Errors
+    /// The namespace has reached its limit.
+    pub(crate) async fn set(&self, namespace: Uuid, name: &str, rule: &R) -> Result<(), WireError> {
+        let (prefix, own) = (key(namespace, ""), key(namespace, name));
+        let set = |all: &Entries<R>| match all.below(&prefix).filter(|(key, _)| *key != own).count()
+        {
+            RULES_MAX.. => Err(limit(format!("{RULES_MAX} rules"))),
+            _ => Ok(((), put(&own, rule.clone()).1)),
+        };
+        self.0.change(set).await
+    }
+
+    /// # Errors
+    /// NOT_FOUND if there is no such rule.
+    pub(crate) async fn delete(&self, namespace: Uuid, name: &str) -> Result<(), WireError> {
+        let existed = self.0.remove(&key(namespace, name)).await?;
+        existed.then_some(()).ok_or_else(|| WireError::not_found("There is no such rule."))
+    }
+}

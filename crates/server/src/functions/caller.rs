@@ -1,0 +1,171 @@
+//! Makes the calls that function runs offer. A call that waits here is only an offer: its run may leave memory meanwhile. When it is the
+//! call's turn, the caller claims it, gets its body, and gives the answer back to the run.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::Namespace;
+use engine::execution::{AppCall, FunctionCall, FunctionOffer, Reply};
+use engine::function_run::answer::{Answer, Failure, Outcome};
+use engine::function_run::{CALL_TIME_MAX, Input};
+use futures_util::FutureExt as _;
+use store::ExecutionKey;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use uuid::Uuid;
+
+use super::over_http::Invocation;
+use super::{Functions, fetch, over_http};
+use crate::access::AccessControl;
+use crate::fair_semaphore::FairSemaphore;
+use crate::peers::Peers;
+use crate::shard::{CallError, NamespaceById, NamespaceLookup, Shards};
+
+/// The most calls at a time: of one function, of one namespace, and of this node. Each may need a file descriptor.
+const CALLS_MAX: [usize; 3] = [250, 1000, 4000];
+/// If the store is unavailable: the pause before the next try.
+const AGAIN_AFTER: Duration = Duration::from_millis(500);
+
+pub(crate) type Offers = mpsc::UnboundedReceiver<(ExecutionKey, Box<FunctionOffer>)>;
+
+pub(crate) struct Caller {
+    pub(crate) functions: Arc<Functions>,
+    pub(crate) shards: Shards,
+    pub(crate) namespaces: Arc<dyn NamespaceById>,
+    pub(crate) access: Arc<AccessControl>,
+    pub(crate) peers: Option<Arc<Peers>>,
+}
+
+impl Caller {
+    /// Makes all calls that come in, until all senders are gone.
+    pub(crate) async fn run(self, mut offers: Offers) {
+        let this = Arc::new(self);
+        let of_functions = FairSemaphore::new(CALLS_MAX[0], usize::MAX);
+        let of_namespaces = FairSemaphore::new(CALLS_MAX[1], CALLS_MAX[2]);
+        // The calls end with this task.
+        let mut calls = tokio::task::JoinSet::new();
+        loop {
+            let (key, offer) = tokio::select! {
+                biased;
+                Some(_) = calls.join_next() => continue,
+                offer = offers.recv() => match offer {
+                    Some(offer) => offer,
+                    None => return,
+                },
+            };
+            let (this, of_functions, of_namespaces) =
+                (Arc::clone(&this), Arc::clone(&of_functions), Arc::clone(&of_namespaces));
+            calls.spawn(async move {
+                let _permit = of_functions.take((key.namespace, offer.function_id.clone())).await;
+                // Boxed, so that an offer that waits takes little memory.
+                Box::pin(this.serve(&key, &offer, &of_namespaces)).await;
+            });
+        }
+    }
+
+    async fn serve(
+        &self,
+        key: &ExecutionKey,
+        offer: &FunctionOffer,
+        of_namespaces: &Arc<FairSemaphore<Uuid>>,
+    ) {
+        let (app, token) = ((key.namespace, offer.app.clone()), Uuid::new_v4());
+        let claim = async {
+            let permit = of_namespaces.take(key.namespace).await;
+            match self.step(key, Input::Claim(offer.step_id.clone(), token)).await {
+                Some(Reply::FunctionCall(call)) => Some((permit, call)),
+                _ => None,
+            }
+        };
+        let outages = &self.functions.outages;
+        let Some((_permit, call)) =
+            (if offer.is_fetch { claim.await } else { outages.in_turn(&app, claim).await })
+        else {
+            return;
+        };
+        let making = async {
+            match *call {
+                FunctionCall::Fetch(request) => fetch::make(&self.functions.web, request).await,
+                FunctionCall::App(call) => self.call_app(key, offer, token, call).await,
+            }
+        };
+        let answer = match timeout(CALL_TIME_MAX, AssertUnwindSafe(making).catch_unwind()).await {
+            Ok(Ok(answer)) => answer,
+            Ok(Err(_)) => Failure::of_server("the server has failed to make the call").into(),
+            Err(_) => Failure::of_server("there was no answer within two hours").into(),
+        };
+        match &answer.outcome {
+            Outcome::Unreachable(why) => outages.begin(&app, why),
+            _ if !offer.is_fetch => outages.end(&app),
+            _ => {}
+        }
+        self.step(key, Input::Answered(token, Box::new(answer))).await;
+    }
+
+    async fn call_app(
+        &self,
+        key: &ExecutionKey,
+        offer: &FunctionOffer,
+        token: Uuid,
+        call: AppCall,
+    ) -> Answer {
+        let functions = &self.functions;
+        let catalog = functions.apps.catalogs.of(key.namespace);
+        let found = catalog.function(&offer.function_id).and_then(|function| {
+            Some((function, functions.apps.get(key.namespace, &function.app)?))
+        });
+        let Some((function, registered)) = found else {
+            return Failure::of_server(&format!(
+                "the app {} no longer has this function",
+                offer.app
+            ))
+            .into();
+        };
+        let invocation = Invocation { run_id: &key.id, offer, token, call };
+        if function.url.is_empty() {
+            return functions.workers.call(self.peers.as_deref(), key.namespace, invocation).await;
+        }
+        let signing_key = match registered.app.signing_key.as_str() {
+            "" => None,
+            name => match self
+                .access
+                .signing_keys(key.namespace)
+                .into_iter()
+                .find(|(known, _)| known == name)
+            {
+                Some((_, secret)) => Some(secret),
+                None => {
+                    let why = format!(
+                        "its signing key {name} is revoked or has expired; let the app register with another one"
+                    );
+                    return Outcome::Unreachable(why).into();
+                }
+            },
+        };
+        over_http::call(&functions.web, &function.url, signing_key, invocation).await
+    }
+
+    /// Gives a run an input, as often as it takes to record it. `None` if the run refuses it, or has left this node. The node that has it
+    /// then makes the call again.
+    async fn step(&self, key: &ExecutionKey, input: Input) -> Option<Reply> {
+        loop {
+            let namespace: Option<Arc<Namespace>> =
+                match self.namespaces.namespace_by_id(key.namespace) {
+                    NamespaceLookup::Unknown => None,
+                    found => Some(found.known()?),
+                };
+            if let Some(namespace) = namespace {
+                match self
+                    .shards
+                    .step(&namespace, Arc::clone(&key.id), Some(key.run_id), input.clone())
+                    .await
+                {
+                    Err(CallError::Unavailable(_)) if !self.shards.is_stopping() => {}
+                    stepped => return stepped.ok().map(|stepped| stepped.reply),
+                }
+            }
+            sleep(AGAIN_AFTER).await;
+        }
+    }
+}

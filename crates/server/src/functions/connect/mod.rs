@@ -1,0 +1,228 @@
+//! Workers that dial in over a WebSocket, for apps that the server cannot reach (docs/functions.md#connect). A worker belongs to the node
+//! that has its socket. Other nodes pass their calls on to that node.
+
+pub(crate) mod wire;
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use engine::function_run::answer::{Answer, Failure, Outcome, Response};
+use prost::Message;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::timeout;
+use uuid::Uuid;
+
+use self::wire::{Frame, Reply, Request};
+use super::over_http::Invocation;
+use crate::offload;
+use crate::peers::{Kind, PeerRequest, Peers, TransportError, id_of};
+use crate::sync::{Mutex, lock};
+
+/// How often a worker extends the lease of a call.
+pub(crate) const EXTEND_EVERY: Duration = Duration::from_secs(3);
+/// A call is lost if its worker says nothing about it for so long. That leaves a worker time to connect again.
+const LEASE: Duration = Duration::from_secs(15);
+
+#[derive(Default)]
+pub(crate) struct Workers {
+    known: Mutex<Known>,
+    /// A worker may have room, or may have left.
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct Known {
+    workers: BTreeMap<u64, Worker>,
+    last_id: u64,
+    /// By namespace and request id.
+    calls: BTreeMap<(Uuid, String), mpsc::UnboundedSender<Option<Reply>>>,
+}
+
+struct Worker {
+    namespace: Uuid,
+    apps: Vec<String>,
+    /// How many more calls it takes.
+    room: u64,
+    /// Takes frames for its socket.
+    frames: mpsc::UnboundedSender<Bytes>,
+}
+
+/// A worker gets calls until this is dropped.
+pub(crate) struct Ready<'w> {
+    workers: &'w Workers,
+    id: u64,
+}
+
+impl Drop for Ready<'_> {
+    fn drop(&mut self) {
+        lock(&self.workers.known).workers.remove(&self.id);
+        self.workers.changed.notify_waiters();
+    }
+}
+
+/// A call that a worker has.
+struct Assigned<'w> {
+    workers: &'w Workers,
+    worker: u64,
+    call: (Uuid, String),
+    /// `None` says that the worker has the call.
+    news: mpsc::UnboundedReceiver<Option<Reply>>,
+}
+
+impl Drop for Assigned<'_> {
+    fn drop(&mut self) {
+        let mut known = lock(&self.workers.known);
+        known.calls.remove(&self.call);
+        known.workers.entry(self.worker).and_modify(|worker| worker.room += 1);
+        self.workers.changed.notify_waiters();
+    }
+}
+
+/// Asks a node to give a call to one of its workers.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct ForwardedCall {
+    #[prost(bytes = "bytes", tag = "1")]
+    namespace: Bytes,
+    #[prost(message, required, tag = "2")]
+    request: Request,
+}
+
+/// Without a reply, the call is lost if it was taken.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Called {
+    #[prost(bool, tag = "1")]
+    was_taken: bool,
+    #[prost(message, optional, tag = "2")]
+    reply: Option<Reply>,
+}
+
+impl PeerRequest for ForwardedCall {
+    const KIND: Kind = Kind::ConnectCall;
+    type Response = Called;
+}
+
+impl Workers {
+    /// `calls_max` of 0 is no limit.
+    pub(crate) fn add(
+        &self,
+        namespace: Uuid,
+        apps: Vec<String>,
+        calls_max: u64,
+        frames: mpsc::UnboundedSender<Bytes>,
+    ) -> Ready<'_> {
+        let mut known = lock(&self.known);
+        known.last_id += 1;
+        let (id, room) = (known.last_id, if calls_max == 0 { u32::MAX.into() } else { calls_max });
+        known.workers.insert(id, Worker { namespace, apps, room, frames });
+        self.changed.notify_waiters();
+        Ready { workers: self, id }
+    }
+
+    /// A worker has acknowledged a call, extended its lease, or replied. It may have used another connection.
+    pub(crate) fn heard(&self, namespace: Uuid, request_id: String, reply: Option<Reply>) {
+        if let Some(call) = lock(&self.known).calls.get(&(namespace, request_id)) {
+            // The call may have ended just now.
+            let _ = call.send(reply);
+        }
+    }
+
+    pub(super) async fn call(
+        &self,
+        peers: Option<&Peers>,
+        namespace: Uuid,
+        invocation: Invocation<'_>,
+    ) -> Answer {
+        let Invocation { run_id, offer, token, call } = &invocation;
+        let request = Request {
+            request_id: token.to_string(),
+            env_id: namespace.to_string(),
+            app_name: offer.app.clone(),
+            function_id: offer.function_id.clone(),
+            function_slug: offer.function_id.clone(),
+            step_id: Some(offer.step_id.clone()),
+            payload: call.body.clone(),
+            user_trace_context:
+                serde_json::json!({ "traceparent": "", "tracestate": invocation.trace_state() })
+                    .to_string()
+                    .into(),
+            run_id: (*run_id).to_owned(),
+            lease_id: token.to_string(),
+            job_id: invocation.job_id(),
+        };
+        let forwarded =
+            ForwardedCall { namespace: Bytes::copy_from_slice(namespace.as_bytes()), request };
+        let mut called = self.call_here(&forwarded).await;
+        let mut others = peers.map(Peers::others).unwrap_or_default();
+        // Each node with workers should get its share.
+        others.sort_by_key(|peer| peer.id.as_u128() ^ token.as_u128());
+        while let Some((peers, peer)) = peers.zip(others.pop()).filter(|_| !called.was_taken) {
+            if !peers.is_silent(peer.id) {
+                let broken = |error| Called {
+                    was_taken: matches!(error, TransportError::Broken(_)),
+                    reply: None,
+                };
+                called = peers.ask(&peer, &forwarded).await.unwrap_or_else(broken);
+            }
+        }
+        match called {
+            Called { reply: Some(reply), .. } => {
+                offload::JSON.run(reply.body.len(), move || answer_of(reply)).await
+            }
+            Called { was_taken: true, .. } => {
+                Failure::of_server("the worker has stopped during the call").into()
+            }
+            _ => Outcome::Unreachable("none of its workers is connected".to_owned()).into(),
+        }
+    }
+
+    pub(crate) async fn call_here(&self, call: &ForwardedCall) -> Called {
+        let mut called = Called::default();
+        let Some(mut assigned) = self.assign(id_of(&call.namespace), &call.request).await else {
+            return called;
+        };
+        // A worker that shuts down ignores a call without a word.
+        while called.reply.is_none()
+            && let Ok(Some(reply)) = timeout(LEASE, assigned.news.recv()).await
+        {
+            called = Called { was_taken: true, reply };
+        }
+        called
+    }
+
+    /// Sends a request to the worker with the most room, as soon as one has any. `None` if the app has no worker.
+    async fn assign(&self, namespace: Uuid, request: &Request) -> Option<Assigned<'_>> {
+        loop {
+            let mut changed = pin!(self.changed.notified());
+            changed.as_mut().enable();
+            {
+                let known = &mut *lock(&self.known);
+                let of_app = known.workers.iter_mut().filter(|(_, worker)| {
+                    worker.namespace == namespace && worker.apps.contains(&request.app_name)
+                });
+                let (id, worker) = of_app.max_by_key(|(_, worker)| worker.room)?;
+                if worker.room > 0 {
+                    worker.room -= 1;
+                    let (call, (sender, news)) =
+                        ((namespace, request.request_id.clone()), mpsc::unbounded_channel());
+                    known.calls.insert(call.clone(), sender);
+                    // If the socket has closed just now, the lease ends.
+                    let _ = worker.frames.send(Frame::of(wire::Kind::Request, request));
+                    return Some(Assigned { workers: self, worker: *id, call, news });
+                }
+            }
+            changed.await;
+        }
+    }
+}
+
+fn answer_of(Reply { status, body, no_retry, retry_after, request_version, .. }: Reply) -> Answer {
+    let status = match status {
+        0 => 206,
+        // The TypeScript SDK reports a failure without retries in this way.
+        1 if !no_retry => 200,
+        _ => 500,
+    };
+    Response { status, no_retry, retry_after, version: Some(request_version), body }.read()
+}

@@ -1,0 +1,168 @@
+//! The messages of Connect, as far as the server uses their fields.
+
+use bytes::Bytes;
+use prost::Message;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub(crate) enum Kind {
+    Hello = 0,
+    WorkerConnect = 1,
+    ConnectionReady = 2,
+    Request = 3,
+    WorkerReady = 4,
+    RequestAck = 5,
+    Reply = 6,
+    ReplyAck = 7,
+    WorkerPause = 8,
+    WorkerHeartbeat = 9,
+    Heartbeat = 10,
+    Closing = 11,
+    ExtendLease = 12,
+    ExtendLeaseAck = 13,
+    SyncFailed = 14,
+}
+
+/// Each message of the WebSocket.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Frame {
+    #[prost(int32, tag = "1")]
+    pub(crate) kind: i32,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(crate) payload: Bytes,
+}
+
+impl Frame {
+    pub(crate) fn of(kind: Kind, payload: &impl Message) -> Bytes {
+        Self { kind: kind.into(), payload: payload.encode_to_vec().into() }.encode_to_vec().into()
+    }
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct StartResponse {
+    #[prost(string, tag = "1")]
+    pub(crate) connection_id: String,
+    #[prost(string, tag = "2")]
+    pub(crate) gateway_endpoint: String,
+    #[prost(string, tag = "3")]
+    pub(crate) gateway_group: String,
+    #[prost(string, tag = "4")]
+    pub(crate) session_token: String,
+    #[prost(string, tag = "5")]
+    pub(crate) sync_token: String,
+}
+
+/// The part of [`WorkerConnect`] that the server reads of a stranger. A long list of empty apps would take far more memory than its bytes.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct WorkerCredential {
+    #[prost(message, optional, tag = "3")]
+    pub(crate) tokens: Option<Tokens>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct WorkerConnect {
+    #[prost(message, repeated, tag = "5")]
+    pub(crate) apps: Vec<AppConfiguration>,
+    #[prost(bool, tag = "6")]
+    pub(crate) says_when_ready: bool,
+    #[prost(string, tag = "11")]
+    pub(crate) sdk_version: String,
+    #[prost(string, tag = "12")]
+    pub(crate) sdk_language: String,
+    /// 0 for no limit.
+    #[prost(int64, tag = "14")]
+    pub(crate) calls_max: i64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Tokens {
+    #[prost(string, tag = "1")]
+    pub(crate) session_token: String,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct AppConfiguration {
+    #[prost(string, tag = "1")]
+    pub(crate) name: String,
+    #[prost(string, tag = "2")]
+    pub(crate) version: String,
+    /// JSON.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub(crate) functions: Bytes,
+}
+
+/// Spans such as "10s".
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct ConnectionReady {
+    #[prost(string, tag = "1")]
+    pub(crate) heartbeat_interval: String,
+    #[prost(string, tag = "2")]
+    pub(crate) extend_lease_interval: String,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Request {
+    #[prost(string, tag = "1")]
+    pub(crate) request_id: String,
+    #[prost(string, tag = "3")]
+    pub(crate) env_id: String,
+    #[prost(string, tag = "5")]
+    pub(crate) app_name: String,
+    #[prost(string, tag = "6")]
+    pub(crate) function_id: String,
+    #[prost(string, tag = "7")]
+    pub(crate) function_slug: String,
+    #[prost(string, optional, tag = "8")]
+    pub(crate) step_id: Option<String>,
+    #[prost(bytes = "bytes", tag = "9")]
+    pub(crate) payload: Bytes,
+    /// JSON.
+    #[prost(bytes = "bytes", tag = "11")]
+    pub(crate) user_trace_context: Bytes,
+    #[prost(string, tag = "12")]
+    pub(crate) run_id: String,
+    #[prost(string, tag = "13")]
+    pub(crate) lease_id: String,
+    #[prost(string, tag = "14")]
+    pub(crate) job_id: String,
+}
+
+/// An acknowledgement of a request or a reply, or the extension of a lease.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct RequestId {
+    #[prost(string, tag = "1")]
+    pub(crate) request_id: String,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct ExtendLeaseAck {
+    #[prost(string, tag = "1")]
+    pub(crate) request_id: String,
+    #[prost(string, optional, tag = "6")]
+    pub(crate) new_lease_id: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Reply {
+    #[prost(string, tag = "1")]
+    pub(crate) request_id: String,
+    /// 0: operations. 1: the function has returned. 2: it has failed.
+    #[prost(int32, tag = "5")]
+    pub(crate) status: i32,
+    #[prost(bytes = "bytes", tag = "6")]
+    pub(crate) body: Bytes,
+    #[prost(bool, tag = "7")]
+    pub(crate) no_retry: bool,
+    #[prost(string, tag = "8")]
+    pub(crate) retry_after: String,
+    #[prost(int32, tag = "10")]
+    pub(crate) request_version: i32,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct SystemError {
+    #[prost(string, tag = "1")]
+    pub(crate) code: String,
+    #[prost(string, tag = "3")]
+    pub(crate) message: String,
+}

@@ -1,0 +1,50 @@
+//! The server's side of functions (docs/functions.md): which apps there are, and how their functions are called.
+//!
+//! - [`apps`]: apps and rules for events, in the registry.
+//! - [`caller`]: makes the calls that runs offer. [`outages`]: holds them back while an app cannot be reached.
+//! - [`over_http`]: a call or a sync of an app. [`signature`]: signs them. [`fetch`]: a request for a step.
+//! - [`connect`]: workers that dial in. [`realtime`]: subscribers of channels.
+
+mod apps;
+mod caller;
+pub(crate) mod connect;
+mod fetch;
+mod outages;
+mod over_http;
+pub(crate) mod realtime;
+mod signature;
+
+use std::sync::Arc;
+
+use store::StoreError;
+
+use self::apps::Apps;
+pub(crate) use self::apps::Registered;
+pub(crate) use self::caller::{Caller, Offers};
+use self::connect::Workers;
+use self::outages::Outages;
+pub(crate) use self::over_http::{Registration, sync};
+use self::realtime::Realtime;
+use crate::registry::Registries;
+use crate::web_client::WebClient;
+
+pub(crate) struct Functions {
+    pub(crate) apps: Apps,
+    pub(crate) outages: Outages,
+    pub(crate) workers: Workers,
+    pub(crate) realtime: Realtime,
+    pub(crate) web: WebClient,
+}
+
+impl Functions {
+    pub(crate) async fn open(registries: &Registries) -> Result<Arc<Self>, StoreError> {
+        let (outages, workers, realtime) = Default::default();
+        Ok(Arc::new(Self {
+            apps: Apps::open(registries).await?,
+            outages,
+            workers,
+            realtime,
+            web: WebClient::for_apps(),
+        }))
+    }
+}

@@ -1,0 +1,81 @@
+//! Apps that this node cannot reach. Their calls wait here, and one of them tries each second. So an app that is down costs no attempts and
+//! no writes, however many runs wait for it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
+use uuid::Uuid;
+
+use crate::sync::{Mutex, lock};
+
+const PAUSE: Duration = Duration::from_secs(1);
+/// If no call has tried for so long, none waits any more.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
+
+/// A namespace, and the name of an app.
+pub(crate) type AppId = (Uuid, String);
+
+#[derive(Default)]
+pub(crate) struct Outages(Mutex<BTreeMap<AppId, Outage>>);
+
+struct Outage {
+    why: String,
+    /// When the next call may try. The calls take turns on the lock.
+    next_try: Arc<tokio::sync::Mutex<Instant>>,
+    tried: Instant,
+    /// Its drop ends all waits.
+    lasts: watch::Sender<()>,
+}
+
+impl Outages {
+    /// Waits until a call may be made, and then claims it with `claim`. A call that its run no longer wants uses no turn.
+    pub(super) async fn in_turn<T>(
+        &self,
+        app: &AppId,
+        claim: impl Future<Output = Option<T>>,
+    ) -> Option<T> {
+        let outage = lock(&self.0)
+            .get(app)
+            .map(|outage| (Arc::clone(&outage.next_try), outage.lasts.subscribe()));
+        let Some((next_try, mut lasts)) = outage else { return claim.await };
+        let turn = async {
+            let next_try = next_try.lock().await;
+            sleep_until(*next_try).await;
+            next_try
+        };
+        let turn = tokio::select! {
+            biased;
+            _ = lasts.changed() => None,
+            turn = turn => Some(turn),
+        };
+        let claimed = claim.await?;
+        turn.into_iter().for_each(|mut next_try| *next_try = Instant::now() + PAUSE);
+        Some(claimed)
+    }
+
+    pub(super) fn begin(&self, app: &AppId, why: &str) {
+        let (mut all, now) = (lock(&self.0), Instant::now());
+        all.retain(|_, outage| now < outage.tried + FORGOTTEN_AFTER);
+        let outage = all.entry(app.clone()).or_insert_with(|| {
+            tracing::warn!(app = app.1, why, "an app cannot be reached; its runs wait");
+            Outage {
+                why: String::new(),
+                next_try: Arc::new((now + PAUSE).into()),
+                tried: now,
+                lasts: watch::Sender::new(()),
+            }
+        });
+        (outage.why, outage.tried) = (why.to_owned(), now);
+    }
+
+    pub(crate) fn end(&self, app: &AppId) {
+        lock(&self.0).remove(app);
+    }
+
+    pub(crate) fn why(&self, app: &AppId) -> Option<String> {
+        lock(&self.0).get(app).map(|outage| outage.why.clone())
+    }
+}

@@ -1,0 +1,26 @@
+//! Events, apps, function runs and limit rules (docs/events.md, docs/functions.md, docs/limits-per-key.md).
+
+pub(super) mod apps;
+pub(super) mod cancellations;
+pub(super) mod event_rules;
+pub(super) mod events;
+pub(super) mod function_runs;
+pub(super) mod limit_rules;
+pub(super) mod of_sdk;
+
+use std::sync::Arc;
+
+use engine::Namespace;
+use engine::event_bus::{Request, Response};
+
+use super::{Frontend, WireError};
+use crate::peers::EVENTS_LEVEL;
+
+async fn ask_bus(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    request: Request,
+) -> Result<Response, WireError> {
+    frontend.node.check_level(EVENTS_LEVEL, "events")?;
+    Ok(frontend.node.shards.ask_bus(namespace, request).await?)
+}

@@ -1,0 +1,73 @@
+//! CheckpointFunctionRun, RespondConnectCall and PublishRealtime: what an SDK sends during a call.
+
+use std::collections::BTreeMap;
+
+use engine::function_run::Input;
+use engine::function_run::answer::Operation;
+use prost::Message as _;
+use proto::steadfast::api::v1 as own;
+use serde::de::IgnoredAny;
+
+use super::function_runs::run_id;
+use crate::functions::connect::wire::Reply;
+use crate::grpc::{Call, WireError};
+use crate::offload;
+
+const TOPICS_MAX: usize = 100;
+
+pub(crate) async fn checkpoint(
+    Call { frontend, request, namespace, .. }: Call<own::CheckpointFunctionRunRequest>,
+) -> Result<own::CheckpointFunctionRunResponse, WireError> {
+    let own::CheckpointFunctionRunRequest { function_run_id: id, token, steps_json, .. } = request;
+    let operations = offload::JSON
+        .run(steps_json.len(), move || Operation::read_all(&steps_json))
+        .await
+        .map_err(WireError::invalid)?;
+    // No call has the nil token.
+    frontend
+        .node
+        .shards
+        .step(
+            &namespace,
+            &*id,
+            run_id(&id)?,
+            Input::Checkpoint(token.parse().unwrap_or_default(), operations),
+        )
+        .await?;
+    Ok(own::CheckpointFunctionRunResponse {})
+}
+
+/// A reply that no call waits for is late. The server has made that call again.
+pub(crate) async fn respond(
+    Call { frontend, request, namespace, .. }: Call<own::RespondConnectCallRequest>,
+) -> Result<own::RespondConnectCallResponse, WireError> {
+    let reply = Reply::decode(request.reply)
+        .map_err(|error| WireError::invalid(format!("The reply cannot be read: {error}")))?;
+    frontend.node.functions.workers.heard(namespace.id, reply.request_id.clone(), Some(reply));
+    Ok(own::RespondConnectCallResponse {})
+}
+
+pub(crate) async fn publish(
+    Call { frontend, request, namespace, .. }: Call<own::PublishRealtimeRequest>,
+) -> Result<own::PublishRealtimeResponse, WireError> {
+    let own::PublishRealtimeRequest { channel, topics, messages, .. } = request;
+    let is_object = |message: &String| {
+        serde_json::from_str::<BTreeMap<String, IgnoredAny>>(message)
+            .is_ok_and(|fields| !fields.is_empty())
+    };
+    if channel.is_empty()
+        || !(1..=TOPICS_MAX).contains(&topics.len())
+        || !messages.iter().all(is_object)
+    {
+        return Err(WireError::invalid(format!(
+            "Messages must be JSON objects, and need a channel and from 1 to {TOPICS_MAX} topics."
+        )));
+    }
+    for topic in topics {
+        let topic = (namespace.id, channel.clone(), topic);
+        messages
+            .iter()
+            .for_each(|message| frontend.node.functions.realtime.publish(&topic, message));
+    }
+    Ok(own::PublishRealtimeResponse {})
+}

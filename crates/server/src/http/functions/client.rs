@@ -1,0 +1,251 @@
+//! The caller of a path, its namespace, and the form of answers and errors.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::body::Bytes;
+use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use percent_encoding::percent_decode_str;
+use prost::Message as _;
+use proto::steadfast::api::v1::{KeyPurpose, SendEventsRequest};
+use serde::Serialize;
+use serde_json::json;
+use tokio::time::Instant;
+use tonic::Code;
+
+use crate::access::Place;
+use crate::error::WireError;
+use crate::grpc::{Caller, Frontend, Metadata, STEADFAST_SERVICE};
+use crate::http::api::forwarded;
+
+const NAMESPACE_HEADER: &str = "x-inngest-env";
+
+/// A caller that the server knows.
+pub(super) struct Client {
+    pub(super) frontend: Arc<Frontend>,
+    pub(super) metadata: Metadata,
+    pub(super) namespace: String,
+    /// The principal of the signing key that it has presented. Empty for any other credential.
+    pub(super) signing_key: String,
+}
+
+/// The key in a request: in the path for events, and otherwise in the header `Authorization`.
+pub(super) fn presented(head: &Parts) -> (KeyPurpose, &str) {
+    match head.uri.path().strip_prefix("/e/") {
+        Some(key) => (KeyPurpose::Events, key),
+        None => (
+            KeyPurpose::Signing,
+            text(&head.headers, "authorization").strip_prefix("Bearer ").unwrap_or_default(),
+        ),
+    }
+}
+
+/// Whether a request has a valid key that only these paths know.
+pub(in crate::http) async fn has_key(frontend: &Arc<Frontend>, head: &Parts) -> bool {
+    let is_own_path = ["/e/", "/fn/", "/invoke/", "/v0/", "/v1/"]
+        .iter()
+        .any(|prefix| head.uri.path().starts_with(prefix));
+    is_own_path
+        && Client::of_request(frontend, head)
+            .await
+            .is_some_and(|client| client.metadata.principal.unknown.is_none())
+}
+
+pub(super) fn text<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+/// The values of each name in a query.
+pub(super) fn query(query: Option<&str>) -> BTreeMap<&str, Vec<String>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for (name, value) in
+        query.unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='))
+    {
+        all.entry(name)
+            .or_default()
+            .push(percent_decode_str(&value.replace('+', " ")).decode_utf8_lossy().into_owned());
+    }
+    all
+}
+
+impl Client {
+    async fn of_request(frontend: &Arc<Frontend>, head: &Parts) -> Option<Self> {
+        let caller = head.extensions.get::<Caller>()?.clone();
+        Some(
+            Self::identify(
+                frontend,
+                caller,
+                forwarded(&head.headers),
+                presented(head),
+                text(&head.headers, NAMESPACE_HEADER),
+            )
+            .await,
+        )
+    }
+
+    /// `wanted` is the environment that the SDK names. Some hosts set it to the name of a branch, so it only counts if it is a namespace.
+    pub(super) async fn identify(
+        frontend: &Arc<Frontend>,
+        caller: Caller,
+        mut headers: HeaderMap,
+        (purpose, key): (KeyPurpose, &str),
+        wanted: &str,
+    ) -> Self {
+        let app_key = frontend.access.app_key(purpose, key);
+        if let Ok(bearer) = HeaderValue::try_from(format!("Bearer {key}"))
+            && !key.is_empty()
+        {
+            headers.insert(header::AUTHORIZATION, bearer);
+        }
+        let mut metadata = frontend.identify(caller, &headers, Instant::now()).await;
+        if let Some(app_key) = &app_key {
+            metadata.principal = frontend.access.principal(&app_key.credential);
+            metadata.credential = app_key.credential.clone();
+        }
+        let name_of = |id| frontend.namespaces.by_id(id).map(|entry| entry.record.name.clone());
+        let places =
+            Vec::from_iter(metadata.principal.grants.iter().map(|grant| {
+                match &grant.place {
+                    Place::Id(id) => name_of(*id),
+                    Place::Name(name) => Some(name.clone()),
+                    Place::All => Some(wanted.to_owned())
+                        .filter(|name| frontend.namespaces.by_name(name).is_some()),
+                }
+            }));
+        let of_roles = places
+            .iter()
+            .flatten()
+            .find(|name| *name == wanted)
+            .or(places.iter().flatten().next())
+            .cloned();
+        let namespace = app_key
+            .as_ref()
+            .and_then(|key| name_of(key.namespace))
+            .or(of_roles)
+            .unwrap_or_else(|| "default".to_owned());
+        let signing_key = app_key
+            .filter(|_| purpose == KeyPurpose::Signing)
+            .map(|key| key.principal)
+            .unwrap_or_default();
+        Self { frontend: Arc::clone(frontend), metadata, namespace, signing_key }
+    }
+
+    /// Calls the API. `request` gets the name of the namespace.
+    pub(super) async fn call<R: proto::Request>(
+        &self,
+        request: impl FnOnce(String) -> R,
+    ) -> Result<R::Response, Refusal> {
+        // A connection can outlast a role.
+        let principal = self.frontend.access.principal(&self.metadata.credential);
+        let metadata = Metadata { received: Instant::now(), principal, ..self.metadata.clone() };
+        let (_, reply) = self
+            .frontend
+            .invoke(
+                STEADFAST_SERVICE,
+                R::METHOD,
+                metadata,
+                request(self.namespace.clone()).encode_to_vec().into(),
+            )
+            .await;
+        Ok(R::Response::decode(reply?).map_err(WireError::internal)?)
+    }
+}
+
+impl FromRequestParts<Arc<Frontend>> for Client {
+    type Rejection = Refusal;
+
+    async fn from_request_parts(
+        head: &mut Parts,
+        frontend: &Arc<Frontend>,
+    ) -> Result<Self, Refusal> {
+        let client = Self::of_request(frontend, head)
+            .await
+            .ok_or_else(|| WireError::internal("the request has no caller"))?;
+        let method = match presented(head).0 {
+            KeyPurpose::Events => <SendEventsRequest as proto::Request>::METHOD,
+            _ => <proto::steadfast::api::v1::ListFunctionsRequest as proto::Request>::METHOD,
+        };
+        let refused = frontend.refuse_before_invoke(STEADFAST_SERVICE, method, &client.metadata);
+        // After a 401, an SDK tries its second key.
+        refused.map_err(|error| Refusal { status: StatusCode::UNAUTHORIZED, ..error.into() })?;
+        Ok(client)
+    }
+}
+
+/// The body of a request.
+pub(super) struct Body(pub(super) Bytes);
+
+impl<S: Send + Sync> FromRequest<S> for Body {
+    type Rejection = Refusal;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Refusal> {
+        let refusal = |error: axum::extract::rejection::BytesRejection| Refusal {
+            status: error.status(),
+            message: error.body_text(),
+        };
+        Bytes::from_request(request, state).await.map(Self).map_err(refusal)
+    }
+}
+
+impl Body {
+    pub(super) fn text(&self) -> Result<&str, Refusal> {
+        str::from_utf8(&self.0).map_err(|_| Refusal::invalid("the body is not UTF-8"))
+    }
+
+    pub(super) fn parse<'b, T: serde::Deserialize<'b>>(&'b self) -> Result<T, Refusal> {
+        serde_json::from_slice(&self.0)
+            .map_err(|error| Refusal::invalid(format!("the body cannot be read: {error}")))
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Refusal {
+    pub(super) status: StatusCode,
+    pub(super) message: String,
+}
+
+impl Refusal {
+    pub(super) fn invalid(message: impl Into<String>) -> Self {
+        Self { status: StatusCode::BAD_REQUEST, message: message.into() }
+    }
+}
+
+impl From<WireError> for Refusal {
+    fn from(error: WireError) -> Self {
+        let status = match error.code {
+            Code::InvalidArgument => StatusCode::BAD_REQUEST,
+            Code::FailedPrecondition | Code::AlreadyExists => StatusCode::CONFLICT,
+            Code::PermissionDenied | Code::Unauthenticated => StatusCode::FORBIDDEN,
+            Code::NotFound => StatusCode::NOT_FOUND,
+            Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
+            Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
+            _ => StatusCode::INTERNAL_SERVER_ERROR,
+        };
+        Self { status, message: error.message }
+    }
+}
+
+impl IntoResponse for Refusal {
+    fn into_response(self) -> Response {
+        (
+            self.status,
+            json_text(json!({ "error": self.message, "status": self.status.as_u16() }).to_string()),
+        )
+            .into_response()
+    }
+}
+
+pub(super) type Answer = Result<Response, Refusal>;
+
+pub(super) fn json_text(text: String) -> Response {
+    ([(header::CONTENT_TYPE, "application/json")], text).into_response()
+}
+
+pub(super) fn json(value: &impl Serialize) -> Answer {
+    Ok(json_text(serde_json::to_string(value).map_err(WireError::internal)?))
+}

@@ -1,0 +1,240 @@
+//! The socket of a worker that dials in (docs/functions.md#connect).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Extension;
+use axum::body::Bytes;
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::response::{IntoResponse, Response};
+use futures_util::{SinkExt as _, StreamExt as _};
+use prost::Message as _;
+use proto::steadfast::api::v1::{self as own, KeyPurpose};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until, timeout};
+use tokio_tungstenite::tungstenite::Message;
+use uuid::Uuid;
+
+use super::client::{Answer, Body, Client, Refusal, presented, text};
+use crate::access::{Role, Target};
+use crate::functions::connect::EXTEND_EVERY;
+use crate::functions::connect::wire::{self, Frame, Kind};
+use crate::grpc::{Caller, Frontend};
+use crate::http::web_socket::{self, Socket};
+
+const PROTOCOL: &str = "v0.connect.inngest.com";
+const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
+/// A worker that says nothing for so long is gone.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// The server knows nothing of a socket until its first message.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+/// The limit for that message, in bytes. It has the settings of all functions.
+const GREETING_MAX: usize = 1 << 20;
+const APPS_MAX: usize = 100;
+
+fn protobuf(message: &impl prost::Message) -> Answer {
+    Ok(([(header::CONTENT_TYPE, "application/protobuf")], message.encode_to_vec()).into_response())
+}
+
+/// The socket may reach another node, so the token is all that it needs there: the worker's own key, and its namespace.
+pub(super) async fn start(client: Client, request: Request) -> Answer {
+    let (head, _) = request.into_parts();
+    let is_secure =
+        client.frontend.tls.is_some() || text(&head.headers, "x-forwarded-proto") == "https";
+    let host = [text(&head.headers, "x-forwarded-host"), text(&head.headers, "host")]
+        .into_iter()
+        .find(|host| !host.is_empty());
+    protobuf(&wire::StartResponse {
+        connection_id: Uuid::new_v4().to_string(),
+        gateway_endpoint: format!(
+            "{}://{}/v0/connect",
+            if is_secure { "wss" } else { "ws" },
+            host.unwrap_or("localhost")
+        ),
+        gateway_group: "steadfast".to_owned(),
+        session_token: format!("{}\n{}", presented(&head).1, client.namespace),
+        sync_token: "none".to_owned(),
+    })
+}
+
+pub(super) async fn flush(client: Client, Body(reply): Body) -> Answer {
+    let id = wire::RequestId::decode(reply.clone()).unwrap_or_default();
+    client.call(|namespace| own::RespondConnectCallRequest { namespace, reply }).await?;
+    protobuf(&id)
+}
+
+pub(super) async fn accept(
+    State(frontend): State<Arc<Frontend>>,
+    Extension(caller): Extension<Caller>,
+    request: Request,
+) -> Response {
+    let mut response =
+        web_socket::accept(request, GREETING_MAX, move |mut socket, connection| async move {
+            let _call = connection.call();
+            let greeted = timeout(HANDSHAKE_MAX, greet(&frontend, caller, &mut socket)).await;
+            let Ok(Some((client, greeting))) = greeted else { return };
+            // The worker now waits for an answer, so nothing is on its way.
+            let mut socket =
+                web_socket::over(socket.into_inner(), crate::wire::REPORT_RECEIVE_MAX).await;
+            if let Err(Refusal { status, message }) = serve(&client, greeting, &mut socket).await {
+                tracing::warn!(
+                    namespace = client.namespace,
+                    why = message,
+                    "a worker of an app is refused"
+                );
+                send(
+                    &mut socket,
+                    Frame::of(
+                        Kind::SyncFailed,
+                        &wire::SystemError { code: status.as_str().to_owned(), message },
+                    ),
+                )
+                .await;
+            }
+            // The worker may have disconnected.
+            let _ = timeout(HANDSHAKE_MAX, socket.close(None)).await;
+        });
+    response
+        .headers_mut()
+        .insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
+    response
+}
+
+/// `None` if the worker is gone.
+async fn send(socket: &mut Socket, frame: Bytes) -> Option<()> {
+    timeout(SILENCE_MAX, socket.send(Message::Binary(frame))).await.ok()?.ok()
+}
+
+/// `None` if the worker is gone, or sends something else.
+async fn receive(socket: &mut Socket) -> Option<Frame> {
+    loop {
+        match socket.next().await?.ok()? {
+            Message::Binary(bytes) => return Frame::decode(bytes).ok(),
+            Message::Ping(_) | Message::Pong(_) => {}
+            _ => return None,
+        }
+    }
+}
+
+async fn greet(
+    frontend: &Arc<Frontend>,
+    caller: Caller,
+    socket: &mut Socket,
+) -> Option<(Client, Bytes)> {
+    // A frame with nothing but defaults would be empty.
+    send(socket, Bytes::from_static(&[8, Kind::Hello as u8])).await?;
+    let first = receive(socket).await.filter(|frame| frame.kind == Kind::WorkerConnect as i32)?;
+    let tokens = wire::WorkerCredential::decode(first.payload.clone()).ok()?.tokens?;
+    let (key, namespace) = tokens.session_token.split_once('\n')?;
+    Some((
+        Client::identify(frontend, caller, HeaderMap::new(), (KeyPurpose::Signing, key), namespace)
+            .await,
+        first.payload,
+    ))
+}
+
+/// Registers the worker's apps, and then passes calls and replies on until one side ends.
+///
+/// # Errors
+/// An app is refused.
+async fn serve(client: &Client, greeting: Bytes, socket: &mut Socket) -> Result<(), Refusal> {
+    // Any call refuses a stranger.
+    client.call(|namespace| own::ListEventRulesRequest { namespace }).await?;
+    let worker = wire::WorkerConnect::decode(greeting)
+        .map_err(|error| Refusal::invalid(error.to_string()))?;
+    if !(1..=APPS_MAX).contains(&worker.apps.len()) {
+        return Err(Refusal::invalid(format!("a worker must have from 1 to {APPS_MAX} apps")));
+    }
+    for app in &worker.apps {
+        let app = Some(own::App {
+            name: app.name.clone(),
+            version: app.version.clone(),
+            sdk: format!("{}:{}", worker.sdk_language, worker.sdk_version),
+            functions_json: String::from_utf8_lossy(&app.functions).into_owned(),
+            ..own::App::default()
+        });
+        client.call(|namespace| own::RegisterAppRequest { namespace, app }).await?;
+    }
+    exchange(client, &worker, socket).await;
+    Ok(())
+}
+
+async fn exchange(
+    client: &Client,
+    worker: &wire::WorkerConnect,
+    socket: &mut Socket,
+) -> Option<()> {
+    let (frontend, functions) = (&client.frontend, &client.frontend.node.functions);
+    let namespace = Arc::clone(&frontend.namespaces.by_name(&client.namespace)?.namespace);
+    let (frames, mut calls) = mpsc::unbounded_channel();
+    let become_ready = || {
+        let apps = Vec::from_iter(worker.apps.iter().map(|app| app.name.clone()));
+        let ready = functions.workers.add(
+            namespace.id,
+            apps.clone(),
+            worker.calls_max.try_into().unwrap_or(0),
+            frames.clone(),
+        );
+        apps.into_iter().for_each(|app| functions.outages.end(&(namespace.id, app)));
+        ready
+    };
+    let seconds = |span: Duration| format!("{}s", span.as_secs());
+    let intervals = wire::ConnectionReady {
+        heartbeat_interval: seconds(HEARTBEAT_EVERY),
+        extend_lease_interval: seconds(EXTEND_EVERY),
+    };
+    send(socket, Frame::of(Kind::ConnectionReady, &intervals)).await?;
+    let mut ready = (!worker.says_when_ready).then(become_ready);
+    let (mut stopping, mut heard) = (frontend.stopping.clone(), Instant::now());
+    loop {
+        let may_work = || {
+            frontend
+                .access
+                .principal(&client.metadata.credential)
+                .has(Role::Worker, Target::Namespace(&namespace))
+        };
+        let frame = tokio::select! {
+            biased;
+            () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => return send(socket, Frame::of(Kind::Closing, &())).await,
+            frame = receive(socket) => frame.filter(|_| may_work())?,
+            Some(call) = calls.recv() => {
+                send(socket, Some(call).filter(|_| may_work())?).await?;
+                continue;
+            }
+            () = sleep_until(heard + SILENCE_MAX) => return None,
+        };
+        heard = Instant::now();
+        let id = || wire::RequestId::decode(frame.payload.clone()).unwrap_or_default();
+        match Kind::try_from(frame.kind) {
+            Ok(Kind::WorkerReady) => ready = ready.or_else(|| Some(become_ready())),
+            Ok(Kind::WorkerPause) => ready = None,
+            Ok(Kind::WorkerHeartbeat) => send(socket, Frame::of(Kind::Heartbeat, &())).await?,
+            Ok(Kind::RequestAck) => functions.workers.heard(namespace.id, id().request_id, None),
+            Ok(Kind::ExtendLease) => {
+                let request_id = id().request_id;
+                functions.workers.heard(namespace.id, request_id.clone(), None);
+                send(
+                    socket,
+                    Frame::of(
+                        Kind::ExtendLeaseAck,
+                        &wire::ExtendLeaseAck {
+                            new_lease_id: Some(request_id.clone()),
+                            request_id,
+                        },
+                    ),
+                )
+                .await?;
+            }
+            Ok(Kind::Reply) => {
+                functions.workers.heard(
+                    namespace.id,
+                    id().request_id,
+                    Some(wire::Reply::decode(frame.payload.clone()).ok()?),
+                );
+                send(socket, Frame::of(Kind::ReplyAck, &id())).await?;
+            }
+            _ => {}
+        }
+    }
+}

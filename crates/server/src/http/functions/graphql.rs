@@ -1,0 +1,102 @@
+//! The three queries of Inngest's GraphQL API that test tools use. This is no GraphQL server: it finds the query by its name, and answers
+//! with all fields that it has.
+
+use axum::http::StatusCode;
+use proto::steadfast::api::v1::{self as own, FunctionRunStatus as Status};
+use regex_lite::Regex;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::client::{Answer, Body, Client, Refusal, json};
+use super::rest::{date, parsed, status_word};
+use crate::error::WireError;
+
+/// The name of a query, and its first argument: a variable or a text.
+const QUERY: &str =
+    r#"\b(run|runTraceSpanOutputByID|eventV2)\s*\(\s*\w+\s*:\s*(?:\$(\w+)|"([^"]*)")"#;
+const QUERY_MAX: usize = 16 << 10;
+
+#[derive(Deserialize)]
+struct Asked {
+    query: String,
+    #[serde(default)]
+    variables: Value,
+}
+
+pub(super) async fn answer(client: Client, body: Body) -> Answer {
+    let Asked { query, variables } = body.parse()?;
+    let pattern = Regex::new(QUERY).map_err(WireError::internal)?;
+    let Some(found) = Some(&query)
+        .filter(|query| query.len() <= QUERY_MAX)
+        .and_then(|query| pattern.captures(query))
+    else {
+        return json(
+            &json!({ "errors": [{ "message": "this server only answers run, runTraceSpanOutputByID and eventV2" }] }),
+        );
+    };
+    let id = found
+        .get(2)
+        .and_then(|name| variables[name.as_str()].as_str())
+        .or(found.get(3).map(|text| text.as_str()));
+    let (name, id) = (&found[1], id.unwrap_or_default().to_owned());
+    let value = match name {
+        "run" => client.run(id).await.map(|run| shown_run(&run)),
+        "eventV2" => client.event(id).await.map(|event| json!({ "id": event.id, "name": event.name, "raw": event.json, "receivedAt": date(event.receive_time.as_ref()) })),
+        _ => output(&client, &id).await,
+    };
+    match value {
+        Err(missing) if missing.status == StatusCode::NOT_FOUND => {
+            json(&json!({ "data": { name: null }, "errors": [{ "message": missing.message }] }))
+        }
+        value => json(&json!({ "data": { name: value? } })),
+    }
+}
+
+fn shown_run(run: &own::FunctionRun) -> Value {
+    let word = |status| status_word(status).to_ascii_uppercase();
+    let step = |step: &own::FunctionStep| {
+        let status = match (step.end_time, step.has_failed) {
+            (None, _) => Status::Running,
+            (_, true) => Status::Failed,
+            (_, false) => Status::Completed,
+        };
+        json!({
+            "name": step.name, "status": word(status), "stepID": step.id, "spanID": step.id, "attempts": step.failed_attempts,
+            "outputID": step.end_time.map(|_| format!("{}/{}", run.id, step.id)), "metadata": [], "childrenSpans": [],
+        })
+    };
+    json!({
+        "id": run.id,
+        "status": word(run.status()),
+        "output": run.close_time.map(|_| &run.output_json),
+        "trace": {
+            "name": run.function_id, "status": word(run.status()), "stepID": null, "spanID": run.id, "outputID": run.close_time.map(|_| &run.id),
+            "metadata": [], "childrenSpans": Vec::from_iter(run.steps.iter().map(step)),
+        },
+    })
+}
+
+/// `id` is that of a run, perhaps with that of a step.
+async fn output(client: &Client, id: &str) -> Result<Value, Refusal> {
+    let (run_id, step_id) = id.split_once('/').unwrap_or((id, ""));
+    let run = client.run(run_id.to_owned()).await?;
+    let (mut output, has_failed) = match run.steps.iter().find(|step| step.id == step_id) {
+        Some(step) if step.kind() == own::function_step::Kind::WaitForEvent && !step.has_failed => {
+            (parsed(&step.result_json), false)
+        }
+        Some(step) => (
+            parsed(&step.result_json)[if step.has_failed { "error" } else { "data" }].clone(),
+            step.has_failed,
+        ),
+        None => (parsed(&run.output_json), run.status() != Status::Completed),
+    };
+    if !has_failed {
+        return Ok(json!({ "data": output.to_string(), "error": null }));
+    }
+    if !output["message"].is_string() {
+        output = json!({ "message": output.to_string() });
+    }
+    Ok(
+        json!({ "data": null, "error": { "message": output["message"], "name": output["name"], "stack": output["stack"] } }),
+    )
+}

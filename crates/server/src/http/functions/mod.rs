@@ -1,0 +1,56 @@
+//! The paths that Inngest's SDKs and tools call (docs/functions.md#http). Each becomes a call of the API, which checks roles and quotas, and
+//! finds the right node.
+//!
+//! - [`client`]: who calls, and in which namespace. [`of_sdk`]: what an SDK needs. [`rest`], [`graphql`]: what people and tools read.
+//! - [`connect`], [`realtime`]: the two WebSockets.
+
+mod client;
+mod connect;
+mod graphql;
+mod of_sdk;
+mod realtime;
+mod rest;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::routing::{delete, get, post};
+
+pub(super) use self::client::has_key;
+use crate::grpc::Frontend;
+use crate::wire;
+
+pub(super) fn router(frontend: Arc<Frontend>) -> Router {
+    Router::new()
+        .route("/e/{key}", post(of_sdk::send))
+        .route("/fn/register", post(of_sdk::register))
+        .route("/dev", get(of_sdk::info))
+        .route("/invoke/{function}", post(rest::invoke))
+        .route("/v0/connect", get(connect::accept))
+        .route("/v0/connect/start", post(connect::start))
+        .route("/v0/connect/flush", post(connect::flush))
+        .route("/v0/gql", post(graphql::answer))
+        .route("/v0/runs/{run}/actions", get(of_sdk::steps))
+        .route("/v0/runs/{run}/batch", get(of_sdk::events))
+        .route("/v1/cancellations", get(rest::cancellations).post(rest::create_cancellation))
+        .route("/v1/cancellations/{id}", delete(rest::delete_cancellation))
+        .route("/v1/checkpoint", post(of_sdk::not_served))
+        .route("/v1/checkpoint/{run}/async", post(of_sdk::checkpoint))
+        .route("/v1/events", get(rest::events))
+        .route("/v1/events/{id}", get(rest::event))
+        .route("/v1/events/{id}/runs", get(rest::runs_of_event))
+        .route("/v1/realtime/publish", post(realtime::publish))
+        .route("/v1/realtime/token", post(realtime::token))
+        .route("/v1/runs/{run}", get(rest::run).delete(rest::cancel))
+        .route("/v1/runs/{run}/jobs", get(rest::jobs))
+        .route("/v1/runs/{run}/metadata", post(of_sdk::not_served))
+        .route("/v1/signals", post(of_sdk::signal))
+        .layer(DefaultBodyLimit::max(wire::RECEIVE_MAX))
+        .with_state(frontend)
+}
+
+/// Pages of other sites subscribe here. With access control, their token is all that counts.
+pub(super) fn subscribers(frontend: Arc<Frontend>) -> Router {
+    Router::new().route("/v1/realtime/connect", get(realtime::accept)).with_state(frontend)
+}

@@ -1,0 +1,145 @@
+//! What an SDK calls by itself: events, registration, checkpoints, signals, and the parts of a call that is too large.
+
+use axum::extract::Path;
+use axum::http::{HeaderMap, StatusCode};
+use engine::functions::json::quoted;
+use proto::steadfast::api::v1 as own;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use uuid::Uuid;
+
+use super::client::{Answer, Body, Client, Refusal, json, json_text, text};
+use crate::functions::Registration;
+use crate::wire;
+
+pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answer {
+    if body.0.len() > wire::RECEIVE_MAX {
+        return Err(Refusal {
+            status: StatusCode::PAYLOAD_TOO_LARGE,
+            message: format!("a request may have {} bytes", wire::RECEIVE_MAX),
+        });
+    }
+    let depth = text(&headers, "tracestate")
+        .split(',')
+        .find_map(|entry| entry.trim().strip_prefix("steadfast=")?.parse().ok());
+    let (events, id_seed) =
+        (body.text()?.to_owned(), text(&headers, "x-inngest-event-id-seed").to_owned());
+    let sent = client.call(|namespace| own::SendEventsRequest {
+        namespace,
+        json: events,
+        id_seed,
+        depth: depth.unwrap_or_default(),
+        function_id: String::new(),
+    });
+    json(&json!({ "ids": sent.await?.ids, "status": 200 }))
+}
+
+pub(super) async fn register(client: Client, body: Body) -> Answer {
+    let app =
+        Some(Registration::read(&body.0, client.signing_key.clone()).map_err(Refusal::invalid)?);
+    let registered = client.call(|namespace| own::RegisterAppRequest { namespace, app }).await?;
+    json(
+        &json!({ "ok": true, "status": 200, "modified": registered.has_changed, "sync_id": Uuid::new_v4().to_string() }),
+    )
+}
+
+/// SDKs in development find the server by this path.
+pub(super) async fn info(client: Client) -> Answer {
+    let apps = client
+        .call(|namespace| own::ListFunctionsRequest { namespace, includes_counts: false })
+        .await?
+        .apps;
+    let functions = apps.iter().flat_map(|app| {
+        serde_json::from_str::<Vec<Value>>(&app.functions_json).unwrap_or_default()
+    });
+    json(&json!({
+        "version": env!("CARGO_PKG_VERSION"),
+        "authed": client.frontend.access.is_on(),
+        "startOpts": { "autodiscover": false, "urls": Vec::from_iter(apps.iter().map(|app| &app.url)) },
+        "functions": Vec::from_iter(functions),
+        "handlers": [],
+    }))
+}
+
+pub(super) async fn checkpoint(
+    client: Client,
+    Path(function_run_id): Path<String>,
+    body: Body,
+) -> Answer {
+    #[derive(Deserialize)]
+    struct Checkpoint<'b> {
+        qi_id: String,
+        #[serde(borrow)]
+        steps: &'b RawValue,
+    }
+    let Checkpoint { qi_id: token, steps } = body.parse()?;
+    let steps_json = steps.get().to_owned();
+    match client
+        .call(|namespace| own::CheckpointFunctionRunRequest {
+            namespace,
+            function_run_id,
+            token,
+            steps_json,
+        })
+        .await
+    {
+        // Only this status makes the SDK stop.
+        Err(refusal) if refusal.status == StatusCode::NOT_FOUND => {
+            Err(Refusal { status: StatusCode::CONFLICT, ..refusal })
+        }
+        stored => stored.and_then(|_| json(&json!({ "data": null }))),
+    }
+}
+
+pub(super) async fn signal(client: Client, body: Body) -> Answer {
+    #[derive(Deserialize)]
+    struct Signal<'b> {
+        signal: String,
+        #[serde(borrow)]
+        data: Option<&'b RawValue>,
+    }
+    let Signal { signal, data } = body.parse()?;
+    let data_json = data.map(|data| data.get().to_owned()).unwrap_or_default();
+    match client
+        .call(|namespace| own::SignalFunctionRunRequest { namespace, signal, data_json })
+        .await?
+        .function_run_id
+    {
+        none if none.is_empty() => Err(Refusal {
+            status: StatusCode::NOT_FOUND,
+            message: "no run waits for this signal".to_owned(),
+        }),
+        run_id => json(&json!({ "data": { "run_id": run_id } })),
+    }
+}
+
+impl Client {
+    pub(super) async fn run(&self, function_run_id: String) -> Result<own::FunctionRun, Refusal> {
+        Ok(self
+            .call(|namespace| own::DescribeFunctionRunRequest { namespace, function_run_id })
+            .await?
+            .run
+            .unwrap_or_default())
+    }
+}
+
+pub(super) async fn steps(client: Client, Path(run): Path<String>) -> Answer {
+    let ended = client.run(run).await?.steps.into_iter().filter(|step| step.end_time.is_some());
+    Ok(json_text(format!(
+        "{{{}}}",
+        Vec::from_iter(ended.map(|step| format!("{}:{}", quoted(&step.id), step.result_json)))
+            .join(",")
+    )))
+}
+
+pub(super) async fn events(client: Client, Path(run): Path<String>) -> Answer {
+    Ok(json_text(client.run(run).await?.events_json))
+}
+
+pub(super) async fn not_served() -> Refusal {
+    Refusal {
+        status: StatusCode::NOT_IMPLEMENTED,
+        message: "this server has neither durable endpoints nor metadata of runs".to_owned(),
+    }
+}

@@ -1,0 +1,175 @@
+//! Publishes to channels, and serves their subscribers (docs/functions.md#realtime).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{RawQuery, Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use engine::functions::json::quoted;
+use futures_util::{SinkExt as _, StreamExt as _};
+use proto::steadfast::api::v1 as own;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use subtle::ConstantTimeEq as _;
+use tokio::time::{interval, timeout};
+use tokio_tungstenite::tungstenite::Message;
+use uuid::Uuid;
+
+use super::client::{Answer, Body, Client, Refusal, json, query, text};
+use super::rest::date;
+use crate::clock::wall_time;
+use crate::error::WireError;
+use crate::functions::realtime::Subscription;
+use crate::grpc::Frontend;
+use crate::http::web_socket::{self, Socket};
+
+/// How long a token opens a subscription.
+const TOKEN_TIME: Duration = Duration::from_secs(60);
+const TOPICS_MAX: usize = 100;
+const MESSAGE_MAX: usize = 1 << 20;
+const PING_EVERY: Duration = Duration::from_secs(20);
+
+/// What a subscriber may read.
+#[derive(Serialize, Deserialize)]
+struct Token {
+    namespace: String,
+    topics: Vec<Topic>,
+    /// In nanoseconds since the epoch.
+    expires: i64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Topic {
+    channel: String,
+    name: String,
+}
+
+/// Empty without access control: then everybody can get a token.
+fn signature(frontend: &Frontend, content: &str) -> String {
+    frontend
+        .access
+        .callback_tokens()
+        .map(|tokens| tokens.of_subscription(content))
+        .unwrap_or_default()
+}
+
+pub(super) async fn token(client: Client, body: Body) -> Answer {
+    let topics: Vec<Topic> = body.parse()?;
+    if !(1..=TOPICS_MAX).contains(&topics.len()) {
+        return Err(Refusal::invalid(format!("a token needs from 1 to {TOPICS_MAX} topics")));
+    }
+    // Who may read the namespace may read its channels.
+    client.call(|namespace| own::ListEventRulesRequest { namespace }).await?;
+    let namespace = client
+        .frontend
+        .namespaces
+        .by_name(&client.namespace)
+        .map(|entry| entry.namespace.id)
+        .unwrap_or_default();
+    let token = Token {
+        namespace: namespace.to_string(),
+        topics,
+        expires: wall_time().after(TOKEN_TIME).0,
+    };
+    let content = URL_SAFE_NO_PAD.encode(serde_json::to_vec(&token).map_err(WireError::internal)?);
+    json(&json!({ "jwt": format!("{content}.{}", signature(&client.frontend, &content)) }))
+}
+
+fn read_token(frontend: &Frontend, text: &str) -> Option<Token> {
+    let (content, _) = text.split_once('.').filter(|(content, given)| {
+        signature(frontend, content).as_bytes().ct_eq(given.as_bytes()).into()
+    })?;
+    let token: Token = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(content).ok()?).ok()?;
+    (wall_time().0 < token.expires && token.topics.len() <= TOPICS_MAX).then_some(token)
+}
+
+pub(super) async fn accept(State(frontend): State<Arc<Frontend>>, request: Request) -> Answer {
+    let token = query(request.uri().query())
+        .get("token")
+        .and_then(|given| read_token(&frontend, given.first()?));
+    let token = token.ok_or_else(|| Refusal {
+        status: StatusCode::UNAUTHORIZED,
+        message: "the token is not valid, or has expired".to_owned(),
+    })?;
+    // Before the answer, because the subscriber may publish as soon as it has that.
+    let namespace = token.namespace.parse().unwrap_or_default();
+    let subscription = frontend.node.functions.realtime.subscribe(
+        token.topics.into_iter().map(|topic| (namespace, topic.channel, topic.name)).collect(),
+    );
+    Ok(web_socket::accept(request, 4 << 10, move |socket, connection| async move {
+        let _call = connection.call();
+        deliver(&frontend, subscription, socket).await;
+    }))
+}
+
+async fn deliver(
+    frontend: &Frontend,
+    mut subscription: Subscription,
+    mut socket: Socket,
+) -> Option<()> {
+    let (mut stopping, mut pings) = (frontend.stopping.clone(), interval(PING_EVERY));
+    loop {
+        let message = tokio::select! {
+            biased;
+            () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => Message::Close(None),
+            text = subscription.next() => text.map_or(Message::Close(None), |text| Message::text(&*text)),
+            _ = pings.tick() => Message::Ping(Default::default()),
+            received = socket.next() => {
+                received?.ok()?;
+                continue;
+            }
+        };
+        let is_last = message.is_close();
+        timeout(PING_EVERY, socket.send(message)).await.ok()?.ok().filter(|()| !is_last)?;
+    }
+}
+
+pub(super) async fn publish(
+    client: Client,
+    RawQuery(asked): RawQuery,
+    headers: HeaderMap,
+    Body(body): Body,
+) -> Answer {
+    let mut asked = query(asked.as_deref());
+    let mut take = |name| asked.remove(name).unwrap_or_default();
+    let (channel, topics, run_id) =
+        (take("channel").pop().unwrap_or_default(), take("topic"), take("run_id").pop());
+    let publish = async |kind: &str, data: &str, stream_id: Option<&str>| {
+        let mut message = format!(
+            r#"{{"kind":"{kind}","data":{data},"created_at":{}"#,
+            json!(date(Some(&wall_time().to_proto())))
+        );
+        message.extend([("run_id", run_id.as_deref()), ("stream_id", stream_id)].map(
+            |(name, value)| {
+                value.map(|value| format!(r#","{name}":{}"#, quoted(value))).unwrap_or_default()
+            },
+        ));
+        let (channel, topics, messages) = (channel.clone(), topics.clone(), vec![message + "}"]);
+        client
+            .call(|namespace| own::PublishRealtimeRequest { namespace, channel, topics, messages })
+            .await
+            .map(drop)
+    };
+    if body.len() > MESSAGE_MAX {
+        let message = format!("a message may have {MESSAGE_MAX} bytes");
+        return Err(Refusal { status: StatusCode::PAYLOAD_TOO_LARGE, message });
+    }
+    let data = String::from_utf8_lossy(&body);
+    if text(&headers, "content-type") == "text/stream" {
+        // The connection has read the whole stream, so it is one chunk.
+        let id = Uuid::new_v4().to_string();
+        for (kind, data) in [("datastream-start", &*id), ("chunk", &data), ("datastream-end", &id)]
+        {
+            publish(kind, &quoted(data), Some(&id)).await?;
+        }
+    } else if serde_json::from_str::<IgnoredAny>(&data).is_ok() {
+        publish("data", &data, None).await?;
+    } else {
+        // The SDK sends a text without quotes.
+        publish("data", &quoted(&data), None).await?;
+    }
+    json(&json!({ "ok": true }))
+}

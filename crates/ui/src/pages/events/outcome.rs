@@ -1,0 +1,63 @@
+//! What an event has done, in words.
+
+use maud::{Markup, html};
+use proto::steadfast::api::v1::event_outcome::Kind;
+use proto::steadfast::api::v1::{Condition, Event, EventOutcome};
+
+use crate::component::condition::of_status;
+use crate::component::{Look, coloured_icon, look, name, workflow_address};
+use crate::view::View;
+
+/// A row of a list has room for so many.
+const IN_A_ROW: usize = 3;
+
+pub(super) fn all(view: &View, event: &Event) -> Markup {
+    html! {
+        ul.tree { @for outcome in &event.outcomes { li { (shown(view, outcome)) } } }
+        (rest(event, event.outcomes.len()))
+    }
+}
+
+pub(super) fn first(view: &View, event: &Event) -> Markup {
+    html! {
+        @for outcome in event.outcomes.iter().take(IN_A_ROW) { div { (shown(view, outcome)) } }
+        (rest(event, IN_A_ROW))
+    }
+}
+
+fn rest(event: &Event, shown: usize) -> Markup {
+    html! {
+        @if event.is_pending {
+            span.soft { "The server still looks for receivers." }
+        } @else if event.outcomes.is_empty() {
+            span.soft { "Nothing listens to it." }
+        } @else if event.has_more_outcomes || event.outcomes.len() > shown {
+            span.soft { "and more" }
+        }
+    }
+}
+
+fn shown(view: &View, outcome: &EventOutcome) -> Markup {
+    let said = |condition, word| Look { word, ..look(condition) };
+    let look = match outcome.kind() {
+        Kind::Unspecified | Kind::Started => look(of_status(outcome.run_status().as_str_name())),
+        Kind::Resumed => said(Condition::ContinuedAsNew, "Resumed"),
+        Kind::Canceled => said(Condition::Canceled, "Canceled by it"),
+        Kind::Held => said(Condition::Waiting, "Held back"),
+        Kind::Skipped => said(Condition::Canceled, "Skipped"),
+        Kind::Failed => said(Condition::Failed, "Not delivered"),
+        Kind::SentToWorkflow => said(Condition::ContinuedAsNew, "Sent to a workflow"),
+    };
+    let EventOutcome { function_id, run_id, rule, workflow_id, detail, .. } = outcome;
+    let (address, receiver) = match (run_id.is_empty(), rule.is_empty()) {
+        (_, false) if outcome.kind() == Kind::Failed => (view.link(["event-rules"]), rule),
+        (_, false) => (workflow_address(view, workflow_id, ""), workflow_id),
+        (false, true) => (view.link(["function-runs", run_id]), function_id),
+        (true, true) => (view.link(["functions", function_id]), function_id),
+    };
+    html! {
+        (coloured_icon(look.icon, look.class)) " "
+        @if !receiver.is_empty() { a href=(address) { (name::shown(receiver, 100)) } " " }
+        span.soft { (look.word) @if !detail.is_empty() { ": " (name::cut(detail, 300)) } }
+    }
+}

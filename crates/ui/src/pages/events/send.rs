@@ -1,0 +1,63 @@
+//! The form that sends an event: to all that listen, or to one function.
+
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::html;
+use proto::steadfast::api::v1::SendEventsRequest;
+use serde_json::json;
+use serde_json::value::RawValue;
+
+use super::event;
+use crate::api::Failure;
+use crate::component::form::{Typed, buttons, once, request_id};
+use crate::component::name;
+use crate::frame::{Page, Place};
+use crate::values::Values;
+use crate::view::View;
+
+pub(super) async fn form(view: View, values: Values) -> Result<Response, Failure> {
+    let mut typed = Typed::from(values);
+    if typed.has("like") {
+        let like = event::read(&view, typed.get("like").to_owned()).await?;
+        typed.preset("data", event::data(&like).unwrap_or_default());
+        typed.preset("name", like.name);
+    }
+    if typed.has("function") {
+        typed.preset("name", "inngest/function.invoked");
+    }
+    typed.preset("data", "{}");
+    Ok(show(&view, &typed).await)
+}
+
+async fn show(view: &View, typed: &Typed) -> Response {
+    let (events, function) = (view.link(["events"]), typed.get("function"));
+    let main = html! {
+        h1 { @if function.is_empty() { "Send an event" } @else { "Run " (name::shown(function, 200)) } }
+        form.box.flow method="post" action={ (events) "/send" } {
+            (typed.problem())
+            (once(typed))
+            (typed.hidden(&["function"]))
+            (typed.text("name", "Name", if function.is_empty() { "Such as shop/order.paid." } else { "Only this function gets the event." }))
+            (typed.area("data", "Data", 8, "A JSON object."))
+            (buttons("", "Send", &events))
+        }
+    };
+    Page::new(Place::Events, "Send an event", main).show(view).await
+}
+
+pub(super) async fn send(view: View, mut typed: Typed) -> Response {
+    let (name, id) = (json!(typed.required("name")), json!(request_id(&typed)));
+    // The text goes on as it is, so that large numbers keep their digits.
+    let data =
+        typed.read("data", "This must be JSON.", |text| RawValue::from_string(text.into()).ok());
+    let data = data.as_ref().map_or("{}", |data| data.get());
+    let request = SendEventsRequest {
+        namespace: view.namespace.clone(),
+        json: format!(r#"{{"name":{name},"id":{id},"data":{data}}}"#),
+        function_id: typed.get("function").to_owned(),
+        ..SendEventsRequest::default()
+    };
+    match typed.send(&view, request, Typed::refused).await.and_then(|mut sent| sent.ids.pop()) {
+        Some(id) => Redirect::to(&view.link(["events", &id])).into_response(),
+        None => show(&view, &typed).await,
+    }
+}

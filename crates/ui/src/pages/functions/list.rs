@@ -1,0 +1,96 @@
+//! All functions of a namespace, with what their flow control holds back, and their apps.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use proto::steadfast::api::v1::{
+    App, Function, HeldBack, ListFunctionsRequest, ListFunctionsResponse,
+};
+
+use crate::api::Failure;
+use crate::component::count::ago;
+use crate::component::{name, none};
+use crate::frame::{Page, Place};
+use crate::values::Values;
+use crate::view::View;
+use crate::words::{counted, number, time};
+
+pub(super) async fn read(view: &View) -> Result<ListFunctionsResponse, Failure> {
+    view.call(ListFunctionsRequest { namespace: view.namespace.clone(), includes_counts: true })
+        .await
+}
+
+pub(super) async fn page(view: View) -> Result<Response, Failure> {
+    let ListFunctionsResponse { apps, functions } = read(&view).await?;
+    let main = html! {
+        div.row { h1 { "Functions" } div.row.end { a.btn href=(view.link(["apps", "sync"])) { "Add an app…" } } }
+        div.flow id="functions" data-live {
+            @if apps.is_empty() {
+                (none("No functions yet", "An app that uses an SDK of Inngest registers its functions here."))
+            } @else {
+                table.cards {
+                    thead { tr {
+                        th { "Function" } th { "Trigger" } th.r { "Open" } th.r { "Failed" } th.r { "Completed" }
+                        th { "Flow control" } th { "Held back now" }
+                    } }
+                    tbody { @for function in &functions { (row(&view, function)) } }
+                }
+                h2 { "Apps" }
+                table.cards {
+                    thead { tr { th { "App" } th { "Address" } th { "SDK" } th { "Calls" } th { "Changed" } th { span.sr { "Actions" } } } }
+                    tbody { @for app in &apps { (app_row(&view, app)) } }
+                }
+            }
+        }
+    };
+    Ok(Page::new(Place::Functions, "Functions", main).show(&view).await)
+}
+
+fn row(view: &View, function: &Function) -> Markup {
+    html! {
+        tr {
+            td.all { a href=(view.link(["functions", &function.id])) { b { (name::shown(&function.id, 100)) } } }
+            td.all { (lines(&function.triggers)) }
+            td.r data-l="open" { (number(function.running_count)) }
+            td.r data-l="failed" { @if function.failed_count > 0 { b.c.is-bad { (number(function.failed_count)) } } @else { "0" } }
+            td.r data-l="completed" { (number(function.completed_count)) }
+            td.all { (lines(&function.flow_control)) }
+            td.all { (lines(&held_back(function))) }
+        }
+    }
+}
+
+fn lines(lines: &[String]) -> Markup {
+    html! { @for line in lines { div { (name::cut(line, 120)) } } }
+}
+
+pub(super) fn held_back(function: &Function) -> Vec<String> {
+    let HeldBack { waiting, debounced, batched } = function.held_back.unwrap_or_default();
+    let all = [
+        (waiting, "call", "in line"),
+        (debounced, "event", "debounced"),
+        (batched, "event", "collected"),
+    ];
+    let some = all.into_iter().filter(|(count, ..)| *count > 0);
+    some.map(|(count, thing, state)| format!("{} {state}", counted(count, thing))).collect()
+}
+
+fn app_row(view: &View, app: &App) -> Markup {
+    let address =
+        |verb, field, value| Values::of([(field, value)]).after(&view.link(["apps", verb]));
+    html! {
+        tr {
+            td.all { b { (name::shown(&app.name, 100)) } " " span.soft { (name::cut(&app.version, 40)) } }
+            td.all { @if app.url.is_empty() { "Its workers connect to the server" } @else { code { (name::cut(&app.url, 120)) } } }
+            td { (name::cut(&app.sdk, 40)) }
+            td {
+                @if !app.signing_key.is_empty() { "signed with " (name::shown(&app.signing_key, 60)) }
+                @else if !app.url.is_empty() { "not signed" }
+            }
+            td.nw { @if let Some(time) = time(app.update_time.as_ref()) { (ago(view, time)) } }
+            td.r.nw {
+                @if !app.url.is_empty() { a.btn.bare href=(address("sync", "url", &*app.url)) { "Sync…" } }
+                a.btn.bare href=(address("remove", "name", &*app.name)) { "Remove…" }
+            }
+        }
+    }
+}

@@ -1,0 +1,37 @@
+//! Apps, their functions, and the runs of these (docs/functions.md).
+
+mod apps;
+mod change;
+mod function;
+mod list;
+mod run;
+
+use crate::account::{READ, WRITE};
+use crate::routes::Routes;
+
+pub(crate) fn routes() -> Routes {
+    Routes::new()
+        .page("/namespaces/{namespace}/functions", READ, list::page)
+        .page("/namespaces/{namespace}/functions/{id}", READ, function::page)
+        .form(
+            "/namespaces/{namespace}/functions/{id}/cancel",
+            WRITE,
+            change::confirm_cancel_all,
+            change::cancel_all,
+        )
+        .page("/namespaces/{namespace}/function-runs/{id}", READ, run::page)
+        .form(
+            "/namespaces/{namespace}/function-runs/{id}/cancel",
+            WRITE,
+            change::confirm_cancel,
+            change::cancel,
+        )
+        .form(
+            "/namespaces/{namespace}/function-runs/{id}/rerun",
+            WRITE,
+            change::confirm_rerun,
+            change::rerun,
+        )
+        .form("/namespaces/{namespace}/apps/sync", WRITE, apps::form, apps::sync)
+        .form("/namespaces/{namespace}/apps/remove", WRITE, apps::confirm, apps::remove)
+}

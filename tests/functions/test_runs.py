@@ -1,0 +1,156 @@
+"""What only a real server and a real app can show. The stories of the engine have the rules."""
+
+import itertools
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+from client import eventually
+from shop import PATIENCE, counts_survive
+
+
+@pytest.fixture
+def site():
+    """A web server. Its `answers` are those to the next calls: a status, a type and a body."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self):
+            server.asked.append((self.headers, self.rfile.read(int(self.headers["content-length"]))))
+            status, kind, body = server.answers.pop(0)
+            self.send_response(status)
+            for header in [("content-type", kind), ("x-answered", "yes"), ("content-length", len(body))]:
+                self.send_header(*header)
+            self.end_headers()
+            self.wfile.write(body)
+
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server.asked, server.url = [], f"http://127.0.0.1:{server.server_port}/"
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    yield server
+    server.shutdown()
+
+
+def registration(url, **function):
+    steps = {"step": {"id": "step", "runtime": {"type": "http", "url": url}}}
+    return {"appName": "other", "url": url, "sdk": "js:v4", "functions": [{"id": "other-f", "triggers": [{"event": "f"}], "steps": steps, **function}]}
+
+
+@pytest.mark.parametrize("sdk, connects", [("inngest", False), ("inngest3", False), ("inngest", True)])
+def test_no_step_is_lost_when_the_server_and_the_app_are_killed(shop, sdk, connects):
+    app = shop.open(sdk, connects)
+
+    def restart_app():
+        app.kill()
+        app.start()
+
+    counts_survive(shop, app, shop.restart, restart_app, shop.restart)
+
+
+def test_an_event_finds_its_wait_after_a_restart_and_before_the_wait_has_begun(shop):
+    app = shop.open()
+    early = shop.send("wait", order=1)
+    shop.why(early, "WAITS_FOR_EVENT")
+    app.kill()
+    late = shop.send("wait", order=2)
+    assert "shop" in shop.why(late, "APP_UNREACHABLE")
+    eventually(lambda: "REASON_APP_UNREACHABLE" in [problem["reason"] for problem in shop.api("problems").get("problems", [])], PATIENCE)
+    shop.send_all([{"name": "paid", "data": {"order": order}} for order in (1, 2)])
+    shop.restart()
+    app.start()
+    assert [shop.result(early), shop.result(late)] == [{"order": 1}, {"order": 2}]
+    eventually(lambda: not shop.api("problems").get("problems"), PATIENCE)
+
+
+def test_a_limit_holds_for_each_key_and_explains_itself(shop):
+    app = shop.open()
+    slow = shop.send_all([{"name": "limited", "data": {"tenant": "slow", "ms": 600_000}}] * 2)
+    eventually(lambda: app.logged("enter") == ["slow"] * 2, PATIENCE)
+    assert "slow" in shop.why(shop.send("limited", tenant="slow", ms=0), "CONCURRENCY_LIMIT")
+    assert "Nothing is wrong" in shop.steadfast("why", "--function-run", shop.run_of(slow[0])["run_id"])
+    for event in shop.send_all([{"name": "limited", "data": {"tenant": "fast", "ms": 50}}] * 10):
+        shop.result(event)
+    changes = [{"enter": 1, "leave": -1}[what] for what, tenant in app.lines() if tenant == "fast"]
+    assert max(itertools.accumulate(changes)) == 2
+
+
+def test_runs_are_canceled_by_an_event_by_their_id_and_in_bulk(shop):
+    shop.open()
+    events = [shop.send("reminder", order=order) for order in range(4)]
+    for event in events:
+        shop.why(event, "SLEEPS")
+    shop.send("paid", order=0)
+    assert shop.request("DELETE", f"/v1/runs/{shop.run_of(events[1])['run_id']}").status == 200
+    bulk = {"app_id": "shop", "function_id": "reminder", "if": "event.data.order == 2"}
+    assert shop.request("POST", "/v1/cancellations", bulk).status == 200
+    for event in events[:3]:
+        shop.run_of(event, "Cancelled")
+    shop.why(events[3], "SLEEPS")
+
+
+def test_a_signal_resumes_its_run(shop):
+    shop.open()
+    event = shop.send("signal", signal="approve-7")
+    shop.why(event, "WAITS_FOR_SIGNAL")
+    eventually(lambda: shop.request("POST", "/v1/signals", {"signal": "approve-7", "data": {"by": "ann"}}).status == 200)
+    assert shop.result(event) == {"signal": "approve-7", "data": {"by": "ann"}}
+
+
+def test_the_server_fetches_for_a_step(shop, site):
+    shop.open()
+    site.answers = [(201, "text/plain", b"pong")]
+    assert shop.result(shop.send("fetch", url=site.url)) == [201, "yes", "pong"]
+    assert [(headers["x-asked"], headers["user-agent"], body) for headers, body in site.asked] == [("yes", "steadfast", b"ping")]
+
+
+def test_a_loop_of_events_ends(shop):
+    shop.open()
+    shop.send("loop")
+
+    def refusals():
+        events = shop.api("events", name="loop")["events"]
+        return [outcome["detail"] for event in events for outcome in event.get("outcomes", []) if outcome["kind"] == "KIND_FAILED"] or None
+
+    assert "loop" in eventually(refusals, PATIENCE)[0]
+
+
+def test_the_page_of_a_proxy_is_no_result(shop, site):
+    site.answers = [(200, "text/html", b"<h1>Sign in</h1>"), (502, "text/html", b"<h1>Bad gateway</h1>")] * 5
+    assert shop.request("POST", "/fn/register", registration(site.url)).status == 200
+    event = shop.send("f")
+    eventually(lambda: len(site.asked) >= 2, PATIENCE)
+    assert shop.run_of(event)["status"] == "Running"
+
+
+def test_an_app_with_an_invalid_expression_is_refused_and_changes_nothing(shop):
+    reply = shop.request("POST", "/fn/register", registration("http://127.0.0.1:1/", concurrency=[{"limit": 1, "key": "event.data.a +* 1"}]))
+    assert reply.status == 400 and "other-f" in reply.text and "column" in reply.text, reply.text
+    assert shop.api("functions") == {}
+
+
+def test_wrong_keys_do_nothing(guarded):
+    wrong = {"INNGEST_EVENT_KEY": "wrong", "INNGEST_SIGNING_KEY": "signkey-prod-" + "ab" * 32}
+    assert guarded.start(keys=wrong).register().status != 200
+    assert guarded.request("POST", "/e/wrong", {"name": "double"}, headers={}).status == 401
+    as_event_key = {"authorization": f"Bearer {guarded.keys['INNGEST_EVENT_KEY']}"}
+    for method, path in [("GET", "/v1/events"), ("POST", "/fn/register"), ("GET", "/api/v1/namespaces/default/workflows")]:
+        for headers in ({}, as_event_key):
+            assert guarded.request(method, path, headers=headers).status in (401, 403), (path, headers)
+    assert guarded.api("functions") == {} and guarded.api("events") == {}
+
+
+def test_a_rule_starts_a_workflow_and_signals_it(shop):
+    rule = {"event": "order/*", "workflowId": "'order-' + string(event.data.order)", "workflowType": "Order", "taskQueue": "q", "signal": "news"}
+    shop.api("event-rules/orders", {"rule": rule})
+    shop.send_all([{"name": name, "data": {"order": 7}} for name in ("order/placed", "other", "order/paid")])
+
+    def signals():
+        events = shop.api("workflows/order-7/history")["history"]["events"]
+        return [event for event in events if event["eventType"] == "EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED"]
+
+    eventually(lambda: len(signals()) == 2)
+
+
+def test_readers_see_no_credentials_in_the_address_of_an_app(shop):
+    assert shop.request("POST", "/fn/register", registration("http://ann:secret@127.0.0.1:1/api?token=secret")).status == 200
+    assert shop.api("functions")["apps"][0]["url"] == "http://127.0.0.1:1/api"
+    assert "secret" not in str(shop.api("functions")) + shop.request("GET", "/dev").text
