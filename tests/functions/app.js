@@ -99,7 +99,7 @@ if (sdk === 'inngest') {
 if (port === 'connect') {
   globalThis.WebSocket ??= WebSocket;
   const { connect } = await import(`${sdk}/connect`);
-  await connect({ apps: [{ client: inngest, functions }], instanceId: `worker-${process.pid}`, isolateExecution: false });
+  await connect({ apps: [{ client: inngest, functions }], instanceId: `worker-${process.pid}`, isolateExecution: false, maxWorkerConcurrency: 5 });
   log('ready');
 } else {
   const { serve } = await import(`${sdk}/node`);

@@ -191,7 +191,7 @@ impl Transaction<'_> {
                 self.workflow_answered(entry, answer);
             } else if let Some(run) = self.get::<Run>(&Table::Runs.row(&entry.to))?
                 && run.start_message != seq
-                && run.applied == 0
+                && !run.is_closed
             {
                 // It has overtaken the start of its run.
                 return Ok(false);

@@ -183,6 +183,10 @@ pub(super) fn answered(
     }
     if let Outcome::Unreachable(why) = outcome {
         // The app has not got the call, so this was no attempt. The server paces its tries.
+        if step.state.stored.started == running.began.0 {
+            // Its claim has recorded a start that did not happen.
+            step.change(ChangeKind::Started(0));
+        }
         if call.unreachable_since == 0 {
             step.change(ChangeKind::Call(Call {
                 unreachable_since: step.time().0,

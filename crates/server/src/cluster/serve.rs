@@ -71,7 +71,11 @@ async fn answer(frontend: &Arc<Frontend>, peers: &Peers, duty: &Duty, request: R
         Kind::QuotaUsage => request.answer(async |usage| node.quotas.answer(from, usage)).await,
         Kind::DescribeNode => request.answer(|DescribeNode {}| frontend.describe_node()).await,
         Kind::ConnectCall => {
-            request.answer(async |call| node.functions.workers.call_here(&call).await).await
+            request
+                .answer(async |call| {
+                    node.functions.workers.call_here(&call, std::future::ready(true)).await
+                })
+                .await
         }
         Kind::IsOpen => request.answer(|asked| frontend.answer_is_open(asked)).await,
         Kind::Statistics => request.answer(async |asked| node.statistics.answer(&asked)).await,

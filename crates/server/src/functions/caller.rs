@@ -124,7 +124,14 @@ impl Caller {
         };
         let invocation = Invocation { run_id: &key.id, offer, token, call };
         if function.url.is_empty() {
-            return functions.workers.call(self.peers.as_deref(), key.namespace, invocation).await;
+            // A run that was canceled in the meantime refuses the same claim.
+            let is_wanted = async {
+                self.step(key, Input::Claim(offer.step_id.clone(), token)).await.is_some()
+            };
+            return functions
+                .workers
+                .call(self.peers.as_deref(), key.namespace, invocation, is_wanted)
+                .await;
         }
         let signing_key = match registered.app.signing_key.as_str() {
             "" => None,

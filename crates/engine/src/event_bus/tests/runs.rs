@@ -85,6 +85,21 @@ fn a_call_that_does_not_reach_the_app_is_no_attempt() {
 }
 
 #[test]
+fn a_call_that_does_not_reach_the_app_is_no_start() {
+    story(
+        &json!({"id": "f", "timeouts": {"start": "5s"}, "program": [{"id": "a", "takes": 10}]}),
+        |world| {
+            world.send("f", 1, "");
+            world.until(6);
+            let call = world.calls.remove(0);
+            let answer = Box::new(Outcome::Unreachable("refused".to_owned()).into());
+            world.give(&call.run_id, Input::Answered(call.token, answer)).unwrap();
+            assert_eq!(world.statuses("f"), [Canceled]);
+        },
+    );
+}
+
+#[test]
 fn a_last_call_that_began_before_the_timeout_completes_its_run() {
     let program = json!([{"id": "a", "takes": 10}]);
     story(&json!({"id": "f", "timeouts": {"finish": "5s"}, "program": program}), |world| {

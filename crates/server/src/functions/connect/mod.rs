@@ -120,19 +120,22 @@ impl Workers {
         Ready { workers: self, id }
     }
 
-    /// A worker has acknowledged a call, extended its lease, or replied. It may have used another connection.
-    pub(crate) fn heard(&self, namespace: Uuid, request_id: String, reply: Option<Reply>) {
-        if let Some(call) = lock(&self.known).calls.get(&(namespace, request_id)) {
-            // The call may have ended just now.
-            let _ = call.send(reply);
-        }
+    /// A worker has acknowledged a call, extended its lease, or replied. It may have used another connection. Returns whether this node has the
+    /// call.
+    pub(crate) fn heard(&self, namespace: Uuid, request_id: String, reply: Option<Reply>) -> bool {
+        lock(&self.known)
+            .calls
+            .get(&(namespace, request_id))
+            .is_some_and(|call| call.send(reply).is_ok())
     }
 
+    /// `is_wanted` is asked if the call has had to wait for a worker here.
     pub(super) async fn call(
         &self,
         peers: Option<&Peers>,
         namespace: Uuid,
         invocation: Invocation<'_>,
+        is_wanted: impl Future<Output = bool>,
     ) -> Answer {
         let Invocation { run_id, offer, token, call } = &invocation;
         let request = Request {
@@ -153,7 +156,7 @@ impl Workers {
         };
         let forwarded =
             ForwardedCall { namespace: Bytes::copy_from_slice(namespace.as_bytes()), request };
-        let mut called = self.call_here(&forwarded).await;
+        let mut called = self.call_here(&forwarded, is_wanted).await;
         let mut others = peers.map(Peers::others).unwrap_or_default();
         // Each node with workers should get its share.
         others.sort_by_key(|peer| peer.id.as_u128() ^ token.as_u128());
@@ -177,11 +180,25 @@ impl Workers {
         }
     }
 
-    pub(crate) async fn call_here(&self, call: &ForwardedCall) -> Called {
+    pub(crate) async fn call_here(
+        &self,
+        call: &ForwardedCall,
+        is_wanted: impl Future<Output = bool>,
+    ) -> Called {
         let mut called = Called::default();
-        let Some(mut assigned) = self.assign(id_of(&call.namespace), &call.request).await else {
+        let Some((mut assigned, has_waited)) =
+            self.assign(id_of(&call.namespace), &call.request).await
+        else {
             return called;
         };
+        if has_waited && !is_wanted.await {
+            // No other node should try.
+            return Called { was_taken: true, reply: None };
+        }
+        if let Some(worker) = lock(&self.known).workers.get(&assigned.worker) {
+            // If the socket has closed just now, the lease ends.
+            let _ = worker.frames.send(Frame::of(wire::Kind::Request, &call.request));
+        }
         // A worker that shuts down ignores a call without a word.
         while called.reply.is_none()
             && let Ok(Some(reply)) = timeout(LEASE, assigned.news.recv()).await
@@ -191,8 +208,10 @@ impl Workers {
         called
     }
 
-    /// Sends a request to the worker with the most room, as soon as one has any. `None` if the app has no worker.
-    async fn assign(&self, namespace: Uuid, request: &Request) -> Option<Assigned<'_>> {
+    /// Assigns a request to the worker with the most room, as soon as one has any, and says whether that took a wait. `None` if the app has no
+    /// worker.
+    async fn assign(&self, namespace: Uuid, request: &Request) -> Option<(Assigned<'_>, bool)> {
+        let mut has_waited = false;
         loop {
             let mut changed = pin!(self.changed.notified());
             changed.as_mut().enable();
@@ -207,12 +226,11 @@ impl Workers {
                     let (call, (sender, news)) =
                         ((namespace, request.request_id.clone()), mpsc::unbounded_channel());
                     known.calls.insert(call.clone(), sender);
-                    // If the socket has closed just now, the lease ends.
-                    let _ = worker.frames.send(Frame::of(wire::Kind::Request, request));
-                    return Some(Assigned { workers: self, worker: *id, call, news });
+                    return Some((Assigned { workers: self, worker: *id, call, news }, has_waited));
                 }
             }
             changed.await;
+            has_waited = true;
         }
     }
 }

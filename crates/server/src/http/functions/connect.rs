@@ -210,7 +210,9 @@ async fn exchange(
             Ok(Kind::WorkerReady) => ready = ready.or_else(|| Some(become_ready())),
             Ok(Kind::WorkerPause) => ready = None,
             Ok(Kind::WorkerHeartbeat) => send(socket, Frame::of(Kind::Heartbeat, &())).await?,
-            Ok(Kind::RequestAck) => functions.workers.heard(namespace.id, id().request_id, None),
+            Ok(Kind::RequestAck) => {
+                functions.workers.heard(namespace.id, id().request_id, None);
+            }
             Ok(Kind::ExtendLease) => {
                 let request_id = id().request_id;
                 functions.workers.heard(namespace.id, request_id.clone(), None);
@@ -227,11 +229,15 @@ async fn exchange(
                 .await?;
             }
             Ok(Kind::Reply) => {
-                functions.workers.heard(
-                    namespace.id,
-                    id().request_id,
-                    Some(wire::Reply::decode(frame.payload.clone()).ok()?),
-                );
+                let reply = Some(wire::Reply::decode(frame.payload.clone()).ok()?);
+                // The worker may have got the call on an earlier connection, to another node.
+                if !functions.workers.heard(namespace.id, id().request_id, reply) {
+                    let reply = frame.payload.clone();
+                    client
+                        .call(|namespace| own::RespondConnectCallRequest { namespace, reply })
+                        .await
+                        .ok()?;
+                }
                 send(socket, Frame::of(Kind::ReplyAck, &id())).await?;
             }
             _ => {}
