@@ -295,7 +295,8 @@ impl Server {
                 access: frontend.access.clone(),
                 peers: node.peers.clone(),
             };
-            background.push(tokio::spawn(caller.run(offers)));
+            background
+                .push(node.vital.spawn_finite("the task that calls apps", caller.run(offers)));
         }
         for url in options.app_urls {
             let frontend = frontend.clone();
