@@ -16,7 +16,7 @@ pub use crate::formats::slots::{Holder, SlotGrant, SlotRequest};
 use crate::functions::{Catalog, LimitRule};
 use crate::ids::EventId;
 use crate::machine::{Effect, ExecutionState, Priority, job_queue};
-use crate::matching::{PRIORITY_DEFAULT, PRIORITY_MAX};
+use crate::matching::clamp_priority;
 use crate::time::Timestamp;
 use crate::workflow::state::FirstTask;
 use crate::{activity, workflow};
@@ -59,8 +59,8 @@ impl<'s> Limited<'s> {
                     && start.attributes.cron_schedule.is_empty();
                 let has_task =
                     core.workflow_task.as_ref().is_some_and(|task| task.started.is_some());
-                // An update gives a run a task before its time.
                 let is_with_worker = has_task || core.previous_started_event_id > 0;
+                // An update gives a run a task before its time.
                 let is_due = core.first_task == FirstTask::Scheduled
                     || continues
                     || core.workflow_task.is_some();
@@ -190,9 +190,7 @@ fn parsed(payload: &Payload) -> Value {
 
 /// By Temporal's priority, and then by age.
 fn rank(priority: &Priority, ready: Timestamp) -> i64 {
-    let key =
-        if priority.key == 0 { PRIORITY_DEFAULT } else { priority.key.clamp(1, PRIORITY_MAX) };
-    (i64::from(key) << 56) + ready.0 / 1000
+    (i64::from(clamp_priority(priority.key)) << 56) + ready.0 / 1000
 }
 
 /// What a shard knows about the slots of one run. It is in memory only, and outlasts the run's time in the cache.
@@ -212,7 +210,7 @@ impl Slots {
         self.0.is_empty()
     }
 
-    /// Notes which slots a run may hold that was loaded or opened.
+    /// Notes which slots a run may hold. The shard calls this when it loads or opens the run.
     pub fn note(&mut self, run: Limited<'_>, catalog: &Catalog) {
         for (slot, task) in run.tasks() {
             if catalog.limits_for(task.subject, task.task_queue, task.kind).next().is_some() {
@@ -221,7 +219,7 @@ impl Slots {
         }
     }
 
-    /// Takes the offers that need slots out of the effects of a step. Returns the requests for the bus, to send when the step is durable.
+    /// Replaces each offer that needs slots by a withdrawal. Returns the requests for the bus, to send when the step is durable.
     pub fn follow(
         &mut self,
         run: Limited<'_>,

@@ -602,7 +602,7 @@ impl<T, W: Clone + Ord> Matcher<T, W> {
     }
 }
 
-fn clamp_priority(key: i32) -> i32 {
+pub(crate) fn clamp_priority(key: i32) -> i32 {
     if key == 0 { PRIORITY_DEFAULT } else { key.clamp(1, PRIORITY_MAX) }
 }
 
