@@ -16,13 +16,20 @@ await once(app, 'listening');
 const registered = await fetch(`http://127.0.0.1:${app.address().port}/api/inngest`, { method: 'PUT' });
 assert.ok(registered.ok, `the app cannot register at ${baseUrl}: ${await registered.text()}`);
 
-async function resultOf(eventId) {
+const get = async (path) => (await (await fetch(`${baseUrl}/v1/${path}`)).json()).data;
+
+/** Waits until the run of an event has ended, or has an open step with this name. */
+async function runOf(eventId, stepName) {
   for (const end = Date.now() + 60_000; Date.now() < end; await sleep(50)) {
-    const [run] = (await (await fetch(`${baseUrl}/v1/events/${eventId}/runs`)).json()).data;
-    if (run && run.status !== 'Running') return run.output;
+    const [run] = await get(`events/${eventId}/runs`);
+    if (!run) continue;
+    if (run.status !== 'Running') return run;
+    if (stepName && (await get(`runs/${run.run_id}/jobs`)).some(({ name }) => name === stepName)) return run;
   }
-  throw new Error(`no run of the event ${eventId} has ended`);
+  throw new Error(`the run of the event ${eventId} does not progress`);
 }
+
+const resultOf = async (eventId) => (await runOf(eventId)).output;
 
 async function send(name, ...all) {
   return (await inngest.send(all.map((data) => ({ name, data })))).ids;
@@ -31,7 +38,7 @@ async function send(name, ...all) {
 console.log('\nEvents: onboarding');
 const [ada, bob] = ['Ada', 'Bob'].map((name) => ({ name, user: randomUUID() }));
 const signedUp = await send('user/signed-up', ada, bob);
-await sleep(1000);
+await runOf(signedUp[0], 'first project');
 await send('project/created', { user: ada.user, title: 'Analytical engine' });
 assert.equal(await resultOf(signedUp[1]), 'reminded');
 await resultOf(signedUp[0]);

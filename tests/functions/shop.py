@@ -119,13 +119,6 @@ class Shop:
         return eventually(look, PATIENCE)
 
 
-def restart_node(node, how):
-    node.child.send_signal(how)
-    node.child.wait()
-    node.start()
-    node.await_readiness()
-
-
 def counts_survive(shop, app, *faults):
     """Runs count to 30 while the faults happen. A fault may repeat a step that was not acknowledged, but no run may go back."""
     runs, steps = range(5), 30

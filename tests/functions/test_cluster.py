@@ -4,7 +4,7 @@ import signal
 from functools import partial
 
 import pytest
-from shop import Shop, counts_survive, restart_node
+from shop import Shop, counts_survive
 
 
 @pytest.mark.parametrize("connects", [False, True])
@@ -15,7 +15,7 @@ def test_runs_go_on_when_nodes_come_and_go(cluster, tmp_path, connects):
         app = shop.open(connects=connects)
         waits = [shop.send("wait", order=order) for order in range(6)]
         faults = [(stopped, signal.SIGTERM), (killed, signal.SIGKILL), (own, signal.SIGKILL)]
-        counts_survive(shop, app, *[partial(restart_node, *fault) for fault in faults])
+        counts_survive(shop, app, *[partial(node.restart, how) for node, how in faults])
         for order, event in enumerate(waits):
             Shop(killed, tmp_path).send("paid", order=order)
             assert shop.result(event) == {"order": order}

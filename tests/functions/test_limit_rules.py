@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 from client import eventually
 from members import RepeatingClient
-from shop import PATIENCE, Shop, restart_node
+from shop import PATIENCE, Shop
 from temporalio import activity, workflow
 from temporalio.client import Client
 from temporalio.common import Priority, RetryPolicy
@@ -113,7 +113,7 @@ async def test_a_workflow_keeps_its_slot_through_a_crash_and_when_it_continues_a
 
 async def test_the_same_on_three_nodes(cluster, tmp_path):
     own, *others = cluster.start(3)
-    await workflows_take_turns(Shop(own, tmp_path), lambda: [restart_node(node, signal.SIGKILL) for node in others])
+    await workflows_take_turns(Shop(own, tmp_path), lambda: [node.restart(signal.SIGKILL) for node in others])
 
 
 @pytest.mark.parametrize("rule, words", [({"concurrency": 0}, "a concurrency or a rate"), ({"key": "event.data.x"}, "only `task`"), ({"key": "task.("}, "column")])

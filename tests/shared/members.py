@@ -53,6 +53,13 @@ class Node:
                 self.command, stdout=subprocess.DEVNULL, stderr=log, **self.process
             )
 
+    def restart(self, how):
+        """Ends the node with this signal, starts it again, and waits until it is ready."""
+        self.child.send_signal(how)
+        self.child.wait()
+        self.start()
+        self.await_readiness()
+
     def client(self):
         return RepeatingClient(self.address)
 
