@@ -1,6 +1,6 @@
 // The app of the tests: node app.js SDK PORT LOG. SDK is `inngest` or `inngest3`. With the port `connect`, it is a worker that connects
 // to the server. It appends to LOG a line of JSON for each thing that it does.
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, existsSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
@@ -58,6 +58,13 @@ define('limited', { concurrency: [{ limit: 2, key: 'event.data.tenant' }] }, ({ 
     log('enter', event.data.tenant);
     await sleep(event.data.ms);
     log('leave', event.data.tenant);
+  }),
+);
+
+define('held', {}, ({ event, step }) =>
+  step.run('hold', async () => {
+    log('held');
+    while (!existsSync(event.data.until)) await sleep(20);
   }),
 );
 

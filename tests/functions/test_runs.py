@@ -156,14 +156,14 @@ def test_readers_see_no_credentials_in_the_address_of_an_app(shop):
     assert "secret" not in str(shop.api("functions")) + shop.request("GET", "/dev").text
 
 
-def test_a_run_that_is_canceled_while_it_waits_for_a_worker_runs_no_step(shop):
-    app = shop.open(connects=True)
-    busy = shop.send_all([{"name": "limited", "data": {"tenant": n, "ms": 3000}} for n in range(5)])
-    eventually(lambda: len(app.logged("enter")) == 5, PATIENCE)
+def test_a_run_that_is_canceled_while_it_waits_for_a_worker_runs_no_step(shop, tmp_path):
+    app, release = shop.open(connects=True), tmp_path / "release"
+    busy = shop.send_all([{"name": "held", "data": {"until": str(release)}}] * 5)
+    eventually(lambda: len(app.logged("held")) == 5, PATIENCE)
     waiting = shop.send("count", run=0, steps=1)
     shop.why(waiting, "FUNCTION_RUNS")
     assert shop.request("DELETE", f"/v1/runs/{shop.run_of(waiting)['run_id']}").status == 200
-    was_in_time = not app.logged("leave")
+    release.touch()
     for event in [*busy, shop.send("count", run=1, steps=1)]:
         shop.result(event)
-    assert app.logged("count") == [[1, 0]] or not was_in_time
+    assert app.logged("count") == [[1, 0]]
