@@ -54,9 +54,9 @@ class Shop:
         self.headers = {"authorization": f"Bearer {ADMIN_KEY}"} if is_guarded else {}
         self.keys = {"INNGEST_EVENT_KEY": self.key("events"), "INNGEST_SIGNING_KEY": self.key("signing")} if is_guarded else None
 
-    def steadfast(self, *arguments):
+    def steadfast(self, *arguments, stdin=None):
         variables = {**os.environ, "TEMPORAL_ADDRESS": self.server.address, "TEMPORAL_API_KEY": ADMIN_KEY if self.headers else ""}
-        return subprocess.run([binary(), *arguments], env=variables, check=True, text=True, stdout=subprocess.PIPE).stdout
+        return subprocess.run([binary(), *arguments], env=variables, input=stdin, check=True, text=True, stdout=subprocess.PIPE).stdout
 
     def key(self, purpose):
         return self.steadfast("access", "create-key", purpose, "--role", "default:write", "--for", purpose).strip()

@@ -1,7 +1,9 @@
 """What only a real server and a real app can show. The stories of the engine have the rules."""
 
 import itertools
+import json
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
@@ -11,17 +13,19 @@ from shop import PATIENCE, counts_survive
 
 @pytest.fixture
 def site():
-    """A web server. Its `answers` are those to the next calls: a status, a type and a body."""
+    """A web server. Its `answers` are those to the next calls: a status, a type, a body, and any more headers."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self):
             server.asked.append((self.headers, self.rfile.read(int(self.headers["content-length"]))))
-            status, kind, body = server.answers.pop(0)
+            status, kind, body, *more = server.answers.pop(0)
             self.send_response(status)
-            for header in [("content-type", kind), ("x-answered", "yes"), ("content-length", len(body))]:
+            for header in [("content-type", kind), ("x-answered", "yes"), ("content-length", len(body)), *more]:
                 self.send_header(*header)
             self.end_headers()
             self.wfile.write(body)
+
+        do_PUT = do_POST
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     server.asked, server.url = [], f"http://127.0.0.1:{server.server_port}/"
@@ -33,6 +37,11 @@ def site():
 def registration(url, **function):
     steps = {"step": {"id": "step", "runtime": {"type": "http", "url": url}}}
     return {"appName": "other", "url": url, "sdk": "js:v4", "functions": [{"id": "other-f", "triggers": [{"event": "f"}], "steps": steps, **function}]}
+
+
+def answer_to_sync(url, *headers):
+    body = {"app_id": "other", "url": url, "functions": registration(url)["functions"]}
+    return 200, "application/json", json.dumps(body).encode(), ("x-inngest-sync-kind", "in_band"), *headers
 
 
 @pytest.mark.parametrize("sdk, connects", [("inngest", False), ("inngest3", False), ("inngest", True)])
@@ -136,6 +145,30 @@ def test_wrong_keys_do_nothing(guarded):
         for headers in ({}, as_event_key):
             assert guarded.request(method, path, headers=headers).status in (401, 403), (path, headers)
     assert guarded.api("functions") == {} and guarded.api("events") == {}
+
+
+def test_an_answer_to_a_sync_needs_a_signature(guarded, site):
+    for headers in ([], [("x-inngest-signature", f"t={int(time.time())}&s={'ab' * 32}")]):
+        # The server asks with its key, and then without one.
+        site.answers = [answer_to_sync(site.url, *headers)] * 2
+        reply = guarded.request("POST", "/api/v1/namespaces/default/apps", {"url": site.url})
+        assert reply.status == 400 and "not signed" in reply.text, reply.text
+    assert guarded.api("functions") == {}
+
+
+def test_the_server_asks_the_app_of_app_url_until_it_answers(shop, site):
+    site.answers = [(502, "text/html", b"<h1>Bad gateway</h1>"), *[answer_to_sync(site.url)] * 20]
+    shop.options += ["--app-url", site.url]
+    shop.restart()
+    assert [function["id"] for function in eventually(lambda: shop.api("functions").get("functions"), PATIENCE)] == ["other-f"]
+
+
+def test_an_app_keeps_the_keys_that_it_has(guarded):
+    guarded.keys = {"INNGEST_EVENT_KEY": "an-event-key-of-another-server", "INNGEST_SIGNING_KEY": "signkey-prod-" + "cd" * 32}
+    for purpose, key in zip(("events", "signing"), guarded.keys.values()):
+        guarded.steadfast("access", "create-key", f"old-{purpose}", "--role", "default:write", "--for", purpose, "--key-stdin", stdin=f"{key}\n")
+    guarded.open()
+    assert guarded.result(guarded.send("double", n=2)) == 4
 
 
 def test_a_rule_starts_a_workflow_and_signals_it(shop):
