@@ -1,0 +1,63 @@
+"""What a worker of Connect may do, but no SDK does on demand. The tests send the messages themselves."""
+
+import json
+import warnings
+from contextlib import contextmanager, suppress
+
+import pytest
+from client import eventually
+from shop import PATIENCE, Shop
+from websockets.exceptions import ConnectionClosed
+from websockets.sync.client import connect
+
+with warnings.catch_warnings():
+    warnings.simplefilter("ignore", DeprecationWarning)
+    from inngest.connect._internal import connect_pb2 as wire
+
+GREETING_MAX = 1 << 20
+
+
+@contextmanager
+def greeted(server, **greeting):
+    """The socket of a worker that has sent its greeting. It has no valid key, and one function, which the event `f` starts."""
+    steps = {"step": {"id": "step", "runtime": {"type": "ws", "url": "ws://connect"}}}
+    app = {"app_name": "other", "functions": json.dumps([{"id": "other-f", "triggers": [{"event": "f"}], "steps": steps}]).encode()}
+    with connect(f"ws://{server.http_address}/v0/connect", subprotocols=["v0.connect.inngest.com"], proxy=None, open_timeout=PATIENCE) as socket:
+        assert receive(socket).kind == wire.GATEWAY_HELLO
+        send(socket, wire.WORKER_CONNECT, wire.WorkerConnectRequestData(auth_data={"session_token": "wrong\ndefault"}, apps=[app], **greeting))
+        yield socket
+
+
+def send(socket, kind, message):
+    socket.send(wire.ConnectMessage(kind=kind, payload=message.SerializeToString()).SerializeToString())
+
+
+def receive(socket, timeout=PATIENCE):
+    return wire.ConnectMessage.FromString(socket.recv(timeout))
+
+
+def test_the_server_does_not_read_a_large_greeting_of_a_stranger(guarded):
+    with greeted(guarded.server, instance_id="x" * (GREETING_MAX - 1000)) as socket:
+        assert receive(socket).kind == wire.SYNC_FAILED
+    with pytest.raises(ConnectionClosed), greeted(guarded.server, instance_id="x" * GREETING_MAX) as socket:
+        receive(socket)
+
+
+def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
+    one, other = cluster.start(2)
+    shop = Shop(one, tmp_path)
+    # The second socket never says that it is ready, so it gets no call.
+    with greeted(one) as called, greeted(other, worker_manual_readiness_ack=True) as replying:
+        assert [receive(called).kind, receive(replying).kind] == [wire.GATEWAY_CONNECTION_READY] * 2
+        event = shop.send("f")
+
+        # If a shard moves, the call comes again.
+        def reply_and_look():
+            with suppress(TimeoutError):
+                call = wire.GatewayExecutorRequestData.FromString(receive(called, timeout=0).payload)
+                send(replying, wire.WORKER_REPLY, wire.SDKResponse(request_id=call.request_id, status=wire.DONE, body=b"7"))
+                assert receive(replying).kind == wire.WORKER_REPLY_ACK
+            return shop.run_of(event)["status"] == "Completed"
+
+        eventually(reply_and_look, PATIENCE)
+    assert shop.result(event) == 7
