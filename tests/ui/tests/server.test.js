@@ -6,7 +6,8 @@ import { checkPage, open, text } from '../src/browser.js';
 
 test('the server says whether it accepts work, and where its data is', async () => {
   const { page, close } = await open('/server');
-  assert.match(await text(page), /The server accepts work.*Version\s+\d+\.\d+.*\d+ of 64 open.*Database/s);
+  // With less than 10 % of the disk free, a warning takes the place of the first sentence.
+  assert.match(await text(page), /(The server accepts work|Only .+ are free on the disk).*Version\s+\d+\.\d+.*\d+ of 64 open.*Database/s);
   await close();
   await checkPage('/server', 'server');
 });
