@@ -24,6 +24,9 @@ pub enum Error {
     /// The operating system reported an error. The server is not the cause.
     #[error("cannot {what}: {source}")]
     Io { what: &'static str, source: io::Error },
+    /// The recorder of writes is not loaded, so the power failures would prove nothing.
+    #[error("no write was recorded: power failures need a dynamically linked server with a file")]
+    NotRecorded,
     /// The PostgreSQL database cannot be opened.
     #[error("--store: {0}")]
     Postgres(String),

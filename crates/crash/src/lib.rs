@@ -6,6 +6,7 @@
 //! - [`process`]: starts, stops and kills a server process, and limits its disk space.
 //! - [`api`]: functions that build requests for the raw client.
 //! - [`kill_loop`]: kills the server many times under load. `steadfast-crash` is its command line.
+//! - [`power`]: turns a kill into a power failure, which loses writes that were not synced.
 //! - [`check`]: checks histories and database files.
 //! - `tests/`: a short crash run, which every change must pass, and tests of failures: used ports, locked and damaged
 //!   files, a full disk, malformed requests, workflows that always fail.
@@ -20,6 +21,7 @@ pub mod api;
 pub mod check;
 pub mod error;
 pub mod kill_loop;
+pub mod power;
 pub mod process;
 pub mod random;
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Parser;
 use steadfast_crash::kill_loop::chaos::{self, Fault};
 use steadfast_crash::kill_loop::{self, Options};
+use steadfast_crash::power::{Exposure, Syncs};
 
 /// Kills the server many times under load, and checks that it loses no acknowledged work.
 ///
@@ -19,6 +20,13 @@ struct Arguments {
     /// How often the server is killed.
     #[arg(long, default_value_t = 20)]
     kills: u64,
+    /// Make each kill a power failure: take back all or some of the writes that no sync has covered. This needs Linux,
+    /// rustc, and a dynamically linked server.
+    #[arg(long, conflicts_with_all = ["store", "chaos"])]
+    power_failures: bool,
+    /// Test this program: syncs cover nothing, so it must find lost work.
+    #[arg(long, requires = "power_failures")]
+    ignore_syncs: bool,
     /// All random choices depend on this seed. The default is a random seed, which the program prints.
     #[arg(long)]
     seed: Option<u64>,
@@ -31,6 +39,9 @@ struct Arguments {
     /// The longest time from a start to the next kill, in milliseconds.
     #[arg(long, default_value_t = 1_500)]
     life_max: u64,
+    /// Every second server acknowledges this many writes before that time begins.
+    #[arg(long, default_value_t = 400)]
+    warm_up: u64,
     /// Check the database file each time after this many kills. 0 means only at the end.
     #[arg(long, default_value_t = 5)]
     check_every: u64,
@@ -88,13 +99,16 @@ async fn run(arguments: Arguments) -> Result<ExitCode, String> {
     std::fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let seed = arguments.seed.unwrap_or_else(|| uuid::Uuid::new_v4().as_u64_pair().0 >> 16);
     say(&format!("seed {seed}"));
+    let syncs = if arguments.ignore_syncs { Syncs::Ignored } else { Syncs::Honoured };
     let options = Options {
         counts_min: &[],
         kills: arguments.kills,
+        power_failures: arguments.power_failures.then_some(syncs),
         seed,
         concurrency: arguments.concurrency,
         workers: arguments.workers,
         life_max: arguments.life_max,
+        warm_up: arguments.warm_up,
         check_every: arguments.check_every,
         folder,
         postgres: arguments.store,
@@ -118,6 +132,11 @@ async fn run(arguments: Arguments) -> Result<ExitCode, String> {
     };
     for (what, count) in &report.counts {
         say(&format!("{count:>9} {what}"));
+    }
+    for (file, Exposure { changed, uncovered }) in &report.exposures {
+        say(&format!(
+            "{changed:>9} power failures after writes to {file}, {uncovered} before their sync"
+        ));
     }
     if report.finding_count == 0 {
         say("no errors found");

@@ -65,6 +65,7 @@ fn found(path: PathBuf) -> Result<PathBuf, Error> {
 pub struct Start {
     program: PathBuf,
     arguments: Vec<OsString>,
+    variables: Vec<(&'static str, OsString)>,
     user: Option<u32>,
     log: Option<Arc<OwnedFd>>,
 }
@@ -81,13 +82,26 @@ impl Start {
     }
 
     fn of(arguments: [&str; 3]) -> Result<Self, Error> {
-        Ok(Self { program: program()?, arguments: Vec::new(), user: None, log: None }
-            .with(arguments))
+        Ok(Self {
+            program: program()?,
+            arguments: Vec::new(),
+            variables: Vec::new(),
+            user: None,
+            log: None,
+        }
+        .with(arguments))
     }
 
     #[must_use]
     pub fn with<A: Into<OsString>>(mut self, arguments: impl IntoIterator<Item = A>) -> Self {
         self.arguments.extend(arguments.into_iter().map(Into::into));
+        self
+    }
+
+    /// Sets a variable of the server's environment.
+    #[must_use]
+    pub fn with_variable(mut self, name: &'static str, value: impl Into<OsString>) -> Self {
+        self.variables.push((name, value.into()));
         self
     }
 
@@ -117,6 +131,7 @@ impl Start {
         command
             .args(&self.arguments)
             .env("RUST_BACKTRACE", "1")
+            .envs(self.variables.iter().cloned())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -232,7 +247,7 @@ impl Server {
         connected.map_err(|error| Error::io("connect to the server")(std::io::Error::other(error)))
     }
 
-    /// Kills the server, so that it cannot do anything more, as after a power failure.
+    /// Kills the server, so that it cannot do anything more.
     pub async fn kill(&mut self) -> Result<(), Error> {
         self.child.start_kill().map_err(Error::io("kill the server"))?;
         self.ended().await.map(drop)
@@ -299,14 +314,16 @@ async fn collect(from: impl AsyncRead + Unpin, into: Arc<Mutex<String>>) {
     }
 }
 
-/// Copies a database after a crash: the file and its log.
+/// The path of one of a database's files.
+pub(crate) fn beside(database: &Path, suffix: &str) -> PathBuf {
+    let mut name = database.as_os_str().to_owned();
+    name.push(suffix);
+    PathBuf::from(name)
+}
+
+/// Copies a database after a crash: the file and its logs.
 pub(crate) fn copy_database(from: &Path, to: &Path) -> Result<(), Error> {
-    let beside = |path: &Path, suffix: &str| {
-        let mut name = path.as_os_str().to_owned();
-        name.push(suffix);
-        PathBuf::from(name)
-    };
-    for suffix in ["", "-wal"] {
+    for suffix in ["", "-wal", "-redo"] {
         let source = beside(from, suffix);
         if source.exists() {
             fs::copy(source, beside(to, suffix)).map_err(Error::io("copy the database"))?;

@@ -3,20 +3,25 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use store::PostgresStore;
 use tokio::task::JoinSet;
+use tonic::Code;
 
 use super::context::Context;
 use super::{activity_worker, clients, verify, workflow_worker, workloads};
 use crate::check::file;
 use crate::error::Error;
+use crate::power::{Disk, Exposure, Syncs};
 use crate::process::{Server, Start, copy_database};
 use crate::random::Random;
 
 /// How long the workflows may run after the last start of the server. Their own timeouts are a few seconds.
 const PATIENCE: Duration = Duration::from_secs(180);
+
+/// How long the final checks may go on after a finding.
+const GRACE: Duration = Duration::from_secs(60);
 
 /// How many hubs run at a time: workflows with long histories.
 const HUBS: u64 = 2;
@@ -25,6 +30,8 @@ const HUBS: u64 = 2;
 pub struct Options {
     /// How often the server is killed.
     pub kills: u64,
+    /// If this is set, the power fails each time that the server is killed or has stopped.
+    pub power_failures: Option<Syncs>,
     /// All random choices depend on this seed.
     pub seed: u64,
     /// How many workflows run at a time.
@@ -33,6 +40,9 @@ pub struct Options {
     pub workers: u64,
     /// The longest time between a start of the server and the next kill, in ms.
     pub life_max: u64,
+    /// Every second server acknowledges this many writes before that time begins. A server may write in another way once
+    /// it has been busy.
+    pub warm_up: u64,
     /// The database file is checked each time after this many kills. 0 means never.
     pub check_every: u64,
     /// The folder of the database.
@@ -51,6 +61,8 @@ pub struct Report {
     pub finding_count: u64,
     /// How often each kind of action happened.
     pub counts: BTreeMap<&'static str, u64>,
+    /// What the power failures did to each file, by its name.
+    pub exposures: BTreeMap<String, Exposure>,
 }
 
 pub async fn run(options: &Options) -> Result<Report, Error> {
@@ -58,14 +70,31 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
     let start =
         options.postgres.as_deref().map_or_else(|| Start::on(&database), Start::on_postgres);
     let start = start?.on_free_ports();
+    let disk = options.power_failures.map(|syncs| Disk::new(&database, syncs, options.seed));
+    let mut disk = disk.transpose()?;
+    let start = match &disk {
+        Some(disk) => disk.record(start),
+        None => start,
+    };
     let context = Context::new(options.seed);
     let load = start_load(&context, options.concurrency, options.workers);
     let mut server = start.serve().await?;
     context.servers.send_replace(vec![server.client().await?]);
     let mut random = Random::new(options.seed);
     for life in 1..=options.kills {
+        // More kills would only hide the cause.
+        if context.ledger.facts().finding_count > 0 {
+            break;
+        }
+        if life % 2 == 0 {
+            let goal = *context.ledger.acknowledged.borrow() + options.warm_up;
+            await_acknowledged(&context, goal).await;
+        }
         run_for_a_while(&context, &mut random, options.life_max).await;
         match random.below(100) {
+            0..10 if disk.is_some() => {
+                kill_in_checkpoint(&context, server, &database, &mut random).await?
+            }
             0..15 => stop(&context, server).await?,
             15..25 => {
                 server.pause()?;
@@ -76,6 +105,7 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
             }
             _ => kill(&context, server).await?,
         }
+        lose_power(&context, disk.as_mut())?;
         if options.postgres.is_none() && options.check_every > 0 && life % options.check_every == 0
         {
             check_copy(&context, &database, &options.folder.join("copy")).await?;
@@ -84,17 +114,46 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
             let life = Duration::from_millis(random.below(150));
             note_panics(&context, &start.kill_after(life).await?);
             context.ledger.count("kills while starting");
+            lose_power(&context, disk.as_mut())?;
         }
         server = start.serve().await?;
         context.servers.send_replace(vec![server.client().await?]);
     }
-    end_load(&context, load, options).await?;
+    tokio::select! {
+        ended = end_load(&context, load, options) => ended?,
+        () = give_up(&context, options) => return Ok(report(&context, 0)),
+    }
     stop(&context, server).await?;
+    lose_power(&context, disk.as_mut())?;
     let deleting = match &options.postgres {
         Some(url) => check_postgres(&context, url).await?,
         None => check_file(&context, &database).await?,
     };
-    Ok(report(&context, deleting))
+    let exposures = disk.map(|disk| disk.exposures).unwrap_or_default();
+    Ok(Report { exposures, ..report(&context, deleting) })
+}
+
+fn lose_power(context: &Context, disk: Option<&mut Disk>) -> Result<(), Error> {
+    let Some(disk) = disk else { return Ok(()) };
+    if disk.lose_power()? > 100 {
+        context.ledger.count("power failures after more than 100 syncs");
+    }
+    context.ledger.count("power failures");
+    // The first failure hits a server that has acknowledged requests, or at least created its database.
+    if disk.exposures.is_empty() { Err(Error::NotRecorded) } else { Ok(()) }
+}
+
+/// Ends if the run has failed and is not worth more waiting. The clients of lost workflows would wait for minutes.
+async fn give_up(context: &Context, options: &Options) {
+    let (text, grace) = match options.power_failures {
+        // One loss is all that this run must show.
+        Some(Syncs::Ignored) => (Code::NotFound.description(), Duration::ZERO),
+        _ => ("", GRACE),
+    };
+    while !context.ledger.facts().findings.iter().any(|finding| finding.contains(text)) {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    tokio::time::sleep(grace).await;
 }
 
 /// `deleting` is the number of executions that are still marked for deletion.
@@ -108,6 +167,7 @@ pub(super) fn report(context: &Context, deleting: u64) -> Report {
         findings: facts.findings.clone(),
         finding_count: facts.finding_count,
         counts: facts.counts.clone(),
+        exposures: BTreeMap::new(),
     }
 }
 
@@ -155,13 +215,18 @@ pub(super) async fn end_load(
 
 /// Waits for a random time, and until the server has acknowledged some requests.
 pub(super) async fn run_for_a_while(context: &Context, random: &mut Random, life_max: u64) {
-    let mut acknowledged = context.ledger.acknowledged.subscribe();
-    let goal = *acknowledged.borrow() + random.below(20);
+    let goal = *context.ledger.acknowledged.borrow() + random.below(20);
     // The seed determines this moment. There is no condition to wait for.
     tokio::time::sleep(Duration::from_millis(random.below(life_max))).await;
-    let progress = acknowledged.wait_for(|count| *count >= goal);
-    if tokio::time::timeout(Duration::from_secs(30), progress).await.is_err() {
-        context.ledger.finding(String::from("a server acknowledged nothing for 30 s"));
+    await_acknowledged(context, goal).await;
+}
+
+async fn await_acknowledged(context: &Context, goal: u64) {
+    let mut acknowledged = context.ledger.acknowledged.subscribe();
+    while *acknowledged.borrow_and_update() < goal {
+        if tokio::time::timeout(Duration::from_secs(30), acknowledged.changed()).await.is_err() {
+            return context.ledger.finding(String::from("a server acknowledged nothing for 30 s"));
+        }
     }
 }
 
@@ -187,9 +252,37 @@ async fn kill(context: &Context, mut server: Server) -> Result<(), Error> {
     Ok(())
 }
 
-/// Asks a server to stop. It must end without an error under any load.
-async fn stop(context: &Context, mut server: Server) -> Result<(), Error> {
+/// Asks a server to stop, and kills it soon after it has begun to copy its log into the file. A random moment would rarely hit
+/// a checkpoint.
+async fn kill_in_checkpoint(
+    context: &Context,
+    mut server: Server,
+    database: &Path,
+    random: &mut Random,
+) -> Result<(), Error> {
+    let modified = || {
+        database.metadata().and_then(|it| it.modified()).map_err(Error::io("look at the database"))
+    };
+    let (before, until) = (modified()?, Instant::now() + PATIENCE);
     server.terminate()?;
+    while server.is_running() && modified()? == before && Instant::now() < until {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    tokio::time::sleep(Duration::from_millis(random.below(10))).await;
+    if server.is_running() {
+        kill(context, server).await
+    } else {
+        await_stop(context, server).await
+    }
+}
+
+/// Asks a server to stop. It must end without an error under any load.
+async fn stop(context: &Context, server: Server) -> Result<(), Error> {
+    server.terminate()?;
+    await_stop(context, server).await
+}
+
+async fn await_stop(context: &Context, mut server: Server) -> Result<(), Error> {
     let (status, stderr) = server.ended().await?;
     context.servers.send_replace(Vec::new());
     context.ledger.count("stops");

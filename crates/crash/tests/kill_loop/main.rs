@@ -1,4 +1,4 @@
-//! A short crash run, which every change must pass. `steadfast-crash --kills 500` makes a long one.
+//! A short crash run, which every change must pass. CONTRIBUTING.md has the commands for long ones.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use steadfast_crash::Error;
 use steadfast_crash::kill_loop::{self, Options, Report, chaos};
+use steadfast_crash::power::Syncs;
 
 /// A run proves something only if the server did enough work.
 const COUNTS_MIN: &[(&str, u64)] = &[
@@ -24,6 +25,26 @@ const COUNTS_MIN: &[(&str, u64)] = &[
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_acknowledged_work_is_lost_in_fifteen_kills() {
     run(15, 800, None, kill_loop::run).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_acknowledged_work_is_lost_in_power_failures() {
+    let fail = async |options: &Options| {
+        let power_failures = Some(Syncs::Honoured);
+        kill_loop::run(&Options { power_failures, warm_up: 400, ..options.clone() }).await
+    };
+    run(3, 300, None, fail).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn work_is_lost_if_syncs_cover_nothing() {
+    let folder = Evidence(tempfile::tempdir().unwrap());
+    // With the warm-up, the second server has open workflows when the power fails.
+    let options =
+        Options { power_failures: Some(Syncs::Ignored), warm_up: 50, ..options(2, 100, &folder) };
+    let findings = kill_loop::run(&options).await.unwrap().findings;
+    let is_loss = |text: &String| text.contains("was not found");
+    assert!(findings.iter().any(is_loss), "{findings:?}");
 }
 
 /// Each start waits for the promise of the killed server, so there are fewer kills.
@@ -47,6 +68,25 @@ async fn no_acknowledged_work_is_lost_in_a_cluster() {
     run(0, 800, None, disturb).await;
 }
 
+fn options(kills: u64, life_max: u64, folder: &Evidence) -> Options {
+    // Each run has a new seed, to find more errors.
+    let seed = uuid::Uuid::new_v4().as_u64_pair().0 >> 16;
+    println!("seed {seed}");
+    Options {
+        kills,
+        power_failures: None,
+        seed,
+        concurrency: 16,
+        workers: 4,
+        life_max,
+        warm_up: 0,
+        check_every: 5,
+        folder: folder.0.path().to_owned(),
+        postgres: None,
+        counts_min: COUNTS_MIN,
+    }
+}
+
 async fn run(
     kills: u64,
     life_max: u64,
@@ -54,20 +94,8 @@ async fn run(
     disturb: impl AsyncFnOnce(&Options) -> Result<Report, Error>,
 ) {
     let folder = Evidence(tempfile::tempdir().unwrap());
-    // Each run has a new seed, to find more errors. The message below contains it.
-    let seed = uuid::Uuid::new_v4().as_u64_pair().0 >> 16;
-    println!("seed {seed}");
-    let options = Options {
-        kills,
-        seed,
-        concurrency: 16,
-        workers: 4,
-        life_max,
-        check_every: 5,
-        folder: folder.0.path().to_owned(),
-        postgres,
-        counts_min: COUNTS_MIN,
-    };
+    let options = Options { postgres, ..options(kills, life_max, &folder) };
+    let seed = options.seed;
     let report = disturb(&options).await.unwrap();
     assert!(
         report.findings.is_empty(),
