@@ -42,7 +42,30 @@ impl Connections {
         workflow_id: &str,
         plan: &Plan,
     ) -> Result<String, Error> {
-        let request = StartWorkflowExecutionRequest {
+        Ok(self.call(self.start_request(queue_name, workflow_id, plan), SHORT).await?.run_id)
+    }
+
+    /// Starts a workflow; returns its run id and its first workflow task.
+    pub(crate) async fn start_eagerly(
+        &self,
+        queue_name: &str,
+        workflow_id: &str,
+        plan: &Plan,
+    ) -> Result<(String, PollWorkflowTaskQueueResponse), Error> {
+        let mut request = self.start_request(queue_name, workflow_id, plan);
+        request.request_eager_execution = true;
+        let response = self.call(request, SHORT).await?;
+        let refused = || Error::Unusable(String::from("the server did not grant an eager start"));
+        Ok((response.run_id, response.eager_workflow_task.ok_or_else(refused)?))
+    }
+
+    fn start_request(
+        &self,
+        queue_name: &str,
+        workflow_id: &str,
+        plan: &Plan,
+    ) -> StartWorkflowExecutionRequest {
+        StartWorkflowExecutionRequest {
             namespace: self.namespace.clone(),
             workflow_id: workflow_id.to_owned(),
             workflow_type: Some(WorkflowType { name: String::from("Load") }),
@@ -52,8 +75,7 @@ impl Connections {
             request_id: request_id(),
             workflow_id_reuse_policy: WorkflowIdReusePolicy::RejectDuplicate.into(),
             ..Default::default()
-        };
-        Ok(self.call(request, SHORT).await?.run_id)
+        }
     }
 
     /// Starts a job; returns its run id.
@@ -292,17 +314,17 @@ impl Connections {
         self.call(request, POLL).await
     }
 
-    /// Completes a workflow task with a request from [`completion`].
+    /// Completes a workflow task with a request from [`completion`]; returns the eager activity tasks.
     pub(crate) async fn complete_workflow_task(
         &self,
         request: RespondWorkflowTaskCompletedRequest,
-    ) -> Result<(), Error> {
+    ) -> Result<Vec<PollActivityTaskQueueResponse>, Error> {
         let request = RespondWorkflowTaskCompletedRequest {
             namespace: self.namespace.clone(),
             identity: self.identity.clone(),
             ..request
         };
-        self.call(request, SHORT).await.map(drop)
+        Ok(self.call(request, SHORT).await?.activity_tasks)
     }
 
     pub(crate) async fn answer_query(&self, token: Bytes, answer: Payloads) -> Result<(), Error> {

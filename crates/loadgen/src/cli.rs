@@ -54,6 +54,10 @@ pub(crate) struct Options {
     /// Use a sticky queue, as SDK workers do. Without it, every workflow task contains the full history.
     #[arg(long)]
     pub(crate) sticky: bool,
+    /// Ask for the first workflow task and the activity tasks in the server's responses, instead of polling for them. A
+    /// task that does not come so is an anomaly. Only for the scenarios from zero to timer.
+    #[arg(long)]
+    pub(crate) eager: bool,
     /// Seconds after which a workflow without a result counts as lost.
     #[arg(long, default_value_t = 60)]
     pub(crate) result_timeout: u64,

@@ -10,11 +10,13 @@ use crate::decide::Step;
 pub(crate) const ACTIVITY_TIMEOUT_MILLIS: u64 = 20_000;
 
 /// The command for one step. `queue` is the task queue of the activities.
-pub(crate) fn command(step: &Step, queue: &str) -> Command {
+pub(crate) fn command(step: &Step, queue: &str, is_eager: bool) -> Command {
     match step {
         Step::Schedule(number) => {
             let (id, input) = (number.to_string(), payload::of_json(number));
-            parts::command(parts::activity(&id, queue, Some(input), ACTIVITY_TIMEOUT_MILLIS))
+            let mut activity = parts::activity(&id, queue, Some(input), ACTIVITY_TIMEOUT_MILLIS);
+            activity.request_eager_execution = is_eager;
+            parts::command(activity)
         }
         Step::StartTimer { millis } => parts::start_timer("timer", *millis),
         Step::Complete(result) => parts::complete(Some(payload::of_json(result))),
@@ -36,7 +38,7 @@ mod tests {
 
     #[test]
     fn an_activity_carries_its_number_as_id_and_input() {
-        let command = command(&Step::Schedule(7), "q");
+        let command = command(&Step::Schedule(7), "q", false);
         let Some(Attributes::ScheduleActivityTaskCommandAttributes(a)) = command.attributes else {
             panic!("not an activity: {command:?}");
         };

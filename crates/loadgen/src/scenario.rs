@@ -26,6 +26,9 @@ use crate::script::Script;
 
 /// Runs the scenario in the options. The server of the floor has no report.
 pub(crate) async fn run(options: Options) -> Result<Option<Report>, Error> {
+    if options.eager && script_of(options.scenario, options.size).is_none() {
+        return Err(Error::Unusable(format!("{} has no --eager", options.scenario.name())));
+    }
     match options.scenario {
         Scenario::FloorServer => return floor::serve(&options).await.map(|()| None),
         Scenario::Floor => return floor::run(&options).await.map(Some),

@@ -11,14 +11,26 @@ use crate::context::Context;
 use crate::error::Error;
 use crate::script::{Plan, Script};
 use crate::updates;
+use crate::worker::Worker;
 
 /// Starts a workflow, sends its signals and updates, and checks its result. Returns the time from start to result. If
 /// the result is wrong, the ledger records an anomaly, and there is no time.
-pub(crate) async fn run_workflow(context: &Context, script: Script) -> Option<Duration> {
+pub(crate) async fn run_workflow(
+    context: &Context,
+    worker: &Worker,
+    script: Script,
+) -> Option<Duration> {
     let (workflow_id, plan) = context.new_workflow(script);
     let begun = Instant::now();
     let outcome = async {
-        let run_id = context.client.start(&context.queue, &workflow_id, &plan).await?;
+        let run_id = if context.options.eager {
+            let (run_id, task) =
+                context.client.start_eagerly(&context.queue, &workflow_id, &plan).await?;
+            worker.take_eager_task(task);
+            run_id
+        } else {
+            context.client.start(&context.queue, &workflow_id, &plan).await?
+        };
         for number in 0..script.signal_count() {
             context.client.signal(&workflow_id, number).await?;
         }

@@ -31,6 +31,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// A set of pollers. They stop when this is dropped.
 pub(crate) struct Worker {
     pollers: Vec<JoinHandle<()>>,
+    shared: Arc<Shared>,
 }
 
 struct Shared {
@@ -71,7 +72,17 @@ impl Worker {
                 )));
             }
         }
-        Self { pollers }
+        Self { pollers, shared }
+    }
+
+    /// Handles the task of an eager start in the background, as an SDK does.
+    pub(crate) fn take_eager_task(&self, task: PollWorkflowTaskQueueResponse) {
+        let shared = Arc::clone(&self.shared);
+        tokio::spawn(async move {
+            if let Err(error) = shared.handle_workflow_task(task).await {
+                shared.context.ledger.worker_error(&error);
+            }
+        });
     }
 }
 
@@ -128,7 +139,18 @@ impl Shared {
         self.context.client.complete_activity_task(task.task_token, task.input).await
     }
 
-    async fn handle_workflow_task(&self, task: PollWorkflowTaskQueueResponse) -> Result<(), Error> {
+    fn take_eager_activity(self: Arc<Self>, task: PollActivityTaskQueueResponse) {
+        tokio::spawn(async move {
+            if let Err(error) = self.handle_activity_task(task).await {
+                self.context.ledger.worker_error(&error);
+            }
+        });
+    }
+
+    async fn handle_workflow_task(
+        self: &Arc<Self>,
+        task: PollWorkflowTaskQueueResponse,
+    ) -> Result<(), Error> {
         let ledger = &self.context.ledger;
         let execution = task.workflow_execution.clone().unwrap_or_default();
         let (mut progress, seen_before) = self.progress(&task, &execution).await?;
@@ -162,12 +184,23 @@ impl Shared {
             // This comes before the answer, because the next task may arrive before the call returns.
             self.remember(&execution, progress);
         }
-        let steps = steps.iter().map(|step| command(step, &self.context.queue));
+        let is_eager = self.context.options.eager;
+        let asked =
+            steps.iter().filter(|step| is_eager && matches!(step, Step::Schedule(_))).count();
+        let steps = steps.iter().map(|step| command(step, &self.context.queue, is_eager));
         let commands = updates.commands.into_iter().chain(steps).collect();
         let mut request = completion(task.task_token, commands, self.sticky.clone());
         request.messages = updates.messages;
         request.query_results = answers(&plan, &task.queries);
-        self.context.client.complete_workflow_task(request).await?;
+        let activities = self.context.client.complete_workflow_task(request).await?;
+        if activities.len() != asked {
+            let (id, granted) = (&execution.workflow_id, activities.len());
+            ledger
+                .anomaly(format!("{id}: the server granted {granted} of {asked} eager activities"));
+        }
+        for activity in activities {
+            Arc::clone(self).take_eager_activity(activity);
+        }
         if seen_before == 0 {
             ledger.first_tasks.send_modify(|count| *count += 1);
         }

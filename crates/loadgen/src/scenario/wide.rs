@@ -151,7 +151,7 @@ impl MeasuredWorkflow {
     fn activity(&mut self) -> Command {
         let step = Step::Schedule(self.next_activity);
         self.next_activity += 1;
-        command(&step, &self.queue)
+        command(&step, &self.queue, false)
     }
 
     async fn next_task(&mut self) -> Result<Bytes, Error> {
@@ -175,7 +175,7 @@ impl MeasuredWorkflow {
     ) -> Result<(), Error> {
         let mut request = completion(token, commands, self.sticky.clone());
         request.force_create_new_workflow_task = force_new_task;
-        self.context.client.complete_workflow_task(request).await
+        self.context.client.complete_workflow_task(request).await.map(drop)
     }
 }
 

@@ -11,9 +11,12 @@ use crate::starter::run_workflow;
 use crate::worker::Worker;
 
 pub(crate) async fn run(context: &Arc<Context>, script: Script) -> Result<Vec<Phase>, Error> {
-    let _worker = Worker::start(context);
+    let worker = Arc::new(Worker::start(context));
     let options = &context.options;
-    let once = move |context: Arc<Context>, _| async move { run_workflow(&context, script).await };
+    let once = move |context: Arc<Context>, _| {
+        let worker = Arc::clone(&worker);
+        async move { run_workflow(&context, &worker, script).await }
+    };
     let (costs, latencies) = measure(options, options.pid, &context.client, context, once).await?;
     Ok(vec![costs.timed_phase("start to result", "workflow", &latencies)])
 }
