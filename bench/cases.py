@@ -26,6 +26,12 @@ def _closed(scenario: str, concurrency: int, seconds: float) -> Case:
     )
 
 
+def _eager(scenario: str, concurrency: int, seconds: float) -> Case:
+    """A closed loop with eager starts and activities. It has no floor."""
+    arguments = (*_closed(scenario, concurrency, seconds).arguments, "--eager")
+    return Case(f"{scenario} eager x{concurrency}", arguments, concurrency=concurrency)
+
+
 def _counted(scenario: str, concurrency: int, workflows: int, *more: str) -> Case:
     """A load with a fixed number of workflows."""
     arguments = ("--scenario", scenario, "--workflows", str(workflows), *more)
@@ -51,6 +57,7 @@ def full() -> list[Case]:
     scenarios += ("query", "jobs")
     return [
         *(_closed(scenario, c, 15) for scenario in scenarios for c in (1, 10, 100)),
+        *(_eager("one", c, 15) for c in (1, 10, 100)),
         _counted("backlog", 100, 10_000, "--result-timeout", "300"),
         _counted("open", 100, 20_000, "--size", "2000", "--result-timeout", "300"),
         _counted("wide", 1, 1_000),

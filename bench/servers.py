@@ -97,6 +97,8 @@ def reference_command(binary: Path, data: Path, port: int, durability: str) -> l
     command += ["--metrics-port", str(port + 2), "--db-filename", str(data / "reference.db")]
     # By default it logs every warning. This is work that Steadfast does not do.
     command += ["--log-level", "error"]
+    # By default it refuses eager activities. Only the eager cases ask for them.
+    command += ["--dynamic-config-value", "system.enableActivityEagerExecution=true"]
     if durability == "wal":
         command += ["--sqlite-pragma", "journal_mode=wal", "--sqlite-pragma", "synchronous=2"]
     return command
