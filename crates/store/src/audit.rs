@@ -5,10 +5,11 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 /// An entry of the audit log: what lists filter by, and bytes that the store does not read.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEntry {
     /// In nanoseconds since the epoch. The store moves it behind the time of the entry before, so that no two entries
     /// of one node have the same time and their order is that of its commits. Nodes do not wait for each other, so an entry may

@@ -103,7 +103,8 @@ impl Item {
         }
     }
 
-    fn answer(self, verdict: Verdict) {
+    /// Answers the caller, and gives the batch back.
+    fn answer(self, verdict: Verdict) -> Option<Batch> {
         let result = match verdict {
             Verdict::Done => Ok(0),
             Verdict::Numbered(number) => Ok(number),
@@ -113,12 +114,16 @@ impl Item {
             Self::OpenEpoch { reply, .. } | Self::RegistryWrite { reply, .. } => {
                 drop(reply.send(result));
             }
-            Self::Commit { reply, .. }
-            | Self::MetaPut { reply, .. }
+            Self::Commit { batch, reply } => {
+                drop(reply.send(result.map(drop)));
+                return Some(batch);
+            }
+            Self::MetaPut { reply, .. }
             | Self::Probe { reply }
             | Self::AuditAppend { reply, .. }
             | Self::AuditTrim { reply, .. } => drop(reply.send(result.map(drop))),
         }
+        None
     }
 }
 
@@ -177,17 +182,27 @@ impl Counters {
             matches!(item, Item::Commit { .. }) && !matches!(verdict, Verdict::Refused(_))
         });
         add(&self.transactions, usize::from(has_batch));
-        items.into_iter().zip(verdicts).for_each(|(item, verdict)| self.answer(item, verdict));
+        for (item, verdict) in items.into_iter().zip(verdicts) {
+            self.answer(item, verdict);
+        }
+    }
+
+    /// Answers batches that are durable in the redo log, and returns them.
+    pub(crate) fn logged(&self, items: Vec<Item>) -> impl Iterator<Item = Batch> {
+        add(&self.transactions, 1);
+        items.into_iter().filter_map(|item| self.answer(item, Verdict::Done))
     }
 
     /// Refuses the items of a transaction that has failed, and with them the later batches of their shards.
     pub(crate) fn failed(&self, items: Vec<Item>, error: &StoreError, shards: &mut Shards) {
         add(&self.failed, 1);
         batches(&items).for_each(|batch| shards.fail(batch, error));
-        items.into_iter().for_each(|item| self.answer(item, Verdict::Refused(error.clone())));
+        for item in items {
+            self.answer(item, Verdict::Refused(error.clone()));
+        }
     }
 
-    fn answer(&self, item: Item, verdict: Verdict) {
+    fn answer(&self, item: Item, verdict: Verdict) -> Option<Batch> {
         self.queued.fetch_sub(1, Ordering::Relaxed);
         match (&item, &verdict) {
             (Item::Commit { .. }, Verdict::Refused(_)) => add(&self.refused, 1),
@@ -198,7 +213,7 @@ impl Counters {
             }
             _ => {}
         }
-        item.answer(verdict);
+        item.answer(verdict)
     }
 }
 

@@ -45,7 +45,7 @@ pub use postgres::{
     PostgresStore, Tables,
 };
 pub use replication::{Replication, Standby};
-pub use sqlite::{Examination, Reserved, SqliteStore};
+pub use sqlite::{Examination, RedoPolicy, Reserved, SqliteStore};
 pub use uuid::Uuid;
 
 use std::ops::Range;

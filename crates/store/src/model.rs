@@ -1,16 +1,19 @@
 //! The data that callers give to the store and get from it.
+//!
+//! The redo log of the SQLite store has encoded [`Batch`]es, so the order of their fields is part of its format.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::audit::AuditEntry;
 use filter::SearchAttributeType;
 
 /// The key of an execution: one run of one id of one kind in one namespace. Cheap to clone.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ExecutionKey {
     /// The slot of the workflow id, computed by the caller and stored with the execution.
     pub slot: u16,
@@ -25,7 +28,7 @@ pub struct ExecutionKey {
 }
 
 /// Writes of one shard that become durable together or not at all.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Batch {
     pub shard: u32,
     /// Its epoch, from `open_epoch`.
@@ -39,7 +42,7 @@ pub struct Batch {
 /// One write of one execution inside a batch.
 ///
 /// An execution begins with record 1 and a row in the same write. All other writes need an existing execution.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Write {
     pub key: ExecutionKey,
     /// The next record of its journal.
@@ -79,7 +82,7 @@ impl Write {
 }
 
 /// A record to append. In each run, sequence numbers start at 1 and have no gaps. A record is never changed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewRecord {
     pub seq: u64,
     /// Its content, which the store does not read.
@@ -87,7 +90,7 @@ pub struct NewRecord {
 }
 
 /// A cache of an execution's state.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     /// The last record that it includes.
     pub seq: u64,
@@ -96,7 +99,7 @@ pub struct Snapshot {
 }
 
 /// The index row of an execution: what lists show and filters use. Times are in nanoseconds since the epoch.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Row {
     /// Whether this is the current run of its workflow id. A write that sets it clears it on the previous current run,
     /// in the same transaction.
@@ -134,7 +137,7 @@ pub struct Row {
 }
 
 /// The value of a search attribute.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum AttributeValue {
     /// A string that is compared as a whole.
     Keyword(String),

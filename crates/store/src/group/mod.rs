@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hashbrown::HashMap;
+use hashbrown::hash_map::Entry::Vacant;
 use uuid::Uuid;
 
 use self::attributes::entries;
@@ -29,6 +30,8 @@ use crate::model::{Batch, ExecutionKey, NewRecord, Row, Snapshot, Write};
 pub(crate) struct Group<'a> {
     /// The marks of current runs that may move. The store must add the present holders before the first batch is added.
     pub(crate) marks: Vec<Mark<'a>>,
+    /// The index in `marks` for each workflow id.
+    mark_of: HashMap<WorkflowId<'a>, usize>,
     /// One per changed execution. Only a run id that is deleted and begins again has two.
     pub(crate) changes: Vec<Change<'a>>,
     /// New records, each with the index of its execution in `changes`.
@@ -37,6 +40,13 @@ pub(crate) struct Group<'a> {
     owned_rows: BTreeMap<(usize, &'a [u8]), Option<&'a Bytes>>,
     /// By how much the number of rows of each kind changes.
     pub(crate) counts: HashMap<Counted, i64>,
+}
+
+/// Slot, namespace, kind and id: what all runs of a workflow id share.
+type WorkflowId<'a> = (u16, Uuid, u8, &'a str);
+
+fn workflow_id(key: &ExecutionKey) -> WorkflowId<'_> {
+    (key.slot, key.namespace, key.kind, &key.id)
 }
 
 /// The mark of the current run of a workflow id.
@@ -108,6 +118,7 @@ impl<'a> Group<'a> {
         let count = count.unwrap_or_default();
         let mut group = Self {
             marks: Vec::new(),
+            mark_of: HashMap::new(),
             changes: Vec::with_capacity(count),
             records: Vec::with_capacity(count),
             owned_rows: BTreeMap::new(),
@@ -116,8 +127,9 @@ impl<'a> Group<'a> {
         for Write { key, row, .. } in batches.flat_map(|batch| &batch.writes) {
             if row.as_ref().is_some_and(|row| row.current)
                 && runs.get(key.run_id).is_none_or(|run| !run.row.current)
-                && group.mark(key).is_none()
+                && let Vacant(place) = group.mark_of.entry(workflow_id(key))
             {
+                place.insert(group.marks.len());
                 group.marks.push(Mark { key, holder: None });
             }
         }
@@ -136,10 +148,8 @@ impl<'a> Group<'a> {
     }
 
     fn mark(&mut self, key: &ExecutionKey) -> Option<&mut Mark<'a>> {
-        let workflow = |key: &ExecutionKey| (key.slot, key.namespace, key.kind);
-        self.marks
-            .iter_mut()
-            .find(|mark| workflow(mark.key) == workflow(key) && mark.key.id == key.id)
+        let mark_of: &HashMap<WorkflowId<'_>, usize> = &self.mark_of;
+        self.marks.get_mut(*mark_of.get(&workflow_id(key))?)
     }
 
     /// Adds a batch. A refused batch changes nothing.
@@ -150,6 +160,17 @@ impl<'a> Group<'a> {
         runs: &mut Runs,
     ) -> Result<(), StoreError> {
         shards.admit(batch, |run_id| runs.get(run_id).map(|run| (&run.key, run.last)))?;
+        batch.writes.iter().for_each(|write| self.write(write, runs));
+        Ok(())
+    }
+
+    /// Adds a batch that was admitted earlier, whatever has happened to its shard since then.
+    pub(crate) fn add_admitted(
+        &mut self,
+        batch: &'a Batch,
+        runs: &mut Runs,
+    ) -> Result<(), StoreError> {
+        shards::check_writes(batch, |run_id| runs.get(run_id).map(|run| (&run.key, run.last)))?;
         batch.writes.iter().for_each(|write| self.write(write, runs));
         Ok(())
     }

@@ -3,11 +3,11 @@
 //! Only this store writes them, so a write to a known run needs no read before it. If a transaction is rolled back,
 //! what is remembered is wrong. Then everything is forgotten, and read again.
 
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use uuid::Uuid;
 
 use super::attributes::Entry;
-use crate::model::{Batch, ExecutionKey, Row, Write};
+use crate::model::{Batch, ExecutionKey, Row};
 
 /// At least this many runs are remembered, if they exist, and usually at most twice as many. Each takes about 1 KB.
 const RUNS: usize = 2048;
@@ -48,22 +48,20 @@ impl Runs {
     /// counts as new.
     pub(crate) fn missing<'a>(
         &mut self,
-        batches: impl Iterator<Item = &'a Batch> + Clone,
+        batches: impl Iterator<Item = &'a Batch>,
     ) -> Vec<&'a ExecutionKey> {
         if self.young.len() >= RUNS {
             self.old = std::mem::take(&mut self.young);
         }
-        let writes = batches.flat_map(|batch| &batch.writes);
-        let mut missing = Vec::new();
-        for (index, write) in writes.clone().enumerate() {
+        let (mut missing, mut seen) = (Vec::new(), HashSet::new());
+        for write in batches.flat_map(|batch| &batch.writes) {
             let run_id = write.key.run_id;
             if self.young.contains_key(&run_id) {
                 continue;
             }
-            let is_known = |write: &Write| write.key.run_id == run_id;
             match self.old.remove(&run_id) {
                 Some(run) => drop(self.young.insert(run_id, run)),
-                None if write.begins() || writes.clone().take(index).any(is_known) => {}
+                None if !seen.insert(run_id) || write.begins() => {}
                 None => missing.push(&write.key),
             }
         }
@@ -78,7 +76,7 @@ impl Runs {
         self.young.get(&run_id)
     }
 
-    pub(super) fn get_mut(&mut self, run_id: Uuid) -> Option<&mut Run> {
+    pub(crate) fn get_mut(&mut self, run_id: Uuid) -> Option<&mut Run> {
         let run = self.young.get_mut(&run_id);
         run.or_else(|| self.old.get_mut(&run_id))
     }

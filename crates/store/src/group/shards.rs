@@ -70,16 +70,38 @@ impl Shards {
         batch: &'a Batch,
         stored: impl Fn(Uuid) -> Stored<'a>,
     ) -> Result<(), StoreError> {
+        self.check_shard(batch)?;
+        let checked = self.check_refused(batch).and_then(|()| check_writes(batch, stored));
+        checked.inspect_err(|refusal| self.fail(batch, refusal))
+    }
+
+    /// Whether [`admit`](Self::admit) would take the batch. This changes nothing.
+    pub(crate) fn would_admit<'a>(
+        &self,
+        batch: &'a Batch,
+        stored: impl Fn(Uuid) -> Stored<'a>,
+    ) -> bool {
+        self.check_shard(batch).is_ok()
+            && self.check_refused(batch).is_ok()
+            && check_writes(batch, stored).is_ok()
+    }
+
+    fn check_shard(&self, batch: &Batch) -> Result<(), StoreError> {
         let shard = self.all.get(&batch.shard);
         let current = shard.map_or(0, |shard| shard.epoch);
         let Some(shard) = shard.filter(|shard| shard.epoch == batch.epoch) else {
             return Err(StoreError::Fenced { shard: batch.shard, epoch: batch.epoch, current });
         };
-        if let Some(error) = &shard.broken {
-            return Err(error.clone());
+        shard.broken.clone().map_or(Ok(()), Err)
+    }
+
+    fn check_refused(&self, batch: &Batch) -> Result<(), StoreError> {
+        let Some(shard) = self.all.get(&batch.shard) else { return Ok(()) };
+        let mut run_ids = batch.writes.iter().map(|write| write.key.run_id);
+        match run_ids.find(|run_id| shard.refused.contains(run_id)) {
+            Some(refused) => Err(StoreError::conflict(refused, "an earlier write was refused")),
+            None => Ok(()),
         }
-        let checked = shard.check(batch, stored);
-        checked.inspect_err(|refusal| self.fail(batch, refusal))
     }
 
     /// Called when a batch was not written. Later batches must not be written either: after a conflict, those with the
@@ -96,28 +118,22 @@ impl Shards {
     }
 }
 
-impl Shard {
-    fn check<'a>(
-        &self,
-        batch: &'a Batch,
-        stored: impl Fn(Uuid) -> Stored<'a>,
-    ) -> Result<(), StoreError> {
-        let mut run_ids = batch.writes.iter().map(|write| write.key.run_id);
-        if let Some(refused) = run_ids.find(|run_id| self.refused.contains(run_id)) {
-            return Err(StoreError::conflict(refused, "an earlier write was refused"));
-        }
-        if let [write] = &batch.writes[..] {
-            return check_write(write, stored(write.key.run_id)).map(drop);
-        }
-        // The runs after the writes so far.
-        let mut staged = HashMap::new();
-        for write in &batch.writes {
-            let run_id = write.key.run_id;
-            let found = staged.get(&run_id).copied().unwrap_or_else(|| stored(run_id));
-            staged.insert(run_id, check_write(write, found)?.map(|last| (&write.key, last)));
-        }
-        Ok(())
+/// Refuses a batch that contradicts what is stored.
+pub(super) fn check_writes<'a>(
+    batch: &'a Batch,
+    stored: impl Fn(Uuid) -> Stored<'a>,
+) -> Result<(), StoreError> {
+    if let [write] = &batch.writes[..] {
+        return check_write(write, stored(write.key.run_id)).map(drop);
     }
+    // The runs after the writes so far.
+    let mut staged = HashMap::new();
+    for write in &batch.writes {
+        let run_id = write.key.run_id;
+        let found = staged.get(&run_id).copied().unwrap_or_else(|| stored(run_id));
+        staged.insert(run_id, check_write(write, found)?.map(|last| (&write.key, last)));
+    }
+    Ok(())
 }
 
 /// The last record after this write, if the write is allowed.

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::open::{self, ProcessLock, beside, io_error, known_version, open_error};
-use super::{SqliteStore, point};
+use super::{SqliteStore, point, redo};
 use crate::error::StoreError;
 use crate::model::Check;
 
@@ -36,6 +36,8 @@ impl SqliteStore {
         if !open::has_database(from)? {
             return Ok(None);
         }
+        // First, because the server overwrites what it has applied.
+        let redo = redo::Content::read(from)?;
         let failed = |cause| open_error(from, &cause);
         let source = open::visit(&beside(from, "")).map_err(failed)?;
         if known_version(&source, from).map_err(failed)?? == 0 {
@@ -52,6 +54,9 @@ impl SqliteStore {
         })?;
         drop(source);
         let copy = open::visit(&to).map_err(failed)?;
+        if let Some(redo) = redo {
+            redo.apply_to(&copy)?;
+        }
         let verdict =
             copy.query_row("PRAGMA integrity_check(1)", (), |row| row.get::<_, String>(0));
         match verdict.map_err(failed)? {
@@ -87,15 +92,15 @@ impl Reserved {
         has_bytes(&self.file)
     }
 
-    /// Renames `new`, a file in the same folder, to the database. The old database and its log get `suffix` in their names,
-    /// and stay a pair. Returns the new names of the old files.
+    /// Renames `new`, a file in the same folder, to the database. The old database and its logs get `suffix` in their names,
+    /// and stay together. Returns the new names of the old files.
     ///
     /// # Errors
     /// When a file cannot be renamed.
     pub fn replace(mut self, new: &Path, suffix: &str) -> io::Result<Vec<PathBuf>> {
         let mut kept = Vec::new();
         // The database goes first: a server refuses a log without a database, but not a database without its log.
-        for kind in ["", "-wal", "-journal", "-shm"] {
+        for kind in ["", "-wal", "-redo", "-journal", "-shm"] {
             let (old, aside) =
                 (beside(&self.file, kind), beside(&self.file, &format!("{suffix}{kind}")));
             if has_bytes(&old) && kind != "-shm" {

@@ -6,7 +6,7 @@ use rusqlite::Connection;
 
 use super::open::{self, beside, known_version, open_error};
 use super::row::{COLUMN_COUNT, COLUMNS, NUMBER, blob, read, unsigned, uuid};
-use super::{SqliteStore, schema};
+use super::{SqliteStore, redo, schema};
 use crate::audit::AuditEntry;
 use crate::dump::{Dumped, Part, Sink, Stop, TABLES};
 use crate::error::StoreError;
@@ -25,16 +25,22 @@ impl SqliteStore {
         let _lock = is_exclusive.then(|| open::lock(path)).transpose()?;
         let failed = |cause| open_error(path, &cause);
         let conn = open::visit(&beside(path, "")).map_err(failed)?;
-        conn.execute_batch("BEGIN").map_err(failed)?;
         match known_version(&conn, path).map_err(failed)?? {
-            0 => Ok(false),
-            schema::VERSION => Stop::failure(parts(&conn, sink)).map(|()| true).map_err(failed),
-            _ => Err(StoreError::Open {
-                path: path.into(),
-                cause: "it is of an older version; start this version of the server on it once"
-                    .into(),
-            }),
+            0 => return Ok(false),
+            schema::VERSION => {}
+            _ => {
+                let cause =
+                    "it is of an older version; start this version of the server on it once";
+                return Err(StoreError::Open { path: path.into(), cause: cause.into() });
+            }
         }
+        match redo::Content::read(path)? {
+            Some(redo) if is_exclusive => redo.apply_to(&conn)?,
+            Some(redo) => redo.settle(&conn)?,
+            None => {}
+        }
+        conn.execute_batch("BEGIN").map_err(failed)?;
+        Stop::failure(parts(&conn, sink)).map(|()| true).map_err(failed)
     }
 
     /// Deletes all data in the file, except the note `kept`. The epochs stay.
@@ -48,6 +54,7 @@ impl SqliteStore {
                 transaction.execute(&format!("DELETE FROM {table}"), ())?;
             }
             transaction.execute("DELETE FROM meta WHERE key <> ?1", [kept])?;
+            redo::next_generation(&transaction)?;
             transaction.commit()
         });
         drop(conn);

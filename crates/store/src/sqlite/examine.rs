@@ -81,7 +81,8 @@ fn check_writable(path: &Path) -> Result<(), StoreError> {
     use rustix::fs::{Access, access};
     let file = beside(path, "");
     let folder = file.parent().map(|folder| (folder.to_owned(), "its folder"));
-    let files = ["", "-wal", "-shm", "-lock"].map(|suffix| (beside(path, suffix), "the file"));
+    let files =
+        ["", "-wal", "-redo", "-shm", "-lock"].map(|suffix| (beside(path, suffix), "the file"));
     for (file, what) in folder.into_iter().chain(files) {
         match access(&file, Access::WRITE_OK) {
             Err(cause) if std::io::Error::from(cause).kind() != ErrorKind::NotFound => {

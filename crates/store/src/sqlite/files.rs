@@ -20,12 +20,12 @@ pub(super) struct Files {
 }
 
 /// The device and number of a file. They are different for any two files that exist at the same time.
-type Id = (u64, u64);
+pub(super) type Id = (u64, u64);
 
 /// Does not ask Linux for the times of the file. After such a question, the next change gets a new time, and the commit
 /// must wait until that is on disk, too.
 #[cfg(target_os = "linux")]
-fn id(path: &Path) -> std::io::Result<Id> {
+pub(super) fn id(path: &Path) -> std::io::Result<Id> {
     use rustix::fs::{AtFlags, CWD, StatxFlags, makedev, statx};
     match statx(CWD, path, AtFlags::empty(), StatxFlags::INO) {
         Ok(found) => Ok((makedev(found.stx_dev_major, found.stx_dev_minor), found.stx_ino)),
@@ -35,7 +35,7 @@ fn id(path: &Path) -> std::io::Result<Id> {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn id(path: &Path) -> std::io::Result<Id> {
+pub(super) fn id(path: &Path) -> std::io::Result<Id> {
     std::fs::metadata(path).map(|metadata| id_of(&metadata))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! One thread writes (`writer`), others read (`reader`), and one copies pages from the log into the file
 //! (`checkpoint`). The file is in WAL mode with `synchronous=FULL`: everything that was acknowledged is on the disk.
+//! Under load, most commits first go to a second log of our own (`redo`).
 
 mod apply;
 mod audit;
@@ -19,6 +20,7 @@ mod plan;
 mod point;
 mod queue;
 mod reader;
+mod redo;
 mod registry;
 mod row;
 mod schema;
@@ -33,6 +35,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use rusqlite::Connection;
 use uuid::Uuid;
 
 use self::checkpoint::Checkpointer;
@@ -40,7 +43,9 @@ pub use self::copy::Reserved;
 pub use self::examine::Examination;
 use self::files::Files;
 use self::queue::Request;
-use self::reader::{Lane, Lists, Readers};
+use self::reader::{Failure, Lane, Lists, Readers};
+pub use self::redo::RedoPolicy;
+use self::redo::{Redo, Unapplied};
 use self::unreadable::Unreadable;
 use self::writer::Writer;
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
@@ -58,7 +63,8 @@ use filter::{Column, Filter, OrderBy, Value};
 /// If it is dropped without [`close`](Store::close), it also finishes what is queued, and blocks until then.
 pub struct SqliteStore {
     writer: Sender<Request>,
-    readers: Readers,
+    readers: Arc<Readers>,
+    unapplied: Arc<Unapplied>,
     unreadable: Arc<Unreadable>,
     counters: Arc<Counters>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -74,7 +80,14 @@ impl SqliteStore {
     /// [`StoreError::Locked`], [`StoreError::ReadOnly`], [`StoreError::Corrupt`],
     /// [`StoreError::Foreign`], [`StoreError::Newer`], or [`StoreError::Open`] with the cause.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, StoreError> {
-        let path = path.as_ref();
+        Self::open_with(path.as_ref(), RedoPolicy::default())
+    }
+
+    /// As [`open`](Self::open), with another policy for the redo log.
+    ///
+    /// # Errors
+    /// Those of [`open`](Self::open).
+    pub fn open_with(path: &Path, policy: RedoPolicy) -> Result<Self, StoreError> {
         let (conn, lock) = open::open(path)?;
         let failed = |cause: std::io::Error| StoreError::Open {
             path: path.into(),
@@ -83,11 +96,13 @@ impl SqliteStore {
         let (sender, queue) = channel();
         let counters = Arc::<Counters>::default();
         let files = Arc::new(Files::remember(path).map_err(failed)?);
+        let redo = Redo::open(path, &conn, policy)?;
+        let unapplied = redo.unapplied();
         let lists = Lists::new();
         let checkpointer = Checkpointer::start(path, lists.clone(), sender.clone());
         let writer = checkpointer
             .and_then(|checkpointer| {
-                Writer::new(conn, files.clone(), checkpointer, counters.clone())
+                Writer::new(conn, files.clone(), redo, checkpointer, counters.clone())
             })
             .map_err(|cause| open::open_error(path, &cause))?;
         let readers = Readers::start(files, lists).map_err(failed)?;
@@ -102,7 +117,8 @@ impl SqliteStore {
             .map_err(failed)?;
         Ok(Self {
             writer: sender,
-            readers,
+            readers: Arc::new(readers),
+            unapplied,
             unreadable: Arc::default(),
             counters,
             thread: Mutex::new(Some(thread)),
@@ -143,11 +159,61 @@ impl SqliteStore {
         self.send(|reply| Request::Write(item(reply)))
     }
 
+    /// A short read, on the caller's thread.
     fn point<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&rusqlite::Connection) -> rusqlite::Result<T>,
+        needs_redo: bool,
+        read: impl Fn(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
-        ready(self.readers.point(read))
+        if !needs_redo {
+            return ready(self.readers.point(read));
+        }
+        self.after_redo(read, |readers, read| ready(readers.point(read)))
+    }
+
+    /// A read that may take long, on a thread of the lane.
+    fn scan<T: Send + 'static>(
+        &self,
+        needs_redo: bool,
+        lane: Lane,
+        read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
+    ) -> StoreFuture<T> {
+        if !needs_redo {
+            return self.readers.scan(lane, read);
+        }
+        self.after_redo(read, move |readers, read| readers.scan(lane, read))
+    }
+
+    /// Has the writer apply the redo log, and then starts a read. If the writer cannot do that, it runs the read itself.
+    fn after_redo<T, E, R>(
+        &self,
+        read: R,
+        start: impl FnOnce(&Readers, R) -> StoreFuture<T> + Send + 'static,
+    ) -> StoreFuture<T>
+    where
+        T: Send + 'static,
+        E: Into<Failure>,
+        R: Fn(&Connection) -> Result<T, E> + Send + 'static,
+    {
+        let applied = self.send(Request::Apply);
+        let (readers, writer) = (Arc::clone(&self.readers), self.writer.clone());
+        Box::pin(async move {
+            if applied.await.is_ok() {
+                return start(&readers, read).await;
+            }
+            let (job, answer) = readers.job(move |conn| read(conn).map_err(Into::into));
+            drop(writer.send(Request::Preview(job)));
+            answer.await
+        })
+    }
+
+    /// A scan of a namespace, which any commit may change.
+    fn scan_namespace<T: Send + 'static>(
+        &self,
+        namespace: Uuid,
+        read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
+    ) -> StoreFuture<T> {
+        self.scan(self.unapplied.has_any(), Lane::Lists(namespace), read)
     }
 }
 
@@ -178,23 +244,29 @@ impl Store for SqliteStore {
         kind: u8,
         id: &str,
     ) -> StoreFuture<Option<ExecutionKey>> {
-        self.point(|conn| point::current(conn, slot, namespace, kind, id, &self.unreadable))
+        let (id, unreadable) = (id.to_owned(), self.unreadable.clone());
+        self.point(self.unapplied.has_id(namespace, &id), move |conn| {
+            point::current(conn, slot, namespace, kind, &id, &unreadable)
+        })
     }
 
     fn load(&self, key: &ExecutionKey) -> StoreFuture<Option<Loaded>> {
-        self.point(|conn| point::load(conn, key, &self.unreadable))
+        let (key, unreadable) = (key.clone(), self.unreadable.clone());
+        let needs_redo = self.unapplied.has_id(key.namespace, &key.id);
+        self.point(needs_redo, move |conn| point::load(conn, &key, &unreadable))
     }
 
     fn records(&self, key: &ExecutionKey, range: RecordRange) -> StoreFuture<Vec<(u64, Bytes)>> {
-        self.point(|conn| point::records(conn, key, range))
+        let (needs_redo, key) = (self.unapplied.has_id(key.namespace, &key.id), key.clone());
+        self.point(needs_redo, move |conn| point::records(conn, &key, range))
     }
 
     fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows> {
+        let (needs_redo, key) = (self.unapplied.has_rows(key, &query), key.clone());
         if query.is_short() {
-            return self.point(|conn| point::owned_rows(conn, key, &query));
+            return self.point(needs_redo, move |conn| point::owned_rows(conn, &key, &query));
         }
-        let key = key.clone();
-        self.readers.scan(Lane::Lists(key.namespace), move |conn| {
+        self.scan(needs_redo, Lane::Lists(key.namespace), move |conn| {
             Ok(point::owned_rows(conn, &key, &query)?)
         })
     }
@@ -207,7 +279,7 @@ impl Store for SqliteStore {
         limit: usize,
     ) -> StoreFuture<Vec<Wake>> {
         let unreadable = self.unreadable.clone();
-        self.readers.scan(Lane::Wakes, move |conn| {
+        self.scan(self.unapplied.has_any(), Lane::Wakes, move |conn| {
             Ok(point::wakes(conn, &slots, before, after, limit, &unreadable)?)
         })
     }
@@ -222,7 +294,7 @@ impl Store for SqliteStore {
     ) -> StoreFuture<Page> {
         let unreadable = self.unreadable.clone();
         match list::List::new(namespace, filter, order, after, limit, unreadable) {
-            Ok(list) => self.readers.scan(Lane::Lists(namespace), move |conn| list.run(conn)),
+            Ok(list) => self.scan_namespace(namespace, move |conn| list.run(conn)),
             Err(error) => ready(Err(error)),
         }
     }
@@ -234,13 +306,13 @@ impl Store for SqliteStore {
         group_by: &[Column],
     ) -> StoreFuture<Vec<(Vec<Value>, u64)>> {
         match count::Count::new(namespace, filter, group_by) {
-            Ok(count) => self.readers.scan(Lane::Lists(namespace), move |conn| count.run(conn)),
+            Ok(count) => self.scan_namespace(namespace, move |conn| count.run(conn)),
             Err(error) => ready(Err(error)),
         }
     }
 
     fn registry_read(&self, prefix: &str, after: u64) -> StoreFuture<Changes> {
-        self.point(|conn| registry::read(conn, prefix, after))
+        ready(self.readers.point(|conn| registry::read(conn, prefix, after)))
     }
 
     fn registry_write(
@@ -260,8 +332,8 @@ impl Store for SqliteStore {
     }
 
     fn audit_list(&self, query: AuditQuery) -> StoreFuture<AuditPage> {
-        let lane = Lane::Lists(query.namespace.unwrap_or_default());
-        self.readers.scan(lane, move |conn| Ok(audit::list(conn, &query)?))
+        let namespace = query.namespace.unwrap_or_default();
+        self.scan_namespace(namespace, move |conn| Ok(audit::list(conn, &query)?))
     }
 
     fn audit_trim(&self, before: i64, count_max: u32) -> StoreFuture<()> {
@@ -269,7 +341,7 @@ impl Store for SqliteStore {
     }
 
     fn meta_get(&self, key: &str) -> StoreFuture<Option<Bytes>> {
-        self.point(|conn| point::meta_get(conn, key))
+        ready(self.readers.point(|conn| point::meta_get(conn, key)))
     }
 
     fn meta_put(&self, writes: Vec<(String, Option<Bytes>)>) -> StoreFuture<()> {
@@ -281,11 +353,11 @@ impl Store for SqliteStore {
     }
 
     fn meta_scan(&self, prefix: &str) -> StoreFuture<Vec<(String, Bytes)>> {
-        self.point(|conn| point::meta_scan(conn, prefix))
+        ready(self.readers.point(|conn| point::meta_scan(conn, prefix)))
     }
 
     fn check(&self) -> StoreFuture<Check> {
-        self.readers.scan(Lane::Lists(Uuid::nil()), |conn| Ok(point::check(conn)?))
+        self.scan_namespace(Uuid::nil(), |conn| Ok(point::check(conn)?))
     }
 
     fn stats(&self) -> Stats {

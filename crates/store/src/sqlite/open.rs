@@ -28,6 +28,8 @@ pub(super) enum Purpose {
     Write,
     /// Point reads. There are several such connections.
     Read,
+    /// Reads what the redo log has, while the disk is full. Its changes stay in memory.
+    Preview,
     /// Copies pages from the log into the file. Needs no cache.
     Checkpoint,
 }
@@ -36,7 +38,7 @@ impl Purpose {
     fn cache_kib(self) -> i64 {
         match self {
             Self::Write => 4096,
-            Self::Read => 1024,
+            Self::Read | Self::Preview => 1024,
             Self::Checkpoint => 64,
         }
     }
@@ -334,7 +336,10 @@ fn configure(conn: &mut Connection, purpose: Purpose) -> rusqlite::Result<()> {
     // A negative value is in KiB.
     conn.pragma_update(None, "cache_size", -purpose.cache_kib())?;
     conn.pragma_update(None, "query_only", matches!(purpose, Purpose::Read))?;
-    if matches!(purpose, Purpose::Read) {
+    if matches!(purpose, Purpose::Preview) {
+        conn.pragma_update(None, "cache_spill", false)?;
+    }
+    if matches!(purpose, Purpose::Read | Purpose::Preview) {
         super::compile::add_functions(conn)?;
     }
     Ok(())

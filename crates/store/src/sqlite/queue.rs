@@ -4,6 +4,7 @@ use std::sync::mpsc::Receiver;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use super::reader::Job;
 use crate::item::{Item, Reply, has_room};
 
 /// A group with this many items shows that the load is high.
@@ -21,6 +22,10 @@ pub(super) enum Request {
         bytes: Option<u64>,
         reply: Reply<()>,
     },
+    /// Applies the redo log, because a read needs it.
+    Apply(Reply<()>),
+    /// Runs a read that needs the redo log, which cannot be applied.
+    Preview(Job),
     /// The checkpoint thread has copied all pages except those written since then.
     FinishCheckpoint,
     /// Closes the database, after these threads have ended and closed their connections.

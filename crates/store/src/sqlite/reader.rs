@@ -125,15 +125,7 @@ impl Readers {
         lane: Lane,
         read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<T> {
-        let (reply, answer) = oneshot::channel();
-        let waiting = Arc::new(());
-        let scan = Scan {
-            read,
-            reply,
-            waiting: Arc::downgrade(&waiting),
-            files: self.files.clone(),
-            closing: self.closing.clone(),
-        };
+        let (scan, answer) = self.new_scan(read);
         // Once the lane is closed, the job is dropped, and the reply with it.
         match lane {
             Lane::Lists(namespace) => {
@@ -147,10 +139,33 @@ impl Readers {
             }
             Lane::Wakes => self.wakes.push(Uuid::nil(), scan.whole()),
         }
-        Box::pin(async move {
+        answer
+    }
+
+    /// A read for another thread than those of the lanes, and its answer.
+    pub(super) fn job<T: Send + 'static>(
+        &self,
+        read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
+    ) -> (Job, StoreFuture<T>) {
+        let (scan, answer) = self.new_scan(read);
+        (scan.whole(), answer)
+    }
+
+    fn new_scan<T: Send + 'static, R>(&self, read: R) -> (Scan<T, R>, StoreFuture<T>) {
+        let (reply, answer) = oneshot::channel();
+        let waiting = Arc::new(());
+        let scan = Scan {
+            read,
+            reply,
+            waiting: Arc::downgrade(&waiting),
+            files: self.files.clone(),
+            closing: self.closing.clone(),
+        };
+        let answer = async move {
             let _waiting = waiting;
             answer.await.unwrap_or(Err(StoreError::Closed))
-        })
+        };
+        (scan, Box::pin(answer))
     }
 
     /// Stops running scans and closes all connections. The last ones are closed when the returned threads have ended.
@@ -214,8 +229,8 @@ where
         };
         let scan = |conn: &mut Connection| {
             conn.progress_handler(STEPS_BETWEEN_LOOKS, Some(breaks_off))?;
-            // One transaction, so that all reads see the same state.
-            let transaction = conn.unchecked_transaction()?;
+            // One transaction, so that all reads see the same state. A preview is in one already.
+            let transaction = conn.savepoint()?;
             let answer = (self.read)(&transaction)?;
             transaction.commit()?;
             Ok(answer)

@@ -24,7 +24,7 @@ pub(super) const APPLICATION_ID: i32 = 0x5354_4446;
 
 /// Each entry upgrades a file from the version of its index to the next (`PRAGMA user_version`). They run one after the
 /// other, so an upgrade may skip any number of releases. Never change an entry that was released.
-const MIGRATIONS: &[&str] = &[V1, V2, V3, V4, V5, V6];
+const MIGRATIONS: &[&str] = &[V1, V2, V3, V4, V5, V6, V7];
 
 /// The newest version that this program knows.
 pub(super) const VERSION: u32 = MIGRATIONS.len() as u32;
@@ -201,6 +201,12 @@ CREATE TABLE owned_rows (
     value BLOB NOT NULL
 ) STRICT;
 CREATE UNIQUE INDEX owned_rows_key ON owned_rows (execution, key);
+";
+
+// Entries of the redo log count only if they have this generation.
+const V7: &str = "
+CREATE TABLE redo (generation INTEGER NOT NULL) STRICT;
+INSERT INTO redo VALUES (random());
 ";
 
 /// Upgrades the tables from version `found` to the newest. Each step has its own transaction.

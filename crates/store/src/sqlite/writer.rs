@@ -1,18 +1,22 @@
 //! The one thread that writes.
 //!
-//! It does group commits: it takes everything that waits, and makes one transaction with one fsync. While the disk
-//! works, the next group collects by itself.
+//! It does group commits: it takes everything that waits, and makes it durable with one fsync, in the redo log or
+//! in a transaction. While the disk works, the next group collects by itself.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::mpsc::Receiver;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::Instant;
 
 use bytes::Bytes;
 use rusqlite::{Connection, ErrorCode, params};
 
 use super::checkpoint::Checkpointer;
 use super::files::Files;
-use super::open::file_error;
+use super::open::{Purpose, file_error};
 use super::queue::{Gatherer, Request};
+use super::reader::Job;
+use super::redo::Redo;
 use super::row::unsigned;
 use super::{apply, audit, registry};
 use crate::error::StoreError;
@@ -29,6 +33,7 @@ pub(super) struct Writer {
     runs: Runs,
     /// The time of the last entry of the audit log.
     audit_time: i64,
+    redo: Redo,
     checkpointer: Checkpointer,
     counters: Arc<Counters>,
 }
@@ -37,6 +42,7 @@ impl Writer {
     pub(super) fn new(
         mut conn: Connection,
         files: Arc<Files>,
+        redo: Redo,
         checkpointer: Checkpointer,
         counters: Arc<Counters>,
     ) -> rusqlite::Result<Self> {
@@ -44,8 +50,7 @@ impl Writer {
             .prepare("SELECT shard, epoch FROM shards")?
             .query_map((), |row| Ok((row.get(0)?, unsigned(row, 1)?)))?
             .collect::<rusqlite::Result<Vec<_>>>()?;
-        let last_number = "SELECT ifnull(max(number), 0) FROM executions";
-        let last_number = conn.query_row(last_number, (), |row| row.get(0))?;
+        let last_number = apply::last_number(&conn)?;
         // If the table is damaged, the server must still start.
         let audit_time = audit::last_time(&conn).unwrap_or_default();
         checkpointer.watch(&mut conn)?;
@@ -60,6 +65,7 @@ impl Writer {
             shards: Shards::new(epochs),
             runs: Runs::new(last_number),
             audit_time,
+            redo,
             checkpointer,
             counters,
         })
@@ -68,7 +74,7 @@ impl Writer {
     /// Works until it is closed. Returns the reply for the caller that closed it.
     pub(super) fn run(mut self, queue: &Receiver<Request>) -> Option<Reply<()>> {
         let (mut next, mut gatherer) = (None, Gatherer::default());
-        while let Some(first) = next.take().or_else(|| queue.recv().ok()) {
+        while let Some(first) = next.take().or_else(|| self.receive(queue)) {
             match first {
                 Request::Close { readers, reply } => {
                     // If a thread panicked, its connection is closed anyway.
@@ -77,6 +83,11 @@ impl Writer {
                     return Some(reply);
                 }
                 Request::SizeMax { bytes, reply } => drop(reply.send(self.limit_size(bytes))),
+                Request::Apply(reply) => {
+                    self.redo.read_needs_it();
+                    drop(reply.send(self.apply_redo()));
+                }
+                Request::Preview(read) => self.preview(read),
                 Request::FinishCheckpoint => self.checkpointer.turn(&self.conn),
                 Request::Write(first) => {
                     #[expect(
@@ -93,7 +104,55 @@ impl Writer {
         None
     }
 
-    fn close(self) {
+    /// Waits for the next request, and applies the redo log meanwhile if it is due.
+    fn receive(&mut self, queue: &Receiver<Request>) -> Option<Request> {
+        while let Some(due) = self.redo.due() {
+            match queue.recv_timeout(due.saturating_duration_since(Instant::now())) {
+                Err(RecvTimeoutError::Timeout) => self.apply_redo_or_report(),
+                received => return received.ok(),
+            }
+        }
+        queue.recv().ok()
+    }
+
+    fn apply_redo_or_report(&mut self) {
+        if let Err(error) = self.apply_redo() {
+            let path = self.files.path().display();
+            tracing::error!(%path, %error, "the latest commits stay in the redo log");
+        }
+    }
+
+    fn apply_redo(&mut self) -> Result<(), StoreError> {
+        while self.redo.due().is_some() {
+            let Err(error) = self.transact_in_place(&[]) else { break };
+            self.recover();
+            let dropped =
+                is_about_content(&error) && self.redo.drop_impossible(&self.conn) == Ok(true);
+            self.recover();
+            if !dropped {
+                return Err(error);
+            }
+        }
+        self.checkpointer.turn(&self.conn);
+        Ok(())
+    }
+
+    /// Lets a read see the tables as they will be when the redo log is applied. Nothing is written.
+    fn preview(&self, read: Job) {
+        let mut conn = self.files.connect(Purpose::Preview).and_then(|conn| {
+            let shown = self.redo.show_to(&conn);
+            shown.map(|()| conn).map_err(|cause| file_error(self.files.path(), &cause))
+        });
+        // After a panic, only this read has no answer.
+        drop(catch_unwind(AssertUnwindSafe(|| read(conn.as_mut().map_err(|error| error.clone())))));
+    }
+
+    fn close(mut self) {
+        self.apply_redo_or_report();
+        // If the database has moved, the file in this place may belong to another one.
+        if self.files.check().is_ok() {
+            self.redo.close();
+        }
         self.checkpointer.stop();
         // Everything is durable in the log. This only copies it into the file.
         let moved = self
@@ -124,7 +183,7 @@ impl Writer {
         // While they are known to be missing, nothing is written. To check before each commit, too, would double the
         // cost.
         if !self.in_place {
-            self.files.check()?;
+            self.files.check().inspect_err(|error| self.redo.failed(error))?;
         }
         let verdicts = self.transact(items).map_err(|cause| {
             self.runs.forget();
@@ -145,19 +204,35 @@ impl Writer {
             checked.map(|()| verdicts)
         });
         self.shards.end_transaction(outcome.is_ok());
-        outcome
+        outcome.inspect_err(|error| self.redo.failed(error))
     }
 
     /// Commits a group and answers all of its callers.
-    fn commit(&mut self, mut items: Vec<Item>) {
-        match self.transact_in_place(&items) {
+    fn commit(&mut self, items: Vec<Item>) {
+        if self.redo.append(&items, &self.shards, &self.conn, &mut self.runs)
+            && self.files.check().is_ok()
+        {
+            self.redo.keep(items, |items| self.counters.logged(items));
+        } else {
+            self.commit_to_tables(items);
+        }
+    }
+
+    fn commit_to_tables(&mut self, mut items: Vec<Item>) {
+        let mut outcome = self.transact_in_place(&items);
+        if outcome.as_ref().is_err_and(is_about_content) && self.redo.due().is_some() {
+            // The cause may be in the redo log.
+            self.recover();
+            outcome = self.apply_redo().and_then(|()| self.transact_in_place(&items));
+        }
+        match outcome {
             Ok(verdicts) => self.counters.committed(items, verdicts),
             // One of the items is the cause, or the damaged page that it needs. The others must not fail because of it.
-            Err(StoreError::Conflict { .. } | StoreError::Corrupt { .. }) if items.len() > 1 => {
+            Err(error) if is_about_content(&error) && items.len() > 1 => {
                 self.recover();
                 let rest = items.split_off(items.len() / 2);
-                self.commit(items);
-                self.commit(rest);
+                self.commit_to_tables(items);
+                self.commit_to_tables(rest);
             }
             Err(error) => {
                 tracing::error!(path = %self.files.path().display(), %error, "a commit failed");
@@ -173,11 +248,13 @@ impl Writer {
         // These are prepared statements. For rusqlite's transactions, SQLite would parse the text each time.
         let run = |conn: &Connection, sql| conn.prepare_cached(sql)?.execute(()).map(drop);
         run(&self.conn, "BEGIN IMMEDIATE")?;
+        let generation = self.redo.apply(&self.conn, &mut self.runs, &mut self.audit_time)?;
         let mut group = apply::begin(&self.conn, batches(items), &mut self.runs)?;
         let verdicts = items.iter().map(|item| self.add(&mut group, item));
         let verdicts = verdicts.collect::<rusqlite::Result<_>>()?;
         apply::write(&self.conn, &group)?;
         run(&self.conn, "COMMIT")?;
+        self.redo.committed(generation);
         Ok(verdicts)
     }
 
@@ -230,7 +307,7 @@ impl Writer {
         if self.conn.is_autocommit() || self.conn.execute_batch("ROLLBACK").is_ok() {
             return;
         }
-        match self.files.connect(super::open::Purpose::Write) {
+        match self.files.connect(Purpose::Write) {
             Ok(mut conn) => {
                 if let Err(cause) = self.checkpointer.watch(&mut conn) {
                     tracing::error!(%cause, "the length of the log is no longer known");
@@ -240,6 +317,11 @@ impl Writer {
             Err(cause) => tracing::error!(%cause, "the database could not be opened again"),
         }
     }
+}
+
+/// Whether a transaction has failed because of what it writes, so that another one may succeed.
+fn is_about_content(error: &StoreError) -> bool {
+    matches!(error, StoreError::Conflict { .. } | StoreError::Corrupt { .. })
 }
 
 fn meta_put(conn: &Connection, writes: &[(String, Option<Bytes>)]) -> rusqlite::Result<()> {

@@ -377,6 +377,7 @@ fn all_records() -> RecordRange {
 fn compare(seed: u64, steps: usize) {
     let folder = Folder::new();
     compare_with(&folder.open(), seed, steps);
+    compare_with(&Folder::new().open_with_redo(), seed, steps);
     compare_with(&crate::postgres::new_store(), seed, steps);
 }
 

@@ -15,6 +15,7 @@ mod lists;
 mod owned_rows;
 mod postgres;
 mod reads;
+mod redo;
 mod registry;
 mod sqlite;
 mod support;
@@ -38,6 +39,12 @@ macro_rules! suite {
             $($(#[test] fn $case() {
                 let folder = super::support::Folder::new();
                 super::$module::$case(&folder.open());
+            })+)+
+        }
+        mod in_sqlite_with_redo {
+            $($(#[test] fn $case() {
+                let folder = super::support::Folder::new();
+                super::$module::$case(&folder.open_with_redo());
             })+)+
         }
     };

@@ -78,12 +78,7 @@ fn what_was_acknowledged_survives_a_crash() {
     for seq in 2..=50 {
         shard.commit(vec![append(&a, seq)]);
         if seq % 7 == 0 {
-            // The files as they would be after a crash at this moment.
-            let crashed = Folder::new();
-            for suffix in ["", "-wal"] {
-                let name = format!("steadfast.db{suffix}");
-                fs::copy(folder.path().join(&name), crashed.path().join(&name)).unwrap();
-            }
+            let crashed = folder.crashed();
             let store = crashed.open();
             let records = wait(store.load(&a)).unwrap().unwrap().records;
             assert_eq!(records.last().map(|(seq, _)| *seq), Some(seq));
@@ -162,7 +157,12 @@ fn a_damaged_database_is_an_error_and_no_panic() {
         Shard::open(&store).begin(&a, row(&a));
     }
     // Damage only shows on pages with data.
-    Connection::open(folder.file()).unwrap().execute_batch("VACUUM").unwrap();
+    let conn = Connection::open(folder.file()).unwrap();
+    conn.execute_batch("VACUUM").unwrap();
+    // Without this page, the store only bypasses its redo log.
+    let redo = "SELECT rootpage - 1 FROM sqlite_schema WHERE name = 'redo'";
+    let redo: u32 = conn.query_row(redo, (), |row| row.get(0)).unwrap();
+    drop(conn);
     let whole = fs::read(folder.file()).unwrap();
     // The header contains the page size.
     let size = usize::from(u16::from_be_bytes([whole[16], whole[17]]));
@@ -203,7 +203,10 @@ fn a_damaged_database_is_an_error_and_no_panic() {
                     owned_rows: vec![("k".into(), Some("v".into()))],
                     ..begin(&key("c", 3), search)
                 }]);
-                assert!(found.contains(&true) || rest.is_err(), "page {page}");
+                assert!(
+                    found.contains(&true) || rest.is_err() || page == redo as usize,
+                    "page {page}"
+                );
             }
         }
     }
@@ -407,7 +410,7 @@ fn epochs_go_on_above_all_those_of_earlier_versions() {
     // The first version had a shard per core. Here, four cores were followed by one.
     conn.execute_batch(
         "DELETE FROM shards; INSERT INTO shards VALUES (0, 7), (3, 2); DROP TABLE registry; \
-         CREATE TABLE attribute_names (id, namespace, name, type); DROP TABLE audit; DROP TABLE owned_rows; PRAGMA user_version = 1",
+         CREATE TABLE attribute_names (id, namespace, name, type); DROP TABLE audit; DROP TABLE owned_rows; DROP TABLE redo; PRAGMA user_version = 1",
     )
     .unwrap();
     drop(conn);
@@ -424,7 +427,7 @@ fn the_registry_of_earlier_versions_has_a_revision() {
     let conn = Connection::open(folder.file()).unwrap();
     conn.execute_batch(
         "DROP TABLE registry; CREATE TABLE attribute_names (id, namespace, name, type); \
-         DROP TABLE audit; DROP TABLE owned_rows; PRAGMA user_version = 2; INSERT INTO meta VALUES \
+         DROP TABLE audit; DROP TABLE owned_rows; DROP TABLE redo; PRAGMA user_version = 2; INSERT INTO meta VALUES \
          ('cluster/id', x'01'), ('namespace/n', x'02'), ('task-queue/q', x'03'), \
          ('task-queue-limit/q', x'04'), ('clock', x'05')",
     )

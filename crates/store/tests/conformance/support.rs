@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use steadfast_store::{
     AttributeValue, Batch, Bytes, Column, Comparison, ExecutionKey, Filter, NewRecord, OrderBy,
-    Row, SearchAttributeType, SqliteStore, Store, StoreError, Uuid, Value, Write,
+    RedoPolicy, Row, SearchAttributeType, SqliteStore, Store, StoreError, Uuid, Value, Write,
 };
 
 pub(crate) use crate::wait::wait;
@@ -36,6 +37,24 @@ impl Folder {
 
     pub(crate) fn open(&self) -> SqliteStore {
         SqliteStore::open(self.file()).unwrap()
+    }
+
+    /// A store that puts all that it can into the redo log, and applies it only if it must.
+    pub(crate) fn open_with_redo(&self) -> SqliteStore {
+        let apply_after = Duration::from_secs(3600);
+        let policy = RedoPolicy { apply_after, probation: 0, bypass_for_reads: 0 };
+        SqliteStore::open_with(&self.file(), policy).unwrap()
+    }
+
+    /// The files of an idle store, as a crash would leave them.
+    pub(crate) fn crashed(&self) -> Self {
+        let crashed = Self::new();
+        for name in ["steadfast.db", "steadfast.db-wal", "steadfast.db-redo"] {
+            if self.0.join(name).exists() {
+                std::fs::copy(self.0.join(name), crashed.0.join(name)).unwrap();
+            }
+        }
+        crashed
     }
 }
 

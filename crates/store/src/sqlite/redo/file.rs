@@ -1,0 +1,288 @@
+//! The file of the redo log, and its format.
+//!
+//! The file gets its whole length when it is created, so a sync never has to write the file system's own records. An entry
+//! begins at a multiple of [`BLOCK`], so a write that a power failure tears cannot damage the entry before it:
+//!
+//! | bytes | content, little-endian |
+//! |--:|---|
+//! | 4 | CRC-32 of the rest of the entry |
+//! | 4 | length of the body |
+//! | 8 | generation |
+//! | any | the body: [`FORMAT`], and the batches one after the other, encoded with `postcard` |
+//!
+//! The log ends before the first entry that has another generation or a wrong checksum.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind, Write as _};
+use std::path::{Path, PathBuf};
+
+use super::super::files::{Id, id};
+use super::super::open::beside;
+use crate::model::Batch;
+
+/// Disks and the cache of the operating system write this much at once.
+const BLOCK: usize = 4096;
+/// The length of the file. It bounds the work of a start after a crash.
+const LENGTH: usize = 2 << 20;
+const HEADER: usize = 16;
+/// The version of the encoding. A server must read the formats of all earlier ones: an upgrade may follow a crash.
+const FORMAT: u8 = 1;
+
+pub(super) fn path_of(database: &Path) -> PathBuf {
+    beside(database, "-redo")
+}
+
+/// A redo log that takes entries.
+pub(super) struct RedoFile {
+    file: File,
+    path: PathBuf,
+    id: Id,
+    generation: i64,
+    /// Where the next entry begins.
+    end: usize,
+    /// The next entry, from [`prepare`](Self::prepare).
+    entry: Vec<u8>,
+}
+
+impl RedoFile {
+    /// Creates an empty log in the place of the present one, whose entries must all be applied.
+    pub(super) fn create(database: &Path, generation: i64) -> io::Result<Self> {
+        let path = path_of(database);
+        remove(database)?;
+        let file = create_like(&path, database)?;
+        // One block at a time. After a larger write, Linux would keep larger pages, and write them whole.
+        let filled = (0..LENGTH / BLOCK).try_for_each(|_| (&file).write_all(&[0; BLOCK]));
+        if let Err(cause) = filled.and_then(|()| file.sync_all()).and_then(|()| sync_folder(&path))
+        {
+            // On a full disk, the database needs the room.
+            remove(database)?;
+            return Err(cause);
+        }
+        Ok(Self { file, id: id(&path)?, path, generation, end: 0, entry: Vec::new() })
+    }
+
+    /// Encodes the next entry. Returns whether the file has room for it.
+    pub(super) fn prepare<'a>(&mut self, batches: impl Iterator<Item = &'a Batch>) -> bool {
+        encode(batches, self.generation, &mut self.entry).is_ok()
+            && self.end + self.entry.len() <= LENGTH
+    }
+
+    /// Makes the prepared entry durable.
+    ///
+    /// # Errors
+    /// Also if the file is no longer in its place, where the next start looks for it.
+    pub(super) fn append(&mut self) -> io::Result<()> {
+        write_at(&self.file, &self.entry, self.end as u64)?;
+        self.file.sync_data()?;
+        self.end += self.entry.len();
+        if id(&self.path)? != self.id {
+            return Err(io::Error::other("the file was replaced"));
+        }
+        Ok(())
+    }
+
+    /// Gives the room after the last entry back to the disk.
+    pub(super) fn shrink(self) -> io::Result<()> {
+        self.file.set_len(self.end as u64)
+    }
+
+    /// Begins the file again, because the database has a new generation.
+    pub(super) fn restart(&mut self, generation: i64) {
+        (self.generation, self.end) = (generation, 0);
+    }
+}
+
+/// The content of a database's redo log, if it has one.
+pub(super) fn read(database: &Path) -> io::Result<Option<Vec<u8>>> {
+    match fs::read(path_of(database)) {
+        Err(cause) if cause.kind() == ErrorKind::NotFound => Ok(None),
+        read => read.map(Some),
+    }
+}
+
+pub(super) fn remove(database: &Path) -> io::Result<()> {
+    match fs::remove_file(path_of(database)) {
+        Err(cause) if cause.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+fn encode<'a>(
+    batches: impl Iterator<Item = &'a Batch>,
+    generation: i64,
+    entry: &mut Vec<u8>,
+) -> postcard::Result<()> {
+    entry.clear();
+    entry.resize(HEADER, 0);
+    entry.push(FORMAT);
+    for batch in batches {
+        *entry = postcard::to_extend(batch, std::mem::take(entry))?;
+    }
+    let length = u32::try_from(entry.len() - HEADER);
+    let length = length.map_err(|_| postcard::Error::SerializeBufferFull)?;
+    entry[4..8].copy_from_slice(&length.to_le_bytes());
+    entry[8..HEADER].copy_from_slice(&generation.to_le_bytes());
+    let checksum = crc32fast::hash(&entry[4..]);
+    entry[..4].copy_from_slice(&checksum.to_le_bytes());
+    entry.resize(entry.len().next_multiple_of(BLOCK), 0);
+    Ok(())
+}
+
+/// The batches of this generation, in their order.
+///
+/// # Errors
+/// For an entry that is complete, but in a format that this program does not know.
+pub(super) fn decode(mut content: &[u8], generation: i64) -> postcard::Result<Vec<Batch>> {
+    let mut batches = Vec::new();
+    while let Some(body) = first_body(content, generation) {
+        let mut rest =
+            body.strip_prefix(&[FORMAT]).ok_or(postcard::Error::DeserializeBadEncoding)?;
+        while !rest.is_empty() {
+            let batch;
+            (batch, rest) = postcard::take_from_bytes(rest)?;
+            batches.push(batch);
+        }
+        content = content.get((HEADER + body.len()).next_multiple_of(BLOCK)..).unwrap_or_default();
+    }
+    Ok(batches)
+}
+
+/// The body of the first entry, if that is complete and of this generation.
+fn first_body(content: &[u8], generation: i64) -> Option<&[u8]> {
+    let (checksum, covered) = content.split_first_chunk()?;
+    let (length, rest) = covered.split_first_chunk()?;
+    let (found, rest) = rest.split_first_chunk()?;
+    let body = rest.get(..usize::try_from(u32::from_le_bytes(*length)).ok()?)?;
+    let covered = &covered[..HEADER - checksum.len() + body.len()];
+    (i64::from_le_bytes(*found) == generation
+        && crc32fast::hash(covered) == u32::from_le_bytes(*checksum))
+    .then_some(body)
+}
+
+/// Creates a file with the permissions of the database, as SQLite does for its log.
+#[cfg(unix)]
+fn create_like(path: &Path, database: &Path) -> io::Result<File> {
+    use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
+    let database = fs::metadata(database)?;
+    let mode = database.mode() & 0o777;
+    let file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+    // Only root may give a file away, and only root needs to.
+    let _ = fchown(&file, Some(database.uid()), Some(database.gid()));
+    Ok(file)
+}
+
+#[cfg(not(unix))]
+fn create_like(path: &Path, _: &Path) -> io::Result<File> {
+    OpenOptions::new().write(true).create_new(true).open(path)
+}
+
+/// Makes the name of a new file durable. Windows does that by itself.
+fn sync_folder(file: &Path) -> io::Result<()> {
+    if cfg!(unix) { File::open(file.with_file_name("."))?.sync_all() } else { Ok(()) }
+}
+
+#[cfg(unix)]
+fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    std::os::unix::fs::FileExt::write_all_at(file, bytes, offset)
+}
+
+#[cfg(not(unix))]
+fn write_at(mut file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    io::Seek::seek(&mut file, io::SeekFrom::Start(offset))?;
+    file.write_all(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+
+    use super::*;
+    use crate::{AttributeValue, AuditEntry, ExecutionKey, NewRecord, Row, Snapshot, Write};
+
+    /// A batch with every field and every type of attribute.
+    fn batch(seq: u64) -> Batch {
+        let id = Uuid::from_u128;
+        let attributes = [
+            AttributeValue::Keyword("k".into()),
+            AttributeValue::Text("t".into()),
+            AttributeValue::Int(-1),
+            AttributeValue::Double(0.5),
+            AttributeValue::Bool(true),
+            AttributeValue::Datetime(2),
+            AttributeValue::KeywordList(vec!["l".into()]),
+        ];
+        let row = Row {
+            current: true,
+            status: 3,
+            workflow_type: "type".into(),
+            task_queue: "queue".into(),
+            start_time: 4,
+            execution_time: 5,
+            close_time: Some(6),
+            history_length: 7,
+            history_size: 8,
+            state_transition_count: 9,
+            parent: Some(("parent".into(), id(10))),
+            root: ("root".into(), id(11)),
+            memo: "memo".into(),
+            search_attributes: "attributes".into(),
+            attributes: attributes.map(|value| ("a".into(), value)).into(),
+            division: Some("division".into()),
+        };
+        let key =
+            ExecutionKey { slot: 12, namespace: id(13), kind: 14, id: "id".into(), run_id: id(15) };
+        let write = Write {
+            key,
+            record: Some(NewRecord { seq, bytes: vec![7; BLOCK].into() }),
+            snapshot: Some(Snapshot { seq: 16, bytes: "snapshot".into() }),
+            row: Some(row),
+            wake_at: Some(Some(17)),
+            owned_rows: vec![("key".into(), Some("value".into())), ("gone".into(), None)],
+            delete: false,
+        };
+        let audit = AuditEntry {
+            time: 18,
+            namespace: id(19),
+            is_refusal: true,
+            principal: "principal".into(),
+            action: "action".into(),
+            subject: "subject".into(),
+            rest: "rest".into(),
+        };
+        Batch { shard: 20, epoch: 21, writes: vec![write], audit: vec![audit] }
+    }
+
+    fn entry(batches: &[Batch], generation: i64) -> Vec<u8> {
+        let mut entry = Vec::new();
+        encode(batches.iter(), generation, &mut entry).unwrap();
+        entry
+    }
+
+    /// If this fails, a field of a batch has changed. That needs a new [`FORMAT`], and a reader for the old one.
+    #[test]
+    fn the_format_stays_the_same() {
+        assert_eq!(crc32fast::hash(&entry(&[batch(1)], 22)), 1_908_552_827);
+    }
+
+    #[test]
+    fn the_log_ends_before_an_entry_of_another_generation() {
+        let entries = [entry(&[batch(1), batch(2)], 5), entry(&[batch(3)], 5)];
+        let content = [entries.concat(), entry(&[batch(4)], 6), entry(&[batch(5)], 5)].concat();
+        assert_eq!(decode(&content, 5), Ok(vec![batch(1), batch(2), batch(3)]));
+        assert_eq!(decode(&content, 6), Ok(Vec::new()));
+        assert_eq!(decode(&[0; BLOCK], 0), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn the_log_ends_before_an_entry_that_is_torn_or_cut() {
+        let first = entry(&[batch(1)], 5);
+        let content = [first.clone(), entry(&[batch(2)], 5)].concat();
+        let end = first.len() + HEADER + first_body(&first, 5).unwrap().len();
+        for place in first.len()..end {
+            let mut torn = content.clone();
+            torn[place] ^= 0x80;
+            assert_eq!(decode(&torn, 5), Ok(vec![batch(1)]));
+            assert_eq!(decode(&content[..place], 5), Ok(vec![batch(1)]));
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! The redo log of the SQLite store: crashes, full disks, damage, and tools that read the files.
+
+use std::fs;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use rusqlite::Connection;
+use steadfast_store::{
+    ExecutionKey, Filter, NewRecord, Part, RedoPolicy, RowQuery, SqliteStore, Store, StoreError,
+    Write,
+};
+
+use crate::support::*;
+
+fn redo(folder: &Folder) -> PathBuf {
+    folder.path().join("steadfast.db-redo")
+}
+
+/// The records that another program finds in the tables.
+fn records_in_tables(folder: &Folder) -> i64 {
+    let conn = Connection::open(folder.file()).unwrap();
+    conn.query_row("SELECT count(*) FROM journal", (), |row| row.get(0)).unwrap()
+}
+
+fn records_of(store: &dyn Store, key: &ExecutionKey) -> usize {
+    wait(store.load(key)).unwrap().map_or(0, |loaded| loaded.records.len())
+}
+
+/// Begins the run `a`, and commits its records one by one.
+fn write_run(store: &dyn Store, records: u64) -> (Shard<'_>, ExecutionKey) {
+    let (shard, a) = (Shard::open(store), key("a", 1));
+    shard.begin(&a, row(&a));
+    (2..=records).for_each(|seq| shard.commit(vec![append(&a, seq)]));
+    (shard, a)
+}
+
+#[test]
+fn a_start_after_a_crash_finds_each_commit_once() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 1);
+    // The file becomes full twice, and then has old entries behind the new ones.
+    for seq in 2..=1100 {
+        shard.commit(vec![append(&a, seq)]);
+        if seq % 512 <= 4 {
+            let crashed = folder.crashed();
+            for _ in 0..2 {
+                let store = crashed.open();
+                assert_eq!(records_of(&store, &a) as u64, seq);
+                check(&store);
+            }
+            assert!(!redo(&crashed).exists());
+        }
+    }
+    assert!((1024..1100).contains(&records_in_tables(&folder)));
+}
+
+#[test]
+fn a_torn_entry_is_left_out_and_its_run_goes_on() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (_, a) = write_run(&store, 4);
+    let crashed = folder.crashed();
+    let mut bytes = fs::read(redo(&crashed)).unwrap();
+    bytes[2 * 4096 + 20] ^= 1;
+    fs::write(redo(&crashed), bytes).unwrap();
+    let store = crashed.open_with_redo();
+    Shard::open(&store).commit(vec![append(&a, 3)]);
+    // The old fourth entry must not come back behind the new third.
+    let again = crashed.crashed();
+    assert_eq!(records_of(&again.open(), &a), 3);
+}
+
+#[test]
+fn the_log_of_another_database_changes_nothing() {
+    let (folder, other) = (Folder::new(), Folder::new());
+    let store = folder.open_with_redo();
+    let (_, a) = write_run(&store, 2);
+    fs::copy(redo(&folder), redo(&other)).unwrap();
+    assert_eq!(records_of(&other.open(), &a), 0);
+}
+
+#[test]
+fn only_reads_of_what_has_changed_apply_the_log() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 2);
+    let owned_rows = vec![("b".into(), Some("value".into()))];
+    shard.commit(vec![Write { owned_rows, ..Write::new(a.clone()) }]);
+    let rows_between = |start: &'static str, end: &'static str| {
+        let ranges = vec![start.into()..end.into()];
+        let query = RowQuery { ranges, reverse: false, skip: 0, count_max: 9, bytes_max: 99 };
+        wait(store.owned_rows(&a, query)).unwrap().concat().len()
+    };
+    assert_eq!(wait(store.current(7, NAMESPACE, 0, "other")), Ok(None));
+    assert_eq!([rows_between("a", "b"), rows_between("c", "d")], [0, 0]);
+    assert_eq!(records_in_tables(&folder), 0);
+    assert_eq!(rows_between("b", "c"), 1);
+    assert_eq!(records_in_tables(&folder), 2);
+}
+
+#[test]
+fn an_idle_store_applies_its_log_and_an_export_waits_for_that() {
+    let folder = Folder::new();
+    let policy = RedoPolicy { probation: 0, ..RedoPolicy::default() };
+    let store = SqliteStore::open_with(&folder.file(), policy).unwrap();
+    write_run(&store, 3);
+    assert_eq!(dumped_records(&folder, false), 3);
+}
+
+fn dumped_records(folder: &Folder, is_exclusive: bool) -> usize {
+    let mut records = 0;
+    let mut count = |part| {
+        records += usize::from(matches!(part, Part::Record(_)));
+        ControlFlow::Continue(())
+    };
+    assert_eq!(SqliteStore::dump(&folder.file(), is_exclusive, &mut count), Ok(true));
+    records
+}
+
+#[test]
+fn tools_see_what_only_the_log_has() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (_, a) = write_run(&store, 3);
+    let backup = Folder::new();
+    assert_eq!(SqliteStore::copy(&folder.file(), &backup.file()).unwrap().unwrap().records, 3);
+    assert_eq!(records_in_tables(&folder), 0);
+    for is_exclusive in [true, false] {
+        assert_eq!(dumped_records(&folder.crashed(), is_exclusive), 3);
+    }
+    let cleared = folder.crashed();
+    SqliteStore::clear(&cleared.file(), "").unwrap();
+    assert_eq!(records_of(&cleared.open(), &a), 0);
+}
+
+#[test]
+fn a_replaced_database_keeps_its_log() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (_, a) = write_run(&store, 3);
+    let crashed = folder.crashed();
+    let new = crashed.path().join("new.db");
+    drop(SqliteStore::open(&new).unwrap());
+    let kept = SqliteStore::reserve(&crashed.file()).unwrap().replace(&new, ".old").unwrap();
+    assert_eq!(records_of(&SqliteStore::open(&kept[0]).unwrap(), &a), 3);
+}
+
+#[test]
+fn on_a_full_disk_reads_see_what_the_tables_cannot_take() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 1);
+    let large = NewRecord { seq: 2, bytes: vec![7; 50_000].into() };
+    shard.commit(vec![Write { record: Some(large), wake_at: Some(Some(5)), ..append(&a, 2) }]);
+    wait(store.set_size_max(Some(0))).unwrap();
+    assert_eq!(records_of(&store, &a), 2);
+    assert_eq!(matching(&store, &Filter::True), [1]);
+    assert_eq!(wait(store.wakes(0..9, 9, None, 9)).unwrap().len(), 1);
+    assert_eq!(records_in_tables(&folder), 0);
+    assert_eq!(fs::metadata(redo(&folder)).unwrap().len(), 14 * 4096, "the rest is for the tables");
+    // The store acknowledges nothing more that it could not apply.
+    let refused = shard.try_commit(vec![append(&a, 3)]);
+    assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
+    assert_eq!(records_of(&folder.crashed().open(), &a), 2);
+    // Nobody asks for the next attempt.
+    wait(store.set_size_max(None)).unwrap();
+    let patience = Instant::now() + Duration::from_secs(60);
+    while records_in_tables(&folder) < 2 {
+        assert!(Instant::now() < patience, "the log was not applied");
+        std::thread::yield_now();
+    }
+    Shard::open(&store).commit(vec![append(&a, 3)]);
+    check(&store);
+}
+
+#[test]
+fn a_store_that_closes_on_a_full_disk_keeps_its_log() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (_, a) = write_run(&store, 300);
+    wait(store.set_size_max(Some(0))).unwrap();
+    drop(store);
+    assert_eq!(records_in_tables(&folder), 0);
+    assert_eq!(records_of(&folder.open(), &a), 300);
+}
+
+#[cfg(unix)]
+#[test]
+fn if_the_log_is_deleted_the_next_commit_saves_all() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 2);
+    fs::remove_file(redo(&folder)).unwrap();
+    for seq in 3..=5 {
+        shard.commit(vec![append(&a, seq)]);
+        assert_eq!(records_of(&folder.crashed().open(), &a) as u64, seq);
+    }
+    assert!(redo(&folder).exists());
+}
+
+#[cfg(unix)]
+#[test]
+fn the_log_takes_nothing_while_the_database_is_missing() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 2);
+    fs::remove_file(folder.file()).unwrap();
+    let refused = shard.try_commit(vec![append(&a, 3)]);
+    assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
+}
+
+#[test]
+fn a_batch_that_needs_a_damaged_page_does_not_block_the_others() {
+    let folder = Folder::new();
+    drop(folder.open());
+    let conn = Connection::open(folder.file()).unwrap();
+    let place = "SELECT (rootpage - 1) * page_size FROM sqlite_schema, pragma_page_size WHERE name = 'owned_rows'";
+    let place: u32 = conn.query_row(place, (), |row| row.get(0)).unwrap();
+    drop(conn);
+    let mut bytes = fs::read(folder.file()).unwrap();
+    bytes[place as usize..][..100].fill(0xA5);
+    fs::write(folder.file(), bytes).unwrap();
+
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 1);
+    let b = key("b", 2);
+    let with_row = |write| Write { owned_rows: vec![("k".into(), Some("v".into()))], ..write };
+    for write in [begin(&b, row(&b)), with_row(append(&b, 2)), append(&b, 3), append(&a, 2)] {
+        shard.commit(vec![write]);
+    }
+    assert_eq!([records_of(&store, &a), records_of(&store, &b)], [2, 1]);
+    // Now the store knows of the damage, and its callers learn of it, too.
+    shard.commit(vec![append(&a, 3)]);
+    let refused = shard.try_commit(vec![with_row(append(&b, 2))]);
+    assert!(matches!(refused, Err(StoreError::Corrupt { .. })), "{refused:?}");
+}
