@@ -120,6 +120,8 @@ pub(super) struct Shard {
     pub(super) store_back: Timestamp,
     /// The queue sets that have tasks or wait for rows, in the order of their turns.
     pub(super) busy_owners: VecDeque<Uuid>,
+    /// This round has offered tasks that are not durable yet.
+    pub(super) expects_claims: bool,
     /// When the shard last looked at deadlines.
     fired_at: Timestamp,
     /// How far the server's time was ahead of the wall clock then.
@@ -179,6 +181,7 @@ impl Shard {
             server_back: parts.clock.now(),
             store_back: Timestamp::MIN,
             busy_owners: VecDeque::new(),
+            expects_claims: false,
             fired_at: Timestamp::MIN,
             ahead: Duration::ZERO,
             phase: Phase::Opening(opening),
@@ -203,9 +206,10 @@ impl Shard {
         // Far away until something is armed.
         let mut alarm = Box::pin(sleep_until(Instant::now() + SLEEP_MAX));
         let mut now = self.now();
+        let mut holds_batch = false;
         loop {
             let armed = self.set_alarm(alarm.as_mut(), now);
-            let hurry = self.is_hurried(now);
+            let hurry = holds_batch || self.is_hurried(now);
             if hurry {
                 // The shard still has work, but other tasks must run, too.
                 tokio::task::yield_now().await;
@@ -243,7 +247,11 @@ impl Shard {
             self.delete_some(now);
             self.wake_some();
             self.evict_some(now);
-            self.pipeline.flush(self.store.as_ref(), self.clock.as_ref());
+            // Waiting pollers run before the next round, so their claims join this batch. A batch waits only once.
+            holds_batch = std::mem::take(&mut self.expects_claims) && !holds_batch;
+            if !holds_batch {
+                self.pipeline.flush(self.store.as_ref(), self.clock.as_ref());
+            }
             self.clock.turned(self.id, &mut || self.waits());
             self.drained
                 .take_if(|_| !self.cache.states().any(Execution::has_started_workflow_task));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::execution::{
-    Input, NewRun, Record, Reply, Transition, WorkflowTask, child_deleted, missing,
+    Effect, Input, NewRun, Record, Reply, Transition, WorkflowTask, child_deleted, missing,
 };
 use engine::ids::{EventId, Now};
 use engine::rejection::Rejection;
@@ -22,7 +22,7 @@ use super::cell::{Cell, CommitId, Look, key_of};
 use super::counters::Counters;
 use super::history::TaskHistoryPlan;
 use super::quarantine::{Broken, Quarantined};
-use super::release::{RESEND_AFTER, Release};
+use super::release::{RESEND_AFTER, Release, carry_out_effects};
 use super::row::row;
 use super::shard::Shard;
 use super::{CallError, NamespaceLookup, When, audit, events};
@@ -134,6 +134,7 @@ impl Shard {
         let Some(cell) = self.cache.get_mut(run_id) else {
             return (reply, 0);
         };
+        let was_durable = cell.last_commit <= self.pipeline.durable();
         let closes = record.is_some() && cell.was_open && !cell.state.is_open();
         if reply.is_err() {
             // What follows from a rejected request is not what its caller has asked for.
@@ -153,6 +154,9 @@ impl Shard {
             self.cache.closed(run_id);
         }
         self.follow_slots(run_id, &mut effects, false, now);
+        if let Some(key) = key.as_ref().filter(|_| was_durable && commit == self.pipeline.next()) {
+            self.offer_early(key, &mut effects);
+        }
         let effects = key.map(|key| Release::Effects(key, effects, self.pipeline.span()));
         if let Some(successor) = successor {
             self.open_run(namespace, slot, successor, now);
@@ -162,6 +166,23 @@ impl Shard {
         }
         self.tell_updates(run_id, updates);
         (reply, commit)
+    }
+
+    /// Offers activity tasks before they are durable. If a worker waits for one, its start shares their commit, and the worker gets the
+    /// task after that commit. If the commit fails, a claim finds that the task is gone.
+    ///
+    /// Offers and withdrawals must keep their order, so no earlier effects of the run may be waiting.
+    fn offer_early(&mut self, key: &ExecutionKey, effects: &mut Vec<Effect>) {
+        let is_withdrawal =
+            |effect: &Effect| matches!(effect, Effect::Withdraw(_) | Effect::WithdrawAll);
+        if effects.iter().any(is_withdrawal) {
+            return;
+        }
+        let offers =
+            effects.extract_if(.., |effect| matches!(effect, Effect::OfferActivityTask(_)));
+        let offers: Vec<_> = offers.collect();
+        self.expects_claims |= !offers.is_empty();
+        carry_out_effects(key, offers, self.pipeline.span(), &self.outside);
     }
 
     /// Takes a new run into memory and writes its beginning. It becomes the current run of its workflow id.
