@@ -12,7 +12,7 @@
 //! - [`accept`]: the loop behind each port.
 //! - [`closing`]: which connections to close when others need the room.
 //! - [`calls`]: a gRPC call, from its headers to the last byte that the client receives.
-//! - [`frames`]: reads the headers of a client's HTTP/2 frames.
+//! - [`frames`]: reads the headers of a client's HTTP/2 frames. [`gather`]: sends small frames together.
 //! - [`handshake`]: begins TLS. [`socket`]: a socket with TLS or without.
 //! - [`open_files`]: how many connections the system allows.
 //! - [`resets`]: clients that cancel calls as fast as they make them.
@@ -23,6 +23,7 @@ mod accept;
 mod calls;
 mod closing;
 mod frames;
+mod gather;
 mod handshake;
 mod open_files;
 mod resets;
@@ -43,6 +44,7 @@ use tokio::time::{Instant, timeout};
 
 pub(crate) use accept::{Listener, STOP_GRACE, accept};
 pub(crate) use calls::{CallExecutor, take_answer_until};
+pub(crate) use gather::Gathering;
 pub(crate) use open_files::connections_max;
 pub(crate) use retirement::{ClientConnection, Poller};
 pub(crate) use stream::Stream;

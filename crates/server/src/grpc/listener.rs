@@ -1,8 +1,11 @@
 //! The gRPC port: HTTP/2, with limits that suit workers.
 
 use std::convert::Infallible;
-use std::pin::pin;
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -10,8 +13,8 @@ use tokio::sync::watch;
 
 use super::{Caller, Frontend};
 use crate::connections::{
-    CallExecutor, Connections, Listener, Port, STOP_GRACE, STREAM_WINDOW, Stream, WAITING_MAX,
-    accept,
+    CallExecutor, Connections, Gathering, Listener, Port, STOP_GRACE, STREAM_WINDOW, Stream,
+    WAITING_MAX, accept,
 };
 
 /// Long-lived connections are closed after this time, so that clients spread over replicas when they reconnect.
@@ -66,7 +69,8 @@ async fn connection(stream: Stream, frontend: Arc<Frontend>, mut stopping: watch
         let call = Box::pin(super::service::serve(frontend, caller, counted.clone(), request));
         async move { Ok::<_, Infallible>(call.await) }
     });
-    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let stream = Gathering::new(stream);
+    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream.clone()), service));
     // A random part keeps connections that were opened together from closing together.
     let spread = Duration::from_millis((uuid::Uuid::new_v4().as_u128() % 60_000) as u64);
     let is_old = async {
@@ -82,7 +86,7 @@ async fn connection(stream: Stream, frontend: Arc<Frontend>, mut stopping: watch
         }
     };
     let grace = tokio::select! {
-        ended = connection.as_mut() => {
+        ended = drive(connection.as_mut(), &stream) => {
             // Disconnected clients are normal.
             if let Err(error) = ended {
                 tracing::debug!(%error, "a connection ended with an error");
@@ -97,11 +101,23 @@ async fn connection(stream: Stream, frontend: Arc<Frontend>, mut stopping: watch
     };
     connection.as_mut().graceful_shutdown();
     tokio::select! {
-        _ = connection.as_mut() => {}
+        _ = drive(connection.as_mut(), &stream) => {}
         () = tokio::time::sleep(grace) => {}
         _ = async {
             let _ = stopping.wait_for(|stopping| *stopping).await;
             tokio::time::sleep(STOP_GRACE).await;
         } => {}
     }
+}
+
+/// Runs a connection to its end, and sends what it has written each time before it waits.
+async fn drive(
+    mut connection: Pin<&mut impl Future<Output = hyper::Result<()>>>,
+    stream: &Gathering<Stream>,
+) -> io::Result<()> {
+    poll_fn(|context| match (connection.as_mut().poll(context), stream.poll_send(context)) {
+        (Poll::Pending, Poll::Ready(Err(error))) => Poll::Ready(Err(error)),
+        (ended, _) => ended.map_err(io::Error::other),
+    })
+    .await
 }
