@@ -61,3 +61,26 @@ def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
 
         eventually(reply_and_look, PATIENCE)
     assert shop.result(event) == 7
+
+
+def test_a_worker_gets_no_call_of_a_run_that_another_node_has_canceled(cluster, tmp_path):
+    one, _ = cluster.start(2)
+    shop = Shop(one, tmp_path)
+    with greeted(one, max_worker_concurrency=1) as socket:
+        receive(socket)
+        shop.send("f")
+        call = wire.GatewayExecutorRequestData.FromString(receive(socket).payload)
+        # About half of these runs are on the other node.
+        canceled = set()
+        for event in [shop.send("f") for _ in range(10)]:
+            shop.why(event, "FUNCTION_RUNS")
+            canceled.add(run_id := shop.run_of(event)["run_id"])
+            assert shop.request("DELETE", f"/v1/runs/{run_id}").status == 200
+            shop.run_of(event, "Cancelled")
+        last = shop.run_of(shop.send("f"))["run_id"]
+        while call.run_id != last:
+            assert call.run_id not in canceled
+            send(socket, wire.WORKER_REPLY, wire.SDKResponse(request_id=call.request_id, status=wire.DONE, body=b"7"))
+            while (message := receive(socket)).kind != wire.GATEWAY_EXECUTOR_REQUEST:
+                pass
+            call = wire.GatewayExecutorRequestData.FromString(message.payload)

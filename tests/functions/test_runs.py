@@ -153,6 +153,9 @@ def test_an_answer_to_a_sync_needs_a_signature(guarded, site):
         site.answers = [answer_to_sync(site.url, *headers)] * 2
         reply = guarded.request("POST", "/api/v1/namespaces/default/apps", {"url": site.url})
         assert reply.status == 400 and "not signed" in reply.text, reply.text
+    guarded.steadfast("access", "revoke-key", "signing")
+    site.answers = [answer_to_sync(site.url)]
+    assert "not signed" in guarded.request("POST", "/api/v1/namespaces/default/apps", {"url": site.url}).text
     assert guarded.api("functions") == {}
 
 

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::follow;
 use crate::access::AskLastUses;
 use crate::alerts::{AskReport, AskWritten, Duty, Written};
+use crate::functions::connect::ForwardedCall;
 use crate::grpc::{DescribeNode, Frontend};
 use crate::peers::{Kind, Look, PeerHandler, Peers, Received, Status, refusal};
 
@@ -71,11 +72,12 @@ async fn answer(frontend: &Arc<Frontend>, peers: &Peers, duty: &Duty, request: R
         Kind::QuotaUsage => request.answer(async |usage| node.quotas.answer(from, usage)).await,
         Kind::DescribeNode => request.answer(|DescribeNode {}| frontend.describe_node()).await,
         Kind::ConnectCall => {
-            request
-                .answer(async |call| {
-                    node.functions.workers.call_here(&call, std::future::ready(true)).await
-                })
-                .await
+            let make = async |call: ForwardedCall| {
+                let (namespace, run_id) = call.run();
+                let is_open = frontend.is_function_run_open(namespace, run_id);
+                node.functions.workers.call_here(&call, is_open).await
+            };
+            request.answer(make).await
         }
         Kind::IsOpen => request.answer(|asked| frontend.answer_is_open(asked)).await,
         Kind::Statistics => request.answer(async |asked| node.statistics.answer(&asked)).await,

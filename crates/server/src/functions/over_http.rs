@@ -233,6 +233,7 @@ pub(crate) async fn sync(
     web: &WebClient,
     url: &str,
     keys: Vec<(String, Secret)>,
+    needs_signature: bool,
 ) -> Result<Option<App>, String> {
     let body = Bytes::from(serde_json::json!({ "url": url }).to_string());
     let mut refusal = String::new();
@@ -251,7 +252,7 @@ pub(crate) async fn sync(
                 .filter(|(_, secret)| arrived.is_signed_with(secret))
                 .map(|(name, _)| name.clone());
             // Otherwise anybody on the way to the app could switch signatures off.
-            if signed_with.is_none() && !keys.is_empty() {
+            if signed_with.is_none() && needs_signature {
                 refusal =
                     "the app's answer is not signed with a signing key of the namespace".to_owned();
                 continue;

@@ -11,6 +11,7 @@
 //! - [`forward`]: passes a call on to another node.
 //! - [`service`]: connects HTTP requests and methods. [`receive`]: reads messages. [`reply`]: writes answers.
 //! - [`operation`]: the name of a call in the metrics.
+//! - [`is_open`]: asks the owner of an execution whether it is open.
 //! - [`listener`]: the gRPC port.
 //! - [`validate`]: checks that several RPCs share.
 
@@ -22,6 +23,7 @@ mod admission;
 mod authorization;
 mod call;
 mod forward;
+mod is_open;
 mod listener;
 mod method;
 mod off;

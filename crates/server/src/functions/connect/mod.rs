@@ -89,6 +89,13 @@ pub(crate) struct ForwardedCall {
     request: Request,
 }
 
+impl ForwardedCall {
+    /// The namespace and the id of the function run.
+    pub(crate) fn run(&self) -> (Uuid, &str) {
+        (id_of(&self.namespace), &self.request.run_id)
+    }
+}
+
 /// Without a reply, the call is lost if it was taken.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Called {

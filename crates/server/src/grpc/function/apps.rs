@@ -77,9 +77,12 @@ pub(crate) async fn sync(
     web_address(&request.url)
         .map_err(|why| WireError::invalid(format!("The address of the app {why}.")))?;
     let keys = frontend.access.signing_keys(namespace.id);
-    if let Some(app) = functions::sync(&frontend.node.functions.web, &request.url, keys)
-        .await
-        .map_err(WireError::failed_precondition)?
+    // Also without keys: revoking the last one must not switch signatures off.
+    let needs_signature = frontend.access.is_on() || !keys.is_empty();
+    if let Some(app) =
+        functions::sync(&frontend.node.functions.web, &request.url, keys, needs_signature)
+            .await
+            .map_err(WireError::failed_precondition)?
     {
         let register = own::RegisterAppRequest { namespace: request.namespace, app: Some(app) };
         let message = register.encode_to_vec().into();
@@ -101,7 +104,8 @@ pub(crate) async fn keep_in_sync(frontend: Arc<Frontend>, url: String) {
             .err()
             .map(|error| error.message);
         if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
-            tracing::warn!(why, "an app of --app-url is not in sync; the server tries again");
+            let url = without_credentials(&request.url);
+            tracing::warn!(url, why, "an app of --app-url is not in sync; the server tries again");
         }
         // An app that is starting should not have to wait long.
         sleep(if failure.is_some() { SYNC_EVERY / 5 } else { SYNC_EVERY }).await;
@@ -118,12 +122,17 @@ pub(crate) async fn delete(
     }
 }
 
-/// The user and the query of a URL may be credentials. The addresses of the functions repeat them.
-fn without_secrets(app: own::App) -> own::App {
+/// The user and the query of a URL may be credentials.
+fn without_credentials(url: &str) -> String {
     let (scheme, rest) =
-        app.url.split('?').next().and_then(|url| url.split_once("://")).unwrap_or_default();
+        url.split('?').next().and_then(|url| url.split_once("://")).unwrap_or_default();
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let url = format!("{scheme}://{}{path}", authority.rsplit('@').next().unwrap_or_default());
+    format!("{scheme}://{}{path}", authority.rsplit('@').next().unwrap_or_default())
+}
+
+/// The addresses of the functions repeat the credentials of the app's URL.
+fn without_secrets(app: own::App) -> own::App {
+    let url = without_credentials(&app.url);
     if app.url.is_empty() || url == app.url {
         app
     } else {

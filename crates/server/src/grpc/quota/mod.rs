@@ -1,7 +1,6 @@
 //! Quotas (docs/quotas.md): their RPCs, and what each call costs ([`claim`]).
 
 mod claim;
-mod is_open;
 pub(super) mod list_quotas;
 pub(super) mod set_quota;
 

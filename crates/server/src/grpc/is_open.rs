@@ -1,10 +1,11 @@
-//! Whether the execution that a call would start is open already. In a cluster, only the owner of its shard knows that.
+//! Whether an execution is open. In a cluster, only the owner of its shard knows that.
 
 use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{Execution, Kind};
 use prost::Message;
+use uuid::Uuid;
 
 use crate::error::CallError;
 use crate::grpc::Frontend;
@@ -46,6 +47,14 @@ impl Frontend {
             }
             (here, _) => here == Ok(true),
         }
+    }
+
+    /// False if nobody can say.
+    pub(crate) async fn is_function_run_open(&self, namespace: Uuid, id: &str) -> bool {
+        let Some(namespace) = self.namespaces.namespace_by_id(namespace).known() else {
+            return false;
+        };
+        self.is_open(&namespace, Kind::FunctionRun, id.into()).await
     }
 
     pub(crate) async fn answer_is_open(&self, IsOpen { namespace, kind, id }: IsOpen) -> bool {
