@@ -84,6 +84,17 @@ class Server:
         self.stop()
 
 
+def cpu_ms(pid: int) -> float:
+    """The CPU that a process and all of its children have used."""
+    try:
+        fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+        children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+    except OSError:
+        # It has just ended, so its parent has its time.
+        return 0
+    return sum(map(int, fields[11:15])) * 1000 / os.sysconf("SC_CLK_TCK") + sum(cpu_ms(int(child)) for child in children)
+
+
 def completes_workflows(loadgen: list[str], target: str) -> bool:
     """Whether the server completes a workflow. Only then is it ready, whichever server it is."""
     probe = [*loadgen, "--target", target, "--scenario", "zero", "--workflows", "1"]
@@ -157,3 +168,8 @@ def postgres(binaries: Path):
         sql(url, "ALTER SYSTEM SET fsync = on")
         sql(url, "SELECT pg_reload_conf()")
         yield url
+
+
+def postgres_pid(url: str) -> int:
+    """The parent of all processes of this database."""
+    return int(sql(url, "SELECT pg_read_file('postmaster.pid')").split()[0])
