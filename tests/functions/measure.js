@@ -14,12 +14,12 @@ function post(path, body) {
   });
 }
 
-/** Microseconds of the store's writer, and of all other threads. */
+/** Microseconds of the store's threads that write, and of all other threads. */
 function cpu() {
   const used = { writer: 0, rest: 0 };
   for (const task of readdirSync(`/proc/${pid}/task`)) {
     const read = (file) => readFileSync(`/proc/${pid}/task/${task}/${file}`, 'utf8');
-    used[read('comm').includes('writer') ? 'writer' : 'rest'] += read('schedstat').split(' ')[0] / 1000;
+    used[/writer|applier/.test(read('comm')) ? 'writer' : 'rest'] += read('schedstat').split(' ')[0] / 1000;
   }
   return used;
 }

@@ -70,7 +70,7 @@ fn ready<T: Send + 'static>(answer: Result<T, StoreError>) -> StoreFuture<T> {
 /// **Order and durability.** Calls of [`commit`](Store::commit), [`open_epoch`](Store::open_epoch) and the other
 /// methods that write are queued during the call itself, even if the future is never polled. The writes of one shard
 /// are committed in the order of the queue. When the future returns `Ok`, the write is durable and every later read
-/// sees it.
+/// sees it. Only damage to the store's files can lose it then. SQLite's store may notice such damage after it has answered.
 ///
 /// **The registry** is a map that many read and that any of several servers may change. All changes share one revision
 /// number, which only grows. A writer names the revision that it knows, and a reader asks for the changes after a

@@ -31,7 +31,13 @@ async fn no_acknowledged_work_is_lost_in_fifteen_kills() {
 async fn no_acknowledged_work_is_lost_in_power_failures() {
     let fail = async |options: &Options| {
         let power_failures = Some(Syncs::Honoured);
-        kill_loop::run(&Options { power_failures, warm_up: 400, ..options.clone() }).await
+        let report =
+            kill_loop::run(&Options { power_failures, warm_up: 400, ..options.clone() }).await?;
+        assert!(
+            report.exposures.keys().any(|file| file.ends_with("-redo")),
+            "no redo log was used"
+        );
+        Ok(report)
     };
     run(3, 300, None, fail).await;
 }

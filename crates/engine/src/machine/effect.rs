@@ -1,4 +1,5 @@
-//! The effects of a step. The server carries them out when the step is durable.
+//! The effects of a step. The server carries them out when the step is durable. It may offer an activity task earlier,
+//! because no worker gets a task before its claim is durable.
 
 use std::sync::Arc;
 

@@ -74,7 +74,7 @@ async fn answer(frontend: &Arc<Frontend>, peers: &Peers, duty: &Duty, request: R
         Kind::ConnectCall => {
             let make = async |call: ForwardedCall| {
                 let (namespace, run_id) = call.run();
-                let is_open = frontend.is_function_run_open(namespace, run_id);
+                let is_open = frontend.may_function_run_be_open(namespace, run_id);
                 node.functions.workers.call_here(&call, is_open).await
             };
             request.answer(make).await

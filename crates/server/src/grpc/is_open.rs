@@ -29,32 +29,30 @@ impl PeerRequest for IsOpen {
 }
 
 impl Frontend {
-    /// False if nobody can say.
+    /// `None` if the owner cannot be asked.
     pub(super) async fn is_open(
         &self,
         namespace: &Arc<Namespace>,
         kind: Kind,
         id: Arc<str>,
-    ) -> bool {
+    ) -> Option<bool> {
         match (self.is_open_here(namespace, kind, &id).await, &self.node.peers) {
             (Err(CallError::ShardNotHere(shard)), Some(peers)) => {
                 let view = peers.view();
                 let owner =
                     view.owner(shard).filter(|it| it.id != peers.id && !peers.is_silent(it.id));
-                let Some(owner) = owner else { return false };
                 let (namespace, kind) = (namespace.id.into(), kind.number().into());
-                peers.ask(owner, &IsOpen { namespace, kind, id: id.to_string() }).await == Ok(true)
+                peers.ask(owner?, &IsOpen { namespace, kind, id: id.to_string() }).await.ok()
             }
-            (here, _) => here == Ok(true),
+            (here, _) => Some(here == Ok(true)),
         }
     }
 
-    /// False if nobody can say.
-    pub(crate) async fn is_function_run_open(&self, namespace: Uuid, id: &str) -> bool {
+    pub(crate) async fn may_function_run_be_open(&self, namespace: Uuid, id: &str) -> bool {
         let Some(namespace) = self.namespaces.namespace_by_id(namespace).known() else {
-            return false;
+            return true;
         };
-        self.is_open(&namespace, Kind::FunctionRun, id.into()).await
+        self.is_open(&namespace, Kind::FunctionRun, id.into()).await.unwrap_or(true)
     }
 
     pub(crate) async fn answer_is_open(&self, IsOpen { namespace, kind, id }: IsOpen) -> bool {

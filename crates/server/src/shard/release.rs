@@ -40,6 +40,8 @@ pub(super) enum Release {
     UpdateNews(mpsc::UnboundedSender<News>, UpdateStage),
     /// Tasks to offer and messages to send, of this run. The span is that of the call that has caused them.
     Effects(ExecutionKey, Vec<Effect>, Option<Arc<SpanContext>>),
+    /// An activity task that was offered before the commit, by its run and its scheduled event. It is withdrawn if the commit fails.
+    EarlyOffer(Uuid, i64),
     /// A message that no journal has. It is sent until its receiver takes it, or the node stops.
     Message(Box<Envelope>),
     /// To the sender of a message.
@@ -95,6 +97,7 @@ impl Release {
                 reply(to, Some(answer), outside)
             }
             Self::Refusal(call, error) => call.refuse(error),
+            Self::EarlyOffer(..) => {}
             Self::Wake(key) => return Some(key),
         }
         None
@@ -107,6 +110,7 @@ impl Release {
             Self::UpdateNews(to, _) => drop(to.send(Err(error.clone()))),
             Self::MessageAnswer(to, _) => reply(to, None, outside),
             Self::Refusal(call, _) => call.refuse(error.clone()),
+            Self::EarlyOffer(run_id, event_id) => outside.matching.withdraw(run_id, event_id),
             // The run is loaded again, and then offers its tasks and sends its messages.
             Self::Effects(..) | Self::Message(_) | Self::Wake(_) => {}
         }

@@ -22,7 +22,7 @@ use super::cell::{Cell, CommitId, Look, key_of};
 use super::counters::Counters;
 use super::history::TaskHistoryPlan;
 use super::quarantine::{Broken, Quarantined};
-use super::release::{RESEND_AFTER, Release, carry_out_effects};
+use super::release::{RESEND_AFTER, Release};
 use super::row::row;
 use super::shard::Shard;
 use super::{CallError, NamespaceLookup, When, audit, events};
@@ -120,7 +120,7 @@ impl Shard {
         CallError::Rejected(Rejection::Internal("a step of the execution failed".to_owned()))
     }
 
-    /// Writes a transition whose events begin with `first_event_id`, and holds its effects until it is durable. Returns
+    /// Writes a transition whose events begin with `first_event_id`, and holds its effects until it is durable, except for early offers. Returns
     /// the reply, and the commit that the caller must wait for.
     pub(super) fn settle(
         &mut self,
@@ -169,7 +169,7 @@ impl Shard {
     }
 
     /// Offers activity tasks before they are durable. If a worker waits for one, its start shares their commit, and the worker gets the
-    /// task after that commit. If the commit fails, a claim finds that the task is gone.
+    /// task after that commit. If the commit fails, the claim fails with it.
     ///
     /// Offers and withdrawals must keep their order, so no earlier effects of the run may be waiting.
     fn offer_early(&mut self, key: &ExecutionKey, effects: &mut Vec<Effect>) {
@@ -178,11 +178,16 @@ impl Shard {
         if effects.iter().any(is_withdrawal) {
             return;
         }
-        let offers =
-            effects.extract_if(.., |effect| matches!(effect, Effect::OfferActivityTask(_)));
-        let offers: Vec<_> = offers.collect();
-        self.expects_claims |= !offers.is_empty();
-        carry_out_effects(key, offers, self.pipeline.span(), &self.outside);
+        let is_offer = |effect: &mut Effect| matches!(effect, Effect::OfferActivityTask(_));
+        for effect in effects.extract_if(.., is_offer) {
+            let Effect::OfferActivityTask(offer) = effect else { continue };
+            self.hold(
+                self.pipeline.next(),
+                Release::EarlyOffer(key.run_id, offer.scheduled_event_id),
+            );
+            self.outside.matching.offer_activity_task(key, offer, self.pipeline.span());
+            self.expects_claims = true;
+        }
     }
 
     /// Takes a new run into memory and writes its beginning. It becomes the current run of its workflow id.

@@ -76,7 +76,7 @@ impl Runs {
         self.young.get(&run_id)
     }
 
-    pub(crate) fn get_mut(&mut self, run_id: Uuid) -> Option<&mut Run> {
+    pub(super) fn get_mut(&mut self, run_id: Uuid) -> Option<&mut Run> {
         let run = self.young.get_mut(&run_id);
         run.or_else(|| self.old.get_mut(&run_id))
     }

@@ -4,7 +4,6 @@
 use std::sync::LazyLock;
 
 use rusqlite::{CachedStatement, Connection, OptionalExtension, ToSql, params};
-use uuid::Uuid;
 
 use super::row::{COLUMNS, NUMBER, from_sql, read, to_sql, unsigned, uuid};
 use crate::group::{
@@ -47,11 +46,7 @@ pub(super) fn last_number(conn: &Connection) -> rusqlite::Result<i64> {
     conn.query_row("SELECT ifnull(max(number), 0) FROM executions", (), |row| row.get(0))
 }
 
-pub(super) fn has_run(conn: &Connection, run_id: Uuid) -> rusqlite::Result<bool> {
-    conn.prepare_cached("SELECT 1 FROM executions WHERE run_id = ?1")?.exists([run_id.as_bytes()])
-}
-
-pub(super) fn read_run(conn: &Connection, wanted: &ExecutionKey) -> rusqlite::Result<Option<Run>> {
+fn read_run(conn: &Connection, wanted: &ExecutionKey) -> rusqlite::Result<Option<Run>> {
     let execution = conn
         .prepare_cached(&format!("SELECT {COLUMNS} FROM executions AS e WHERE e.run_id = ?1"))?
         .query_row([wanted.run_id.as_bytes().as_slice()], |row| {

@@ -2,7 +2,7 @@
 //!
 //! A thread with its own connection copies most of the log and waits for the disk, while commits continue. But the log
 //! can only start again from the beginning when all of it has been copied, and under steady load there is always a
-//! little more. So the thread then asks the writer, which copies the small rest between two commits.
+//! little more. So the thread then asks the applier, which copies the small rest between two transactions.
 //!
 //! The log is long on purpose: a page that many commits changed is copied once.
 //!
@@ -17,8 +17,8 @@ use std::thread::JoinHandle;
 
 use rusqlite::Connection;
 
+use super::applier::Order;
 use super::open::{PAGE_SIZE, Purpose, connect};
-use super::queue::Request;
 use super::reader::Lists;
 
 /// The length of the log at which a checkpoint is due. After a crash, about this much must be read, plus what was
@@ -30,7 +30,7 @@ const LOG_PAGES: u32 = LOG_BYTES / PAGE_SIZE;
 /// The length of the log at which lists must pause for a checkpoint.
 const LONG_LOG_PAGES: u32 = 4 * LOG_PAGES;
 
-/// The writer's side.
+/// The side of the connection that writes.
 pub(super) struct Checkpointer {
     /// The number of pages in the log after the last commit.
     log_pages: Arc<AtomicU32>,
@@ -48,7 +48,7 @@ impl Checkpointer {
     pub(super) fn start(
         path: &Path,
         lists: Lists,
-        writer: Sender<Request>,
+        applier: Sender<Order>,
     ) -> rusqlite::Result<Self> {
         let (wake, woken) = channel();
         let copier = Copier {
@@ -56,7 +56,7 @@ impl Checkpointer {
             log_pages: Arc::default(),
             copied: Arc::default(),
             lists: lists.clone(),
-            writer,
+            applier,
         };
         let (log_pages, copied) = (copier.log_pages.clone(), copier.copied.clone());
         let thread = std::thread::Builder::new()
@@ -75,7 +75,7 @@ impl Checkpointer {
         }))
     }
 
-    /// Called between two commits: does the writer's part of a checkpoint if necessary.
+    /// Called between two transactions: does this connection's part of a checkpoint if necessary.
     pub(super) fn turn(&mut self, conn: &Connection) {
         // Without that thread, the log would grow forever. This panic ends the writer, too, so that callers notice.
         assert!(!self.thread.is_finished(), "the checkpoint thread has ended");
@@ -114,7 +114,7 @@ struct Copier {
     log_pages: Arc<AtomicU32>,
     copied: Arc<AtomicBool>,
     lists: Lists,
-    writer: Sender<Request>,
+    applier: Sender<Order>,
 }
 
 impl Copier {
@@ -129,9 +129,8 @@ impl Copier {
                 // Done last, so that short lists pause only for a moment.
                 self.lists.short.pause();
             }
-            // A busy writer sees this after its next commit. An idle one must be woken.
             self.copied.store(true, Ordering::Relaxed);
-            if self.writer.send(Request::FinishCheckpoint).is_err() {
+            if self.applier.send(Order::Look).is_err() {
                 return;
             }
         }

@@ -37,7 +37,7 @@ impl SqliteStore {
             return Ok(None);
         }
         // First, because the server overwrites what it has applied.
-        let redo = redo::Content::read(from)?;
+        let redo = redo::LogCopy::read(from)?;
         let failed = |cause| open_error(from, &cause);
         let source = open::visit(&beside(from, "")).map_err(failed)?;
         if known_version(&source, from).map_err(failed)?? == 0 {
@@ -99,7 +99,7 @@ impl Reserved {
     /// When a file cannot be renamed.
     pub fn replace(mut self, new: &Path, suffix: &str) -> io::Result<Vec<PathBuf>> {
         let mut kept = Vec::new();
-        // The database goes first: a server refuses a log without a database, but not a database without its log.
+        // The database goes first: a server notices a log without a database, but not a database without its logs.
         for kind in ["", "-wal", "-redo", "-journal", "-shm"] {
             let (old, aside) =
                 (beside(&self.file, kind), beside(&self.file, &format!("{suffix}{kind}")));

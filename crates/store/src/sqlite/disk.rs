@@ -7,7 +7,8 @@ use crate::model::Disk;
 
 /// `None` if the file or its disk cannot be read.
 pub(super) fn disk(file: &Path) -> Option<Disk> {
-    let size = size(file)? + size(&beside(file, "-wal")).unwrap_or(0);
+    let logs = ["-wal", "-redo"].into_iter().filter_map(|log| size(&beside(file, log)));
+    let size = size(file)? + logs.sum::<u64>();
     let (free, total) = room(file)?;
     Some(Disk { size, free, total })
 }

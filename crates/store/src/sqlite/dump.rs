@@ -34,12 +34,7 @@ impl SqliteStore {
                 return Err(StoreError::Open { path: path.into(), cause: cause.into() });
             }
         }
-        match redo::Content::read(path)? {
-            Some(redo) if is_exclusive => redo.apply_to(&conn)?,
-            Some(redo) => redo.settle(&conn)?,
-            None => {}
-        }
-        conn.execute_batch("BEGIN").map_err(failed)?;
+        redo::begin_complete_read(path, &conn, !is_exclusive)?;
         Stop::failure(parts(&conn, sink)).map(|()| true).map_err(failed)
     }
 
@@ -54,7 +49,7 @@ impl SqliteStore {
                 transaction.execute(&format!("DELETE FROM {table}"), ())?;
             }
             transaction.execute("DELETE FROM meta WHERE key <> ?1", [kept])?;
-            redo::next_generation(&transaction)?;
+            redo::disown(&transaction)?;
             transaction.commit()
         });
         drop(conn);

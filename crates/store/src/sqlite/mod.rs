@@ -2,8 +2,9 @@
 //!
 //! One thread writes (`writer`), others read (`reader`), and one copies pages from the log into the file
 //! (`checkpoint`). The file is in WAL mode with `synchronous=FULL`: everything that was acknowledged is on the disk.
-//! Under load, most commits first go to a second log of our own (`redo`).
+//! Under load, most commits first go to a second log of our own (`redo`), which a further thread applies (`applier`).
 
+mod applier;
 mod apply;
 mod audit;
 mod checkpoint;
@@ -24,6 +25,7 @@ mod redo;
 mod registry;
 mod row;
 mod schema;
+mod tables;
 mod turns;
 mod unreadable;
 mod writer;
@@ -38,6 +40,7 @@ use bytes::Bytes;
 use rusqlite::Connection;
 use uuid::Uuid;
 
+use self::applier::Applier;
 use self::checkpoint::Checkpointer;
 pub use self::copy::Reserved;
 pub use self::examine::Examination;
@@ -45,7 +48,8 @@ use self::files::Files;
 use self::queue::Request;
 use self::reader::{Failure, Lane, Lists, Readers};
 pub use self::redo::RedoPolicy;
-use self::redo::{Redo, Unapplied};
+use self::redo::{Backlog, Redo, Unapplied};
+use self::tables::Tables;
 use self::unreadable::Unreadable;
 use self::writer::Writer;
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
@@ -96,15 +100,17 @@ impl SqliteStore {
         let (sender, queue) = channel();
         let counters = Arc::<Counters>::default();
         let files = Arc::new(Files::remember(path).map_err(failed)?);
-        let redo = Redo::open(path, &conn, policy)?;
-        let unapplied = redo.unapplied();
-        let lists = Lists::new();
-        let checkpointer = Checkpointer::start(path, lists.clone(), sender.clone());
-        let writer = checkpointer
-            .and_then(|checkpointer| {
-                Writer::new(conn, files.clone(), redo, checkpointer, counters.clone())
-            })
+        let unapplied = Arc::<Unapplied>::default();
+        let backlog = Backlog::recover(path, &conn, unapplied.clone())?;
+        let redo = Redo::new(files.clone(), policy, unapplied.clone(), &backlog);
+        let (lists, orders) = (Lists::new(), channel());
+        let (shards, tables) = Checkpointer::start(path, lists.clone(), orders.0.clone())
+            .and_then(|checkpointer| Tables::new(conn, files.clone(), backlog, checkpointer))
+            .and_then(|tables| Ok((tables.shards()?, tables)))
             .map_err(|cause| open::open_error(path, &cause))?;
+        let applier = Applier::start(tables, orders).map_err(failed)?;
+        let writer =
+            Writer { files: files.clone(), shards, redo, applier, counters: counters.clone() };
         let readers = Readers::start(files, lists).map_err(failed)?;
         let thread = std::thread::Builder::new()
             .name("store-writer".into())
@@ -201,7 +207,7 @@ impl SqliteStore {
             if applied.await.is_ok() {
                 return start(&readers, read).await;
             }
-            let (job, answer) = readers.job(move |conn| read(conn).map_err(Into::into));
+            let (job, answer) = readers.preview(move |conn| read(conn).map_err(Into::into));
             drop(writer.send(Request::Preview(job)));
             answer.await
         })

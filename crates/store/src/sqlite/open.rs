@@ -65,6 +65,9 @@ pub(super) fn open(path: &Path) -> Result<(Connection, ProcessLock), StoreError>
     check_place(path)?;
     create(path).map_err(|cause| io_error(path, &cause))?;
     let lock = lock(path)?;
+    if std::fs::metadata(path).is_ok_and(|found| found.len() == 0) {
+        super::redo::set_orphan_aside(path);
+    }
     let conn = prepare(path).map_err(|cause| open_error(path, &cause))??;
     Ok((conn, lock))
 }

@@ -79,6 +79,20 @@ pub(super) fn records(
     number_of(conn, wanted)?.map_or(Ok(Vec::new()), |number| records_of(conn, number, range))
 }
 
+/// The key and the last record of the run with this id, whatever the rest of its key is.
+pub(super) fn head(
+    conn: &Connection,
+    run_id: Uuid,
+) -> rusqlite::Result<Option<(ExecutionKey, u64)>> {
+    conn.prepare_cached(
+        "SELECT run_id, namespace, workflow_id, slot, kind, \
+         (SELECT ifnull(max(seq), 0) FROM journal WHERE execution = number) \
+         FROM executions WHERE run_id = ?1",
+    )?
+    .query_row([run_id.as_bytes()], |row| Ok((read_key(row, None)?, unsigned(row, 5)?)))
+    .optional()
+}
+
 /// The number of the execution with exactly this key.
 fn number_of(conn: &Connection, wanted: &ExecutionKey) -> rusqlite::Result<Option<i64>> {
     let execution = conn

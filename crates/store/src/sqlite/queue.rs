@@ -26,8 +26,6 @@ pub(super) enum Request {
     Apply(Reply<()>),
     /// Runs a read that needs the redo log, which cannot be applied.
     Preview(Job),
-    /// The checkpoint thread has copied all pages except those written since then.
-    FinishCheckpoint,
     /// Closes the database, after these threads have ended and closed their connections.
     Close {
         readers: Vec<JoinHandle<()>>,

@@ -32,6 +32,8 @@ const LIST_THREADS: usize = 3;
 /// A list that takes longer is a long one.
 const SHORT: Duration = Duration::from_millis(20);
 
+const PREVIEW_MAX: Duration = Duration::from_millis(500);
+
 /// After this many steps, a scan checks whether its caller still waits.
 const STEPS_BETWEEN_LOOKS: i32 = 10_000;
 
@@ -142,13 +144,19 @@ impl Readers {
         answer
     }
 
-    /// A read for another thread than those of the lanes, and its answer.
-    pub(super) fn job<T: Send + 'static>(
+    /// A read for the writer's thread, and its answer. It fails if it takes long, because commits wait for it.
+    pub(super) fn preview<T: Send + 'static>(
         &self,
         read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> (Job, StoreFuture<T>) {
         let (scan, answer) = self.new_scan(read);
-        (scan.whole(), answer)
+        let job = move |conn: Result<&mut Connection, StoreError>| {
+            if let Some(late) = scan.run(conn, Some(PREVIEW_MAX)) {
+                let cause = "long reads must wait until the database can be written again";
+                drop(late.reply.send(Err(StoreError::unavailable(cause))));
+            }
+        };
+        (Box::new(job), answer)
     }
 
     fn new_scan<T: Send + 'static, R>(&self, read: R) -> (Scan<T, R>, StoreFuture<T>) {

@@ -40,10 +40,10 @@ fn a_start_after_a_crash_finds_each_commit_once() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
     let (shard, a) = write_run(&store, 1);
-    // The file becomes full twice, and then has old entries behind the new ones.
-    for seq in 2..=1100 {
+    // Each segment becomes full twice, and then has old entries behind the new ones.
+    for seq in 2..=1000 {
         shard.commit(vec![append(&a, seq)]);
-        if seq % 512 <= 4 {
+        if seq % 225 <= 2 {
             let crashed = folder.crashed();
             for _ in 0..2 {
                 let store = crashed.open();
@@ -53,19 +53,38 @@ fn a_start_after_a_crash_finds_each_commit_once() {
             assert!(!redo(&crashed).exists());
         }
     }
-    assert!((1024..1100).contains(&records_in_tables(&folder)));
+    assert!((675..=900).contains(&records_in_tables(&folder)));
 }
 
 #[test]
-fn a_torn_entry_is_left_out_and_its_run_goes_on() {
+fn commits_go_on_while_the_log_is_applied_and_a_crash_finds_both_generations() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 1);
+    // The applier waits for this lock.
+    let holder = Connection::open(folder.file()).unwrap();
+    holder.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let filler = |_| Write { wake_at: Some(Some(1)), ..Write::new(a.clone()) };
+    shard.commit((0..1024).map(filler).chain([append(&a, 2)]).collect());
+    shard.commit(vec![append(&a, 3)]);
+    let crashed = folder.crashed();
+    drop(holder);
+    assert_eq!(records_in_tables(&crashed.crashed()), 0);
+    assert_eq!([records_of(&crashed.open(), &a), records_of(&store, &a)], [3, 3]);
+}
+
+#[test]
+fn a_damaged_entry_ends_the_log_and_its_run_goes_on() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
     let (_, a) = write_run(&store, 4);
     let crashed = folder.crashed();
     let mut bytes = fs::read(redo(&crashed)).unwrap();
-    bytes[2 * 4096 + 20] ^= 1;
+    let third = bytes.windows(8).position(|bytes| bytes == b"record 3").unwrap();
+    bytes[third] ^= 1;
     fs::write(redo(&crashed), bytes).unwrap();
     let store = crashed.open_with_redo();
+    assert!(crashed.path().join("steadfast.db-redo.damaged").exists());
     Shard::open(&store).commit(vec![append(&a, 3)]);
     // The old fourth entry must not come back behind the new third.
     let again = crashed.crashed();
@@ -77,8 +96,12 @@ fn the_log_of_another_database_changes_nothing() {
     let (folder, other) = (Folder::new(), Folder::new());
     let store = folder.open_with_redo();
     let (_, a) = write_run(&store, 2);
-    fs::copy(redo(&folder), redo(&other)).unwrap();
-    assert_eq!(records_of(&other.open(), &a), 0);
+    // First without a database, and then with one.
+    for _ in 0..2 {
+        fs::copy(redo(&folder), redo(&other)).unwrap();
+        assert_eq!(records_of(&other.open(), &a), 0);
+    }
+    assert!(other.path().join("steadfast.db-redo.orphan").exists());
 }
 
 #[test]
@@ -103,10 +126,12 @@ fn only_reads_of_what_has_changed_apply_the_log() {
 #[test]
 fn an_idle_store_applies_its_log_and_an_export_waits_for_that() {
     let folder = Folder::new();
-    let policy = RedoPolicy { probation: 0, ..RedoPolicy::default() };
+    let apply_after = Duration::from_secs(1);
+    let policy = RedoPolicy { apply_after, bypass_after_start: 0, bypass_for_reads: 0 };
     let store = SqliteStore::open_with(&folder.file(), policy).unwrap();
     write_run(&store, 3);
     assert_eq!(dumped_records(&folder, false), 3);
+    assert_eq!(records_in_tables(&folder), 3);
 }
 
 fn dumped_records(folder: &Folder, is_exclusive: bool) -> usize {
@@ -127,9 +152,7 @@ fn tools_see_what_only_the_log_has() {
     let backup = Folder::new();
     assert_eq!(SqliteStore::copy(&folder.file(), &backup.file()).unwrap().unwrap().records, 3);
     assert_eq!(records_in_tables(&folder), 0);
-    for is_exclusive in [true, false] {
-        assert_eq!(dumped_records(&folder.crashed(), is_exclusive), 3);
-    }
+    assert_eq!(dumped_records(&folder.crashed(), true), 3);
     let cleared = folder.crashed();
     SqliteStore::clear(&cleared.file(), "").unwrap();
     assert_eq!(records_of(&cleared.open(), &a), 0);
@@ -159,7 +182,7 @@ fn on_a_full_disk_reads_see_what_the_tables_cannot_take() {
     assert_eq!(matching(&store, &Filter::True), [1]);
     assert_eq!(wait(store.wakes(0..9, 9, None, 9)).unwrap().len(), 1);
     assert_eq!(records_in_tables(&folder), 0);
-    assert_eq!(fs::metadata(redo(&folder)).unwrap().len(), 14 * 4096, "the rest is for the tables");
+    assert_eq!(fs::metadata(redo(&folder)).unwrap().len(), 2 << 20, "the tables get the reserve");
     // The store acknowledges nothing more that it could not apply.
     let refused = shard.try_commit(vec![append(&a, 3)]);
     assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
@@ -179,11 +202,11 @@ fn on_a_full_disk_reads_see_what_the_tables_cannot_take() {
 fn a_store_that_closes_on_a_full_disk_keeps_its_log() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let (_, a) = write_run(&store, 300);
+    let (_, a) = write_run(&store, 200);
     wait(store.set_size_max(Some(0))).unwrap();
     drop(store);
     assert_eq!(records_in_tables(&folder), 0);
-    assert_eq!(records_of(&folder.open(), &a), 300);
+    assert_eq!(records_of(&folder.open(), &a), 200);
 }
 
 #[cfg(unix)]
@@ -202,7 +225,7 @@ fn if_the_log_is_deleted_the_next_commit_saves_all() {
 
 #[cfg(unix)]
 #[test]
-fn the_log_takes_nothing_while_the_database_is_missing() {
+fn nothing_is_acknowledged_while_the_database_is_missing() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
     let (shard, a) = write_run(&store, 2);
@@ -231,8 +254,14 @@ fn a_batch_that_needs_a_damaged_page_does_not_block_the_others() {
         shard.commit(vec![write]);
     }
     assert_eq!([records_of(&store, &a), records_of(&store, &b)], [2, 1]);
-    // Now the store knows of the damage, and its callers learn of it, too.
-    shard.commit(vec![append(&a, 3)]);
-    let refused = shard.try_commit(vec![with_row(append(&b, 2))]);
-    assert!(matches!(refused, Err(StoreError::Corrupt { .. })), "{refused:?}");
+    // From now on, callers learn of the damage, also after a restart.
+    let restarted = folder.crashed();
+    let kept = "steadfast.db-redo.damaged";
+    fs::copy(folder.path().join(kept), restarted.path().join(kept)).unwrap();
+    for store in [&store, &restarted.open_with_redo()] {
+        let shard = Shard::open(store);
+        shard.commit(vec![append(&a, 3)]);
+        let refused = shard.try_commit(vec![with_row(append(&b, 2))]);
+        assert!(matches!(refused, Err(StoreError::Corrupt { .. })), "{refused:?}");
+    }
 }

@@ -42,14 +42,14 @@ impl Folder {
     /// A store that puts all that it can into the redo log, and applies it only if it must.
     pub(crate) fn open_with_redo(&self) -> SqliteStore {
         let apply_after = Duration::from_secs(3600);
-        let policy = RedoPolicy { apply_after, probation: 0, bypass_for_reads: 0 };
+        let policy = RedoPolicy { apply_after, bypass_after_start: 0, bypass_for_reads: 0 };
         SqliteStore::open_with(&self.file(), policy).unwrap()
     }
 
-    /// The files of an idle store, as a crash would leave them.
+    /// The files as a crash would leave them. The applier may be at work: what it takes out of one file is in the next.
     pub(crate) fn crashed(&self) -> Self {
         let crashed = Self::new();
-        for name in ["steadfast.db", "steadfast.db-wal", "steadfast.db-redo"] {
+        for name in ["steadfast.db-redo", "steadfast.db-wal", "steadfast.db"] {
             if self.0.join(name).exists() {
                 std::fs::copy(self.0.join(name), crashed.0.join(name)).unwrap();
             }

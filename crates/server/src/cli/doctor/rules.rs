@@ -81,7 +81,7 @@ fn data_file(file: &DataFile, facts: &Facts) -> Vec<Finding> {
                 [] => Finding::fine(format!("{path} is not damaged ({}).", bytes(size))),
                 damage => Finding::urgent(
                     format!("{path} is damaged: {}.", damage.join("; ")),
-                    "Restore a backup. Without one, make a copy of the file and its log first; \
+                    "Restore a backup. Without one, make a copy of the file and its logs first; \
                      sqlite3 FILE .recover saves what can be read.",
                 )
                 .see(Runbook::SlowOrFailingServer),

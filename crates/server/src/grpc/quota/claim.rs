@@ -120,7 +120,7 @@ impl Frontend {
         let Claim { charge, namespace, opens } = claim;
         let is_open = async {
             let (Some(namespace), Some((kind, id))) = (&namespace, opens) else { return false };
-            self.is_open(namespace, kind, id).await
+            self.is_open(namespace, kind, id).await.unwrap_or(false)
         };
         let begun = self.node.quotas.begin(charge, is_open).await?;
         begun.map_err(|refusal| exhausted(&refusal, namespace.as_deref()))

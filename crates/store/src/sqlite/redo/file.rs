@@ -1,7 +1,7 @@
 //! The file of the redo log, and its format.
 //!
-//! The file gets its whole length when it is created, so a sync never has to write the file system's own records. An entry
-//! begins at a multiple of [`BLOCK`], so a write that a power failure tears cannot damage the entry before it:
+//! The file gets its whole length when it is created, so a sync never has to write the file system's own records. Even
+//! generations use its first segment, and odd ones the second. An entry begins at a multiple of [`BLOCK`], so a write that a power failure tears cannot damage the entry before it:
 //!
 //! | bytes | content, little-endian |
 //! |--:|---|
@@ -10,7 +10,7 @@
 //! | 8 | generation |
 //! | any | the body: [`FORMAT`], and the batches one after the other, encoded with `postcard` |
 //!
-//! The log ends before the first entry that has another generation or a wrong checksum.
+//! A generation ends before the first entry that has another generation or a wrong checksum.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write as _};
@@ -22,8 +22,10 @@ use crate::model::Batch;
 
 /// Disks and the cache of the operating system write this much at once.
 const BLOCK: usize = 4096;
-/// The length of the file. It bounds the work of a start after a crash.
-const LENGTH: usize = 2 << 20;
+/// The room of one generation. It bounds the work of a start after a crash.
+const SEGMENT: usize = 1 << 20;
+/// Room after the segments, which the tables get when the disk is full.
+const RESERVE: usize = 1 << 20;
 const HEADER: usize = 16;
 /// The version of the encoding. A server must read the formats of all earlier ones: an upgrade may follow a crash.
 const FORMAT: u8 = 1;
@@ -38,7 +40,7 @@ pub(super) struct RedoFile {
     path: PathBuf,
     id: Id,
     generation: i64,
-    /// Where the next entry begins.
+    /// Where the next entry begins in the segment.
     end: usize,
     /// The next entry, from [`prepare`](Self::prepare).
     entry: Vec<u8>,
@@ -51,7 +53,8 @@ impl RedoFile {
         remove(database)?;
         let file = create_like(&path, database)?;
         // One block at a time. After a larger write, Linux would keep larger pages, and write them whole.
-        let filled = (0..LENGTH / BLOCK).try_for_each(|_| (&file).write_all(&[0; BLOCK]));
+        let filled =
+            (0..(2 * SEGMENT + RESERVE) / BLOCK).try_for_each(|_| (&file).write_all(&[0; BLOCK]));
         if let Err(cause) = filled.and_then(|()| file.sync_all()).and_then(|()| sync_folder(&path))
         {
             // On a full disk, the database needs the room.
@@ -61,10 +64,10 @@ impl RedoFile {
         Ok(Self { file, id: id(&path)?, path, generation, end: 0, entry: Vec::new() })
     }
 
-    /// Encodes the next entry. Returns whether the file has room for it.
+    /// Encodes the next entry. Returns whether the segment has room for it.
     pub(super) fn prepare<'a>(&mut self, batches: impl Iterator<Item = &'a Batch>) -> bool {
         encode(batches, self.generation, &mut self.entry).is_ok()
-            && self.end + self.entry.len() <= LENGTH
+            && self.end + self.entry.len() <= SEGMENT
     }
 
     /// Makes the prepared entry durable.
@@ -72,7 +75,7 @@ impl RedoFile {
     /// # Errors
     /// Also if the file is no longer in its place, where the next start looks for it.
     pub(super) fn append(&mut self) -> io::Result<()> {
-        write_at(&self.file, &self.entry, self.end as u64)?;
+        write_at(&self.file, &self.entry, (start_of(self.generation) + self.end) as u64)?;
         self.file.sync_data()?;
         self.end += self.entry.len();
         if id(&self.path)? != self.id {
@@ -81,15 +84,20 @@ impl RedoFile {
         Ok(())
     }
 
-    /// Gives the room after the last entry back to the disk.
-    pub(super) fn shrink(self) -> io::Result<()> {
-        self.file.set_len(self.end as u64)
+    /// The free bytes of the segment.
+    pub(super) fn room(&self) -> usize {
+        SEGMENT - self.end
     }
 
-    /// Begins the file again, because the database has a new generation.
-    pub(super) fn restart(&mut self, generation: i64) {
-        (self.generation, self.end) = (generation, 0);
+    /// Goes on in the other segment, whose entries must be applied before the next [`append`](Self::append). Returns the new generation.
+    pub(super) fn next_generation(&mut self) -> i64 {
+        (self.generation, self.end) = (self.generation.wrapping_add(1), 0);
+        self.generation
     }
+}
+
+fn start_of(generation: i64) -> usize {
+    usize::from(generation % 2 != 0) * SEGMENT
 }
 
 /// The content of a database's redo log, if it has one.
@@ -97,6 +105,35 @@ pub(super) fn read(database: &Path) -> io::Result<Option<Vec<u8>>> {
     match fs::read(path_of(database)) {
         Err(cause) if cause.kind() == ErrorKind::NotFound => Ok(None),
         read => read.map(Some),
+    }
+}
+
+pub(super) fn release_reserve(database: &Path) -> io::Result<()> {
+    OpenOptions::new().write(true).open(path_of(database))?.set_len(2 * SEGMENT as u64)
+}
+
+/// Where a log is kept whose batches the tables have not all got.
+pub(super) fn damaged_path_of(database: &Path) -> PathBuf {
+    beside(database, "-redo.damaged")
+}
+
+/// Keeps a copy of the log for a repair, unless there is an earlier one.
+pub(super) fn keep_damaged(database: &Path) {
+    let kept = damaged_path_of(database);
+    if !kept.exists() {
+        let copied = fs::copy(path_of(database), &kept).map(drop);
+        tracing::error!(path = %kept.display(), ?copied, "the store keeps a copy of its redo log, and uses none while this file exists");
+    }
+}
+
+/// Renames a log whose database is missing. The operator may have moved the database without it.
+pub(in crate::sqlite) fn set_orphan_aside(database: &Path) {
+    let aside = beside(database, "-redo.orphan");
+    if fs::rename(path_of(database), &aside).is_ok() {
+        tracing::warn!(
+            path = %aside.display(),
+            "this redo log has no database; if you have moved the database after a crash, it lacks the commits in this file"
+        );
     }
 }
 
@@ -132,7 +169,8 @@ fn encode<'a>(
 ///
 /// # Errors
 /// For an entry that is complete, but in a format that this program does not know.
-pub(super) fn decode(mut content: &[u8], generation: i64) -> postcard::Result<Vec<Batch>> {
+pub(super) fn decode(content: &[u8], generation: i64) -> postcard::Result<Vec<Batch>> {
+    let mut content = content.get(start_of(generation)..).unwrap_or_default();
     let mut batches = Vec::new();
     while let Some(body) = first_body(content, generation) {
         let mut rest =
@@ -145,6 +183,16 @@ pub(super) fn decode(mut content: &[u8], generation: i64) -> postcard::Result<Ve
         content = content.get((HEADER + body.len()).next_multiple_of(BLOCK)..).unwrap_or_default();
     }
     Ok(batches)
+}
+
+/// Whether a valid entry follows an invalid one. A crash can only tear the last entry, so the disk has lost an acknowledged one.
+pub(super) fn has_gap(content: &[u8], generation: i64) -> bool {
+    let segment = content.get(start_of(generation)..).unwrap_or_default();
+    let mut end = 0;
+    (0..segment.len().min(SEGMENT)).step_by(BLOCK).any(|start| {
+        let Some(body) = first_body(&segment[start..], generation) else { return false };
+        std::mem::replace(&mut end, start + (HEADER + body.len()).next_multiple_of(BLOCK)) != start
+    })
 }
 
 /// The body of the first entry, if that is complete and of this generation.
@@ -266,23 +314,24 @@ mod tests {
 
     #[test]
     fn the_log_ends_before_an_entry_of_another_generation() {
-        let entries = [entry(&[batch(1), batch(2)], 5), entry(&[batch(3)], 5)];
-        let content = [entries.concat(), entry(&[batch(4)], 6), entry(&[batch(5)], 5)].concat();
-        assert_eq!(decode(&content, 5), Ok(vec![batch(1), batch(2), batch(3)]));
+        let entries = [entry(&[batch(1), batch(2)], 8), entry(&[batch(3)], 8)];
+        let content = [entries.concat(), entry(&[batch(4)], 6), entry(&[batch(5)], 8)].concat();
+        assert_eq!(decode(&content, 8), Ok(vec![batch(1), batch(2), batch(3)]));
         assert_eq!(decode(&content, 6), Ok(Vec::new()));
         assert_eq!(decode(&[0; BLOCK], 0), Ok(Vec::new()));
     }
 
     #[test]
     fn the_log_ends_before_an_entry_that_is_torn_or_cut() {
-        let first = entry(&[batch(1)], 5);
-        let content = [first.clone(), entry(&[batch(2)], 5)].concat();
-        let end = first.len() + HEADER + first_body(&first, 5).unwrap().len();
+        let first = entry(&[batch(1)], 8);
+        let content = [first.clone(), entry(&[batch(2)], 8)].concat();
+        let end = first.len() + HEADER + first_body(&first, 8).unwrap().len();
         for place in first.len()..end {
             let mut torn = content.clone();
             torn[place] ^= 0x80;
-            assert_eq!(decode(&torn, 5), Ok(vec![batch(1)]));
-            assert_eq!(decode(&content[..place], 5), Ok(vec![batch(1)]));
+            assert_eq!(decode(&torn, 8), Ok(vec![batch(1)]));
+            assert_eq!(decode(&content[..place], 8), Ok(vec![batch(1)]));
+            assert!(!has_gap(&torn, 8) && has_gap(&[torn, first.clone()].concat(), 8));
         }
     }
 }

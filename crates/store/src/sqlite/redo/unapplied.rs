@@ -10,16 +10,16 @@ use uuid::Uuid;
 
 use crate::model::{Batch, ExecutionKey, RowQuery};
 
-/// What the batches in the redo log change. The writer adds a batch before it answers, and removes it after it is in the tables.
+/// What the batches in the redo log change. A batch is added before its caller gets the answer, and removed after it is in the tables.
 #[derive(Debug, Default)]
 pub(in crate::sqlite) struct Unapplied {
-    changed: Mutex<Changed>,
+    generations: Mutex<Vec<Changed>>,
     hasher: DefaultHashBuilder,
 }
 
 #[derive(Debug, Default)]
 struct Changed {
-    has_batches: bool,
+    is_sealed: bool,
     /// The hashes of ids, and not of runs: a new run changes the run that was current before it.
     ids: HashSet<u64>,
     /// The run id of the owner, and the key.
@@ -28,43 +28,50 @@ struct Changed {
 
 impl Unapplied {
     pub(in crate::sqlite) fn has_any(&self) -> bool {
-        self.changed().has_batches
+        !self.generations().is_empty()
     }
 
     /// Whether any run of this id may have changed.
     pub(in crate::sqlite) fn has_id(&self, namespace: Uuid, id: &str) -> bool {
-        self.changed().ids.contains(&self.hasher.hash_one((namespace, id)))
+        let hash = self.hasher.hash_one((namespace, id));
+        self.generations().iter().any(|changed| changed.ids.contains(&hash))
     }
 
     /// Whether a row in the ranges of this query has changed.
     pub(in crate::sqlite) fn has_rows(&self, owner: &ExecutionKey, query: &RowQuery) -> bool {
-        let changed = self.changed();
-        query.ranges.iter().any(|range| {
-            let first = changed.owned_rows.range((owner.run_id, range.start.clone())..).next();
-            first.is_some_and(|(run_id, key)| *run_id == owner.run_id && *key < range.end)
+        self.generations().iter().any(|changed| {
+            query.ranges.iter().any(|range| {
+                let first = changed.owned_rows.range((owner.run_id, range.start.clone())..).next();
+                first.is_some_and(|(run_id, key)| *run_id == owner.run_id && *key < range.end)
+            })
         })
     }
 
     pub(super) fn add<'a>(&self, batches: impl Iterator<Item = &'a Batch>) {
-        let mut changed = self.changed();
-        for batch in batches {
-            changed.has_batches = true;
-            for write in &batch.writes {
-                let ExecutionKey { namespace, id, run_id, .. } = &write.key;
-                changed.ids.insert(self.hasher.hash_one((*namespace, &**id)));
-                let keys = write.owned_rows.iter().map(|(key, _)| (*run_id, key.clone()));
-                changed.owned_rows.extend(keys);
-            }
+        let mut generations = self.generations();
+        let mut changed = generations.pop_if(|last| !last.is_sealed).unwrap_or_default();
+        for write in batches.flat_map(|batch| &batch.writes) {
+            let ExecutionKey { namespace, id, run_id, .. } = &write.key;
+            changed.ids.insert(self.hasher.hash_one((*namespace, &**id)));
+            let keys = write.owned_rows.iter().map(|(key, _)| (*run_id, key.clone()));
+            changed.owned_rows.extend(keys);
         }
+        generations.push(changed);
     }
 
-    pub(super) fn clear(&self) {
-        // Readers must not wait until the memory is free.
-        let changed = std::mem::take(&mut *self.changed());
-        drop(changed);
+    /// Marks all that was added so far as a part of the backlog.
+    pub(super) fn seal(&self) {
+        self.generations().iter_mut().for_each(|changed| changed.is_sealed = true);
     }
 
-    fn changed(&self) -> MutexGuard<'_, Changed> {
-        self.changed.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn remove_sealed(&self) {
+        let sealed: Vec<_> =
+            self.generations().extract_if(.., |changed| changed.is_sealed).collect();
+        // Without the lock: readers must not wait until the memory is free.
+        drop(sealed);
+    }
+
+    fn generations(&self) -> MutexGuard<'_, Vec<Changed>> {
+        self.generations.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,0 +1,81 @@
+//! The thread that applies the redo log to the tables and finishes checkpoints, while the writer goes on with the log.
+
+use std::sync::mpsc::{Receiver, Sender};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use super::tables::Tables;
+
+/// How long the thread waits after it could not apply the log.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+pub(super) enum Order {
+    /// There may be a backlog, or the rest of a checkpoint.
+    Look,
+    Stop,
+}
+
+/// The writer's side.
+pub(super) struct Applier {
+    tables: Arc<Mutex<Tables>>,
+    orders: Sender<Order>,
+    thread: JoinHandle<()>,
+}
+
+impl Applier {
+    pub(super) fn start(
+        tables: Tables,
+        (orders, received): (Sender<Order>, Receiver<Order>),
+    ) -> std::io::Result<Self> {
+        let tables = Arc::new(Mutex::new(tables));
+        let shared = Arc::clone(&tables);
+        let thread = std::thread::Builder::new().name("store-applier".into());
+        let thread = thread.spawn(move || run(&shared, &received))?;
+        Ok(Self { tables, orders, thread })
+    }
+
+    /// Waits until the thread has finished its transaction.
+    pub(super) fn tables(&self) -> MutexGuard<'_, Tables> {
+        lock(&self.tables)
+    }
+
+    pub(super) fn wake(&self) {
+        // If the thread has panicked, the next use of the tables shows that.
+        drop(self.orders.send(Order::Look));
+    }
+
+    /// Returns the tables, unless the thread has panicked.
+    pub(super) fn stop(self) -> Option<Tables> {
+        drop(self.orders.send(Order::Stop));
+        self.thread.join().ok()?;
+        Arc::into_inner(self.tables)?.into_inner().ok()
+    }
+}
+
+fn run(tables: &Mutex<Tables>, orders: &Receiver<Order>) {
+    let mut has_failed = false;
+    loop {
+        let mut tables = lock(tables);
+        let applied = tables.apply_backlog();
+        tables.checkpoint();
+        drop(tables);
+        if let (Err(error), false) = (&applied, has_failed) {
+            tracing::error!(%error, "the latest commits stay in the redo log");
+        }
+        has_failed = applied.is_err();
+        let order = match has_failed {
+            true => orders.recv_timeout(RETRY_AFTER).unwrap_or(Order::Look),
+            false => orders.recv().unwrap_or(Order::Stop),
+        };
+        if matches!(order, Order::Stop) {
+            return;
+        }
+    }
+}
+
+/// After a panic in a transaction, nobody knows the state of the tables. So the other thread ends, too, and callers notice.
+#[expect(clippy::expect_used, reason = "it only passes a panic on")]
+fn lock(tables: &Mutex<Tables>) -> MutexGuard<'_, Tables> {
+    tables.lock().expect("a thread of the store has panicked")
+}

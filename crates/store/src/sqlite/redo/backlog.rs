@@ -1,0 +1,140 @@
+//! The acknowledged batches that the next transaction must apply.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use rusqlite::{Connection, ErrorCode};
+
+use super::super::{apply, audit};
+use super::{LogCopy, Unapplied, file};
+use crate::error::StoreError;
+use crate::group::Runs;
+use crate::model::Batch;
+
+pub(in crate::sqlite) struct Backlog {
+    batches: Vec<Batch>,
+    /// The generation of the database once it has the batches. Also set without batches, if the log may have entries that were never
+    /// acknowledged: they must become invalid.
+    next_generation: Option<i64>,
+    unapplied: Arc<Unapplied>,
+}
+
+impl Backlog {
+    /// Reads what a crash has left in the log.
+    pub(in crate::sqlite) fn recover(
+        database: &Path,
+        conn: &Connection,
+        unapplied: Arc<Unapplied>,
+    ) -> Result<Self, StoreError> {
+        let mut backlog = Self { batches: Vec::new(), next_generation: None, unapplied };
+        if let Some(log) = LogCopy::read(database)? {
+            if log.has_gap(conn) {
+                tracing::error!(
+                    "the redo log is damaged, so the last commits before the crash are lost"
+                );
+                file::keep_damaged(database);
+            }
+            let (batches, next_generation) = log.unapplied(conn)?;
+            backlog.unapplied.add(batches.iter());
+            backlog.extend(batches, next_generation);
+        }
+        Ok(backlog)
+    }
+
+    pub(in crate::sqlite) fn is_empty(&self) -> bool {
+        self.next_generation.is_none()
+    }
+
+    /// Takes all batches that the log has got since the last call.
+    pub(super) fn extend(&mut self, batches: Vec<Batch>, next_generation: i64) {
+        self.batches.extend(batches);
+        self.next_generation = Some(next_generation);
+        self.unapplied.seal();
+    }
+
+    /// Writes the backlog inside the caller's transaction. `audit_time` is as in [`audit::append`].
+    pub(in crate::sqlite) fn write(
+        &self,
+        conn: &Connection,
+        runs: &mut Runs,
+        audit_time: &mut i64,
+    ) -> rusqlite::Result<()> {
+        let Some(generation) = self.next_generation else { return Ok(()) };
+        write(conn, &self.batches, runs, audit_time)?;
+        conn.prepare_cached("UPDATE redo SET generation = ?1")?.execute([generation]).map(drop)
+    }
+
+    /// Called when that transaction has committed.
+    pub(in crate::sqlite) fn committed(&mut self) {
+        if self.next_generation.take().is_some() {
+            self.unapplied.remove_sealed();
+            self.batches = Vec::new();
+        }
+    }
+
+    /// Lets `conn` see the batches, in a transaction that the caller must not commit.
+    pub(in crate::sqlite) fn preview_on(&self, conn: &Connection) -> rusqlite::Result<()> {
+        conn.execute_batch("BEGIN IMMEDIATE")?;
+        write_once(conn, &self.batches)
+    }
+
+    /// Gives up the first batch that the tables can never take, so that it does not block all others. Returns false if there is none.
+    /// The caller must roll the transaction of `conn` back.
+    pub(in crate::sqlite) fn drop_unwritable(
+        &mut self,
+        database: &Path,
+        conn: &Connection,
+    ) -> rusqlite::Result<bool> {
+        conn.execute_batch("BEGIN IMMEDIATE")?;
+        let (mut runs, mut audit_time) = (Runs::new(apply::last_number(conn)?), 0);
+        for (index, batch) in self.batches.iter().enumerate() {
+            let Err(cause) = write(conn, std::slice::from_ref(batch), &mut runs, &mut audit_time)
+            else {
+                continue;
+            };
+            return match cause.sqlite_error_code() {
+                Some(ErrorCode::ConstraintViolation | ErrorCode::DatabaseCorrupt) => {
+                    file::keep_damaged(database);
+                    report_loss(&self.batches.remove(index), &cause);
+                    Ok(true)
+                }
+                _ => Err(cause),
+            };
+        }
+        Ok(false)
+    }
+}
+
+/// Writes batches in the transaction of a connection that remembers nothing about the tables.
+pub(super) fn write_once(conn: &Connection, batches: &[Batch]) -> rusqlite::Result<()> {
+    let mut runs = Runs::new(apply::last_number(conn)?);
+    write(conn, batches, &mut runs, &mut audit::last_time(conn)?)
+}
+
+fn write(
+    conn: &Connection,
+    batches: &[Batch],
+    runs: &mut Runs,
+    audit_time: &mut i64,
+) -> rusqlite::Result<()> {
+    let mut group = apply::begin(conn, batches.iter(), runs)?;
+    for batch in batches {
+        match group.add_admitted(batch, runs) {
+            Ok(()) => audit::append(conn, &batch.audit, audit_time)?,
+            // It follows a batch that was lost.
+            Err(cause) => report_loss(batch, &cause),
+        }
+    }
+    apply::write(conn, &group)
+}
+
+fn report_loss(batch: &Batch, cause: &dyn std::error::Error) {
+    for write in &batch.writes {
+        tracing::error!(
+            id = %write.key.id,
+            run_id = %write.key.run_id,
+            %cause,
+            "an acknowledged change is lost, because the database is damaged; restore a backup"
+        );
+    }
+}

@@ -1,0 +1,271 @@
+//! The one connection that writes to the tables. The writer and the applier take turns with it.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use rusqlite::{Connection, ErrorCode, params};
+
+use super::checkpoint::Checkpointer;
+use super::files::Files;
+use super::open::{Purpose, file_error};
+use super::reader::Job;
+use super::redo::Backlog;
+use super::row::unsigned;
+use super::{apply, audit, registry};
+use crate::error::StoreError;
+use crate::group::{Group, Runs, Shards};
+use crate::item::{Item, Verdict, batches, conflict};
+
+pub(super) struct Tables {
+    conn: Connection,
+    files: Arc<Files>,
+    /// Whether the last check found the files in their places.
+    in_place: bool,
+    /// Whether any transaction has met a damaged page.
+    pub(super) is_damaged: bool,
+    /// Each transaction applies this first.
+    pub(super) backlog: Backlog,
+    runs: Runs,
+    /// The time of the last entry of the audit log.
+    audit_time: i64,
+    checkpointer: Checkpointer,
+}
+
+impl Tables {
+    pub(super) fn new(
+        mut conn: Connection,
+        files: Arc<Files>,
+        backlog: Backlog,
+        checkpointer: Checkpointer,
+    ) -> rusqlite::Result<Self> {
+        let runs = Runs::new(apply::last_number(&conn)?);
+        // If the table is damaged, the server must still start.
+        let audit_time = audit::last_time(&conn).unwrap_or_default();
+        checkpointer.watch(&mut conn)?;
+        // A server must also start on a full disk. The next start can do this, too.
+        if let Err(cause) = registry::tidy(&conn) {
+            tracing::debug!(%cause, "removed registry entries could not be deleted from the file");
+        }
+        Ok(Self {
+            conn,
+            files,
+            in_place: true,
+            is_damaged: false,
+            backlog,
+            runs,
+            audit_time,
+            checkpointer,
+        })
+    }
+
+    /// The shards with their stored epochs.
+    pub(super) fn shards(&self) -> rusqlite::Result<Shards> {
+        let mut statement = self.conn.prepare("SELECT shard, epoch FROM shards")?;
+        let epochs = statement.query_map((), |row| Ok((row.get(0)?, unsigned(row, 1)?)))?;
+        Ok(Shards::new(epochs.collect::<rusqlite::Result<Vec<_>>>()?))
+    }
+
+    /// Commits the backlog and a group in one transaction. If the error [is about content](is_about_content), the group has caused it.
+    pub(super) fn commit(
+        &mut self,
+        items: &[Item],
+        shards: &mut Shards,
+    ) -> Result<Vec<Verdict>, StoreError> {
+        match self.transact_in_place(items, shards) {
+            Err(error) if is_about_content(&error) && !self.backlog.is_empty() => {
+                self.apply_backlog().map_err(StoreError::unavailable)?;
+                self.transact_in_place(items, shards)
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Commits the backlog alone, without the batches that the tables can never take.
+    pub(super) fn apply_backlog(&mut self) -> Result<(), StoreError> {
+        while !self.backlog.is_empty() {
+            let Err(error) = self.transact_in_place(&[], &mut Shards::default()) else { break };
+            let has_dropped = is_about_content(&error)
+                && self.backlog.drop_unwritable(self.files.path(), &self.conn) == Ok(true);
+            self.recover();
+            if !has_dropped {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets a read see the tables as they will be when the backlog is applied. Nothing is written.
+    pub(super) fn preview(&self, read: Job) {
+        let mut conn = self.files.connect(Purpose::Preview).and_then(|conn| {
+            let shown = self.backlog.preview_on(&conn);
+            shown.map(|()| conn).map_err(|cause| file_error(self.files.path(), &cause))
+        });
+        // After a panic, only this read has no answer.
+        drop(catch_unwind(AssertUnwindSafe(|| read(conn.as_mut().map_err(|error| error.clone())))));
+    }
+
+    /// Does this connection's part of a checkpoint, if one is due.
+    pub(super) fn checkpoint(&mut self) {
+        self.checkpointer.turn(&self.conn);
+    }
+
+    pub(super) fn close(self) {
+        self.checkpointer.stop();
+        // Everything is durable in the log. This only copies it into the file.
+        let moved = self
+            .conn
+            .query_row("PRAGMA wal_checkpoint(TRUNCATE)", (), |_| Ok(()))
+            .and_then(|()| self.conn.close().map_err(|(_, cause)| cause));
+        if let Err(cause) = moved {
+            let path = self.files.path().display();
+            tracing::warn!(%path, %cause, "the log could not be merged into the database");
+        }
+    }
+
+    pub(super) fn limit_size(&self, bytes: Option<u64>) -> Result<(), StoreError> {
+        let limit = || {
+            let page_size =
+                self.conn.pragma_query_value(None, "page_size", |row| row.get::<_, u32>(0))?;
+            // The greatest number of pages that SQLite allows.
+            let pages_max = u64::from(u32::MAX - 1);
+            let pages = bytes.map_or(pages_max, |bytes| bytes / u64::from(page_size)).max(1);
+            let pages = pages.min(pages_max).cast_signed();
+            self.conn.pragma_update_and_check(None, "max_page_count", pages, |_| Ok(()))
+        };
+        limit().map_err(StoreError::unavailable)
+    }
+
+    /// Commits a group, and checks that it was written to the files in the database's place.
+    fn transact_in_place(
+        &mut self,
+        items: &[Item],
+        shards: &mut Shards,
+    ) -> Result<Vec<Verdict>, StoreError> {
+        // While they are known to be missing, nothing is written. To check before each commit, too, would double the
+        // cost.
+        if !self.in_place {
+            self.files.check()?;
+        }
+        let verdicts = self.transact(items, shards).map_err(|cause| {
+            self.runs.forget();
+            self.recover();
+            let path = self.files.path().display();
+            match cause.sqlite_error_code() {
+                Some(ErrorCode::DiskFull) => StoreError::unavailable(format!(
+                    "there is no room for {path} ({cause}); the server continues when there is"
+                )),
+                Some(ErrorCode::ConstraintViolation | ErrorCode::TooBig) => {
+                    conflict(items, &cause.to_string())
+                }
+                _ => file_error(self.files.path(), &cause),
+            }
+        });
+        let outcome = verdicts.and_then(|verdicts| {
+            let checked = self.files.check();
+            self.in_place = checked.is_ok();
+            checked.map(|()| verdicts)
+        });
+        self.is_damaged |= matches!(outcome, Err(StoreError::Corrupt { .. }));
+        shards.end_transaction(outcome.is_ok());
+        outcome
+    }
+
+    /// Carries out a group in one transaction. After an error, the transaction may still be open: see
+    /// [`recover`](Self::recover).
+    fn transact(&mut self, items: &[Item], shards: &mut Shards) -> rusqlite::Result<Vec<Verdict>> {
+        // These are prepared statements. For rusqlite's transactions, SQLite would parse the text each time.
+        let run = |conn: &Connection, sql| conn.prepare_cached(sql)?.execute(()).map(drop);
+        run(&self.conn, "BEGIN IMMEDIATE")?;
+        self.backlog.write(&self.conn, &mut self.runs, &mut self.audit_time)?;
+        let mut group = apply::begin(&self.conn, batches(items), &mut self.runs)?;
+        let verdicts = items.iter().map(|item| self.add(&mut group, item, shards));
+        let verdicts = verdicts.collect::<rusqlite::Result<_>>()?;
+        apply::write(&self.conn, &group)?;
+        run(&self.conn, "COMMIT")?;
+        self.backlog.committed();
+        Ok(verdicts)
+    }
+
+    /// Adds a batch to the group. Other items are carried out at once.
+    fn add<'a>(
+        &mut self,
+        group: &mut Group<'a>,
+        item: &'a Item,
+        shards: &mut Shards,
+    ) -> rusqlite::Result<Verdict> {
+        let conn = &self.conn;
+        let numbered = match item {
+            Item::Commit { batch, .. } => {
+                group.add(batch, shards, &mut self.runs).map(|()| Verdict::Done)
+            }
+            Item::OpenEpoch { shard, last, .. } => match shards.open_epoch(*shard, *last) {
+                Ok(epoch) => {
+                    conn.prepare_cached(
+                        "INSERT OR REPLACE INTO shards (shard, epoch) VALUES (?1, ?2)",
+                    )?
+                    .execute(params![shard, epoch.cast_signed()])?;
+                    Ok(Verdict::Numbered(epoch))
+                }
+                Err(fenced) => Err(fenced),
+            },
+            Item::MetaPut { writes, .. } => {
+                meta_put(conn, writes)?;
+                Ok(Verdict::Done)
+            }
+            Item::Probe { .. } => {
+                // The newest runs are beside this one, which never exists.
+                let insert = "INSERT INTO journal (execution, seq, bytes) VALUES (?1, 1, x'')";
+                conn.prepare_cached(insert)?.execute([i64::MAX])?;
+                let delete = "DELETE FROM journal WHERE execution = ?1";
+                conn.prepare_cached(delete)?.execute([i64::MAX])?;
+                Ok(Verdict::Done)
+            }
+            Item::RegistryWrite { prefix, known, writes, .. } => {
+                registry::write(conn, prefix, *known, writes)?.map(Verdict::Numbered)
+            }
+            Item::AuditAppend { .. } => Ok(Verdict::Done),
+            Item::AuditTrim { before, count_max, .. } => {
+                audit::trim(conn, *before, *count_max)?;
+                Ok(Verdict::Done)
+            }
+        };
+        if numbered.is_ok() {
+            audit::append(conn, item.audit(), &mut self.audit_time)?;
+        }
+        Ok(numbered.unwrap_or_else(Verdict::Refused))
+    }
+
+    /// Called after a failure. A connection that is still inside the failed transaction is replaced.
+    fn recover(&mut self) {
+        if self.conn.is_autocommit() || self.conn.execute_batch("ROLLBACK").is_ok() {
+            return;
+        }
+        match self.files.connect(Purpose::Write) {
+            Ok(mut conn) => {
+                if let Err(cause) = self.checkpointer.watch(&mut conn) {
+                    tracing::error!(%cause, "the length of the log is no longer known");
+                }
+                self.conn = conn;
+            }
+            Err(cause) => tracing::error!(%cause, "the database could not be opened again"),
+        }
+    }
+}
+
+/// Whether a transaction has failed because of what it writes, so that another one may succeed.
+pub(super) fn is_about_content(error: &StoreError) -> bool {
+    matches!(error, StoreError::Conflict { .. } | StoreError::Corrupt { .. })
+}
+
+fn meta_put(conn: &Connection, writes: &[(String, Option<Bytes>)]) -> rusqlite::Result<()> {
+    for (key, value) in writes {
+        match value {
+            Some(value) => conn
+                .prepare_cached("INSERT OR REPLACE INTO meta (key, value) VALUES (?1, ?2)")?
+                .execute(params![key, &value[..]])?,
+            None => conn.prepare_cached("DELETE FROM meta WHERE key = ?1")?.execute([key])?,
+        };
+    }
+    Ok(())
+}
