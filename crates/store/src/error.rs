@@ -107,6 +107,11 @@ impl StoreError {
         Self::Unavailable { cause: cause.to_string().into() }
     }
 
+    /// Whether a transaction has failed because of what it writes, so that another one may succeed.
+    pub(crate) fn is_about_content(&self) -> bool {
+        matches!(self, Self::Conflict { .. } | Self::Corrupt { .. })
+    }
+
     pub(crate) fn conflict(run_id: Uuid, cause: &str) -> Self {
         Self::Conflict { run_id, cause: cause.into() }
     }

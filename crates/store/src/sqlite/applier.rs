@@ -5,16 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use super::queue::Order;
 use super::tables::Tables;
 
 /// How long the thread waits after it could not apply the log.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-
-pub(super) enum Order {
-    /// There may be a backlog, or the rest of a checkpoint.
-    Look,
-    Stop,
-}
 
 /// The writer's side.
 pub(super) struct Applier {

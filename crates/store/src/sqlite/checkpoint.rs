@@ -17,8 +17,8 @@ use std::thread::JoinHandle;
 
 use rusqlite::Connection;
 
-use super::applier::Order;
 use super::open::{PAGE_SIZE, Purpose, connect};
+use super::queue::Order;
 use super::reader::Lists;
 
 /// The length of the log at which a checkpoint is due. After a crash, about this much must be read, plus what was

@@ -48,7 +48,7 @@ use self::files::Files;
 use self::queue::Request;
 use self::reader::{Failure, Lane, Lists, Readers};
 pub use self::redo::RedoPolicy;
-use self::redo::{Backlog, Redo, Unapplied};
+use self::redo::{Redo, Unapplied};
 use self::tables::Tables;
 use self::unreadable::Unreadable;
 use self::writer::Writer;
@@ -101,7 +101,7 @@ impl SqliteStore {
         let counters = Arc::<Counters>::default();
         let files = Arc::new(Files::remember(path).map_err(failed)?);
         let unapplied = Arc::<Unapplied>::default();
-        let backlog = Backlog::recover(path, &conn, unapplied.clone())?;
+        let backlog = redo::recover(path, &conn, &unapplied)?;
         let redo = Redo::new(files.clone(), policy, unapplied.clone(), &backlog);
         let (lists, orders) = (Lists::new(), channel());
         let (shards, tables) = Checkpointer::start(path, lists.clone(), orders.0.clone())

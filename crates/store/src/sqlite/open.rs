@@ -66,7 +66,7 @@ pub(super) fn open(path: &Path) -> Result<(Connection, ProcessLock), StoreError>
     create(path).map_err(|cause| io_error(path, &cause))?;
     let lock = lock(path)?;
     if std::fs::metadata(path).is_ok_and(|found| found.len() == 0) {
-        super::redo::set_orphan_aside(path);
+        set_orphan_aside(path);
     }
     let conn = prepare(path).map_err(|cause| open_error(path, &cause))??;
     Ok((conn, lock))
@@ -144,6 +144,17 @@ fn check_no_log(path: &Path) -> Result<(), StoreError> {
     match std::fs::metadata(&log) {
         Ok(metadata) if metadata.len() > 0 => Err(StoreError::LogOnly { path: path.into(), log }),
         _ => Ok(()),
+    }
+}
+
+/// Renames a redo log whose database is missing. The operator may have moved the database without it.
+fn set_orphan_aside(database: &Path) {
+    let aside = beside(database, "-redo.orphan");
+    if std::fs::rename(beside(database, "-redo"), &aside).is_ok() {
+        tracing::warn!(
+            path = %aside.display(),
+            "this redo log has no database; if you have moved the database after a crash, it lacks the commits in this file"
+        );
     }
 }
 

@@ -33,6 +33,13 @@ pub(super) enum Request {
     },
 }
 
+/// A request to the applier.
+pub(super) enum Order {
+    /// There may be a backlog, or the rest of a checkpoint.
+    Look,
+    Stop,
+}
+
 /// Decides how much goes into one transaction.
 ///
 /// Shards commit independently, so under load their batches arrive one by one. A fast disk would then get many small

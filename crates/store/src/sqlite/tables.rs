@@ -22,8 +22,6 @@ pub(super) struct Tables {
     files: Arc<Files>,
     /// Whether the last check found the files in their places.
     in_place: bool,
-    /// Whether any transaction has met a damaged page.
-    pub(super) is_damaged: bool,
     /// Each transaction applies this first.
     pub(super) backlog: Backlog,
     runs: Runs,
@@ -47,16 +45,7 @@ impl Tables {
         if let Err(cause) = registry::tidy(&conn) {
             tracing::debug!(%cause, "removed registry entries could not be deleted from the file");
         }
-        Ok(Self {
-            conn,
-            files,
-            in_place: true,
-            is_damaged: false,
-            backlog,
-            runs,
-            audit_time,
-            checkpointer,
-        })
+        Ok(Self { conn, files, in_place: true, backlog, runs, audit_time, checkpointer })
     }
 
     /// The shards with their stored epochs.
@@ -66,14 +55,14 @@ impl Tables {
         Ok(Shards::new(epochs.collect::<rusqlite::Result<Vec<_>>>()?))
     }
 
-    /// Commits the backlog and a group in one transaction. If the error [is about content](is_about_content), the group has caused it.
+    /// Commits the backlog and a group in one transaction. If the error [is about content](StoreError::is_about_content), the group has caused it.
     pub(super) fn commit(
         &mut self,
         items: &[Item],
         shards: &mut Shards,
     ) -> Result<Vec<Verdict>, StoreError> {
         match self.transact_in_place(items, shards) {
-            Err(error) if is_about_content(&error) && !self.backlog.is_empty() => {
+            Err(error) if error.is_about_content() && !self.backlog.is_empty() => {
                 self.apply_backlog().map_err(StoreError::unavailable)?;
                 self.transact_in_place(items, shards)
             }
@@ -85,7 +74,7 @@ impl Tables {
     pub(super) fn apply_backlog(&mut self) -> Result<(), StoreError> {
         while !self.backlog.is_empty() {
             let Err(error) = self.transact_in_place(&[], &mut Shards::default()) else { break };
-            let has_dropped = is_about_content(&error)
+            let has_dropped = error.is_about_content()
                 && self.backlog.drop_unwritable(self.files.path(), &self.conn) == Ok(true);
             self.recover();
             if !has_dropped {
@@ -166,7 +155,6 @@ impl Tables {
             self.in_place = checked.is_ok();
             checked.map(|()| verdicts)
         });
-        self.is_damaged |= matches!(outcome, Err(StoreError::Corrupt { .. }));
         shards.end_transaction(outcome.is_ok());
         outcome
     }
@@ -251,11 +239,6 @@ impl Tables {
             Err(cause) => tracing::error!(%cause, "the database could not be opened again"),
         }
     }
-}
-
-/// Whether a transaction has failed because of what it writes, so that another one may succeed.
-pub(super) fn is_about_content(error: &StoreError) -> bool {
-    matches!(error, StoreError::Conflict { .. } | StoreError::Corrupt { .. })
 }
 
 fn meta_put(conn: &Connection, writes: &[(String, Option<Bytes>)]) -> rusqlite::Result<()> {

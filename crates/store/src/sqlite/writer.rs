@@ -11,7 +11,6 @@ use super::applier::Applier;
 use super::files::Files;
 use super::queue::{Gatherer, Request};
 use super::redo::Redo;
-use super::tables::is_about_content;
 use crate::error::StoreError;
 use crate::group::Shards;
 use crate::item::{Counters, Item, Reply};
@@ -66,7 +65,7 @@ impl Writer {
             let left = due.checked_duration_since(Instant::now());
             match left.map(|left| queue.recv_timeout(left)) {
                 None | Some(Err(RecvTimeoutError::Timeout)) => {
-                    self.redo.seal(&mut self.applier.tables());
+                    self.redo.seal(&mut self.applier.tables().backlog);
                     self.applier.wake();
                 }
                 Some(received) => return received.ok(),
@@ -86,7 +85,7 @@ impl Writer {
 
     fn commit_to_tables(&mut self, mut items: Vec<Item>) {
         let mut tables = self.applier.tables();
-        self.redo.seal(&mut tables);
+        self.redo.seal(&mut tables.backlog);
         let outcome = tables.commit(&items, &mut self.shards);
         self.redo.bypassed(outcome.as_ref().err());
         match outcome {
@@ -95,7 +94,7 @@ impl Writer {
                 tables.checkpoint();
             }
             // One of the items is the cause, or the damaged page that it needs. The others must not fail because of it.
-            Err(error) if is_about_content(&error) && items.len() > 1 => {
+            Err(error) if error.is_about_content() && items.len() > 1 => {
                 drop(tables);
                 let rest = items.split_off(items.len() / 2);
                 self.commit_to_tables(items);
@@ -112,7 +111,7 @@ impl Writer {
     /// Returns when the tables have all of the redo log.
     fn apply_redo(&mut self) -> Result<(), StoreError> {
         let mut tables = self.applier.tables();
-        self.redo.seal(&mut tables);
+        self.redo.seal(&mut tables.backlog);
         let applied = tables.apply_backlog();
         tables.checkpoint();
         applied.inspect_err(|error| {

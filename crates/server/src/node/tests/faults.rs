@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::Namespace;
-use engine::execution::{Kind, token};
+use engine::execution::Kind;
 use engine::rejection::Rejection;
 use engine::workflow::StartInput;
-use engine::workflow::input::{Input, WorkflowTaskCompleted};
 use proto::temporal::api::enums::v1::{EventType, ParentClosePolicy};
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
 use store::{
@@ -21,8 +20,8 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::env::{
-    PATIENCE, RETENTION, TestEnv, complete_workflow, queue, request, schedule_activity,
-    start_child, start_timer,
+    PATIENCE, RETENTION, TestEnv, complete_workflow, queue, schedule_activity, start_child,
+    start_timer,
 };
 use crate::node::Fault;
 use crate::shard::{CallError, ShardFault};
@@ -43,9 +42,9 @@ pub(crate) struct FaultyStore {
     /// Deletions do not become durable until something else is written.
     deletions_wait: watch::Sender<bool>,
     /// While this is set, no commit becomes durable.
-    stalled: watch::Sender<bool>,
+    pub(super) stalled: watch::Sender<bool>,
     /// The number of writes in commits that came while `stalled` was set.
-    writes_stalled: AtomicUsize,
+    pub(super) writes_stalled: AtomicUsize,
     /// The next commit panics, in the shard that asks for it.
     panics: AtomicBool,
     /// The disk is full. Only transactions that write nothing succeed.
@@ -660,48 +659,4 @@ async fn a_run_stays_in_memory_until_the_next_run_of_its_id_is_durable() {
     });
     started.unwrap();
     env.until(async || cached() == 0).await;
-}
-
-#[tokio::test]
-async fn a_waiting_worker_starts_an_activity_in_the_commit_that_schedules_it() {
-    let store = Arc::new(FaultyStore::default());
-    let env = TestEnv::over(store.clone()).await;
-    env.start("order-1").await;
-    let task = env.workflow_task().await;
-    let (before, has_task) = (store.stats(), AtomicBool::new(false));
-    store.stalled.send_replace(true);
-    let poll = async {
-        env.activity_task().await;
-        has_task.store(true, Ordering::SeqCst);
-    };
-    let disk = async {
-        env.until(async || store.writes_stalled.load(Ordering::SeqCst) == 2).await;
-        assert!(!has_task.load(Ordering::SeqCst), "the attempt is not durable yet");
-        store.stalled.send_replace(false);
-    };
-    tokio::join!(biased; poll, env.complete(&task, vec![schedule_activity("a")]), disk);
-    assert_eq!(store.stats().batches - before.batches, 1);
-}
-
-#[tokio::test]
-async fn no_worker_gets_an_activity_whose_commit_has_failed() {
-    let store = Arc::new(FaultyStore::default());
-    let env = TestEnv::over(store.clone()).await;
-    env.start("order-1").await;
-    let task = env.workflow_task().await;
-    store.fail_next(1);
-    let completed = WorkflowTaskCompleted {
-        token: token::workflow_task(&task.task_token).unwrap(),
-        request: request(vec![schedule_activity("lost")]),
-        nexus_endpoints: Default::default(),
-    };
-    let input = Input::WorkflowTaskCompleted(Box::new(completed));
-    let (polled, completed) = tokio::join!(
-        biased;
-        env.node.poll_activity_task(&env.namespace, env.poll("q")),
-        env.node.shards.step(&env.namespace, task.workflow_id, Some(task.run_id), input),
-    );
-    assert!(polled.is_err() && completed.is_err());
-    env.work(vec![schedule_activity("kept")]).await;
-    assert_eq!(env.activity_task().await.activity_id, "kept");
 }

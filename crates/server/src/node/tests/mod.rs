@@ -2,6 +2,7 @@
 
 mod clock;
 mod deletion;
+mod early_offers;
 mod env;
 pub(crate) mod faults;
 mod history;

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use rusqlite::{Connection, ErrorCode};
 
 use super::super::{apply, audit};
-use super::{LogCopy, Unapplied, file};
-use crate::error::StoreError;
+use super::{Unapplied, file};
 use crate::group::Runs;
 use crate::model::Batch;
 
@@ -16,29 +15,17 @@ pub(in crate::sqlite) struct Backlog {
     /// The generation of the database once it has the batches. Also set without batches, if the log may have entries that were never
     /// acknowledged: they must become invalid.
     next_generation: Option<i64>,
+    has_lost_batches: bool,
     unapplied: Arc<Unapplied>,
 }
 
 impl Backlog {
-    /// Reads what a crash has left in the log.
-    pub(in crate::sqlite) fn recover(
-        database: &Path,
-        conn: &Connection,
-        unapplied: Arc<Unapplied>,
-    ) -> Result<Self, StoreError> {
-        let mut backlog = Self { batches: Vec::new(), next_generation: None, unapplied };
-        if let Some(log) = LogCopy::read(database)? {
-            if log.has_gap(conn) {
-                tracing::error!(
-                    "the redo log is damaged, so the last commits before the crash are lost"
-                );
-                file::keep_damaged(database);
-            }
-            let (batches, next_generation) = log.unapplied(conn)?;
-            backlog.unapplied.add(batches.iter());
-            backlog.extend(batches, next_generation);
-        }
-        Ok(backlog)
+    pub(super) fn new(unapplied: Arc<Unapplied>) -> Self {
+        Self { batches: Vec::new(), next_generation: None, has_lost_batches: false, unapplied }
+    }
+
+    pub(super) fn has_lost_batches(&self) -> bool {
+        self.has_lost_batches
     }
 
     pub(in crate::sqlite) fn is_empty(&self) -> bool {
@@ -94,6 +81,7 @@ impl Backlog {
             };
             return match cause.sqlite_error_code() {
                 Some(ErrorCode::ConstraintViolation | ErrorCode::DatabaseCorrupt) => {
+                    self.has_lost_batches = true;
                     file::keep_damaged(database);
                     report_loss(&self.batches.remove(index), &cause);
                     Ok(true)

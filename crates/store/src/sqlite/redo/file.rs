@@ -126,17 +126,6 @@ pub(super) fn keep_damaged(database: &Path) {
     }
 }
 
-/// Renames a log whose database is missing. The operator may have moved the database without it.
-pub(in crate::sqlite) fn set_orphan_aside(database: &Path) {
-    let aside = beside(database, "-redo.orphan");
-    if fs::rename(path_of(database), &aside).is_ok() {
-        tracing::warn!(
-            path = %aside.display(),
-            "this redo log has no database; if you have moved the database after a crash, it lacks the commits in this file"
-        );
-    }
-}
-
 pub(super) fn remove(database: &Path) -> io::Result<()> {
     match fs::remove_file(path_of(database)) {
         Err(cause) if cause.kind() == ErrorKind::NotFound => Ok(()),

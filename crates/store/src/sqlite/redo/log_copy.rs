@@ -1,12 +1,14 @@
 //! Reads the redo log of a database from outside the writer: for a start after a crash, and for tools.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rusqlite::Connection;
 
 use super::super::open::{io_error, open_error};
-use super::{backlog, file};
+use super::backlog::{self, Backlog};
+use super::{Unapplied, file};
 use crate::error::StoreError;
 use crate::model::Batch;
 
@@ -41,7 +43,7 @@ impl<'p> LogCopy<'p> {
     }
 
     /// The batches that the tables of `conn` do not have, and the generation after them.
-    pub(super) fn unapplied(&self, conn: &Connection) -> Result<(Vec<Batch>, i64), StoreError> {
+    fn unapplied(&self, conn: &Connection) -> Result<(Vec<Batch>, i64), StoreError> {
         let older = generation(conn).map_err(|cause| open_error(self.database, &cause))?;
         let decode = |content, generation| {
             file::decode(content, generation).map_err(|cause| StoreError::Open {
@@ -65,10 +67,31 @@ impl<'p> LogCopy<'p> {
     }
 
     /// Whether the disk has lost an entry. Only meaningful if no server was writing.
-    pub(super) fn has_gap(&self, conn: &Connection) -> bool {
+    fn has_gap(&self, conn: &Connection) -> bool {
         let has_gap = |generation| file::has_gap(&self.reads[0], generation);
         generation(conn).is_ok_and(|older| has_gap(older) || has_gap(older.wrapping_add(1)))
     }
+}
+
+/// Reads what a crash has left in the log.
+pub(in crate::sqlite) fn recover(
+    database: &Path,
+    conn: &Connection,
+    unapplied: &Arc<Unapplied>,
+) -> Result<Backlog, StoreError> {
+    let mut backlog = Backlog::new(Arc::clone(unapplied));
+    if let Some(log) = LogCopy::read(database)? {
+        if log.has_gap(conn) {
+            tracing::error!(
+                "the redo log is damaged, so the last commits before the crash are lost"
+            );
+            file::keep_damaged(database);
+        }
+        let (batches, next_generation) = log.unapplied(conn)?;
+        unapplied.add(batches.iter());
+        backlog.extend(batches, next_generation);
+    }
+    Ok(backlog)
 }
 
 /// Begins a transaction in which a tool sees all that was acknowledged. The caller must not commit it.

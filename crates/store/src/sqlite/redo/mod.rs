@@ -31,13 +31,11 @@ use uuid::Uuid;
 
 pub(super) use self::backlog::Backlog;
 use self::file::RedoFile;
-pub(super) use self::file::set_orphan_aside;
-pub(super) use self::log_copy::{LogCopy, begin_complete_read, disown};
+pub(super) use self::log_copy::{LogCopy, begin_complete_read, disown, recover};
 pub(super) use self::unapplied::Unapplied;
 use super::files::Files;
 use super::open::Purpose;
 use super::point;
-use super::tables::{Tables, is_about_content};
 use crate::error::StoreError;
 use crate::group::Shards;
 use crate::item::{Item, batches};
@@ -184,17 +182,17 @@ impl Redo {
     }
 
     /// Ends the present generation, and puts its batches into the backlog.
-    pub(super) fn seal(&mut self, tables: &mut Tables) {
-        if tables.is_damaged {
+    pub(super) fn seal(&mut self, backlog: &mut Backlog) {
+        if backlog.has_lost_batches() {
             self.bypass_for = u32::MAX;
         }
         let (Some(_), Some((file, _))) = (self.present.due, &mut self.open) else { return };
-        if !tables.backlog.is_empty() {
+        if !backlog.is_empty() {
             // The next generation would overwrite it.
             self.bypass_for = self.bypass_for.max(1);
         }
         let sealed = std::mem::take(&mut self.present);
-        tables.backlog.extend(sealed.batches, file.next_generation());
+        backlog.extend(sealed.batches, file.next_generation());
         self.sealed_heads = sealed.heads;
     }
 
@@ -210,7 +208,7 @@ impl Redo {
                 }
             }
             Some(StoreError::Corrupt { .. }) => self.bypass_for = u32::MAX,
-            Some(error) if is_about_content(error) => self.bypass_for = self.bypass_for.max(1),
+            Some(error) if error.is_about_content() => self.bypass_for = self.bypass_for.max(1),
             // The transaction may be there after a crash. Later entries do not expect that, so another one must replace it first.
             Some(_) => self.give_up_file(),
         }
