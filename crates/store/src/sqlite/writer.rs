@@ -75,11 +75,28 @@ impl Writer {
     }
 
     /// Commits a group and answers all of its callers.
-    fn commit(&mut self, items: Vec<Item>) {
+    fn commit(&mut self, mut items: Vec<Item>) {
+        if self.redo.due().is_some() {
+            self.commit_notes(&mut items);
+        }
+        if items.is_empty() {
+            return;
+        }
         if self.redo.append(&items, &self.shards) {
             self.redo.keep(self.counters.logged(items));
         } else {
             self.commit_to_tables(items);
+        }
+    }
+
+    /// Commits the notes at the beginning of a group alone. They need nothing from the redo log, and the server writes one each
+    /// second: to apply the log each time would make that group wait for milliseconds. After an error, they stay in the group.
+    fn commit_notes(&mut self, items: &mut Vec<Item>) {
+        let count = items.iter().take_while(|item| matches!(item, Item::MetaPut { .. })).count();
+        if count > 0
+            && let Ok(verdicts) = self.applier.tables().commit(&items[..count], &mut self.shards)
+        {
+            self.counters.committed(items.drain(..count).collect(), verdicts);
         }
     }
 

@@ -105,7 +105,7 @@ fn the_log_of_another_database_changes_nothing() {
 }
 
 #[test]
-fn only_reads_of_what_has_changed_apply_the_log() {
+fn neither_notes_nor_reads_of_other_things_apply_the_log() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
     let (shard, a) = write_run(&store, 2);
@@ -117,6 +117,8 @@ fn only_reads_of_what_has_changed_apply_the_log() {
         wait(store.owned_rows(&a, query)).unwrap().concat().len()
     };
     assert_eq!(wait(store.current(7, NAMESPACE, 0, "other")), Ok(None));
+    wait(store.meta_put(vec![("clock".into(), Some("1".into()))])).unwrap();
+    assert_eq!(wait(store.meta_get("clock")), Ok(Some("1".into())));
     assert_eq!([rows_between("a", "b"), rows_between("c", "d")], [0, 0]);
     assert_eq!(records_in_tables(&folder), 0);
     assert_eq!(rows_between("b", "c"), 1);

@@ -5,7 +5,8 @@
 //! brings them into the tables in one transaction. A short workflow is then inserted once, with its final values.
 //!
 //! The log is only a short cut. Everything that is unusual *bypasses* it: other items than batches, deletions, large groups, batches
-//! that will be refused, and all groups after a failure. Such a transaction first applies the log, so the order stays.
+//! that will be refused, and all groups after a failure. Such a transaction first applies the log, so the order stays. Only notes
+//! do not wait for that.
 //!
 //! - **Recovery.** The entries between two seals are a *generation*. The database has the number of the first generation that it
 //!   lacks, and the transaction that applies the log changes this number. The file holds that generation and the next one. The first
