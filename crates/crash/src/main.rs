@@ -39,9 +39,6 @@ struct Arguments {
     /// The longest time from a start to the next kill, in milliseconds.
     #[arg(long, default_value_t = 1_500)]
     life_max: u64,
-    /// Every second server acknowledges this many writes before that time begins.
-    #[arg(long, default_value_t = 400)]
-    warm_up: u64,
     /// Check the database file each time after this many kills. 0 means only at the end.
     #[arg(long, default_value_t = 5)]
     check_every: u64,
@@ -108,7 +105,7 @@ async fn run(arguments: Arguments) -> Result<ExitCode, String> {
         concurrency: arguments.concurrency,
         workers: arguments.workers,
         life_max: arguments.life_max,
-        warm_up: arguments.warm_up,
+        awaits_redo_log: arguments.store.is_none(),
         check_every: arguments.check_every,
         folder,
         postgres: arguments.store,

@@ -88,14 +88,14 @@ impl Disk {
             .with_variable("POWER_JOURNAL", &self.journal)
     }
 
-    /// Leaves the files as a power failure could have, at the moment when the server ended. Returns the number of its syncs.
-    pub(crate) fn lose_power(&mut self) -> Result<u64, Error> {
+    /// Leaves the files as a power failure could have, at the moment when the server ended.
+    pub(crate) fn lose_power(&mut self) -> Result<(), Error> {
         let journal = match fs::read(&self.journal) {
             // The server was killed before its first write.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             read => read.map_err(Error::io("read the journal of writes"))?,
         };
-        let Journal { uncovered, sync_count } = Journal::read(&journal, self.syncs);
+        let Journal { uncovered } = Journal::read(&journal, self.syncs);
         for entry in fs::read_dir(&self.folder).map_err(Error::io("list the database's files"))? {
             let entry = entry.map_err(Error::io("list the database's files"))?;
             let Some(changes) = uncovered.get(&entry.ino()) else { continue };
@@ -110,7 +110,7 @@ impl Disk {
         }
         remove(&self.journal).map_err(Error::io("remove the journal of writes"))?;
         remove(&beside(&self.database, "-shm")).map_err(Error::io("remove the shared memory"))?;
-        Ok(sync_count)
+        Ok(())
     }
 
     fn draw_loss(&mut self) -> Loss {
@@ -154,13 +154,12 @@ struct Change<'a> {
 struct Journal<'a> {
     /// The changes that no sync has covered, oldest first, for the inode of each changed file.
     uncovered: BTreeMap<u64, Vec<Change<'a>>>,
-    sync_count: u64,
 }
 
 impl<'a> Journal<'a> {
     fn read(mut journal: &'a [u8], syncs: Syncs) -> Self {
         let mut uncovered: BTreeMap<u64, Vec<Change>> = BTreeMap::new();
-        let (mut number, mut sync_count) = (0, 0);
+        let mut number = 0;
         // The kill may have cut off the last record. Then its change has not begun, or its sync has not returned.
         while let Some(head) = journal.split_off(..40) {
             let words = head.as_chunks().0;
@@ -174,11 +173,10 @@ impl<'a> Journal<'a> {
                 uncovered.entry(inode).or_default().push(change);
                 number += 1;
             } else if let (Syncs::Honoured, Some(changes)) = (syncs, uncovered.get_mut(&inode)) {
-                sync_count += 1;
                 changes.retain(|change| change.number >= start);
             }
         }
-        Self { uncovered, sync_count }
+        Self { uncovered }
     }
 }
 

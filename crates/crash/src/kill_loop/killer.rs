@@ -14,7 +14,7 @@ use super::{activity_worker, clients, verify, workflow_worker, workloads};
 use crate::check::file;
 use crate::error::Error;
 use crate::power::{Disk, Exposure, Syncs};
-use crate::process::{Server, Start, copy_database};
+use crate::process::{Server, Start, beside, copy_database};
 use crate::random::Random;
 
 /// How long the workflows may run after the last start of the server. Their own timeouts are a few seconds.
@@ -40,9 +40,8 @@ pub struct Options {
     pub workers: u64,
     /// The longest time between a start of the server and the next kill, in ms.
     pub life_max: u64,
-    /// Every second server acknowledges this many writes before that time begins. A server may write in another way once
-    /// it has been busy.
-    pub warm_up: u64,
+    /// Whether that time begins, for every second server, only when it has written to its redo log.
+    pub awaits_redo_log: bool,
     /// The database file is checked each time after this many kills. 0 means never.
     pub check_every: u64,
     /// The folder of the database.
@@ -86,9 +85,8 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
         if context.ledger.facts().finding_count > 0 {
             break;
         }
-        if life % 2 == 0 {
-            let goal = *context.ledger.acknowledged.borrow() + options.warm_up;
-            await_acknowledged(&context, goal).await;
+        if options.awaits_redo_log && life % 2 == 0 {
+            await_redo_log(&context, &database).await;
         }
         run_for_a_while(&context, &mut random, options.life_max).await;
         match random.below(100) {
@@ -135,9 +133,7 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
 
 fn lose_power(context: &Context, disk: Option<&mut Disk>) -> Result<(), Error> {
     let Some(disk) = disk else { return Ok(()) };
-    if disk.lose_power()? > 100 {
-        context.ledger.count("power failures after more than 100 syncs");
-    }
+    disk.lose_power()?;
     context.ledger.count("power failures");
     // The first failure hits a server that has acknowledged requests, or at least created its database.
     if disk.exposures.is_empty() { Err(Error::NotRecorded) } else { Ok(()) }
@@ -219,6 +215,19 @@ pub(super) async fn run_for_a_while(context: &Context, random: &mut Random, life
     // The seed determines this moment. There is no condition to wait for.
     tokio::time::sleep(Duration::from_millis(random.below(life_max))).await;
     await_acknowledged(context, goal).await;
+}
+
+/// A server bypasses its redo log at first, and the file may be that of the last server.
+async fn await_redo_log(context: &Context, database: &Path) {
+    let changed = || beside(database, "-redo").metadata().and_then(|found| found.modified()).ok();
+    let (before, end) = (changed(), Instant::now() + GRACE);
+    while changed() == before {
+        if Instant::now() > end {
+            return context.ledger.finding(String::from("a server has not used its redo log"));
+        }
+        let goal = *context.ledger.acknowledged.borrow() + 10;
+        await_acknowledged(context, goal).await;
+    }
 }
 
 async fn await_acknowledged(context: &Context, goal: u64) {

@@ -32,7 +32,8 @@ async fn no_acknowledged_work_is_lost_in_power_failures() {
     let fail = async |options: &Options| {
         let power_failures = Some(Syncs::Honoured);
         let report =
-            kill_loop::run(&Options { power_failures, warm_up: 400, ..options.clone() }).await?;
+            kill_loop::run(&Options { power_failures, awaits_redo_log: true, ..options.clone() })
+                .await?;
         assert!(
             report.exposures.keys().any(|file| file.ends_with("-redo")),
             "no redo log was used"
@@ -45,9 +46,12 @@ async fn no_acknowledged_work_is_lost_in_power_failures() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn work_is_lost_if_syncs_cover_nothing() {
     let folder = Evidence(tempfile::tempdir().unwrap());
-    // With the warm-up, the second server has open workflows when the power fails.
-    let options =
-        Options { power_failures: Some(Syncs::Ignored), warm_up: 50, ..options(2, 100, &folder) };
+    // After that wait, the second server has open workflows when the power fails.
+    let options = Options {
+        power_failures: Some(Syncs::Ignored),
+        awaits_redo_log: true,
+        ..options(2, 100, &folder)
+    };
     let findings = kill_loop::run(&options).await.unwrap().findings;
     let is_loss = |text: &String| text.contains("was not found");
     assert!(findings.iter().any(is_loss), "{findings:?}");
@@ -85,7 +89,7 @@ fn options(kills: u64, life_max: u64, folder: &Evidence) -> Options {
         concurrency: 16,
         workers: 4,
         life_max,
-        warm_up: 0,
+        awaits_redo_log: false,
         check_every: 5,
         folder: folder.0.path().to_owned(),
         postgres: None,
