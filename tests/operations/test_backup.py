@@ -67,8 +67,11 @@ def test_the_drill_for_sqlite(tmp_path):
     assert Path(f"{database}-wal").stat().st_size > 0
     assert "--replace" in steadfast("restore", backup, "-f", database, fails=True)
     steadfast("restore", backup, "-f", database, "--replace")
-    kept, kept_log = sorted(tmp_path.glob("app.db.*"))
-    assert kept.read_bytes() == b"destroyed" and kept_log.name == f"{kept.name}-wal"
+    kept, *kept_logs = sorted(tmp_path.glob("app.db.*"))
+    assert kept.read_bytes() == b"destroyed"
+    # A server has a redo log only after some load.
+    assert [log.name.removeprefix(kept.name) for log in kept_logs] in (["-wal"], ["-redo", "-wal"])
+    assert not Path(f"{database}-redo").exists()
     assert database.stat().st_mode & 0o777 == 0o600
     with serving("-f", database, "--audit") as server:
         assert deployment.shown(server) == before

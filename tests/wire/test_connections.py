@@ -147,8 +147,14 @@ def test_a_worker_reports_while_callers_wait_for_room(server):
         )
         for id_ in ids
     ]
-    with refused("DEADLINE_EXCEEDED"):
-        client("SignalWorkflowExecution", signal_name="s", input=large, timeout=3)
+
+    # The first signal may overtake the queries.
+    def finds_no_room():
+        with refused("DEADLINE_EXCEEDED"):
+            client("SignalWorkflowExecution", signal_name="s", input=large, timeout=3)
+        return True
+
+    eventually(finds_no_room, timeout=30)
     task = client("PollWorkflowTaskQueue", task_queue={"name": "reports"}, timeout=60)
     report = [c.marker("m", k="x" * MB)]
     client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=report, timeout=60)

@@ -205,18 +205,22 @@ async def test_locks_are_counted(env):
         await asyncio.wait_for(service.sleep(request, timeout=timedelta(seconds=1)), timeout=10)
 
 
+# The activity must begin after `result()` has unlocked the clock. Otherwise its sleep takes the lock that `result()` wants to remove.
+DELAY = timedelta(hours=1)
+
+
 async def test_an_activity_may_sleep_on_the_clock(env, queue):
+    before = await env.get_current_time() + DELAY
     handle = await env.client.start_workflow(
-        Sleepy.run, 60, id=f"wf-{uuid.uuid4().hex[:12]}", task_queue=queue
+        Sleepy.run, 60, id=f"wf-{uuid.uuid4().hex[:12]}", task_queue=queue, start_delay=DELAY
     )
-    before = await env.get_current_time()
     assert await handle.result() == "slept"
     assert await env.get_current_time() - before >= timedelta(seconds=40)
 
 
 async def test_an_activity_that_sleeps_misses_its_heartbeats(env, queue):
     handle = await env.client.start_workflow(
-        Sleepy.run, 20, id=f"wf-{uuid.uuid4().hex[:12]}", task_queue=queue
+        Sleepy.run, 20, id=f"wf-{uuid.uuid4().hex[:12]}", task_queue=queue, start_delay=DELAY
     )
     with pytest.raises(WorkflowFailureError) as caught:
         await handle.result()
