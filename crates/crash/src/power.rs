@@ -95,7 +95,7 @@ impl Disk {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             read => read.map_err(Error::io("read the journal of writes"))?,
         };
-        let Journal { uncovered } = Journal::read(&journal, self.syncs);
+        let uncovered = uncovered_changes(&journal, self.syncs);
         for entry in fs::read_dir(&self.folder).map_err(Error::io("list the database's files"))? {
             let entry = entry.map_err(Error::io("list the database's files"))?;
             let Some(changes) = uncovered.get(&entry.ino()) else { continue };
@@ -151,33 +151,27 @@ struct Change<'a> {
     old: &'a [u8],
 }
 
-struct Journal<'a> {
-    /// The changes that no sync has covered, oldest first, for the inode of each changed file.
-    uncovered: BTreeMap<u64, Vec<Change<'a>>>,
-}
-
-impl<'a> Journal<'a> {
-    fn read(mut journal: &'a [u8], syncs: Syncs) -> Self {
-        let mut uncovered: BTreeMap<u64, Vec<Change>> = BTreeMap::new();
-        let mut number = 0;
-        // The kill may have cut off the last record. Then its change has not begun, or its sync has not returned.
-        while let Some(head) = journal.split_off(..40) {
-            let words = head.as_chunks().0;
-            let [kind, inode, start, end, old_length] =
-                std::array::from_fn(|index| u64::from_le_bytes(words[index]));
-            if kind != SYNC {
-                let count = end.min(old_length).saturating_sub(start) as usize;
-                let Some(old) = journal.split_off(..count) else { break };
-                let is_resize = kind == RESIZE;
-                let change = Change { number, is_resize, range: start..end, old_length, old };
-                uncovered.entry(inode).or_default().push(change);
-                number += 1;
-            } else if let (Syncs::Honoured, Some(changes)) = (syncs, uncovered.get_mut(&inode)) {
-                changes.retain(|change| change.number >= start);
-            }
+/// The changes that no sync has covered, oldest first, for the inode of each changed file.
+fn uncovered_changes(mut journal: &[u8], syncs: Syncs) -> BTreeMap<u64, Vec<Change<'_>>> {
+    let mut uncovered: BTreeMap<u64, Vec<Change>> = BTreeMap::new();
+    let mut number = 0;
+    // The kill may have cut off the last record. Then its change has not begun, or its sync has not returned.
+    while let Some(head) = journal.split_off(..40) {
+        let words = head.as_chunks().0;
+        let [kind, inode, start, end, old_length] =
+            std::array::from_fn(|index| u64::from_le_bytes(words[index]));
+        if kind != SYNC {
+            let count = end.min(old_length).saturating_sub(start) as usize;
+            let Some(old) = journal.split_off(..count) else { break };
+            let is_resize = kind == RESIZE;
+            let change = Change { number, is_resize, range: start..end, old_length, old };
+            uncovered.entry(inode).or_default().push(change);
+            number += 1;
+        } else if let (Syncs::Honoured, Some(changes)) = (syncs, uncovered.get_mut(&inode)) {
+            changes.retain(|change| change.number >= start);
         }
-        Self { uncovered }
     }
+    uncovered
 }
 
 /// What a file loses of its uncovered changes.
@@ -242,7 +236,7 @@ mod tests {
         let records = [write(7), write(8), write(7), [SYNC, 7, 2, 0, 0], [0, 7, 0, 1, 1]];
         let journal: Vec<u8> = records.into_iter().flatten().flat_map(u64::to_le_bytes).collect();
         let numbers = |syncs, inode| -> Vec<u64> {
-            let uncovered = Journal::read(&journal, syncs).uncovered;
+            let uncovered = uncovered_changes(&journal, syncs);
             uncovered[&inode].iter().map(|change| change.number).collect()
         };
         assert_eq!(numbers(Syncs::Honoured, 7), [2]);

@@ -40,7 +40,7 @@ pub struct Options {
     pub workers: u64,
     /// The longest time between a start of the server and the next kill, in ms.
     pub life_max: u64,
-    /// Whether that time begins, for every second server, only when it has written to its redo log.
+    /// Whether every second server works until it has written to its redo log. Its `life_max` counts from then.
     pub awaits_redo_log: bool,
     /// The database file is checked each time after this many kills. 0 means never.
     pub check_every: u64,

@@ -46,7 +46,7 @@ async fn no_acknowledged_work_is_lost_in_power_failures() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn work_is_lost_if_syncs_cover_nothing() {
     let folder = Evidence(tempfile::tempdir().unwrap());
-    // After that wait, the second server has open workflows when the power fails.
+    // The second server works until it uses its redo log, so it has open workflows when the power fails.
     let options = Options {
         power_failures: Some(Syncs::Ignored),
         awaits_redo_log: true,

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::queue::Order;
+use super::queue::ApplierRequest;
 use super::tables::Tables;
 
 /// How long the thread waits after it could not apply the log.
@@ -14,20 +14,20 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The writer's side.
 pub(super) struct Applier {
     tables: Arc<Mutex<Tables>>,
-    orders: Sender<Order>,
+    requests: Sender<ApplierRequest>,
     thread: JoinHandle<()>,
 }
 
 impl Applier {
     pub(super) fn start(
         tables: Tables,
-        (orders, received): (Sender<Order>, Receiver<Order>),
+        (requests, received): (Sender<ApplierRequest>, Receiver<ApplierRequest>),
     ) -> std::io::Result<Self> {
         let tables = Arc::new(Mutex::new(tables));
         let shared = Arc::clone(&tables);
         let thread = std::thread::Builder::new().name("store-applier".into());
         let thread = thread.spawn(move || run(&shared, &received))?;
-        Ok(Self { tables, orders, thread })
+        Ok(Self { tables, requests, thread })
     }
 
     /// Waits until the thread has finished its transaction.
@@ -37,18 +37,18 @@ impl Applier {
 
     pub(super) fn wake(&self) {
         // If the thread has panicked, the next use of the tables shows that.
-        drop(self.orders.send(Order::Look));
+        drop(self.requests.send(ApplierRequest::Look));
     }
 
     /// Returns the tables, unless the thread has panicked.
     pub(super) fn stop(self) -> Option<Tables> {
-        drop(self.orders.send(Order::Stop));
+        drop(self.requests.send(ApplierRequest::Stop));
         self.thread.join().ok()?;
         Arc::into_inner(self.tables)?.into_inner().ok()
     }
 }
 
-fn run(tables: &Mutex<Tables>, orders: &Receiver<Order>) {
+fn run(tables: &Mutex<Tables>, requests: &Receiver<ApplierRequest>) {
     let mut has_failed = false;
     loop {
         let mut tables = lock(tables);
@@ -59,11 +59,11 @@ fn run(tables: &Mutex<Tables>, orders: &Receiver<Order>) {
             tracing::error!(%error, "the latest commits stay in the redo log");
         }
         has_failed = applied.is_err();
-        let order = match has_failed {
-            true => orders.recv_timeout(RETRY_AFTER).unwrap_or(Order::Look),
-            false => orders.recv().unwrap_or(Order::Stop),
+        let request = match has_failed {
+            true => requests.recv_timeout(RETRY_AFTER).unwrap_or(ApplierRequest::Look),
+            false => requests.recv().unwrap_or(ApplierRequest::Stop),
         };
-        if matches!(order, Order::Stop) {
+        if matches!(request, ApplierRequest::Stop) {
             return;
         }
     }

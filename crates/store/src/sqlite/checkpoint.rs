@@ -18,7 +18,7 @@ use std::thread::JoinHandle;
 use rusqlite::Connection;
 
 use super::open::{PAGE_SIZE, Purpose, connect};
-use super::queue::Order;
+use super::queue::ApplierRequest;
 use super::reader::Lists;
 
 /// The length of the log at which a checkpoint is due. After a crash, about this much must be read, plus what was
@@ -48,7 +48,7 @@ impl Checkpointer {
     pub(super) fn start(
         path: &Path,
         lists: Lists,
-        applier: Sender<Order>,
+        applier: Sender<ApplierRequest>,
     ) -> rusqlite::Result<Self> {
         let (wake, woken) = channel();
         let copier = Copier {
@@ -114,7 +114,7 @@ struct Copier {
     log_pages: Arc<AtomicU32>,
     copied: Arc<AtomicBool>,
     lists: Lists,
-    applier: Sender<Order>,
+    applier: Sender<ApplierRequest>,
 }
 
 impl Copier {
@@ -130,7 +130,7 @@ impl Copier {
                 self.lists.short.pause();
             }
             self.copied.store(true, Ordering::Relaxed);
-            if self.applier.send(Order::Look).is_err() {
+            if self.applier.send(ApplierRequest::Look).is_err() {
                 return;
             }
         }

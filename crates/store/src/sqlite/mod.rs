@@ -103,12 +103,12 @@ impl SqliteStore {
         let unapplied = Arc::<Unapplied>::default();
         let backlog = redo::recover(path, &conn, &unapplied)?;
         let redo = Redo::new(files.clone(), policy, unapplied.clone(), &backlog);
-        let (lists, orders) = (Lists::new(), channel());
-        let (shards, tables) = Checkpointer::start(path, lists.clone(), orders.0.clone())
+        let (lists, to_applier) = (Lists::new(), channel());
+        let (shards, tables) = Checkpointer::start(path, lists.clone(), to_applier.0.clone())
             .and_then(|checkpointer| Tables::new(conn, files.clone(), backlog, checkpointer))
             .and_then(|tables| Ok((tables.shards()?, tables)))
             .map_err(|cause| open::open_error(path, &cause))?;
-        let applier = Applier::start(tables, orders).map_err(failed)?;
+        let applier = Applier::start(tables, to_applier).map_err(failed)?;
         let writer =
             Writer { files: files.clone(), shards, redo, applier, counters: counters.clone() };
         let readers = Readers::start(files, lists).map_err(failed)?;

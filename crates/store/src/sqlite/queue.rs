@@ -33,8 +33,7 @@ pub(super) enum Request {
     },
 }
 
-/// A request to the applier.
-pub(super) enum Order {
+pub(super) enum ApplierRequest {
     /// There may be a backlog, or the rest of a checkpoint.
     Look,
     Stop,

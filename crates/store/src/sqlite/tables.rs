@@ -76,7 +76,7 @@ impl Tables {
             let Err(error) = self.transact_in_place(&[], &mut Shards::default()) else { break };
             let has_dropped = error.is_about_content()
                 && self.backlog.drop_unwritable(self.files.path(), &self.conn) == Ok(true);
-            self.recover();
+            self.roll_back();
             if !has_dropped {
                 return Err(error);
             }
@@ -138,7 +138,7 @@ impl Tables {
         }
         let verdicts = self.transact(items, shards).map_err(|cause| {
             self.runs.forget();
-            self.recover();
+            self.roll_back();
             let path = self.files.path().display();
             match cause.sqlite_error_code() {
                 Some(ErrorCode::DiskFull) => StoreError::unavailable(format!(
@@ -160,7 +160,7 @@ impl Tables {
     }
 
     /// Carries out a group in one transaction. After an error, the transaction may still be open: see
-    /// [`recover`](Self::recover).
+    /// [`roll_back`](Self::roll_back).
     fn transact(&mut self, items: &[Item], shards: &mut Shards) -> rusqlite::Result<Vec<Verdict>> {
         // These are prepared statements. For rusqlite's transactions, SQLite would parse the text each time.
         let run = |conn: &Connection, sql| conn.prepare_cached(sql)?.execute(()).map(drop);
@@ -225,7 +225,7 @@ impl Tables {
     }
 
     /// Called after a failure. A connection that is still inside the failed transaction is replaced.
-    fn recover(&mut self) {
+    fn roll_back(&mut self) {
         if self.conn.is_autocommit() || self.conn.execute_batch("ROLLBACK").is_ok() {
             return;
         }

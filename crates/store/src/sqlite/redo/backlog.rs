@@ -62,7 +62,7 @@ impl Backlog {
     /// Lets `conn` see the batches, in a transaction that the caller must not commit.
     pub(in crate::sqlite) fn preview_on(&self, conn: &Connection) -> rusqlite::Result<()> {
         conn.execute_batch("BEGIN IMMEDIATE")?;
-        write_once(conn, &self.batches)
+        write_uncached(conn, &self.batches)
     }
 
     /// Gives up the first batch that the tables can never take, so that it does not block all others. Returns false if there is none.
@@ -94,7 +94,7 @@ impl Backlog {
 }
 
 /// Writes batches in the transaction of a connection that remembers nothing about the tables.
-pub(super) fn write_once(conn: &Connection, batches: &[Batch]) -> rusqlite::Result<()> {
+pub(super) fn write_uncached(conn: &Connection, batches: &[Batch]) -> rusqlite::Result<()> {
     let mut runs = Runs::new(apply::last_number(conn)?);
     write(conn, batches, &mut runs, &mut audit::last_time(conn)?)
 }

@@ -1,7 +1,8 @@
 //! The file of the redo log, and its format.
 //!
 //! The file gets its whole length when it is created, so a sync never has to write the file system's own records. Even
-//! generations use its first segment, and odd ones the second. An entry begins at a multiple of [`BLOCK`], so a write that a power failure tears cannot damage the entry before it:
+//! generations use its first segment, and odd ones the second.
+//! An entry begins at a multiple of [`BLOCK`]. If a power failure tears its write, the entry before it stays whole.
 //!
 //! | bytes | content, little-endian |
 //! |--:|---|
@@ -112,7 +113,7 @@ pub(super) fn release_reserve(database: &Path) -> io::Result<()> {
     OpenOptions::new().write(true).open(path_of(database))?.set_len(2 * SEGMENT as u64)
 }
 
-/// Where a log is kept whose batches the tables have not all got.
+/// Where the store keeps a copy of the log after it has lost a batch.
 pub(super) fn damaged_path_of(database: &Path) -> PathBuf {
     beside(database, "-redo.damaged")
 }
@@ -120,9 +121,17 @@ pub(super) fn damaged_path_of(database: &Path) -> PathBuf {
 /// Keeps a copy of the log for a repair, unless there is an earlier one.
 pub(super) fn keep_damaged(database: &Path) {
     let kept = damaged_path_of(database);
-    if !kept.exists() {
-        let copied = fs::copy(path_of(database), &kept).map(drop);
-        tracing::error!(path = %kept.display(), ?copied, "the store keeps a copy of its redo log, and uses none while this file exists");
+    if kept.exists() {
+        return;
+    }
+    let path = kept.display();
+    match fs::copy(path_of(database), &kept) {
+        Ok(_) => {
+            tracing::error!(%path, "the store has copied its redo log to this file; commits bypass the log while the file exists")
+        }
+        Err(cause) => {
+            tracing::error!(%path, %cause, "the store could not keep a copy of its redo log")
+        }
     }
 }
 

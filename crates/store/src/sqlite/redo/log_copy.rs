@@ -60,7 +60,7 @@ impl<'p> LogCopy<'p> {
     pub(in crate::sqlite) fn apply_to(&self, conn: &Connection) -> Result<(), StoreError> {
         let (batches, _) = self.unapplied(conn)?;
         conn.execute_batch("BEGIN IMMEDIATE")
-            .and_then(|()| backlog::write_once(conn, &batches))
+            .and_then(|()| backlog::write_uncached(conn, &batches))
             .and_then(|()| disown(conn))
             .and_then(|()| conn.execute_batch("COMMIT"))
             .map_err(|cause| open_error(self.database, &cause))
@@ -83,7 +83,7 @@ pub(in crate::sqlite) fn recover(
     if let Some(log) = LogCopy::read(database)? {
         if log.has_gap(conn) {
             tracing::error!(
-                "the redo log is damaged, so the last commits before the crash are lost"
+                "the redo log is damaged, so some of the last commits before the crash are lost"
             );
             file::keep_damaged(database);
         }
@@ -111,7 +111,7 @@ pub(in crate::sqlite) fn begin_complete_read(
     while !unapplied(&log)?.is_empty() {
         if !may_be_running || Instant::now() > end {
             conn.execute_batch("PRAGMA cache_spill = OFF; BEGIN IMMEDIATE").map_err(failed)?;
-            return backlog::write_once(conn, &unapplied(&LogCopy::read(database)?)?)
+            return backlog::write_uncached(conn, &unapplied(&LogCopy::read(database)?)?)
                 .map_err(failed);
         }
         #[expect(clippy::disallowed_methods, reason = "tools have no runtime")]

@@ -42,7 +42,7 @@ use crate::group::Shards;
 use crate::item::{Item, batches};
 use crate::model::{Batch, ExecutionKey};
 
-/// A generation is sealed when it has so many writes. To apply one takes about 15 µs.
+/// A generation is sealed when it has so many writes. The applier needs about 10 µs for each write.
 const WRITES_MAX: usize = 1024;
 /// A group with more [bytes](Item::bytes) fills its pages, so it gains nothing from being written twice.
 const ENTRY_BYTES_MAX: usize = 128 << 10;
@@ -197,7 +197,7 @@ impl Redo {
         self.sealed_heads = sealed.heads;
     }
 
-    /// Called after each transaction of the writer, with its error. A seal has come before it.
+    /// Called after a seal and the transaction that follows it, with the error of that transaction.
     pub(super) fn bypassed(&mut self, error: Option<&StoreError>) {
         self.present.heads.clear();
         self.sealed_heads.clear();
@@ -210,7 +210,7 @@ impl Redo {
             }
             Some(StoreError::Corrupt { .. }) => self.bypass_for = u32::MAX,
             Some(error) if error.is_about_content() => self.bypass_for = self.bypass_for.max(1),
-            // The transaction may be there after a crash. Later entries do not expect that, so another one must replace it first.
+            // A failed transaction may still be on the disk after a crash. So the log takes no entry until another one has committed.
             Some(_) => self.give_up_file(),
         }
     }
