@@ -1,13 +1,17 @@
 // The pages about the server, the time zone, and what people see when something fails.
 
 import assert from 'node:assert/strict';
+import { statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import test from 'node:test';
 import { checkPage, open, text } from '../src/browser.js';
 
 test('the server says whether it accepts work, and where its data is', async () => {
   const { page, close } = await open('/server');
   // With less than 10 % of the disk free, a warning takes the place of the first sentence.
-  assert.match(await text(page), /(The server accepts work|Only .+ are free on the disk).*Version\s+\d+\.\d+.*\d+ of 64 open.*Database/s);
+  const { bavail, blocks } = statfsSync(tmpdir());
+  const verdict = bavail / blocks < 0.1 ? '(The server accepts work|Only .+ are free on the disk)' : 'The server accepts work';
+  assert.match(await text(page), new RegExp(String.raw`${verdict}.*Version\s+\d+\.\d+.*\d+ of 64 open.*Database`, 's'));
   await close();
   await checkPage('/server', 'server');
 });
