@@ -188,9 +188,9 @@ impl Counters {
     }
 
     /// Answers batches that are durable in the redo log, and returns them.
-    pub(crate) fn logged(&self, items: Vec<Item>) -> impl Iterator<Item = Batch> {
+    pub(crate) fn logged(&self, items: Vec<Item>) -> Vec<Batch> {
         add(&self.transactions, 1);
-        items.into_iter().filter_map(|item| self.answer(item, Verdict::Done))
+        items.into_iter().filter_map(|item| self.answer(item, Verdict::Done)).collect()
     }
 
     /// Refuses the items of a transaction that has failed, and with them the later batches of their shards.

@@ -13,9 +13,22 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The writer's side.
 pub(super) struct Applier {
+    thread: Thread,
     tables: Arc<Mutex<Tables>>,
+}
+
+/// Ends the thread when it is dropped, also after a panic: it must not write when another process may open the file.
+struct Thread {
     requests: Sender<ApplierRequest>,
-    thread: JoinHandle<()>,
+    handle: Option<JoinHandle<()>>,
+}
+
+impl Drop for Thread {
+    fn drop(&mut self) {
+        drop(self.requests.send(ApplierRequest::Stop));
+        // A panic has poisoned the tables.
+        drop(self.handle.take().map(JoinHandle::join));
+    }
 }
 
 impl Applier {
@@ -25,9 +38,9 @@ impl Applier {
     ) -> std::io::Result<Self> {
         let tables = Arc::new(Mutex::new(tables));
         let shared = Arc::clone(&tables);
-        let thread = std::thread::Builder::new().name("store-applier".into());
-        let thread = thread.spawn(move || run(&shared, &received))?;
-        Ok(Self { tables, requests, thread })
+        let builder = std::thread::Builder::new().name("store-applier".into());
+        let handle = Some(builder.spawn(move || run(&shared, &received))?);
+        Ok(Self { thread: Thread { requests, handle }, tables })
     }
 
     /// Waits until the thread has finished its transaction.
@@ -37,13 +50,12 @@ impl Applier {
 
     pub(super) fn wake(&self) {
         // If the thread has panicked, the next use of the tables shows that.
-        drop(self.requests.send(ApplierRequest::Look));
+        drop(self.thread.requests.send(ApplierRequest::Look));
     }
 
     /// Returns the tables, unless the thread has panicked.
     pub(super) fn stop(self) -> Option<Tables> {
-        drop(self.requests.send(ApplierRequest::Stop));
-        self.thread.join().ok()?;
+        drop(self.thread);
         Arc::into_inner(self.tables)?.into_inner().ok()
     }
 }

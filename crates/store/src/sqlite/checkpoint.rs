@@ -1,13 +1,13 @@
-//! Checkpoints: copy pages from the log into the database file, without delaying commits.
+//! Checkpoints: copy pages from SQLite's write-ahead log (WAL) into the database file, without delaying commits.
 //!
-//! A thread with its own connection copies most of the log and waits for the disk, while commits continue. But the log
+//! A thread with its own connection copies most of the WAL and waits for the disk, while commits continue. But the WAL
 //! can only start again from the beginning when all of it has been copied, and under steady load there is always a
 //! little more. So the thread then asks the applier, which copies the small rest between two transactions.
 //!
-//! The log is long on purpose: a page that many commits changed is copied once.
+//! The WAL is long on purpose: a page that many commits changed is copied once.
 //!
-//! While a read is running, no part of the log that is newer than its start can be removed. Lists that overlap could
-//! let the log grow forever, so they pause when it has become too long.
+//! While a read is running, no part of the WAL that is newer than its start can be removed. Lists that overlap could
+//! let the WAL grow forever, so they pause when it has become too long.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,19 +21,19 @@ use super::open::{PAGE_SIZE, Purpose, connect};
 use super::queue::ApplierRequest;
 use super::reader::Lists;
 
-/// The length of the log at which a checkpoint is due. After a crash, about this much must be read, plus what was
+/// The length of the WAL at which a checkpoint is due. After a crash, about this much must be read, plus what was
 /// written during a checkpoint.
-const LOG_BYTES: u32 = 16 << 20;
+const WAL_BYTES: u32 = 16 << 20;
 
-const LOG_PAGES: u32 = LOG_BYTES / PAGE_SIZE;
+const WAL_PAGES: u32 = WAL_BYTES / PAGE_SIZE;
 
-/// The length of the log at which lists must pause for a checkpoint.
-const LONG_LOG_PAGES: u32 = 4 * LOG_PAGES;
+/// The length of the WAL at which lists must pause for a checkpoint.
+const LONG_WAL_PAGES: u32 = 4 * WAL_PAGES;
 
 /// The side of the connection that writes.
 pub(super) struct Checkpointer {
-    /// The number of pages in the log after the last commit.
-    log_pages: Arc<AtomicU32>,
+    /// The number of pages in the WAL after the last commit.
+    wal_pages: Arc<AtomicU32>,
     /// The number of pages with which the next checkpoint starts.
     due_at: u32,
     running: bool,
@@ -53,52 +53,52 @@ impl Checkpointer {
         let (wake, woken) = channel();
         let copier = Copier {
             conn: connect(path, Purpose::Checkpoint)?,
-            log_pages: Arc::default(),
+            wal_pages: Arc::default(),
             copied: Arc::default(),
             lists: lists.clone(),
             applier,
         };
-        let (log_pages, copied) = (copier.log_pages.clone(), copier.copied.clone());
+        let (wal_pages, copied) = (copier.wal_pages.clone(), copier.copied.clone());
         let thread = std::thread::Builder::new()
             .name("store-checkpoint".into())
             .spawn(move || copier.run(&woken))
             .map_err(|cause| rusqlite::Error::UserFunctionError(Box::new(cause)))?;
-        Ok(Self { log_pages, due_at: LOG_PAGES, running: false, copied, lists, wake, thread })
+        Ok(Self { wal_pages, due_at: WAL_PAGES, running: false, copied, lists, wake, thread })
     }
 
-    /// Lets the writer's connection report the length of the log.
+    /// Lets the writer's connection report the length of the WAL.
     pub(super) fn watch(&self, conn: &mut Connection) -> rusqlite::Result<()> {
-        let log_pages = self.log_pages.clone();
+        let wal_pages = self.wal_pages.clone();
         conn.wal_hook(Some(move |_: &mut _, pages: i32| {
-            log_pages.store(pages.unsigned_abs(), Ordering::Relaxed);
+            wal_pages.store(pages.unsigned_abs(), Ordering::Relaxed);
             Ok(())
         }))
     }
 
     /// Called between two transactions: does this connection's part of a checkpoint if necessary.
     pub(super) fn turn(&mut self, conn: &Connection) {
-        // Without that thread, the log would grow forever. This panic ends the writer, too, so that callers notice.
+        // Without that thread, the WAL would grow forever. This panic ends the writer, too, so that callers notice.
         assert!(!self.thread.is_finished(), "the checkpoint thread has ended");
         if self.copied.swap(false, Ordering::Relaxed) {
             self.finish(conn);
         }
-        let pages = self.log_pages.load(Ordering::Relaxed);
-        if pages < LOG_PAGES {
-            self.due_at = LOG_PAGES;
+        let pages = self.wal_pages.load(Ordering::Relaxed);
+        if pages < WAL_PAGES {
+            self.due_at = WAL_PAGES;
         }
         if pages >= self.due_at && !self.running {
             self.running = self.wake.send(()).is_ok();
         }
     }
 
-    /// Copies the rest. If a long read still needs the old log, the log continues to grow, and the next attempt comes
+    /// Copies the rest. If a long read still needs the old WAL, the WAL continues to grow, and the next attempt comes
     /// when it is longer by the same amount.
     fn finish(&mut self, conn: &Connection) {
         self.running = false;
         checkpoint(conn);
         self.lists.short.resume();
         self.lists.long.resume();
-        self.due_at = self.log_pages.load(Ordering::Relaxed).saturating_add(LOG_PAGES);
+        self.due_at = self.wal_pages.load(Ordering::Relaxed).saturating_add(WAL_PAGES);
     }
 
     pub(super) fn stop(self) {
@@ -111,7 +111,7 @@ impl Checkpointer {
 /// The thread's side.
 struct Copier {
     conn: Connection,
-    log_pages: Arc<AtomicU32>,
+    wal_pages: Arc<AtomicU32>,
     copied: Arc<AtomicBool>,
     lists: Lists,
     applier: Sender<ApplierRequest>,
@@ -120,7 +120,7 @@ struct Copier {
 impl Copier {
     fn run(self, woken: &Receiver<()>) {
         while woken.recv().is_ok() {
-            let is_long = self.log_pages.load(Ordering::Relaxed) >= LONG_LOG_PAGES;
+            let is_long = self.wal_pages.load(Ordering::Relaxed) >= LONG_WAL_PAGES;
             if is_long {
                 self.lists.long.pause();
             }
@@ -137,7 +137,7 @@ impl Copier {
     }
 }
 
-/// A checkpoint that does not wait for readers. If it fails (a full disk), the log stays as it is, and the next
+/// A checkpoint that does not wait for readers. If it fails (a full disk), the WAL stays as it is, and the next
 /// checkpoint does the work.
 fn checkpoint(conn: &Connection) {
     let done = conn.query_row("PRAGMA wal_checkpoint(PASSIVE)", (), |_| Ok(()));

@@ -100,7 +100,7 @@ impl Reserved {
     pub fn replace(mut self, new: &Path, suffix: &str) -> io::Result<Vec<PathBuf>> {
         let mut kept = Vec::new();
         // The database goes first: a server notices a log without a database, but not a database without its logs.
-        for kind in ["", "-wal", "-redo", "-journal", "-shm"] {
+        for kind in ["", "-wal", "-redo", "-redo.damaged", "-journal", "-shm"] {
             let (old, aside) =
                 (beside(&self.file, kind), beside(&self.file, &format!("{suffix}{kind}")));
             if has_bytes(&old) && kind != "-shm" {

@@ -22,6 +22,7 @@ impl SqliteStore {
         if !open::has_database(path)? {
             return Ok(false);
         }
+        let is_running = !is_exclusive && open::check_unused(path).is_err();
         let _lock = is_exclusive.then(|| open::lock(path)).transpose()?;
         let failed = |cause| open_error(path, &cause);
         let conn = open::visit(&beside(path, "")).map_err(failed)?;
@@ -34,7 +35,7 @@ impl SqliteStore {
                 return Err(StoreError::Open { path: path.into(), cause: cause.into() });
             }
         }
-        redo::begin_complete_read(path, &conn, !is_exclusive)?;
+        redo::begin_complete_read(path, &conn, is_running)?;
         Stop::failure(parts(&conn, sink)).map(|()| true).map_err(failed)
     }
 

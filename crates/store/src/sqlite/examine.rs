@@ -9,7 +9,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
 
 use super::open::{beside, check_place, check_unused, known_version, open_error};
-use super::{point, schema};
+use super::{point, redo, schema};
 use crate::error::StoreError;
 
 /// How many kinds of damage are listed. They usually have one cause.
@@ -50,14 +50,17 @@ impl Examination {
         point::meta_get(&self.conn, key).map_err(|cause| open_error(&self.path, &cause))
     }
 
-    /// Reads the whole file, and describes what is damaged.
+    /// Reads the whole file and its redo log, and describes what is damaged.
     ///
     /// # Errors
     /// When the file cannot be read, or when a server has opened it meanwhile.
     pub fn damage(&self) -> Result<Vec<String>, StoreError> {
+        let log = redo::LogCopy::read(&self.path)?;
         let found = self.pages().and_then(|mut found| {
             if found.is_empty() && !self.needs_upgrade() {
                 found.extend(point::check(&self.conn)?.damage());
+                found
+                    .extend(log.and_then(|log| Some(log.unapplied(&self.conn).err()?.to_string())));
             }
             Ok(found)
         });

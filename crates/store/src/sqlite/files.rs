@@ -12,7 +12,7 @@ use rusqlite::Connection;
 use super::open::{Purpose, beside, connect};
 use crate::error::StoreError;
 
-/// The database and its log, with the ids that they had when they were opened.
+/// The database and its WAL, with the ids that they had when they were opened.
 #[derive(Debug)]
 pub(super) struct Files {
     path: PathBuf,
@@ -57,7 +57,7 @@ impl Files {
     /// # Errors
     /// When one of them cannot be found.
     pub(super) fn remember(path: &Path) -> std::io::Result<Self> {
-        let log = beside(path, "-wal");
+        let wal = beside(path, "-wal");
         let remember = |path: PathBuf| {
             let id = id(&path)?;
             Ok::<_, std::io::Error>((path, id))
@@ -65,7 +65,7 @@ impl Files {
         Ok(Self {
             path: path.to_owned(),
             // Absolute, so that the path stays valid when the working directory moves.
-            open: [remember(std::path::absolute(path)?)?, remember(log)?],
+            open: [remember(std::path::absolute(path)?)?, remember(wal)?],
         })
     }
 

@@ -101,7 +101,7 @@ impl SqliteStore {
         let counters = Arc::<Counters>::default();
         let files = Arc::new(Files::remember(path).map_err(failed)?);
         let unapplied = Arc::<Unapplied>::default();
-        let backlog = redo::recover(path, &conn, &unapplied)?;
+        let backlog = redo::recover(path, &conn, &unapplied, policy)?;
         let redo = Redo::new(files.clone(), policy, unapplied.clone(), &backlog);
         let (lists, to_applier) = (Lists::new(), channel());
         let (shards, tables) = Checkpointer::start(path, lists.clone(), to_applier.0.clone())

@@ -2,6 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rusqlite::{Connection, ErrorCode, params};
@@ -16,6 +17,9 @@ use super::{apply, audit, registry};
 use crate::error::StoreError;
 use crate::group::{Group, Runs, Shards};
 use crate::item::{Item, Verdict, batches, conflict};
+
+/// The pause after the backlog has met a page that seems damaged.
+const READ_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 pub(super) struct Tables {
     conn: Connection,
@@ -72,10 +76,23 @@ impl Tables {
 
     /// Commits the backlog alone, without the batches that the tables can never take.
     pub(super) fn apply_backlog(&mut self) -> Result<(), StoreError> {
+        let mut first_failure = None;
         while !self.backlog.is_empty() {
             let Err(error) = self.transact_in_place(&[], &mut Shards::default()) else { break };
-            let has_dropped = error.is_about_content()
-                && self.backlog.drop_unwritable(self.files.path(), &self.conn) == Ok(true);
+            self.backlog.failed();
+            if !error.is_about_content() {
+                return Err(error);
+            }
+            if self.backlog.may_recover(*first_failure.get_or_insert_with(Instant::now)) {
+                #[expect(
+                    clippy::disallowed_methods,
+                    reason = "nothing can be committed meanwhile"
+                )]
+                std::thread::sleep(READ_AGAIN_AFTER);
+                continue;
+            }
+            let has_dropped =
+                self.backlog.drop_unwritable(self.files.path(), &self.conn) == Ok(true);
             self.roll_back();
             if !has_dropped {
                 return Err(error);
@@ -101,14 +118,14 @@ impl Tables {
 
     pub(super) fn close(self) {
         self.checkpointer.stop();
-        // Everything is durable in the log. This only copies it into the file.
+        // Everything is durable in the WAL. This only copies it into the file.
         let moved = self
             .conn
             .query_row("PRAGMA wal_checkpoint(TRUNCATE)", (), |_| Ok(()))
             .and_then(|()| self.conn.close().map_err(|(_, cause)| cause));
         if let Err(cause) = moved {
             let path = self.files.path().display();
-            tracing::warn!(%path, %cause, "the log could not be merged into the database");
+            tracing::warn!(%path, %cause, "the WAL could not be merged into the database");
         }
     }
 
@@ -232,7 +249,7 @@ impl Tables {
         match self.files.connect(Purpose::Write) {
             Ok(mut conn) => {
                 if let Err(cause) = self.checkpointer.watch(&mut conn) {
-                    tracing::error!(%cause, "the length of the log is no longer known");
+                    tracing::error!(%cause, "the length of the WAL is no longer known");
                 }
                 self.conn = conn;
             }

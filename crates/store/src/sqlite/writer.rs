@@ -104,7 +104,7 @@ impl Writer {
         let mut tables = self.applier.tables();
         self.redo.seal(&mut tables.backlog);
         let outcome = tables.commit(&items, &mut self.shards);
-        self.redo.bypassed(outcome.as_ref().err());
+        self.redo.bypassed(&items, outcome.as_ref().err());
         match outcome {
             Ok(verdicts) => {
                 self.counters.committed(items, verdicts);
@@ -132,7 +132,7 @@ impl Writer {
         let applied = tables.apply_backlog();
         tables.checkpoint();
         applied.inspect_err(|error| {
-            self.redo.bypassed(Some(error));
+            self.redo.bypassed(&[], Some(error));
             self.applier.wake();
         })
     }

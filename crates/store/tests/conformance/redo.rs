@@ -36,7 +36,7 @@ fn write_run(store: &dyn Store, records: u64) -> (Shard<'_>, ExecutionKey) {
 }
 
 #[test]
-fn a_start_after_a_crash_finds_each_commit_once() {
+fn a_start_after_a_crash_finds_each_commit() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
     let (shard, a) = write_run(&store, 1);
@@ -56,39 +56,84 @@ fn a_start_after_a_crash_finds_each_commit_once() {
     assert!((675..=900).contains(&records_in_tables(&folder)));
 }
 
-#[test]
-fn commits_go_on_while_the_log_is_applied_and_a_crash_finds_both_generations() {
+/// The files after a crash, with the records 1 and 2 of `a` in one generation, and the first record of `b` in the next.
+fn crashed_with_two_generations() -> (Folder, [ExecutionKey; 2]) {
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let (shard, a) = write_run(&store, 1);
+    let ((shard, a), b) = (write_run(&store, 1), key("b", 2));
     // The applier waits for this lock.
     let holder = Connection::open(folder.file()).unwrap();
     holder.execute_batch("BEGIN IMMEDIATE").unwrap();
     let filler = |_| Write { wake_at: Some(Some(1)), ..Write::new(a.clone()) };
     shard.commit((0..1024).map(filler).chain([append(&a, 2)]).collect());
-    shard.commit(vec![append(&a, 3)]);
+    shard.begin(&b, row(&b));
     let crashed = folder.crashed();
     drop(holder);
-    assert_eq!(records_in_tables(&crashed.crashed()), 0);
-    assert_eq!([records_of(&crashed.open(), &a), records_of(&store, &a)], [3, 3]);
+    let log = fs::read(redo(&crashed)).unwrap();
+    assert!(log[..8] != [0; 8] && log[1 << 20..][..8] != [0; 8], "both segments have entries");
+    assert_eq!([records_of(&store, &a), records_of(&store, &b)], [2, 1]);
+    (crashed, [a, b])
+}
+
+fn damage_log(folder: &Folder, record: &[u8; 8]) {
+    let mut bytes = fs::read(redo(folder)).unwrap();
+    let place = bytes.windows(8).position(|bytes| bytes == record).unwrap();
+    bytes[place] ^= 1;
+    fs::write(redo(folder), bytes).unwrap();
+}
+
+fn has_copy_of_log(folder: &Folder) -> bool {
+    folder.path().join("steadfast.db-redo.damaged").exists()
 }
 
 #[test]
-fn a_damaged_entry_ends_the_log_and_its_run_goes_on() {
+fn commits_go_on_while_the_log_is_applied_and_a_crash_finds_both_generations() {
+    let (crashed, keys) = crashed_with_two_generations();
+    assert_eq!(records_in_tables(&crashed.crashed()), 0);
+    let store = crashed.open();
+    assert_eq!(keys.map(|key| records_of(&store, &key)), [2, 1]);
+}
+
+#[test]
+fn nothing_after_a_damaged_entry_is_applied_and_everybody_learns_of_it() {
+    let (crashed, keys) = crashed_with_two_generations();
+    damage_log(&crashed, b"record 2");
+    let copied = SqliteStore::copy(&crashed.file(), &Folder::new().file()).unwrap_err();
+    let dumped = SqliteStore::dump(&crashed.file(), false, &mut |_| ControlFlow::Continue(()));
+    let examined = SqliteStore::examine(&crashed.file()).unwrap().unwrap().damage().unwrap();
+    for text in [copied.to_string(), dumped.unwrap_err().to_string(), examined.concat()] {
+        assert!(text.contains("the redo log is damaged"), "{text}");
+    }
+    let store = crashed.open_with_redo();
+    assert_eq!(keys.each_ref().map(|key| records_of(&store, key)), [1, 0]);
+    assert!(has_copy_of_log(&crashed));
+    Shard::open(&store).commit(vec![append(&keys[0], 2)]);
+}
+
+#[test]
+fn a_torn_last_entry_is_no_damage() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let (_, a) = write_run(&store, 4);
+    let (_, a) = write_run(&store, 3);
     let crashed = folder.crashed();
-    let mut bytes = fs::read(redo(&crashed)).unwrap();
-    let third = bytes.windows(8).position(|bytes| bytes == b"record 3").unwrap();
-    bytes[third] ^= 1;
-    fs::write(redo(&crashed), bytes).unwrap();
+    damage_log(&crashed, b"record 3");
     let store = crashed.open_with_redo();
-    assert!(crashed.path().join("steadfast.db-redo.damaged").exists());
-    Shard::open(&store).commit(vec![append(&a, 3)]);
-    // The old fourth entry must not come back behind the new third.
-    let again = crashed.crashed();
-    assert_eq!(records_of(&again.open(), &a), 3);
+    let shard = Shard::open(&store);
+    (3..=5).for_each(|seq| shard.commit(vec![append(&a, seq)]));
+    assert!(!has_copy_of_log(&crashed) && records_in_tables(&crashed) < 5);
+    assert_eq!(records_of(&crashed.crashed().open(), &a), 5);
+}
+
+#[test]
+fn only_batches_end_the_bypass_after_a_start() {
+    let folder = Folder::new();
+    let policy = RedoPolicy { bypass_after_start: 2, ..ALWAYS_REDO };
+    let store = SqliteStore::open_with(&folder.file(), policy).unwrap();
+    for _ in 0..3 {
+        wait(store.meta_put(vec![("clock".into(), Some("1".into()))])).unwrap();
+    }
+    write_run(&store, 5);
+    assert_eq!(records_in_tables(&folder), 2);
 }
 
 #[test]
@@ -128,8 +173,7 @@ fn neither_notes_nor_reads_of_other_things_apply_the_log() {
 #[test]
 fn an_idle_store_applies_its_log_and_an_export_waits_for_that() {
     let folder = Folder::new();
-    let apply_after = Duration::from_secs(1);
-    let policy = RedoPolicy { apply_after, bypass_after_start: 0, bypass_for_reads: 0 };
+    let policy = RedoPolicy { apply_after: Duration::from_secs(1), ..ALWAYS_REDO };
     let store = SqliteStore::open_with(&folder.file(), policy).unwrap();
     write_run(&store, 3);
     assert_eq!(dumped_records(&folder, false), 3);
@@ -236,8 +280,8 @@ fn nothing_is_acknowledged_while_the_database_is_missing() {
     assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
 }
 
-#[test]
-fn a_batch_that_needs_a_damaged_page_does_not_block_the_others() {
+/// A database in which no row can be written.
+fn with_damaged_rows() -> Folder {
     let folder = Folder::new();
     drop(folder.open());
     let conn = Connection::open(folder.file()).unwrap();
@@ -247,16 +291,28 @@ fn a_batch_that_needs_a_damaged_page_does_not_block_the_others() {
     let mut bytes = fs::read(folder.file()).unwrap();
     bytes[place as usize..][..100].fill(0xA5);
     fs::write(folder.file(), bytes).unwrap();
+    folder
+}
 
-    let store = folder.open_with_redo();
-    let (shard, a) = write_run(&store, 1);
-    let b = key("b", 2);
-    let with_row = |write| Write { owned_rows: vec![("k".into(), Some("v".into()))], ..write };
+fn with_row(write: Write) -> Write {
+    Write { owned_rows: vec![("k".into(), Some("v".into()))], ..write }
+}
+
+#[test]
+fn a_batch_that_needs_a_damaged_page_does_not_block_the_others_for_long() {
+    let folder = with_damaged_rows();
+    let give_up_after = Duration::from_millis(300);
+    let policy = RedoPolicy { give_up_after, ..ALWAYS_REDO };
+    let store = SqliteStore::open_with(&folder.file(), policy).unwrap();
+    let ((shard, a), b) = (write_run(&store, 1), key("b", 2));
     for write in [begin(&b, row(&b)), with_row(append(&b, 2)), append(&b, 3), append(&a, 2)] {
         shard.commit(vec![write]);
     }
+    let asked = Instant::now();
     assert_eq!([records_of(&store, &a), records_of(&store, &b)], [2, 1]);
+    assert!(asked.elapsed() >= give_up_after, "the disk had no time to recover");
     // From now on, callers learn of the damage, also after a restart.
+    assert!(shard.try_commit(vec![append(&b, 4)]).is_err());
     let restarted = folder.crashed();
     let kept = "steadfast.db-redo.damaged";
     fs::copy(folder.path().join(kept), restarted.path().join(kept)).unwrap();
@@ -266,4 +322,18 @@ fn a_batch_that_needs_a_damaged_page_does_not_block_the_others() {
         let refused = shard.try_commit(vec![with_row(append(&b, 2))]);
         assert!(matches!(refused, Err(StoreError::Corrupt { .. })), "{refused:?}");
     }
+}
+
+#[test]
+fn no_batch_is_given_up_without_a_copy_of_the_log() {
+    let folder = with_damaged_rows();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 1);
+    shard.commit(vec![with_row(append(&a, 2))]);
+    let obstacle = folder.path().join("steadfast.db-redo.partial");
+    fs::create_dir(&obstacle).unwrap();
+    assert!(wait(store.load(&a)).is_err());
+    fs::remove_dir(obstacle).unwrap();
+    assert_eq!(records_of(&store, &a), 1);
+    assert!(has_copy_of_log(&folder));
 }

@@ -41,9 +41,7 @@ impl Folder {
 
     /// A store that puts all that it can into the redo log, and applies it only if it must.
     pub(crate) fn open_with_redo(&self) -> SqliteStore {
-        let apply_after = Duration::from_secs(3600);
-        let policy = RedoPolicy { apply_after, bypass_after_start: 0, bypass_for_reads: 0 };
-        SqliteStore::open_with(&self.file(), policy).unwrap()
+        SqliteStore::open_with(&self.file(), ALWAYS_REDO).unwrap()
     }
 
     /// The files as a crash would leave them. The applier may be at work: what it takes out of one file is in the next.
@@ -63,6 +61,13 @@ impl Drop for Folder {
         drop(std::fs::remove_dir_all(&self.0));
     }
 }
+
+pub(crate) const ALWAYS_REDO: RedoPolicy = RedoPolicy {
+    apply_after: Duration::from_secs(3600),
+    bypass_after_start: 0,
+    bypass_for_reads: 0,
+    give_up_after: Duration::ZERO,
+};
 
 pub(crate) const NAMESPACE: Uuid = Uuid::from_u128(0xA);
 pub(crate) const OTHER_NAMESPACE: Uuid = Uuid::from_u128(0xB);

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use rusqlite::{Connection, ErrorCode};
 
@@ -16,12 +17,20 @@ pub(in crate::sqlite) struct Backlog {
     /// acknowledged: they must become invalid.
     next_generation: Option<i64>,
     has_lost_batches: bool,
+    /// [`RedoPolicy::give_up_after`](super::RedoPolicy::give_up_after).
+    give_up_after: Duration,
     unapplied: Arc<Unapplied>,
 }
 
 impl Backlog {
-    pub(super) fn new(unapplied: Arc<Unapplied>) -> Self {
-        Self { batches: Vec::new(), next_generation: None, has_lost_batches: false, unapplied }
+    pub(super) fn new(unapplied: Arc<Unapplied>, give_up_after: Duration) -> Self {
+        Self {
+            batches: Vec::new(),
+            next_generation: None,
+            has_lost_batches: false,
+            give_up_after,
+            unapplied,
+        }
     }
 
     pub(super) fn has_lost_batches(&self) -> bool {
@@ -59,14 +68,24 @@ impl Backlog {
         }
     }
 
+    /// Called when that transaction has failed. The next group then bypasses the log, so its callers learn of the failure.
+    pub(in crate::sqlite) fn failed(&self) {
+        self.unapplied.fail();
+    }
+
+    /// Whether it is too early to [give a batch up](Self::drop_unwritable).
+    pub(in crate::sqlite) fn may_recover(&self, first_failure: Instant) -> bool {
+        !self.has_lost_batches && first_failure.elapsed() < self.give_up_after
+    }
+
     /// Lets `conn` see the batches, in a transaction that the caller must not commit.
     pub(in crate::sqlite) fn preview_on(&self, conn: &Connection) -> rusqlite::Result<()> {
         conn.execute_batch("BEGIN IMMEDIATE")?;
         write_uncached(conn, &self.batches)
     }
 
-    /// Gives up the first batch that the tables can never take, so that it does not block all others. Returns false if there is none.
-    /// The caller must roll the transaction of `conn` back.
+    /// Gives up the first batch that the tables can never take, so that it does not block all others. Returns false if there is none,
+    /// or if no copy of the log can be kept. The caller must roll the transaction of `conn` back.
     pub(in crate::sqlite) fn drop_unwritable(
         &mut self,
         database: &Path,
@@ -81,8 +100,11 @@ impl Backlog {
             };
             return match cause.sqlite_error_code() {
                 Some(ErrorCode::ConstraintViolation | ErrorCode::DatabaseCorrupt) => {
+                    if let Err(error) = file::keep_damaged(database) {
+                        tracing::error!(%error, "the store could not keep a copy of its redo log");
+                        return Ok(false);
+                    }
                     self.has_lost_batches = true;
-                    file::keep_damaged(database);
                     report_loss(&self.batches.remove(index), &cause);
                     Ok(true)
                 }

@@ -118,21 +118,19 @@ pub(super) fn damaged_path_of(database: &Path) -> PathBuf {
     beside(database, "-redo.damaged")
 }
 
-/// Keeps a copy of the log for a repair, unless there is an earlier one.
-pub(super) fn keep_damaged(database: &Path) {
-    let kept = damaged_path_of(database);
+/// Keeps a durable copy of the log for a repair, unless there is an earlier one.
+pub(super) fn keep_damaged(database: &Path) -> io::Result<()> {
+    let (partial, kept) = (beside(database, "-redo.partial"), damaged_path_of(database));
     if kept.exists() {
-        return;
+        return Ok(());
     }
+    fs::copy(path_of(database), &partial)
+        .and_then(|_| OpenOptions::new().write(true).open(&partial)?.sync_all())
+        .and_then(|()| fs::rename(&partial, &kept))
+        .inspect_err(|_| drop(fs::remove_file(&partial)))?;
     let path = kept.display();
-    match fs::copy(path_of(database), &kept) {
-        Ok(_) => {
-            tracing::error!(%path, "the store has copied its redo log to this file; commits bypass the log while the file exists")
-        }
-        Err(cause) => {
-            tracing::error!(%path, %cause, "the store could not keep a copy of its redo log")
-        }
-    }
+    tracing::error!(%path, "the store has copied its redo log to this file; commits bypass the log until a start without the file");
+    sync_folder(&kept)
 }
 
 pub(super) fn remove(database: &Path) -> io::Result<()> {
@@ -163,14 +161,23 @@ fn encode<'a>(
     Ok(())
 }
 
+/// The bodies of a generation's entries, each with the place where the next entry would begin.
+fn entries(content: &[u8], generation: i64) -> impl Iterator<Item = (&[u8], usize)> {
+    let mut end = start_of(generation);
+    std::iter::from_fn(move || {
+        let body = first_body(content.get(end..)?, generation)?;
+        end += (HEADER + body.len()).next_multiple_of(BLOCK);
+        Some((body, end))
+    })
+}
+
 /// The batches of this generation, in their order.
 ///
 /// # Errors
 /// For an entry that is complete, but in a format that this program does not know.
 pub(super) fn decode(content: &[u8], generation: i64) -> postcard::Result<Vec<Batch>> {
-    let mut content = content.get(start_of(generation)..).unwrap_or_default();
     let mut batches = Vec::new();
-    while let Some(body) = first_body(content, generation) {
+    for (body, _) in entries(content, generation) {
         let mut rest =
             body.strip_prefix(&[FORMAT]).ok_or(postcard::Error::DeserializeBadEncoding)?;
         while !rest.is_empty() {
@@ -178,19 +185,21 @@ pub(super) fn decode(content: &[u8], generation: i64) -> postcard::Result<Vec<Ba
             (batch, rest) = postcard::take_from_bytes(rest)?;
             batches.push(batch);
         }
-        content = content.get((HEADER + body.len()).next_multiple_of(BLOCK)..).unwrap_or_default();
     }
     Ok(batches)
 }
 
-/// Whether a valid entry follows an invalid one. A crash can only tear the last entry, so the disk has lost an acknowledged one.
-pub(super) fn has_gap(content: &[u8], generation: i64) -> bool {
-    let segment = content.get(start_of(generation)..).unwrap_or_default();
-    let mut end = 0;
-    (0..segment.len().min(SEGMENT)).step_by(BLOCK).any(|start| {
-        let Some(body) = first_body(&segment[start..], generation) else { return false };
-        std::mem::replace(&mut end, start + (HEADER + body.len()).next_multiple_of(BLOCK)) != start
-    })
+/// Whether the disk has lost an acknowledged entry of this generation: a crash can only tear the last entry of the log.
+///
+/// A server may be writing. So an entry only counts as lost if the `later` read lacks it, and the `earlier` read has one after it.
+pub(super) fn has_gap([earlier, later]: &[Vec<u8>; 2], generation: i64) -> bool {
+    let start = start_of(generation);
+    let end = entries(later, generation).last().map_or(start, |(_, end)| end);
+    let mut rest = (end..start + SEGMENT).step_by(BLOCK).filter_map(|place| earlier.get(place..));
+    let ends_with_remains = end < start + SEGMENT
+        && later.get(end + 8..end + HEADER) == Some(&generation.to_le_bytes());
+    rest.any(|content| first_body(content, generation).is_some())
+        || (ends_with_remains && entries(earlier, generation.wrapping_add(1)).next().is_some())
 }
 
 /// The body of the first entry, if that is complete and of this generation.
@@ -329,7 +338,26 @@ mod tests {
             torn[place] ^= 0x80;
             assert_eq!(decode(&torn, 8), Ok(vec![batch(1)]));
             assert_eq!(decode(&content[..place], 8), Ok(vec![batch(1)]));
-            assert!(!has_gap(&torn, 8) && has_gap(&[torn, first.clone()].concat(), 8));
         }
+    }
+
+    #[test]
+    fn only_an_entry_before_another_one_counts_as_lost() {
+        let whole = entry(&[batch(1)], 8);
+        let mut torn = whole.clone();
+        torn[HEADER] ^= 1;
+        let file = |older: &[&[u8]], newer: &[u8]| {
+            let mut content = older.concat();
+            content.resize(SEGMENT, 0);
+            [&content, newer].concat()
+        };
+        let at_rest = |content: Vec<u8>| has_gap(&[content.clone(), content], 8);
+        let newer = entry(&[batch(2)], 9);
+        assert!(!at_rest(file(&[&whole, &torn], &[])));
+        assert!(!at_rest(file(&[&whole, &whole], &newer)));
+        assert!(at_rest(file(&[&torn, &whole], &[])));
+        assert!(at_rest(file(&[&whole, &torn], &newer)));
+        // The server has written both entries during the first read.
+        assert!(!has_gap(&[file(&[&torn, &whole], &[]), file(&[&whole, &whole], &[])], 8));
     }
 }

@@ -8,13 +8,14 @@ use rusqlite::Connection;
 
 use super::super::open::{io_error, open_error};
 use super::backlog::{self, Backlog};
-use super::{Unapplied, file};
+use super::{RedoPolicy, Unapplied, file};
 use crate::error::StoreError;
 use crate::model::Batch;
 
 /// How long a tool waits until a server has applied its redo log.
 const PATIENCE: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+const GAP: &str = "the redo log is damaged, so some of the last commits before the crash are lost";
 
 /// The first generation that the tables do not have.
 pub(super) fn generation(conn: &Connection) -> rusqlite::Result<i64> {
@@ -42,9 +43,10 @@ impl<'p> LogCopy<'p> {
         Ok(read()?.zip(read()?).map(|reads| Self { database, reads: reads.into() }))
     }
 
-    /// The batches that the tables of `conn` do not have, and the generation after them.
-    fn unapplied(&self, conn: &Connection) -> Result<(Vec<Batch>, i64), StoreError> {
+    /// The batches that the tables of `conn` do not have. They end before an entry that the disk has lost: a later batch may depend on it.
+    fn missing(&self, conn: &Connection) -> Result<Missing, StoreError> {
         let older = generation(conn).map_err(|cause| open_error(self.database, &cause))?;
+        let newer = older.wrapping_add(1);
         let decode = |content, generation| {
             file::decode(content, generation).map_err(|cause| StoreError::Open {
                 path: file::path_of(self.database),
@@ -52,25 +54,44 @@ impl<'p> LogCopy<'p> {
             })
         };
         let mut batches = decode(&self.reads[1], older)?;
-        batches.extend(decode(&self.reads[0], older.wrapping_add(1))?);
-        Ok((batches, older.wrapping_add(2)))
+        let mut has_gap = file::has_gap(&self.reads, older);
+        if !has_gap {
+            batches.extend(decode(&self.reads[0], newer)?);
+            has_gap = file::has_gap(&self.reads, newer);
+        }
+        Ok(Missing { batches, has_gap, next_generation: newer.wrapping_add(1) })
+    }
+
+    /// All batches that the tables of `conn` do not have.
+    ///
+    /// # Errors
+    /// Also if the disk has lost one.
+    pub(in crate::sqlite) fn unapplied(&self, conn: &Connection) -> Result<Vec<Batch>, StoreError> {
+        match self.missing(conn)? {
+            Missing { has_gap: false, batches, .. } => Ok(batches),
+            _ => Err(StoreError::Open {
+                path: file::path_of(self.database),
+                cause: format!("{GAP}. A start of the server keeps a copy of this file, and goes on without them").into(),
+            }),
+        }
     }
 
     /// Commits the batches that the tables of `conn` do not have. No server may have that database.
     pub(in crate::sqlite) fn apply_to(&self, conn: &Connection) -> Result<(), StoreError> {
-        let (batches, _) = self.unapplied(conn)?;
+        let batches = self.unapplied(conn)?;
         conn.execute_batch("BEGIN IMMEDIATE")
             .and_then(|()| backlog::write_uncached(conn, &batches))
             .and_then(|()| disown(conn))
             .and_then(|()| conn.execute_batch("COMMIT"))
             .map_err(|cause| open_error(self.database, &cause))
     }
+}
 
-    /// Whether the disk has lost an entry. Only meaningful if no server was writing.
-    fn has_gap(&self, conn: &Connection) -> bool {
-        let has_gap = |generation| file::has_gap(&self.reads[0], generation);
-        generation(conn).is_ok_and(|older| has_gap(older) || has_gap(older.wrapping_add(1)))
-    }
+struct Missing {
+    batches: Vec<Batch>,
+    has_gap: bool,
+    /// The generation of the database once it has the batches.
+    next_generation: i64,
 }
 
 /// Reads what a crash has left in the log.
@@ -78,16 +99,16 @@ pub(in crate::sqlite) fn recover(
     database: &Path,
     conn: &Connection,
     unapplied: &Arc<Unapplied>,
+    policy: RedoPolicy,
 ) -> Result<Backlog, StoreError> {
-    let mut backlog = Backlog::new(Arc::clone(unapplied));
+    let mut backlog = Backlog::new(Arc::clone(unapplied), policy.give_up_after);
     if let Some(log) = LogCopy::read(database)? {
-        if log.has_gap(conn) {
-            tracing::error!(
-                "the redo log is damaged, so some of the last commits before the crash are lost"
-            );
-            file::keep_damaged(database);
+        let Missing { batches, has_gap, next_generation } = log.missing(conn)?;
+        if has_gap {
+            tracing::error!("{GAP}");
+            file::keep_damaged(database)
+                .map_err(|cause| io_error(&file::damaged_path_of(database), &cause))?;
         }
-        let (batches, next_generation) = log.unapplied(conn)?;
         unapplied.add(batches.iter());
         backlog.extend(batches, next_generation);
     }
@@ -96,23 +117,27 @@ pub(in crate::sqlite) fn recover(
 
 /// Begins a transaction in which a tool sees all that was acknowledged. The caller must not commit it.
 ///
-/// If only the log has some batches, the transaction writes them, and no server could write until it ends. So a server that
-/// `may_be_running` first gets time to apply its log.
+/// If only the log has some batches, the transaction writes them, and no server could write until it ends. So if a server
+/// `is_running`, the tool waits until that has applied its log.
 pub(in crate::sqlite) fn begin_complete_read(
     database: &Path,
     conn: &Connection,
-    may_be_running: bool,
+    is_running: bool,
 ) -> Result<(), StoreError> {
     let failed = |cause| open_error(database, &cause);
-    let unapplied = |log: &Option<LogCopy<'_>>| {
-        log.as_ref().map_or(Ok(Vec::new()), |log| log.unapplied(conn).map(|(batches, _)| batches))
-    };
+    let unapplied =
+        |log: &Option<LogCopy<'_>>| log.as_ref().map_or(Ok(Vec::new()), |log| log.unapplied(conn));
     let (log, end) = (LogCopy::read(database)?, Instant::now() + PATIENCE);
     while !unapplied(&log)?.is_empty() {
-        if !may_be_running || Instant::now() > end {
+        if !is_running {
             conn.execute_batch("PRAGMA cache_spill = OFF; BEGIN IMMEDIATE").map_err(failed)?;
             return backlog::write_uncached(conn, &unapplied(&LogCopy::read(database)?)?)
                 .map_err(failed);
+        }
+        if Instant::now() > end {
+            return Err(StoreError::unavailable(
+                "the server cannot bring its latest commits into the tables; its log says why. `steadfast backup` still works",
+            ));
         }
         #[expect(clippy::disallowed_methods, reason = "tools have no runtime")]
         std::thread::sleep(LOOK_EVERY);

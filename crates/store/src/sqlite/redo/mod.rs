@@ -13,8 +13,9 @@
 //!   number is random, so the log of another database is never valid.
 //! - **Reads** that need something from the log ([`Unapplied`]) wait until it is applied. If the disk is full, they run in a
 //!   transaction that has the batches, and that is never committed.
-//! - **Damage.** If a batch needs a damaged page, the store notices that after it has answered. It loses that batch, and the later
-//!   ones of its runs. It reports them, keeps a copy of the log, and bypasses the log while that copy exists.
+//! - **Damage.** If a batch needs a damaged page, the store notices that after it has answered. It tries again for a while. Then it
+//!   keeps a copy of the log, gives up that batch and the later ones of its runs, and reports them. It bypasses the log from then on, until a
+//!   start without that copy.
 
 mod backlog;
 mod file;
@@ -54,11 +55,14 @@ const ENTRIES_MIN: usize = 4;
 pub struct RedoPolicy {
     /// How long a batch stays out of the tables, unless something needs it earlier.
     pub apply_after: Duration,
-    /// How many transactions bypass the log after a start, and after a failure of the disk. If the pages that all commits need are
+    /// How many groups with batches bypass the log after a start, and after a failure of the disk. If the pages that all commits need are
     /// damaged, this shows before anything is acknowledged. Tools that write little never create the file.
     pub bypass_after_start: u32,
-    /// How many transactions bypass the log after a read has needed it early.
+    /// How many groups with batches bypass the log after a read has needed it early.
     pub bypass_for_reads: u32,
+    /// How long an acknowledged batch must meet a damaged page before the store gives it up. SQLite also reports a failed read as damage,
+    /// and the disk may recover from that.
+    pub give_up_after: Duration,
 }
 
 impl Default for RedoPolicy {
@@ -67,6 +71,7 @@ impl Default for RedoPolicy {
             apply_after: Duration::from_millis(100),
             bypass_after_start: 100,
             bypass_for_reads: 32,
+            give_up_after: Duration::from_secs(10),
         }
     }
 }
@@ -84,7 +89,7 @@ pub(super) struct Redo {
     /// Of the generation before, which the tables may still lack.
     sealed_heads: Heads,
     unapplied: Arc<Unapplied>,
-    /// So many transactions must commit before the log takes a group again.
+    /// So many transactions with batches must commit before the log takes a group again.
     bypass_for: u32,
 }
 
@@ -137,6 +142,9 @@ impl Redo {
             Item::Commit { batch, .. } => batch.writes.iter().all(|write| !write.delete),
             _ => false,
         };
+        if self.unapplied.take_failure() {
+            self.bypass_for = self.bypass_for.max(1);
+        }
         self.bypass_for == 0
             && items.iter().all(is_plain)
             && items.iter().map(Item::bytes).sum::<usize>() <= ENTRY_BYTES_MAX
@@ -178,7 +186,7 @@ impl Redo {
         Ok(true)
     }
 
-    pub(super) fn keep(&mut self, batches: impl Iterator<Item = Batch>) {
+    pub(super) fn keep(&mut self, batches: Vec<Batch>) {
         self.present.batches.extend(batches);
     }
 
@@ -197,13 +205,14 @@ impl Redo {
         self.sealed_heads = sealed.heads;
     }
 
-    /// Called after a seal and the transaction that follows it, with the error of that transaction.
-    pub(super) fn bypassed(&mut self, error: Option<&StoreError>) {
+    /// Called after a seal and the transaction that follows it, with the items and the error of that transaction.
+    pub(super) fn bypassed(&mut self, items: &[Item], error: Option<&StoreError>) {
         self.present.heads.clear();
         self.sealed_heads.clear();
         match error {
             None => {
-                self.bypass_for = self.bypass_for.saturating_sub(1);
+                self.bypass_for =
+                    self.bypass_for.saturating_sub(batches(items).next().is_some().into());
                 if std::mem::take(&mut self.is_broken) {
                     self.open = None;
                 }

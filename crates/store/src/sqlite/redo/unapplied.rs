@@ -1,7 +1,8 @@
-//! Tells readers whether the tables lack something that they ask for.
+//! Tells readers whether the tables lack something that they ask for, and the writer whether the tables could not take it.
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher as _;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
@@ -15,6 +16,8 @@ use crate::model::{Batch, ExecutionKey, RowQuery};
 pub(in crate::sqlite) struct Unapplied {
     generations: Mutex<Vec<Changed>>,
     hasher: DefaultHashBuilder,
+    /// The tables could not take the backlog, and the writer does not know that yet.
+    has_failed: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -69,6 +72,14 @@ impl Unapplied {
             self.generations().extract_if(.., |changed| changed.is_sealed).collect();
         // Without the lock: readers must not wait until the memory is free.
         drop(sealed);
+    }
+
+    pub(super) fn fail(&self) {
+        self.has_failed.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn take_failure(&self) -> bool {
+        self.has_failed.swap(false, Ordering::Relaxed)
     }
 
     fn generations(&self) -> MutexGuard<'_, Vec<Changed>> {
