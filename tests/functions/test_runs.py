@@ -138,8 +138,10 @@ def test_an_app_with_an_invalid_expression_is_refused_and_changes_nothing(shop):
 
 def test_wrong_keys_do_nothing(guarded):
     wrong = {"INNGEST_EVENT_KEY": "wrong", "INNGEST_SIGNING_KEY": "signkey-prod-" + "ab" * 32}
-    assert guarded.start(keys=wrong).register().status != 200
-    assert guarded.request("POST", "/e/wrong", {"name": "double"}, headers={}).status == 401
+    registered = guarded.start(keys=wrong).register()
+    assert registered.status != 200 and "INNGEST_SIGNING_KEY" in registered.text, registered.text
+    sent = guarded.request("POST", "/e/wrong", {"name": "double"}, headers={})
+    assert sent.status == 401 and "INNGEST_EVENT_KEY" in sent.text, sent.text
     as_event_key = {"authorization": f"Bearer {guarded.keys['INNGEST_EVENT_KEY']}"}
     for method, path in [("GET", "/v1/events"), ("POST", "/fn/register"), ("GET", "/api/v1/namespaces/default/workflows")]:
         for headers in ({}, as_event_key):

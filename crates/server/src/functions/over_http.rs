@@ -91,7 +91,7 @@ impl Arrived {
                 "the app has refused the signature. It needs the key with which it has registered, and a correct clock"
             }
             None if self.status == 401 => {
-                "the app wants a signature, but has not registered with a signing key of this server"
+                "the app wants a signature, but has not registered with a signing key of this server. Give it such a key, or INNGEST_DEV=1 if the server has no access control"
             }
             _ if !is_of_sdk => {
                 "the answer is not from the SDK; a proxy or a login page may have sent it"

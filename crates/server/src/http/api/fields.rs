@@ -129,13 +129,10 @@ fn scalar(kind: &Kind, text: &str) -> Result<Value, String> {
             Some(bytes) => Value::Bytes(bytes.into()),
             None => return Err(format!("\"{text}\" is not in base64")),
         },
-        Kind::Enum(known) => {
-            let named = super::json::enum_value(known, text);
-            match named.map(|value| value.number()).or(text.parse().ok()) {
-                Some(number) => Value::EnumNumber(number),
-                None => return Err(format!("\"{text}\" is not a valid value")),
-            }
-        }
+        Kind::Enum(known) => Value::EnumNumber(match text.parse() {
+            Ok(number) => number,
+            Err(_) => super::json::enum_value(known, text)?.number(),
+        }),
         // Times, durations and similar messages have a text form.
         Kind::Message(known) => {
             let text = serde_json::Value::String(text.to_owned());

@@ -76,14 +76,25 @@ pub(super) fn bytes(text: &str) -> Option<Vec<u8>> {
 }
 
 /// A value of an enum by its full or its short name: `UseExisting` for `WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING`.
-pub(super) fn enum_value(known: &EnumDescriptor, name: &str) -> Option<EnumValueDescriptor> {
+///
+/// # Errors
+/// In words, with all valid names.
+pub(super) fn enum_value(
+    known: &EnumDescriptor,
+    name: &str,
+) -> Result<EnumValueDescriptor, String> {
     if let Some(value) = known.get_value_by_name(name) {
-        return Some(value);
+        return Ok(value);
     }
     let prefix = format!("{}_", upper_snake(known.name()));
-    known.values().find(|value| {
+    let found = known.values().find(|value| {
         let short = value.name().strip_prefix(&prefix).map(pascal);
         short.as_deref() == Some(name)
+    });
+    found.ok_or_else(|| {
+        let names = known.values().map(|value| value.name().to_owned());
+        let names = Vec::from_iter(names.filter(|name| !name.ends_with("_UNSPECIFIED")));
+        format!("\"{name}\" is not a valid value; use one of {}", names.join(", "))
     })
 }
 
@@ -168,9 +179,8 @@ impl Reader<'_> {
         match kind {
             Kind::Message(message) => self.message(value, message),
             Kind::Enum(known) => {
-                let found = value.as_str().and_then(|name| enum_value(known, name));
-                if let Some(found) = found {
-                    *value = Value::String(found.name().to_owned());
+                if let Value::String(name) = value {
+                    *name = enum_value(known, name)?.name().to_owned();
                 }
                 Ok(())
             }

@@ -16,7 +16,7 @@ use serde_json::json;
 use tokio::time::Instant;
 use tonic::Code;
 
-use crate::access::Place;
+use crate::access::{Place, Unknown};
 use crate::error::WireError;
 use crate::grpc::{Caller, Frontend, Metadata, STEADFAST_SERVICE};
 use crate::http::api::forwarded;
@@ -164,15 +164,34 @@ impl FromRequestParts<Arc<Frontend>> for Client {
         let client = Self::of_request(frontend, head)
             .await
             .ok_or_else(|| WireError::internal("the request has no caller"))?;
-        let method = match presented(head).0 {
+        let purpose = presented(head).0;
+        let method = match purpose {
             KeyPurpose::Events => <SendEventsRequest as proto::Request>::METHOD,
             _ => <proto::steadfast::api::v1::ListFunctionsRequest as proto::Request>::METHOD,
         };
         let refused = frontend.refuse_before_invoke(STEADFAST_SERVICE, method, &client.metadata);
         // After a 401, an SDK tries its second key.
-        refused.map_err(|error| Refusal { status: StatusCode::UNAUTHORIZED, ..error.into() })?;
+        refused.map_err(|error| Refusal {
+            status: StatusCode::UNAUTHORIZED,
+            message: client
+                .metadata
+                .principal
+                .unknown
+                .map_or(error.message, |why| wrong_key(purpose, why)),
+        })?;
         Ok(client)
     }
+}
+
+/// The SDKs show only this text, so it names the variable to correct.
+fn wrong_key(purpose: KeyPurpose, why: Unknown) -> String {
+    let (variable, flag) = match purpose {
+        KeyPurpose::Events => ("INNGEST_EVENT_KEY", "events"),
+        _ => ("INNGEST_SIGNING_KEY", "signing"),
+    };
+    format!(
+        "Request unauthorized: {why}. {variable} must be a key from `steadfast access create-key --for {flag}`."
+    )
 }
 
 /// The body of a request.
