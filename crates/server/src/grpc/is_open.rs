@@ -23,13 +23,21 @@ pub(crate) struct IsOpen {
     id: String,
 }
 
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct IsOpenAnswer {
+    #[prost(bool, tag = "1")]
+    is_open: bool,
+    #[prost(bool, tag = "2")]
+    is_unknown: bool,
+}
+
 impl PeerRequest for IsOpen {
     const KIND: peers::Kind = peers::Kind::IsOpen;
-    type Response = bool;
+    type Response = IsOpenAnswer;
 }
 
 impl Frontend {
-    /// `None` if the owner cannot be asked.
+    /// `None` if the owner cannot be asked, or cannot read the execution.
     pub(super) async fn is_open(
         &self,
         namespace: &Arc<Namespace>,
@@ -42,9 +50,13 @@ impl Frontend {
                 let owner =
                     view.owner(shard).filter(|it| it.id != peers.id && !peers.is_silent(it.id));
                 let (namespace, kind) = (namespace.id.into(), kind.number().into());
-                peers.ask(owner?, &IsOpen { namespace, kind, id: id.to_string() }).await.ok()
+                let answer = peers
+                    .ask(owner?, &IsOpen { namespace, kind, id: id.to_string() })
+                    .await
+                    .ok()?;
+                (!answer.is_unknown).then_some(answer.is_open)
             }
-            (here, _) => Some(here == Ok(true)),
+            (here, _) => here.ok(),
         }
     }
 
@@ -55,11 +67,17 @@ impl Frontend {
         self.is_open(&namespace, Kind::FunctionRun, id.into()).await.unwrap_or(true)
     }
 
-    pub(crate) async fn answer_is_open(&self, IsOpen { namespace, kind, id }: IsOpen) -> bool {
+    pub(crate) async fn answer_is_open(
+        &self,
+        IsOpen { namespace, kind, id }: IsOpen,
+    ) -> IsOpenAnswer {
         let namespace = self.namespaces.namespace_by_id(id_of(&namespace)).known();
         let kind = u8::try_from(kind).ok().and_then(Kind::of);
-        let Some((namespace, kind)) = namespace.zip(kind) else { return false };
-        self.is_open_here(&namespace, kind, &id).await == Ok(true)
+        let is_open = match namespace.zip(kind) {
+            Some((namespace, kind)) => self.is_open_here(&namespace, kind, &id).await.ok(),
+            None => None,
+        };
+        IsOpenAnswer { is_open: is_open == Some(true), is_unknown: is_open.is_none() }
     }
 
     async fn is_open_here(
@@ -69,6 +87,10 @@ impl Frontend {
         id: &str,
     ) -> Result<bool, CallError> {
         let look = |state: &Execution| state.is_open();
-        self.node.shards.read_execution(namespace, kind, id, None, look).await
+        match self.node.shards.read_execution(namespace, kind, id, None, look).await {
+            // It does not exist.
+            Err(CallError::Rejected(_)) => Ok(false),
+            read => read,
+        }
     }
 }
