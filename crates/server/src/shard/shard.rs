@@ -544,6 +544,8 @@ impl Shard {
                         self.backoff = (self.backoff * 2).clamp(BACKOFF.0, BACKOFF.1);
                         let sleep = Box::pin(tokio::time::sleep(self.backoff));
                         self.phase = Phase::Away(sleep);
+                        // Callers wait for one attempt. Only the server's own calls stay.
+                        self.serve_kept();
                     }
                 },
             }
@@ -560,6 +562,10 @@ impl Shard {
         self.counters.recovered();
         self.phase = Phase::Open;
         self.outside.wake_ups.tell(Note::Opened(self.id, self.recovering.take()));
+        self.serve_kept();
+    }
+
+    fn serve_kept(&mut self) {
         for (target, call) in std::mem::take(&mut self.kept) {
             self.serve(target, call);
         }

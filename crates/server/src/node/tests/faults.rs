@@ -35,6 +35,8 @@ pub(crate) struct FaultyStore {
     failing: AtomicU32,
     /// How many of the next epochs cannot be opened.
     pub(crate) closed: AtomicU32,
+    /// While this is set, the shards do not learn that their epochs cannot be opened.
+    refusals_wait: watch::Sender<bool>,
     /// The next commit that fails is written nevertheless, and the caller cannot know it.
     ambiguous: AtomicBool,
     /// The most deletions in one commit.
@@ -129,7 +131,11 @@ impl Store for FaultyStore {
         let closed =
             self.closed.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
         if closed.is_ok() {
-            return Box::pin(async { Err(disk_full()) });
+            let mut wait = self.refusals_wait.subscribe();
+            return Box::pin(async move {
+                wait.wait_for(|wait| !wait).await.unwrap();
+                Err(disk_full())
+            });
         }
         self.inner.open_epoch(shard, last)
     }
@@ -440,6 +446,21 @@ async fn shards_wait_for_a_store_that_opens_late() {
     let env = TestEnv::over(store.clone()).await;
     env.until(|| async { env.try_start("order-1").await.is_ok() }).await;
     env.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_caller_waits_for_only_one_attempt_to_open_the_first_epoch() {
+    let store = Arc::new(FaultyStore::default());
+    store.closed.store(u32::MAX, Ordering::SeqCst);
+    store.refusals_wait.send_replace(true);
+    let env = TestEnv::over(store.clone()).await;
+    let refuse = async {
+        // This passes through the inbox of each shard, after the call.
+        env.node.ready().await.unwrap();
+        store.refusals_wait.send_replace(false);
+    };
+    let (started, ()) = tokio::join!(biased; timeout(PATIENCE, env.try_start("order-1")), refuse);
+    unavailable(started.unwrap());
 }
 
 #[tokio::test]
