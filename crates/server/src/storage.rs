@@ -9,7 +9,7 @@ use std::time::Duration;
 use engine::time::Timestamp;
 use store::{
     BoxFuture, Durability, Ended, Joining, Member, Membership, MemoryStore, PostgresAddress,
-    PostgresError, PostgresStore, SqliteStore, Store,
+    PostgresError, PostgresStore, SqliteStore, Store, StoreError,
 };
 use tokio::net::{TcpListener, UdpSocket};
 
@@ -47,10 +47,9 @@ impl Storage {
         let path = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
         let new = if file.exists() { "" } else { " (new)" };
         let file = file.to_owned();
-        let opened = tokio::task::spawn_blocking(move || SqliteStore::open(&file));
-        let store = opened.await.map_err(|error| error.to_string())?;
+        let open = move || SqliteStore::open(&file).map_err(|error| refusal(&file, &error));
         let store =
-            store.map_err(|error| format!("{error} (--db-filename chooses another file)"))?;
+            tokio::task::spawn_blocking(open).await.map_err(|error| error.to_string())??;
         Ok(Self::of(store, format!("{}{new}; all acknowledged work is on disk", path.display())))
     }
 
@@ -169,6 +168,19 @@ async fn own_address(
         format!("this node does not know its own address ({error}); give it with --cluster-address")
     })?;
     Ok(SocketAddr::new(route.ip(), local.port()).to_string())
+}
+
+/// Why a file cannot be opened, and what helps.
+fn refusal(file: &Path, error: &StoreError) -> String {
+    // SQLite only says "disk I/O error" if it has no room for its index of the WAL.
+    let is_full =
+        SqliteStore::disk_of(file).is_some_and(|disk| disk.total > 0 && disk.free < 1 << 20);
+    let advice = match error {
+        StoreError::Open { .. } if is_full => "its disk is full; make room",
+        StoreError::ReadOnly { .. } => "see chown and chmod; --db-filename chooses another file",
+        _ => "--db-filename chooses another file",
+    };
+    format!("{error} ({advice})")
 }
 
 #[cfg(test)]

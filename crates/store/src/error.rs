@@ -63,7 +63,7 @@ pub enum StoreError {
     )]
     LogOnly { path: PathBuf, log: PathBuf },
     /// The file is not a database, or is damaged.
-    #[error("{} is not a usable database: {cause}; restore a backup", path.display())]
+    #[error("{} is not a usable database: {cause}; if this lasts and the disk works, restore a backup", path.display())]
     Corrupt {
         path: PathBuf,
         /// The cause, as the database describes it.

@@ -59,6 +59,10 @@ impl Examination {
         let found = self.pages().and_then(|mut found| {
             if found.is_empty() && !self.needs_upgrade() {
                 found.extend(point::check(&self.conn)?.damage());
+                let absence = redo::absence(&self.path, &self.conn);
+                found.extend(absence.map(|text| {
+                    text + "; if you have that file, put it back before the next start"
+                }));
                 found
                     .extend(log.and_then(|log| Some(log.unapplied(&self.conn).err()?.to_string())));
             }

@@ -141,6 +141,11 @@ impl SqliteStore {
         examine::examine(path)
     }
 
+    /// The copy of the redo log that a store has kept beside this database, because damage has cost acknowledged changes.
+    pub fn evidence_of_loss(path: &Path) -> Option<PathBuf> {
+        redo::copy_after_loss(path)
+    }
+
     /// The disk on which a database is, or would be.
     pub fn disk_of(path: &Path) -> Option<Disk> {
         disk::disk(path).or_else(|| disk::planned(path))

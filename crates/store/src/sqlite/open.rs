@@ -339,6 +339,9 @@ pub(super) fn visit(path: &Path) -> rusqlite::Result<Connection> {
     Ok(conn)
 }
 
+/// A long read, such as a backup, lets the WAL grow. Afterwards, its file shrinks to so many bytes. Load alone does not need more.
+const WAL_KEPT_MAX: i64 = 64 << 20;
+
 fn configure(conn: &mut Connection, purpose: Purpose) -> rusqlite::Result<()> {
     conn.set_prepared_statement_cache_capacity(64);
     // Every commit reaches the disk before it is acknowledged.
@@ -347,6 +350,7 @@ fn configure(conn: &mut Connection, purpose: Purpose) -> rusqlite::Result<()> {
     conn.pragma_update(None, "fullfsync", true)?;
     // A separate thread does the checkpoints.
     conn.pragma_update(None, "wal_autocheckpoint", 0)?;
+    conn.pragma_update(None, "journal_size_limit", WAL_KEPT_MAX)?;
     // A negative value is in KiB.
     conn.pragma_update(None, "cache_size", -purpose.cache_kib())?;
     conn.pragma_update(None, "query_only", matches!(purpose, Purpose::Read))?;

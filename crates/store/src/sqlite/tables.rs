@@ -13,7 +13,7 @@ use super::open::{Purpose, file_error};
 use super::reader::Job;
 use super::redo::Backlog;
 use super::row::unsigned;
-use super::{apply, audit, registry};
+use super::{apply, audit, redo, registry};
 use crate::error::StoreError;
 use crate::group::{Group, Runs, Shards};
 use crate::item::{Item, Verdict, batches, conflict};
@@ -114,6 +114,10 @@ impl Tables {
     /// Does this connection's part of a checkpoint, if one is due.
     pub(super) fn checkpoint(&mut self) {
         self.checkpointer.turn(&self.conn);
+    }
+
+    pub(super) fn end_use_of_redo(&self) -> Result<(), StoreError> {
+        redo::end_use(&self.conn).map_err(|cause| file_error(self.files.path(), &cause))
     }
 
     pub(super) fn close(self) {

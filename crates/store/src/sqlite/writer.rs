@@ -140,8 +140,12 @@ impl Writer {
     fn close(mut self) {
         // After a failure, the redo log gives up room on the disk, so a second attempt may succeed.
         let applied = self.apply_redo().or_else(|_| self.apply_redo());
+        if let Err(error) = &applied {
+            tracing::error!(%error, "the latest commits are only in the file that ends with -redo; keep it beside the database");
+        }
         // If the database has moved, the file in this place may belong to another one.
-        self.redo.close(applied.is_ok() && self.files.check().is_ok());
+        let ended = applied.and_then(|()| self.files.check());
+        self.redo.close(ended.and_then(|()| self.applier.tables().end_use_of_redo()).is_ok());
         if let Some(tables) = self.applier.stop() {
             tables.close();
         }

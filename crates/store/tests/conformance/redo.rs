@@ -111,6 +111,46 @@ fn nothing_after_a_damaged_entry_is_applied_and_everybody_learns_of_it() {
 }
 
 #[test]
+fn a_log_is_only_missed_after_a_crash() {
+    let misses_log = |folder: &Folder| {
+        let damage = SqliteStore::examine(&folder.file()).unwrap().unwrap().damage().unwrap();
+        damage.concat().contains("-redo is missing")
+    };
+    let (folder, backup) = (Folder::new(), Folder::new());
+    let store = folder.open_with_redo();
+    let (_, a) = write_run(&store, 2);
+    assert_eq!(records_of(&store, &a), 2);
+    let crashed = folder.crashed();
+    SqliteStore::copy(&folder.file(), &backup.file()).unwrap();
+    drop(store);
+    assert!(![&folder, &backup, &crashed].into_iter().any(misses_log));
+    fs::remove_file(redo(&crashed)).unwrap();
+    assert!(misses_log(&crashed));
+}
+
+#[test]
+fn the_wal_shrinks_after_a_long_read() {
+    let folder = Folder::new();
+    let store = folder.open();
+    let (shard, a) = write_run(&store, 1);
+    let wal_mib = || fs::metadata(folder.path().join("steadfast.db-wal")).unwrap().len() >> 20;
+    let reader = Connection::open(folder.file()).unwrap();
+    reader.execute_batch("BEGIN; SELECT count(*) FROM journal").unwrap();
+    let large = |seq| Write {
+        record: Some(NewRecord { seq, bytes: vec![7; 4 << 20].into() }),
+        ..append(&a, seq)
+    };
+    (2..20).for_each(|seq| shard.commit(vec![large(seq)]));
+    assert!(wal_mib() > 64);
+    drop(reader);
+    let has_shrunk = |seq| {
+        shard.commit(vec![large(seq)]);
+        wal_mib() <= 64
+    };
+    assert!((20..80).any(has_shrunk));
+}
+
+#[test]
 fn a_torn_last_entry_is_no_damage() {
     let folder = Folder::new();
     let store = folder.open_with_redo();

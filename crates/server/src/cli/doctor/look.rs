@@ -52,6 +52,8 @@ pub(super) struct DataFile {
     pub disk: Option<Disk>,
     /// The last change of the file or its log.
     pub changed: Option<Timestamp>,
+    /// [`SqliteStore::evidence_of_loss`].
+    pub evidence_of_loss: Option<PathBuf>,
 }
 
 pub(super) enum State {
@@ -147,6 +149,7 @@ fn data_file(path: &Path, server: &Answers) -> DataFile {
     DataFile {
         is_of_server,
         changed: changed.max(),
+        evidence_of_loss: SqliteStore::evidence_of_loss(&absolute),
         disk: SqliteStore::disk_of(&absolute),
         state: examine(&absolute).unwrap_or_else(State::Refused),
         path: absolute,

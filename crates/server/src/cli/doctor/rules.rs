@@ -106,6 +106,13 @@ fn data_file(file: &DataFile, facts: &Facts) -> Vec<Finding> {
             vec![Finding::urgent(format!("{error}."), repair(error)).see(runbook)]
         }
     };
+    found.extend(file.evidence_of_loss.as_ref().map(|copy| {
+        Finding::urgent(
+            format!("Damage has cost acknowledged changes, as {} shows.", copy.display()),
+            "The server's log names them. If you go on without them, move that file away and restart: commits are slower until then.",
+        )
+        .see(Runbook::SlowOrFailingServer)
+    }));
     found.extend(file.disk.as_ref().map(|disk| room(disk.free, disk.total)));
     found
 }
@@ -419,6 +426,7 @@ mod tests {
                 state: usable(NOW.before(DAY)),
                 disk: Some(disk),
                 changed: Some(NOW.before(DAY)),
+                evidence_of_loss: None,
             }),
             address: ([127, 0, 0, 1], 7233).into(),
             server: Answers::Nobody,
@@ -461,6 +469,13 @@ mod tests {
 
     fn locked() -> State {
         State::Refused(StoreError::Locked { path: "/app.db".into() })
+    }
+
+    #[test]
+    fn an_earlier_loss_is_found() {
+        let lost =
+            |facts: &mut Facts| file(facts).evidence_of_loss = Some("/app.db-redo.damaged".into());
+        assert_finds(lost, &[(Weight::Urgent, "/app.db-redo.damaged")]);
     }
 
     #[test]

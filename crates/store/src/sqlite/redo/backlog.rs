@@ -16,6 +16,8 @@ pub(in crate::sqlite) struct Backlog {
     /// The generation of the database once it has the batches. Also set without batches, if the log may have entries that were never
     /// acknowledged: they must become invalid.
     next_generation: Option<i64>,
+    /// Whether the file of the log gets further entries. If not, the writer may replace it.
+    is_in_use: bool,
     has_lost_batches: bool,
     /// [`RedoPolicy::give_up_after`](super::RedoPolicy::give_up_after).
     give_up_after: Duration,
@@ -27,6 +29,7 @@ impl Backlog {
         Self {
             batches: Vec::new(),
             next_generation: None,
+            is_in_use: false,
             has_lost_batches: false,
             give_up_after,
             unapplied,
@@ -42,9 +45,10 @@ impl Backlog {
     }
 
     /// Takes all batches that the log has got since the last call.
-    pub(super) fn extend(&mut self, batches: Vec<Batch>, next_generation: i64) {
+    pub(super) fn extend(&mut self, batches: Vec<Batch>, next_generation: i64, is_in_use: bool) {
         self.batches.extend(batches);
         self.next_generation = Some(next_generation);
+        self.is_in_use = is_in_use;
         self.unapplied.seal();
     }
 
@@ -57,7 +61,8 @@ impl Backlog {
     ) -> rusqlite::Result<()> {
         let Some(generation) = self.next_generation else { return Ok(()) };
         write(conn, &self.batches, runs, audit_time)?;
-        conn.prepare_cached("UPDATE redo SET generation = ?1")?.execute([generation]).map(drop)
+        let mut update = conn.prepare_cached("UPDATE redo SET generation = ?1, is_in_use = ?2")?;
+        update.execute((generation, self.is_in_use)).map(drop)
     }
 
     /// Called when that transaction has committed.

@@ -109,6 +109,10 @@ pub(super) fn read(database: &Path) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
+pub(super) fn is_whole(database: &Path) -> bool {
+    fs::metadata(path_of(database)).is_ok_and(|file| file.len() >= 2 * SEGMENT as u64)
+}
+
 pub(super) fn release_reserve(database: &Path) -> io::Result<()> {
     OpenOptions::new().write(true).open(path_of(database))?.set_len(2 * SEGMENT as u64)
 }

@@ -1,6 +1,6 @@
 //! Reads the redo log of a database from outside the writer: for a start after a crash, and for tools.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ use crate::model::Batch;
 /// How long a tool waits until a server has applied its redo log.
 const PATIENCE: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-const GAP: &str = "the redo log is damaged, so some of the last commits before the crash are lost";
+const GAP: &str = "the redo log is damaged, or newer than the database, so commits from before the crash are lost";
 
 /// The first generation that the tables do not have.
 pub(super) fn generation(conn: &Connection) -> rusqlite::Result<i64> {
@@ -25,6 +25,20 @@ pub(super) fn generation(conn: &Connection) -> rusqlite::Result<i64> {
 /// Makes all entries of all redo logs invalid for this database.
 pub(in crate::sqlite) fn disown(conn: &Connection) -> rusqlite::Result<()> {
     conn.execute_batch("UPDATE redo SET generation = random()")
+}
+
+/// Notes that the tables have everything, so that the next start does not miss the log.
+pub(in crate::sqlite) fn end_use(conn: &Connection) -> rusqlite::Result<()> {
+    conn.execute_batch("UPDATE redo SET is_in_use = 0 WHERE is_in_use")
+}
+
+/// Says so if the last server has not closed its log, and the file is gone or was cut.
+pub(in crate::sqlite) fn absence(database: &Path, conn: &Connection) -> Option<String> {
+    let is_in_use = conn.query_row("SELECT is_in_use FROM redo", (), |row| row.get(0));
+    (is_in_use == Ok(true) && !file::is_whole(database)).then(|| {
+        let path = file::path_of(database);
+        format!("{} is missing or too short, so the commits of the last server's last 0.2 s may be lost", path.display())
+    })
 }
 
 /// The content of a redo log, which a server may be writing. The caller must read the tables afterwards: they have all that the
@@ -94,6 +108,11 @@ struct Missing {
     next_generation: i64,
 }
 
+/// The copy of the log that the store has kept because it has lost a batch, if there is one.
+pub(in crate::sqlite) fn copy_after_loss(database: &Path) -> Option<PathBuf> {
+    Some(file::damaged_path_of(database)).filter(|path| path.exists())
+}
+
 /// Reads what a crash has left in the log.
 pub(in crate::sqlite) fn recover(
     database: &Path,
@@ -102,7 +121,17 @@ pub(in crate::sqlite) fn recover(
     policy: RedoPolicy,
 ) -> Result<Backlog, StoreError> {
     let mut backlog = Backlog::new(Arc::clone(unapplied), policy.give_up_after);
-    if let Some(log) = LogCopy::read(database)? {
+    let log = LogCopy::read(database)?;
+    if let Some(absence) = absence(database, conn) {
+        tracing::error!("{absence}");
+        // On a full disk, the next start reports it again.
+        drop(end_use(conn));
+    }
+    if let Some(kept) = copy_after_loss(database) {
+        let path = kept.display();
+        tracing::warn!(%path, "damage has cost acknowledged changes; commits are slower until you remove this copy of the redo log and restart");
+    }
+    if let Some(log) = log {
         let Missing { batches, has_gap, next_generation } = log.missing(conn)?;
         if has_gap {
             tracing::error!("{GAP}");
@@ -110,7 +139,7 @@ pub(in crate::sqlite) fn recover(
                 .map_err(|cause| io_error(&file::damaged_path_of(database), &cause))?;
         }
         unapplied.add(batches.iter());
-        backlog.extend(batches, next_generation);
+        backlog.extend(batches, next_generation, false);
     }
     Ok(backlog)
 }

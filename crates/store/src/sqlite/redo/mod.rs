@@ -33,7 +33,9 @@ use uuid::Uuid;
 
 pub(super) use self::backlog::Backlog;
 use self::file::RedoFile;
-pub(super) use self::log_copy::{LogCopy, begin_complete_read, disown, recover};
+pub(super) use self::log_copy::{
+    LogCopy, absence, begin_complete_read, copy_after_loss, disown, end_use, recover,
+};
 pub(super) use self::unapplied::Unapplied;
 use super::files::Files;
 use super::open::Purpose;
@@ -113,7 +115,7 @@ impl Redo {
         unapplied: Arc<Unapplied>,
         recovered: &Backlog,
     ) -> Self {
-        let bypass_for = match file::damaged_path_of(files.path()).exists() {
+        let bypass_for = match copy_after_loss(files.path()).is_some() {
             true => u32::MAX,
             // A new file would replace the old one.
             false => policy.bypass_after_start.max(u32::from(!recovered.is_empty())),
@@ -201,7 +203,7 @@ impl Redo {
             self.bypass_for = self.bypass_for.max(1);
         }
         let sealed = std::mem::take(&mut self.present);
-        backlog.extend(sealed.batches, file.next_generation());
+        backlog.extend(sealed.batches, file.next_generation(), !self.is_broken);
         self.sealed_heads = sealed.heads;
     }
 
