@@ -9,10 +9,10 @@ use hyper::rt::Executor;
 use pin_project_lite::pin_project;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use super::{Call, Connection};
+use super::{Call, Connection, ConnectionTask};
 
 tokio::task_local! {
-    /// When the client must have received the answer of this task's call. Set when there is an answer.
+    /// When the client must have received the answer of the current call. Set when there is an answer.
     static TAKE_UNTIL: Cell<Option<Instant>>;
 }
 
@@ -24,7 +24,10 @@ pub(crate) fn take_answer_until(until: Instant) {
 }
 
 #[derive(Clone)]
-pub(crate) struct CallExecutor(pub Arc<Connection>);
+pub(crate) struct CallExecutor {
+    pub connection: Arc<Connection>,
+    pub task: Arc<ConnectionTask>,
+}
 
 impl<F> Executor<F> for CallExecutor
 where
@@ -32,8 +35,8 @@ where
     F::Output: Send,
 {
     fn execute(&self, call: F) {
-        let served = Served { call, connection: self.0.clone(), counted: None, end: None };
-        tokio::spawn(TAKE_UNTIL.scope(Cell::new(None), served));
+        let served = Served { call, connection: self.connection.clone(), counted: None, end: None };
+        self.task.add(TAKE_UNTIL.scope(Cell::new(None), served));
     }
 }
 

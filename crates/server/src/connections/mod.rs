@@ -18,6 +18,7 @@
 //! - [`resets`]: clients that cancel calls as fast as they make them.
 //! - [`retirement`]: sends clients to another connection.
 //! - [`stream`]: a socket with time limits.
+//! - [`task`]: runs a connection and its calls.
 
 mod accept;
 mod calls;
@@ -30,6 +31,7 @@ mod resets;
 mod retirement;
 mod socket;
 mod stream;
+mod task;
 #[cfg(test)]
 mod tests;
 
@@ -48,6 +50,7 @@ pub(crate) use gather::Gathering;
 pub(crate) use open_files::connections_max;
 pub(crate) use retirement::{ClientConnection, Poller};
 pub(crate) use stream::Stream;
+pub(crate) use task::ConnectionTask;
 
 use self::closing::{Buffered, Usage, least_used, stalled_to_close};
 use self::resets::Resets;

@@ -13,8 +13,8 @@ use tokio::sync::watch;
 
 use super::{Caller, Frontend};
 use crate::connections::{
-    CallExecutor, Connections, Gathering, Listener, Port, STOP_GRACE, STREAM_WINDOW, Stream,
-    WAITING_MAX, accept,
+    CallExecutor, ConnectionTask, Connections, Gathering, Listener, Port, STOP_GRACE,
+    STREAM_WINDOW, Stream, WAITING_MAX, accept,
 };
 
 /// Long-lived connections are closed after this time, so that clients spread over replicas when they reconnect.
@@ -41,16 +41,23 @@ pub(crate) async fn serve(
 ) {
     let until = stopping.clone();
     accept(listener, Port::Grpc, connections, stopping, move |stream| {
-        connection(stream, frontend.clone(), until.clone())
+        let task = Arc::<ConnectionTask>::default();
+        Arc::clone(&task).run(connection(stream, task, frontend.clone(), until.clone()))
     })
     .await;
 }
 
-async fn connection(stream: Stream, frontend: Arc<Frontend>, mut stopping: watch::Receiver<bool>) {
+async fn connection(
+    stream: Stream,
+    task: Arc<ConnectionTask>,
+    frontend: Arc<Frontend>,
+    mut stopping: watch::Receiver<bool>,
+) {
     let counted = stream.connection().clone();
     let (client, peers) = (counted.client().clone(), frontend.node.peers.clone());
     let caller = Caller::Client(stream.peer(), counted.client().clone());
-    let mut builder = hyper::server::conn::http2::Builder::new(CallExecutor(counted.clone()));
+    let executor = CallExecutor { connection: counted.clone(), task };
+    let mut builder = hyper::server::conn::http2::Builder::new(executor);
     builder
         .timer(TokioTimer::new())
         .auto_date_header(false)

@@ -265,18 +265,18 @@ async fn call_handler(
     }
     let deadline = metadata.deadline;
     let deadline = deadline.unwrap_or_else(|| Instant::now() + HANDLER_TIME);
-    let handling = method.call(frontend, metadata, message, Some(counted));
-    match tokio::time::timeout_at(deadline, surviving(handling)).await {
-        Ok(answer) => answer,
-        Err(_) => Answer::from(WireError::deadline_exceeded()),
-    }
+    let handling = surviving(method.call(frontend, metadata, message, Some(counted)));
+    let answer = tokio::time::timeout_at(deadline, handling).await;
+    answer.unwrap_or_else(|_| Answer::from(WireError::deadline_exceeded()))
 }
 
 /// Runs a handler. If it panics, only its own caller gets an error. The connection or the batch operation continues.
-async fn surviving(handling: impl Future<Output = Answer>) -> Answer {
+///
+/// An `async fn` would hold `handling` twice, and each call would copy those kilobytes.
+fn surviving(handling: impl Future<Output = Answer>) -> impl Future<Output = Answer> {
     // What handlers share is behind locks, which remain usable after a panic.
-    let answer = AssertUnwindSafe(handling).catch_unwind().await;
-    answer.unwrap_or_else(|_| Answer::from(method::panicked()))
+    let answer = AssertUnwindSafe(handling).catch_unwind();
+    answer.map(|answer| answer.unwrap_or_else(|_| Answer::from(method::panicked())))
 }
 
 /// Counts, traces and logs the answer to a call.
