@@ -3,6 +3,7 @@
 import asyncio
 import collections
 import signal
+import time
 from datetime import timedelta
 
 import pytest
@@ -59,9 +60,9 @@ class Meter:
         assert activity.info().attempt > 1
 
 
-async def worker_of(shop, *activities):
+async def worker_of(shop, *activities, **options):
     client = await Client.connect(shop.server.address)
-    return Worker(client, task_queue="q", workflows=[Calls, Holds], activities=activities, workflow_runner=UnsandboxedWorkflowRunner(), debug_mode=True)
+    return Worker(client, task_queue="q", workflows=[Calls, Holds], activities=activities, workflow_runner=UnsandboxedWorkflowRunner(), debug_mode=True, **options)
 
 
 async def until(check):
@@ -80,6 +81,20 @@ async def test_the_attempts_of_each_key_take_turns(shop):
         runs += [worker.client.execute_activity("call", {"customer": "a"}, id=f"a{n}", task_queue="q", start_to_close_timeout=HOUR) for n in range(3)]
         await asyncio.gather(*runs)
     assert meter.most == {"a": 2, "b": 2}
+
+
+async def test_a_workers_own_rate_limit_holds_without_eager_activities(shop):
+    shop.options += ["--dynamic-config-value", "system.enableActivityEagerExecution=false"]
+    shop.restart()
+    starts = []
+
+    @activity.defn
+    async def call(_: dict):
+        starts.append(time.monotonic())
+
+    async with await worker_of(shop, call, max_activities_per_second=2) as worker:
+        await worker.client.execute_workflow("Calls", ["a"] * 3, id="w", task_queue="q")
+    assert starts[-1] - starts[0] > 0.4
 
 
 async def workflows_take_turns(shop, fault):
@@ -116,7 +131,15 @@ async def test_the_same_on_three_nodes(cluster, tmp_path):
     await workflows_take_turns(Shop(own, tmp_path), lambda: [node.restart(signal.SIGKILL) for node in others])
 
 
-@pytest.mark.parametrize("rule, words", [({"concurrency": 0}, "a concurrency or a rate"), ({"key": "event.data.x"}, "only `task`"), ({"key": "task.("}, "column")])
+@pytest.mark.parametrize(
+    "rule, words",
+    [
+        ({"concurrency": 0}, "a concurrency or a rate"),
+        ({"key": "event.data.x"}, "only `task`"),
+        ({"key": "task.("}, "column"),
+        ({"subject": "ACTIVITY"}, "one of SUBJECT_WORKFLOWS, SUBJECT_ACTIVITIES"),
+    ],
+)
 def test_a_rule_that_is_not_valid_is_refused(shop, rule, words):
     reply = shop.request("POST", "/api/v1/namespaces/default/limit-rules/r", {"rule": {"subject": "SUBJECT_WORKFLOWS", "concurrency": 1, **rule}})
     assert reply.status == 400 and words in reply.text, reply.text

@@ -45,6 +45,12 @@ def test_eager_start_with_a_delay(w):
     w.expect("1 WorkflowExecutionStarted eager_execution_accepted=-")
 
 
+@pytest.mark.ours
+def test_no_eager_start_with_a_versioning_override(w):
+    answer = w.start(request_eager_execution=True, versioning_override={"auto_upgrade": True})
+    assert not answer.HasField("eager_workflow_task")
+
+
 def test_eager_start_of_a_running_workflow(w):
     w.start()
     answer = w.start(
@@ -100,6 +106,16 @@ def test_no_eager_activity_on_a_queue_with_a_rate_limit(w, limit):
     answer = w.complete(w.poll(), c.activity("a", queue=w.queue, request_eager_execution=True))
     assert not answer.activity_tasks
     assert w.poll_activity().activity_id == "a"
+
+
+@pytest.mark.ours
+@pytest.mark.parametrize("rate, is_eager", [(10, False), (100_000, True)])
+def test_no_eager_activity_if_a_worker_limits_the_queue(w, rate, is_eager):
+    w.start()
+    w.complete(w.poll(), c.activity("first"))
+    w.complete_activity(w.poll_activity(task_queue_metadata={"max_tasks_per_second": {"value": rate}}), "out")
+    answer = w.complete(w.poll(), c.activity("second", queue=w.queue, request_eager_execution=True))
+    assert bool(answer.activity_tasks) == is_eager
 
 
 def test_eager_activity_retries_over_the_queue(w):

@@ -88,6 +88,8 @@ pub struct Limits {
     pub batch_executions_max: usize,
     /// `frontend.WorkflowTimeSkippingEnabled`: runs may skip time.
     pub time_skipping_enabled: bool,
+    /// `system.enableActivityEagerExecution`: a worker may get an activity in the answer to its workflow task.
+    pub eager_activities_enabled: bool,
     /// `frontend.WorkflowTimeSkippingMaxSkipPerSession`: the default number of skips after which a run stops skipping.
     pub time_skips_per_session_max: i32,
     /// Bytes of one search-attribute value (`limit.searchAttributesSizeOfValueLimit`).
@@ -152,6 +154,7 @@ impl Default for Limits {
             batches_running_max: 1,
             batch_executions_max: 1000,
             time_skipping_enabled: false,
+            eager_activities_enabled: true,
             function_retry_interval: None,
             event_chain_max: 100,
             time_skips_per_session_max: 200,

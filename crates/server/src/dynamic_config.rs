@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::node::POLL_HOLD_MAX;
 
 /// Test suites and test environments of SDKs always switch these on. In this server they are always on.
-const ALWAYS_ON: [&str; 24] = [
+const ALWAYS_ON: [&str; 23] = [
     "activity.enablestandalone",
     "activity.startdelayenabled",
     "frontend.activityapisenabled",
@@ -32,7 +32,6 @@ const ALWAYS_ON: [&str; 24] = [
     "matching.usenewmatcher",
     "component.nexusoperations.recordcancelrequestcompletionevents",
     "nexusoperation.enablestandalone",
-    "system.enableactivityeagerexecution",
     "system.enabledeployments",
     "system.enabledeploymentversions",
     "system.enableeagerworkflowstart",
@@ -158,6 +157,10 @@ impl Settings {
             }
             "frontend.maxexecutioncountbatchoperationpernamespace" => {
                 limits.batch_executions_max = size()?;
+            }
+            "system.enableactivityeagerexecution" => {
+                limits.eager_activities_enabled =
+                    value.as_bool().ok_or_else(|| wrong("true or false"))?;
             }
             "frontend.workflowtimeskippingenabled" => {
                 let enabled = value.as_bool().ok_or_else(|| wrong("true or false"))?;

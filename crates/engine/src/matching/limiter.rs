@@ -127,6 +127,12 @@ impl RateLimit {
         }
     }
 
+    /// Whether the last worker has asked for a limit.
+    pub fn is_set_by_worker(&self) -> bool {
+        // The Go SDK sends this rate if its user has set none.
+        self.worker_rate().is_some_and(|rate| rate < 100_000.0)
+    }
+
     /// Whether the next task must wait, so that the limit must not be forgotten.
     pub fn is_spent(&self, now_ns: i64) -> bool {
         (now_ns + 1..NEVER_NS).contains(&self.ready_ns())

@@ -69,6 +69,12 @@ impl Families {
         parts.filter_map(Weak::upgrade).collect()
     }
 
+    pub(super) fn is_limited_by_worker(&self, name: &QueueName) -> bool {
+        let by_namespace = lock(&self.by_namespace);
+        let family = by_namespace.get(&name.namespace).and_then(|by_name| by_name.get(name));
+        family.is_some_and(|family| family.limit.is_set_by_worker())
+    }
+
     /// All queues of a namespace, by name.
     pub(super) fn of_namespace(&self, namespace: Uuid) -> Vec<(QueueName, Vec<Arc<Queue>>)> {
         let by_namespace = lock(&self.by_namespace);

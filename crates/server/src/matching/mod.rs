@@ -512,13 +512,14 @@ impl Matching {
         }
     }
 
-    /// Whether an operator has set a rate limit for the activities of a task queue.
+    /// Whether an operator or a worker has set a rate limit for the activities of a task queue.
     pub(crate) fn limits_activities(&self, namespace: Uuid, queue: &str) -> bool {
-        self.config(namespace, queue, QueueKind::Activity).is_some_and(|config| {
-            let mut limits =
-                config.queue_rate_limit.iter().chain(&config.fairness_keys_rate_limit_default);
-            limits.any(|limit| limit.rate_limit.is_some())
-        })
+        self.shared.families.is_limited_by_worker(&name_of(namespace, queue, QueueKind::Activity))
+            || self.config(namespace, queue, QueueKind::Activity).is_some_and(|config| {
+                let mut limits =
+                    config.queue_rate_limit.iter().chain(&config.fairness_keys_rate_limit_default);
+                limits.any(|limit| limit.rate_limit.is_some())
+            })
     }
 
     fn config(

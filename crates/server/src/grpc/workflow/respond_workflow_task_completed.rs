@@ -54,8 +54,9 @@ pub(crate) async fn handle(
             let kind = kind.map_or("", |kind| &kind.name);
             let has_rule =
                 catalog.limits_for(Subject::Activities, &queue.name, kind).next().is_some();
-            a.request_eager_execution =
-                !has_rule && !frontend.node.matching.limits_activities(namespace.id, &queue.name);
+            a.request_eager_execution = frontend.limits.eager_activities_enabled
+                && !has_rule
+                && !frontend.node.matching.limits_activities(namespace.id, &queue.name);
         }
     }
     let (workflow_id, run_id) = (token.workflow_id.clone(), token::id(&token.run_id));

@@ -36,6 +36,8 @@ pub(super) fn open(
     let awaits_parent = parts.child.is_some();
     let eager = request.request_eager_execution
         && backoff.is_zero()
+        // The caller's worker may have another version.
+        && request.versioning_override.is_none()
         && parts.child.is_none()
         && parts.signal.is_none();
     let request_id = request.request_id.clone();
