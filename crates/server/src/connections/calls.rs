@@ -2,14 +2,16 @@
 
 use std::cell::Cell;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 
+use futures_util::FutureExt as _;
 use hyper::rt::Executor;
 use pin_project_lite::pin_project;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use super::{Call, Connection, ConnectionTask};
+use super::task::ConnectionTask;
+use super::{Call, Connection};
 
 tokio::task_local! {
     /// When the client must have received the answer of the current call. Set when there is an answer.
@@ -23,10 +25,22 @@ pub(crate) fn take_answer_until(until: Instant) {
     let _ = TAKE_UNTIL.try_with(|cell| cell.set(Some(until)));
 }
 
+/// Runs `serve`, and the calls that it gives to its executor. The end of `serve` cancels them.
+pub(crate) async fn with_calls<F: Future<Output = ()>>(
+    connection: Arc<Connection>,
+    serve: impl FnOnce(CallExecutor) -> F,
+) {
+    let task = Arc::<ConnectionTask>::default();
+    let executor =
+        CallExecutor { connection: Arc::clone(&connection), task: Arc::downgrade(&task) };
+    task.run(serve(executor).map(|()| connection.served())).await;
+}
+
 #[derive(Clone)]
 pub(crate) struct CallExecutor {
-    pub connection: Arc<Connection>,
-    pub task: Arc<ConnectionTask>,
+    connection: Arc<Connection>,
+    /// Weak, because hyper puts an executor into each call.
+    task: Weak<ConnectionTask>,
 }
 
 impl<F> Executor<F> for CallExecutor
@@ -36,7 +50,9 @@ where
 {
     fn execute(&self, call: F) {
         let served = Served { call, connection: self.connection.clone(), counted: None, end: None };
-        self.task.add(TAKE_UNTIL.scope(Cell::new(None), served));
+        if let Some(task) = self.task.upgrade() {
+            task.add(TAKE_UNTIL.scope(Cell::new(None), served));
+        }
     }
 }
 

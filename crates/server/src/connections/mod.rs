@@ -45,12 +45,11 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
 pub(crate) use accept::{Listener, STOP_GRACE, accept};
-pub(crate) use calls::{CallExecutor, take_answer_until};
+pub(crate) use calls::{CallExecutor, take_answer_until, with_calls};
 pub(crate) use gather::Gathering;
 pub(crate) use open_files::connections_max;
 pub(crate) use retirement::{ClientConnection, Poller};
 pub(crate) use stream::Stream;
-pub(crate) use task::ConnectionTask;
 
 use self::closing::{Buffered, Usage, least_used, stalled_to_close};
 use self::resets::Resets;
@@ -277,6 +276,8 @@ struct State {
     buffered: Buffered,
     resets: Resets,
     calls: usize,
+    /// Whether the client had no call left at the end. One that is killed has some.
+    has_ended_in_order: bool,
     /// All calls that have begun so far.
     begun: u64,
     /// When the last call ended, in milliseconds.
@@ -453,9 +454,14 @@ impl Connection {
         &self.client
     }
 
+    /// Called when a gRPC connection is over, before its calls are cancelled.
+    fn served(&self) {
+        let mut state = lock(&self.state);
+        state.has_ended_in_order = state.calls == 0;
+    }
+
     fn ended(&self) {
-        // If the client was killed, its calls have not ended.
-        let comes_back = self.client.is_retired() && lock(&self.state).calls == 0;
+        let comes_back = self.client.is_retired() && lock(&self.state).has_ended_in_order;
         let grace = if comes_back { RECONNECT } else { Duration::ZERO };
         self.client.closed(self.server.clock.now().after(grace).0);
     }

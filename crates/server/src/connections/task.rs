@@ -6,18 +6,24 @@
 //! So a call that computes for long delays the others of its connection. Such work belongs to [`crate::offload`].
 
 use std::future::poll_fn;
+use std::panic::AssertUnwindSafe;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::task::{Context, Poll, Wake, Waker, ready};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use futures_util::task::AtomicWaker;
 use tokio::task::coop::{has_budget_remaining, poll_proceed};
+use tokio::time::Instant;
 
 use crate::sync::{Mutex, lock};
+
+/// So much work costs one unit of the task's budget. Tokio gives it 128 units, so a turn ends after about 3 ms.
+const BUDGET_UNIT: Duration = Duration::from_micros(25);
 
 const ASLEEP: u8 = 0;
 const RUNNING: u8 = 1;
@@ -25,7 +31,7 @@ const RUNNING: u8 = 1;
 const WOKEN: u8 = 2;
 
 #[derive(Default)]
-pub(crate) struct ConnectionTask {
+pub(super) struct ConnectionTask {
     /// The calls that have not begun.
     added: Mutex<Vec<BoxFuture<'static, ()>>>,
     state: AtomicU8,
@@ -33,13 +39,14 @@ pub(crate) struct ConnectionTask {
 }
 
 impl ConnectionTask {
+    /// If the call panics, the others go on. It must not hold the task, which holds it.
     pub(super) fn add(self: &Arc<Self>, call: impl Future<Output = ()> + Send + 'static) {
-        lock(&self.added).push(Box::pin(call));
+        lock(&self.added).push(Box::pin(AssertUnwindSafe(call).catch_unwind().map(drop)));
         self.wake_by_ref();
     }
 
     /// Runs the connection and its calls in the order in which they are woken. The end of the connection cancels the calls.
-    pub(crate) async fn run(self: Arc<Self>, connection: impl Future<Output = ()>) {
+    pub(super) async fn run(self: Arc<Self>, connection: impl Future<Output = ()>) {
         let (connection, waker) = (pin!(connection), Waker::from(Arc::clone(&self)));
         let mut members = FuturesUnordered::new();
         members.push(Member(Either::Left(connection.map(|()| Ended::Connection))));
@@ -96,8 +103,10 @@ impl<F: Future + Unpin> Future for Member<F> {
             context.waker().wake_by_ref();
             return Poll::Pending;
         }
+        let began = Instant::now();
         let polled = self.0.poll_unpin(context);
-        if has_budget_remaining() {
+        let units = 1 + began.elapsed().as_micros() / BUDGET_UNIT.as_micros();
+        for _ in (0..units).take_while(|_| has_budget_remaining()) {
             let _ = poll_proceed(context).map(|unit| unit.made_progress());
         }
         polled
@@ -142,14 +151,29 @@ mod tests {
                 answered.await.unwrap().unwrap();
             }
         };
-        Arc::clone(&task).run(connection).await;
+        let run = Arc::clone(&task).run(connection);
+        tokio::time::timeout(Duration::from_secs(60), run).await.unwrap();
     }
 
     #[tokio::test]
-    async fn the_end_of_the_connection_cancels_its_calls() {
-        let (task, (held, dropped)) = (Arc::<ConnectionTask>::default(), oneshot::channel::<()>());
-        task.add(std::future::pending().map(|()| drop(held)));
-        task.run(tokio::task::yield_now()).await;
-        assert!(dropped.await.is_err());
+    async fn a_call_that_works_for_long_ends_the_turn() {
+        let (task, ended) = (Arc::<ConnectionTask>::default(), Arc::<AtomicUsize>::default());
+        for ended in vec![Arc::clone(&ended); 3] {
+            task.add(async move {
+                let began = Instant::now();
+                while began.elapsed() < 128 * BUDGET_UNIT {}
+                ended.fetch_add(1, Ordering::Relaxed);
+            });
+        }
+        tokio::spawn(task.run(std::future::pending()));
+        tokio::spawn(async move { assert!(ended.load(Ordering::Relaxed) <= 1) }).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_call_that_panics_leaves_the_others_alone() {
+        let (task, (answer, answered)) = (Arc::<ConnectionTask>::default(), oneshot::channel());
+        task.add(async { panic!("in a call") });
+        task.add(async { answer.send(()).unwrap() });
+        task.run(answered.map(Result::unwrap)).await;
     }
 }

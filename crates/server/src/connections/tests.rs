@@ -5,6 +5,8 @@ use futures_util::FutureExt;
 use super::closing::{Buffered, Usage, least_used, stalled_to_close};
 use super::frames::Frames;
 use super::resets::Resets;
+use hyper::rt::Executor as _;
+
 use super::*;
 use crate::clock::SystemClock;
 
@@ -304,19 +306,36 @@ async fn a_client_that_the_server_sent_away_may_come_back() {
     let clock = Arc::new(SystemClock::default());
     let connections = Connections::new(99, clock.clone());
     let ended_now = |client: &ClientConnection| client.end().ended_ns(clock.now().0).is_some();
-    let end = |retired: bool, killed: bool| {
+    let end = async |retired: bool, killed: bool| {
         let guard = connections.open(Port::Grpc);
         let connection = guard.connection().clone();
         if retired {
             connection.client().retire();
         }
-        let poll = killed.then(|| connection.call());
+        let serve = async |executor: CallExecutor| {
+            if killed {
+                executor.execute(std::future::pending::<()>());
+                tokio::task::yield_now().await;
+            }
+        };
+        with_calls(connection.clone(), serve).await;
         assert!(!ended_now(connection.client()));
         drop(guard);
-        drop(poll);
         connection.client().clone()
     };
-    assert!(ended_now(&end(false, false)));
-    assert!(ended_now(&end(true, true)));
-    assert!(!ended_now(&end(true, false)));
+    assert!(ended_now(&end(false, false).await));
+    assert!(ended_now(&end(true, true).await));
+    assert!(!ended_now(&end(true, false).await));
+}
+
+#[tokio::test]
+async fn the_end_of_a_connection_frees_the_calls_that_have_not_begun() {
+    let guard = Connections::new(99, Arc::new(SystemClock::default())).open(Port::Grpc);
+    let request = Arc::new(());
+    let serve = async |executor: CallExecutor| {
+        // As in hyper, the call has an executor.
+        executor.execute(std::future::ready((executor.clone(), Arc::clone(&request))));
+    };
+    with_calls(guard.connection().clone(), serve).await;
+    assert_eq!(Arc::strong_count(&request), 1);
 }

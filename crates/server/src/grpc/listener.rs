@@ -13,8 +13,8 @@ use tokio::sync::watch;
 
 use super::{Caller, Frontend};
 use crate::connections::{
-    CallExecutor, ConnectionTask, Connections, Gathering, Listener, Port, STOP_GRACE,
-    STREAM_WINDOW, Stream, WAITING_MAX, accept,
+    CallExecutor, Connections, Gathering, Listener, Port, STOP_GRACE, STREAM_WINDOW, Stream,
+    WAITING_MAX, accept, with_calls,
 };
 
 /// Long-lived connections are closed after this time, so that clients spread over replicas when they reconnect.
@@ -41,22 +41,23 @@ pub(crate) async fn serve(
 ) {
     let until = stopping.clone();
     accept(listener, Port::Grpc, connections, stopping, move |stream| {
-        let task = Arc::<ConnectionTask>::default();
-        Arc::clone(&task).run(connection(stream, task, frontend.clone(), until.clone()))
+        let (frontend, until) = (frontend.clone(), until.clone());
+        with_calls(stream.connection().clone(), |executor| {
+            connection(stream, executor, frontend, until)
+        })
     })
     .await;
 }
 
 async fn connection(
     stream: Stream,
-    task: Arc<ConnectionTask>,
+    executor: CallExecutor,
     frontend: Arc<Frontend>,
     mut stopping: watch::Receiver<bool>,
 ) {
     let counted = stream.connection().clone();
     let (client, peers) = (counted.client().clone(), frontend.node.peers.clone());
     let caller = Caller::Client(stream.peer(), counted.client().clone());
-    let executor = CallExecutor { connection: counted.clone(), task };
     let mut builder = hyper::server::conn::http2::Builder::new(executor);
     builder
         .timer(TokioTimer::new())
