@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::open::{self, ProcessLock, beside, io_error, known_version, open_error};
-use super::{SqliteStore, point, redo, schema};
+use super::{SqliteStore, point, redo};
 use crate::error::StoreError;
 use crate::model::Check;
 
@@ -40,8 +40,7 @@ impl SqliteStore {
         let redo = redo::LogCopy::read(from)?;
         let failed = |cause| open_error(from, &cause);
         let source = open::visit(&beside(from, "")).map_err(failed)?;
-        let version = known_version(&source, from).map_err(failed)??;
-        if version == 0 {
+        if known_version(&source, from).map_err(failed)?? == 0 {
             return Ok(None);
         }
         // SQLite would take some relative paths for URIs.
@@ -57,8 +56,6 @@ impl SqliteStore {
         let copy = open::visit(&to).map_err(failed)?;
         if let Some(redo) = redo {
             redo.apply_to(&copy)?;
-        }
-        if version == schema::VERSION {
             redo::end_use(&copy).map_err(failed)?;
         }
         let verdict =

@@ -23,7 +23,9 @@ impl SqliteStore {
             return Ok(false);
         }
         let is_running = !is_exclusive && open::check_unused(path).is_err();
-        let _lock = is_exclusive.then(|| open::lock(path)).transpose()?;
+        // While this reads what a crash has left in the redo log, no server could write.
+        let has_crashed = !is_running && beside(path, "-redo").exists();
+        let _lock = (is_exclusive || has_crashed).then(|| open::lock(path)).transpose()?;
         let failed = |cause| open_error(path, &cause);
         let conn = open::visit(&beside(path, "")).map_err(failed)?;
         match known_version(&conn, path).map_err(failed)?? {

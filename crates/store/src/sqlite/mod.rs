@@ -143,7 +143,7 @@ impl SqliteStore {
 
     /// The copy of the redo log that a store has kept beside this database, because damage has cost acknowledged changes.
     pub fn evidence_of_loss(path: &Path) -> Option<PathBuf> {
-        redo::copy_after_loss(path)
+        redo::damaged_copy_of(path)
     }
 
     /// The disk on which a database is, or would be.

@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use rusqlite::{Connection, ErrorCode, params};
@@ -76,14 +76,13 @@ impl Tables {
 
     /// Commits the backlog alone, without the batches that the tables can never take.
     pub(super) fn apply_backlog(&mut self) -> Result<(), StoreError> {
-        let mut first_failure = None;
         while !self.backlog.is_empty() {
             let Err(error) = self.transact_in_place(&[], &mut Shards::default()) else { break };
             self.backlog.failed();
             if !error.is_about_content() {
                 return Err(error);
             }
-            if self.backlog.may_recover(*first_failure.get_or_insert_with(Instant::now)) {
+            if self.backlog.may_recover() {
                 #[expect(
                     clippy::disallowed_methods,
                     reason = "nothing can be committed meanwhile"
@@ -91,10 +90,11 @@ impl Tables {
                 std::thread::sleep(READ_AGAIN_AFTER);
                 continue;
             }
-            let has_dropped =
-                self.backlog.drop_unwritable(self.files.path(), &self.conn) == Ok(true);
+            let dropped = self.backlog.drop_unwritable(self.files.path(), &self.conn);
             self.roll_back();
-            if !has_dropped {
+            if !dropped.map_err(|cause| {
+                StoreError::unavailable(format!("{error}; no batch was given up: {cause}"))
+            })? {
                 return Err(error);
             }
         }

@@ -104,6 +104,10 @@ impl Writer {
         let mut tables = self.applier.tables();
         self.redo.seal(&mut tables.backlog);
         let outcome = tables.commit(&items, &mut self.shards);
+        if outcome.is_ok() && self.redo.is_broken() {
+            // There may be no room for a new file. If this fails, too, a start after a crash only gives a needless warning.
+            drop(tables.end_use_of_redo());
+        }
         self.redo.bypassed(&items, outcome.as_ref().err());
         match outcome {
             Ok(verdicts) => {

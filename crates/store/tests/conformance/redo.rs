@@ -129,6 +129,20 @@ fn a_log_is_only_missed_after_a_crash() {
 }
 
 #[test]
+fn a_log_that_was_missed_is_not_applied_later() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 1);
+    assert_eq!(records_of(&store, &a), 1);
+    shard.commit(vec![append(&a, 2)]);
+    let crashed = folder.crashed();
+    fs::remove_file(redo(&crashed)).unwrap();
+    drop(crashed.open());
+    fs::copy(redo(&folder), redo(&crashed)).unwrap();
+    assert_eq!(records_of(&crashed.open(), &a), 1);
+}
+
+#[test]
 fn the_wal_shrinks_after_a_long_read() {
     let folder = Folder::new();
     let store = folder.open();

@@ -1,5 +1,6 @@
 //! The acknowledged batches that the next transaction must apply.
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,7 +8,8 @@ use std::time::{Duration, Instant};
 use rusqlite::{Connection, ErrorCode};
 
 use super::super::{apply, audit};
-use super::{Unapplied, file};
+use super::Unapplied;
+use super::damaged_copy::DamagedCopy;
 use crate::group::Runs;
 use crate::model::Batch;
 
@@ -21,6 +23,8 @@ pub(in crate::sqlite) struct Backlog {
     has_lost_batches: bool,
     /// [`RedoPolicy::give_up_after`](super::RedoPolicy::give_up_after).
     give_up_after: Duration,
+    /// When the backlog first met a page that seems damaged.
+    damaged_since: Option<Instant>,
     unapplied: Arc<Unapplied>,
 }
 
@@ -32,6 +36,7 @@ impl Backlog {
             is_in_use: false,
             has_lost_batches: false,
             give_up_after,
+            damaged_since: None,
             unapplied,
         }
     }
@@ -45,10 +50,15 @@ impl Backlog {
     }
 
     /// Takes all batches that the log has got since the last call.
-    pub(super) fn extend(&mut self, batches: Vec<Batch>, next_generation: i64, is_in_use: bool) {
+    pub(super) fn extend(&mut self, batches: Vec<Batch>, next_generation: i64) {
+        self.take_over(batches, next_generation);
+        self.is_in_use = true;
+    }
+
+    /// Takes the batches of a log that gets no further entries.
+    pub(super) fn take_over(&mut self, batches: Vec<Batch>, next_generation: i64) {
         self.batches.extend(batches);
         self.next_generation = Some(next_generation);
-        self.is_in_use = is_in_use;
         self.unapplied.seal();
     }
 
@@ -69,7 +79,7 @@ impl Backlog {
     pub(in crate::sqlite) fn committed(&mut self) {
         if self.next_generation.take().is_some() {
             self.unapplied.remove_sealed();
-            self.batches = Vec::new();
+            (self.batches, self.damaged_since) = (Vec::new(), None);
         }
     }
 
@@ -78,9 +88,10 @@ impl Backlog {
         self.unapplied.fail();
     }
 
-    /// Whether it is too early to [give a batch up](Self::drop_unwritable).
-    pub(in crate::sqlite) fn may_recover(&self, first_failure: Instant) -> bool {
-        !self.has_lost_batches && first_failure.elapsed() < self.give_up_after
+    /// Called when a page seems damaged. Returns whether it is too early to [give a batch up](Self::drop_unwritable).
+    pub(in crate::sqlite) fn may_recover(&mut self) -> bool {
+        let since = self.damaged_since.get_or_insert_with(Instant::now);
+        !self.has_lost_batches && since.elapsed() < self.give_up_after
     }
 
     /// Lets `conn` see the batches, in a transaction that the caller must not commit.
@@ -89,13 +100,31 @@ impl Backlog {
         write_uncached(conn, &self.batches)
     }
 
-    /// Gives up the first batch that the tables can never take, so that it does not block all others. Returns false if there is none,
-    /// or if no copy of the log can be kept. The caller must roll the transaction of `conn` back.
+    /// Gives up the first batch that the tables can never take, so that it does not block all others. Returns false if there is none.
+    /// The caller must roll the transaction of `conn` back.
+    ///
+    /// # Errors
+    /// Also if no copy of the log can be kept.
     pub(in crate::sqlite) fn drop_unwritable(
         &mut self,
         database: &Path,
         conn: &Connection,
-    ) -> rusqlite::Result<bool> {
+    ) -> io::Result<bool> {
+        // First, because it shows that the disk works.
+        let copy = DamagedCopy::prepare(database)?;
+        let Some((index, cause)) = self.first_unwritable(conn).map_err(io::Error::other)? else {
+            return Ok(false);
+        };
+        copy.keep()?;
+        self.has_lost_batches = true;
+        report_loss(&self.batches.remove(index), &cause);
+        Ok(true)
+    }
+
+    fn first_unwritable(
+        &self,
+        conn: &Connection,
+    ) -> rusqlite::Result<Option<(usize, rusqlite::Error)>> {
         conn.execute_batch("BEGIN IMMEDIATE")?;
         let (mut runs, mut audit_time) = (Runs::new(apply::last_number(conn)?), 0);
         for (index, batch) in self.batches.iter().enumerate() {
@@ -105,18 +134,12 @@ impl Backlog {
             };
             return match cause.sqlite_error_code() {
                 Some(ErrorCode::ConstraintViolation | ErrorCode::DatabaseCorrupt) => {
-                    if let Err(error) = file::keep_damaged(database) {
-                        tracing::error!(%error, "the store could not keep a copy of its redo log");
-                        return Ok(false);
-                    }
-                    self.has_lost_batches = true;
-                    report_loss(&self.batches.remove(index), &cause);
-                    Ok(true)
+                    Ok(Some((index, cause)))
                 }
                 _ => Err(cause),
             };
         }
-        Ok(false)
+        Ok(None)
     }
 }
 

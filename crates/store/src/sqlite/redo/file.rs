@@ -117,26 +117,6 @@ pub(super) fn release_reserve(database: &Path) -> io::Result<()> {
     OpenOptions::new().write(true).open(path_of(database))?.set_len(2 * SEGMENT as u64)
 }
 
-/// Where the store keeps a copy of the log after it has lost a batch.
-pub(super) fn damaged_path_of(database: &Path) -> PathBuf {
-    beside(database, "-redo.damaged")
-}
-
-/// Keeps a durable copy of the log for a repair, unless there is an earlier one.
-pub(super) fn keep_damaged(database: &Path) -> io::Result<()> {
-    let (partial, kept) = (beside(database, "-redo.partial"), damaged_path_of(database));
-    if kept.exists() {
-        return Ok(());
-    }
-    fs::copy(path_of(database), &partial)
-        .and_then(|_| OpenOptions::new().write(true).open(&partial)?.sync_all())
-        .and_then(|()| fs::rename(&partial, &kept))
-        .inspect_err(|_| drop(fs::remove_file(&partial)))?;
-    let path = kept.display();
-    tracing::error!(%path, "the store has copied its redo log to this file; commits bypass the log until a start without the file");
-    sync_folder(&kept)
-}
-
 pub(super) fn remove(database: &Path) -> io::Result<()> {
     match fs::remove_file(path_of(database)) {
         Err(cause) if cause.kind() == ErrorKind::NotFound => Ok(()),
@@ -236,7 +216,7 @@ fn create_like(path: &Path, _: &Path) -> io::Result<File> {
 }
 
 /// Makes the name of a new file durable. Windows does that by itself.
-fn sync_folder(file: &Path) -> io::Result<()> {
+pub(super) fn sync_folder(file: &Path) -> io::Result<()> {
     if cfg!(unix) { File::open(file.with_file_name("."))?.sync_all() } else { Ok(()) }
 }
 

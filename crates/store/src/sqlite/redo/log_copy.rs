@@ -1,6 +1,6 @@
 //! Reads the redo log of a database from outside the writer: for a start after a crash, and for tools.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,6 +8,7 @@ use rusqlite::Connection;
 
 use super::super::open::{io_error, open_error};
 use super::backlog::{self, Backlog};
+use super::damaged_copy::{DamagedCopy, damaged_copy_of};
 use super::{RedoPolicy, Unapplied, file};
 use crate::error::StoreError;
 use crate::model::Batch;
@@ -27,17 +28,24 @@ pub(in crate::sqlite) fn disown(conn: &Connection) -> rusqlite::Result<()> {
     conn.execute_batch("UPDATE redo SET generation = random()")
 }
 
+/// Whether there must be a log. Tools may get a database of an older version, which does not know that.
+fn is_in_use(conn: &Connection) -> bool {
+    conn.query_row("SELECT is_in_use FROM redo", (), |row| row.get(0)) == Ok(true)
+}
+
 /// Notes that the tables have everything, so that the next start does not miss the log.
 pub(in crate::sqlite) fn end_use(conn: &Connection) -> rusqlite::Result<()> {
-    conn.execute_batch("UPDATE redo SET is_in_use = 0 WHERE is_in_use")
+    if is_in_use(conn) { conn.execute_batch("UPDATE redo SET is_in_use = 0") } else { Ok(()) }
 }
 
 /// Says so if the last server has not closed its log, and the file is gone or was cut.
 pub(in crate::sqlite) fn absence(database: &Path, conn: &Connection) -> Option<String> {
-    let is_in_use = conn.query_row("SELECT is_in_use FROM redo", (), |row| row.get(0));
-    (is_in_use == Ok(true) && !file::is_whole(database)).then(|| {
+    (is_in_use(conn) && !file::is_whole(database)).then(|| {
         let path = file::path_of(database);
-        format!("{} is missing or too short, so the commits of the last server's last 0.2 s may be lost", path.display())
+        format!(
+            "{} is missing or too short, so the last commits before the crash may be lost",
+            path.display()
+        )
     })
 }
 
@@ -108,11 +116,6 @@ struct Missing {
     next_generation: i64,
 }
 
-/// The copy of the log that the store has kept because it has lost a batch, if there is one.
-pub(in crate::sqlite) fn copy_after_loss(database: &Path) -> Option<PathBuf> {
-    Some(file::damaged_path_of(database)).filter(|path| path.exists())
-}
-
 /// Reads what a crash has left in the log.
 pub(in crate::sqlite) fn recover(
     database: &Path,
@@ -124,10 +127,15 @@ pub(in crate::sqlite) fn recover(
     let log = LogCopy::read(database)?;
     if let Some(absence) = absence(database, conn) {
         tracing::error!("{absence}");
-        // On a full disk, the next start reports it again.
-        drop(end_use(conn));
+        if log.is_none() {
+            // If the file comes back, its batches must not be applied over newer ones.
+            backlog.take_over(
+                Vec::new(),
+                generation(conn).map_err(|cause| open_error(database, &cause))?.wrapping_add(2),
+            );
+        }
     }
-    if let Some(kept) = copy_after_loss(database) {
+    if let Some(kept) = damaged_copy_of(database) {
         let path = kept.display();
         tracing::warn!(%path, "damage has cost acknowledged changes; commits are slower until you remove this copy of the redo log and restart");
     }
@@ -135,11 +143,11 @@ pub(in crate::sqlite) fn recover(
         let Missing { batches, has_gap, next_generation } = log.missing(conn)?;
         if has_gap {
             tracing::error!("{GAP}");
-            file::keep_damaged(database)
-                .map_err(|cause| io_error(&file::damaged_path_of(database), &cause))?;
+            let kept = DamagedCopy::prepare(database).and_then(DamagedCopy::keep);
+            kept.map_err(|cause| io_error(&file::path_of(database), &cause))?;
         }
         unapplied.add(batches.iter());
-        backlog.extend(batches, next_generation, false);
+        backlog.take_over(batches, next_generation);
     }
     Ok(backlog)
 }

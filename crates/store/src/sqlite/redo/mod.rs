@@ -18,6 +18,7 @@
 //!   start without that copy.
 
 mod backlog;
+mod damaged_copy;
 mod file;
 mod log_copy;
 mod unapplied;
@@ -32,10 +33,9 @@ use rusqlite::Connection;
 use uuid::Uuid;
 
 pub(super) use self::backlog::Backlog;
+pub(super) use self::damaged_copy::damaged_copy_of;
 use self::file::RedoFile;
-pub(super) use self::log_copy::{
-    LogCopy, absence, begin_complete_read, copy_after_loss, disown, end_use, recover,
-};
+pub(super) use self::log_copy::{LogCopy, absence, begin_complete_read, disown, end_use, recover};
 pub(super) use self::unapplied::Unapplied;
 use super::files::Files;
 use super::open::Purpose;
@@ -115,7 +115,7 @@ impl Redo {
         unapplied: Arc<Unapplied>,
         recovered: &Backlog,
     ) -> Self {
-        let bypass_for = match copy_after_loss(files.path()).is_some() {
+        let bypass_for = match damaged_copy_of(files.path()).is_some() {
             true => u32::MAX,
             // A new file would replace the old one.
             false => policy.bypass_after_start.max(u32::from(!recovered.is_empty())),
@@ -203,7 +203,7 @@ impl Redo {
             self.bypass_for = self.bypass_for.max(1);
         }
         let sealed = std::mem::take(&mut self.present);
-        backlog.extend(sealed.batches, file.next_generation(), !self.is_broken);
+        backlog.extend(sealed.batches, file.next_generation());
         self.sealed_heads = sealed.heads;
     }
 
@@ -224,6 +224,11 @@ impl Redo {
             // A failed transaction may still be on the disk after a crash. So the log takes no entry until another one has committed.
             Some(_) => self.give_up_file(),
         }
+    }
+
+    /// Whether the file gets no further entries.
+    pub(super) fn is_broken(&self) -> bool {
+        self.is_broken
     }
 
     fn give_up_file(&mut self) {
