@@ -49,11 +49,11 @@ def binary():
 
 class Server:
     """A running server. `options` are for its command line, and `process` is for `subprocess.Popen`. `after` is a server
-    that was killed: the new one has its ports."""
+    that was killed: the new one has its ports. `ulimit` has arguments for that command of the shell."""
 
     verb = "dev"
 
-    def __init__(self, *options, after=None, **process):
+    def __init__(self, *options, after=None, ulimit=None, **process):
         port, http_port = after.ports if after else (free_port(), free_port())
         self.ports = port, http_port
         self.address, self.http_address = f"127.0.0.1:{port}", f"127.0.0.1:{http_port}"
@@ -63,6 +63,9 @@ class Server:
         else:
             command = [binary(), self.verb]
         command += ["--port", str(port), "--http-port", str(http_port), *options]
+        if ulimit:
+            # With `preexec_fn`, gRPC's threads would run in the child, and may end it before it has become the server.
+            command = ["sh", "-c", f'ulimit {ulimit} && exec "$@"', "sh", *command]
         self.log = tempfile.TemporaryFile()
         self.child = subprocess.Popen(
             command, stdout=subprocess.DEVNULL, stderr=self.log, **process

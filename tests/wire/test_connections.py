@@ -3,7 +3,6 @@
 These tests are only for Steadfast: the reference has no such limits.
 """
 
-import resource
 import socket
 import struct
 from contextlib import suppress
@@ -271,8 +270,7 @@ def test_many_connections_use_up_the_allowance(server):
 
 @pytest.mark.own_server
 def test_more_connections_than_descriptors():
-    few = lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))  # noqa: E731
-    with started(preexec_fn=few) as server:
+    with started(ulimit="-n 256") as server:
         host, port = server.http_address.split(":")
         idle = []
         for _ in range(300):

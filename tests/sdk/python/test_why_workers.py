@@ -216,15 +216,11 @@ async def test_the_current_version_has_no_workers():
         await until(path, "STUCK", "NO_WORKER_OF_BUILD", "without a version")
 
 
-def limit_file_size(size):
-    """The next writes of the process fail as on a full disk."""
-    return lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (size, size))
-
-
 @pytest.mark.own_server
 async def test_the_disk_of_the_server_is_full(tmp_path):
     options = ["--db-filename", str(tmp_path / "steadfast.db")]
-    server = Server(*options, preexec_fn=limit_file_size(2 << 20))
+    # After 2 MiB, in blocks of 512 bytes, writes fail as on a full disk.
+    server = Server(*options, ulimit="-f 4096")
     try:
         s = await situation(server.address)
         path = await s.begin("Order", "fine", {})
