@@ -43,6 +43,36 @@ def test_the_server_does_not_read_a_large_greeting_of_a_stranger(guarded):
         receive(socket)
 
 
+def reply_to(call, body):
+    return wire.SDKResponse(request_id=call.request_id, status=wire.DONE, body=body)
+
+
+def take_call(socket):
+    while (message := receive(socket)).kind != wire.GATEWAY_EXECUTOR_REQUEST:
+        pass
+    return wire.GatewayExecutorRequestData.FromString(message.payload)
+
+
+@pytest.mark.parametrize("way", ["socket", "flush"])
+def test_a_reply_that_the_server_has_confirmed_survives_a_kill(shop, way):
+    # The server needs time to read it, so a confirmation before the commit would come much too early.
+    result = [0] * 500_000
+    with greeted(shop.server) as socket:
+        receive(socket)
+        event = shop.send("f")
+        reply = reply_to(take_call(socket), json.dumps(result).encode())
+        if way == "socket":
+            send(socket, wire.WORKER_REPLY, reply)
+            assert receive(socket).kind == wire.WORKER_REPLY_ACK
+        else:
+            assert shop.request("POST", "/v0/connect/flush", reply.SerializeToString()).status == 200
+        shop.restart()
+    assert shop.run_of(event)["status"] == "Completed"
+    assert shop.result(event) == result
+    # The worker may have missed the confirmation.
+    assert shop.request("POST", "/v0/connect/flush", reply.SerializeToString()).status == 200
+
+
 def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
     one, other = cluster.start(2)
     shop = Shop(one, tmp_path)
@@ -55,7 +85,7 @@ def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
         def reply_and_look():
             with suppress(TimeoutError):
                 call = wire.GatewayExecutorRequestData.FromString(receive(called, timeout=0).payload)
-                send(replying, wire.WORKER_REPLY, wire.SDKResponse(request_id=call.request_id, status=wire.DONE, body=b"7"))
+                send(replying, wire.WORKER_REPLY, reply_to(call, b"7"))
                 assert receive(replying).kind == wire.WORKER_REPLY_ACK
             return shop.run_of(event)["status"] == "Completed"
 
@@ -69,7 +99,7 @@ def test_a_worker_gets_no_call_of_a_run_that_another_node_has_canceled(cluster, 
     with greeted(one, max_worker_concurrency=1) as socket:
         receive(socket)
         shop.send("f")
-        call = wire.GatewayExecutorRequestData.FromString(receive(socket).payload)
+        call = take_call(socket)
         # About half of these runs are on the other node.
         canceled = set()
         for event in [shop.send("f") for _ in range(10)]:
@@ -80,7 +110,5 @@ def test_a_worker_gets_no_call_of_a_run_that_another_node_has_canceled(cluster, 
         last = shop.run_of(shop.send("f"))["run_id"]
         while call.run_id != last:
             assert call.run_id not in canceled
-            send(socket, wire.WORKER_REPLY, wire.SDKResponse(request_id=call.request_id, status=wire.DONE, body=b"7"))
-            while (message := receive(socket)).kind != wire.GATEWAY_EXECUTOR_REQUEST:
-                pass
-            call = wire.GatewayExecutorRequestData.FromString(message.payload)
+            send(socket, wire.WORKER_REPLY, reply_to(call, b"7"))
+            call = take_call(socket)

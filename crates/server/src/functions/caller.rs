@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
+use super::connect::{self, Expected};
 use super::over_http::Invocation;
 use super::{Functions, fetch, over_http};
 use crate::access::AccessControl;
@@ -84,10 +85,13 @@ impl Caller {
         else {
             return;
         };
+        let mut expected = None;
         let making = async {
             match *call {
                 FunctionCall::Fetch(request) => fetch::make(&self.functions.web, request).await,
-                FunctionCall::App(call) => self.call_app(key, offer, token, call).await,
+                FunctionCall::App(call) => {
+                    self.call_app(key, offer, token, call, &mut expected).await
+                }
             }
         };
         let answer = match timeout(CALL_TIME_MAX, AssertUnwindSafe(making).catch_unwind()).await {
@@ -100,15 +104,20 @@ impl Caller {
             _ if !offer.is_fetch => outages.end(&app),
             _ => {}
         }
-        self.step(key, Input::Answered(token, Box::new(answer))).await;
+        let is_recorded = self.step(key, Input::Answered(token, Box::new(answer))).await.is_some();
+        if let Some(expected) = expected.filter(|_| is_recorded) {
+            expected.confirm();
+        }
     }
 
-    async fn call_app(
-        &self,
+    /// Sets `expected` if a worker gets the call.
+    async fn call_app<'c>(
+        &'c self,
         key: &ExecutionKey,
         offer: &FunctionOffer,
         token: Uuid,
         call: AppCall,
+        expected: &mut Option<Expected<'c>>,
     ) -> Answer {
         let functions = &self.functions;
         let catalog = functions.apps.catalogs.of(key.namespace);
@@ -128,9 +137,11 @@ impl Caller {
             let is_wanted = async {
                 self.step(key, Input::Claim(offer.step_id.clone(), token)).await.is_some()
             };
+            let request_id = connect::request_id(&key.id, token);
+            let expected = expected.insert(functions.replies.expect(key.namespace, request_id));
             return functions
                 .workers
-                .call(self.peers.as_deref(), key.namespace, invocation, is_wanted)
+                .call(self.peers.as_deref(), key.namespace, invocation, expected, is_wanted)
                 .await;
         }
         let signing_key = match registered.app.signing_key.as_str() {

@@ -21,7 +21,7 @@ use store::StoreError;
 use self::apps::Apps;
 pub(crate) use self::apps::Registered;
 pub(crate) use self::caller::{Caller, Offers};
-use self::connect::Workers;
+use self::connect::{Replies, Workers};
 use self::outages::Outages;
 pub(crate) use self::over_http::{Registration, sync};
 use self::realtime::Realtime;
@@ -32,17 +32,19 @@ pub(crate) struct Functions {
     pub(crate) apps: Apps,
     pub(crate) outages: Outages,
     pub(crate) workers: Workers,
+    pub(crate) replies: Replies,
     pub(crate) realtime: Realtime,
     pub(crate) web: WebClient,
 }
 
 impl Functions {
     pub(crate) async fn open(registries: &Registries) -> Result<Arc<Self>, StoreError> {
-        let (outages, workers, realtime) = Default::default();
+        let (outages, workers, replies, realtime) = Default::default();
         Ok(Arc::new(Self {
             apps: Apps::open(registries).await?,
             outages,
             workers,
+            replies,
             realtime,
             web: WebClient::for_apps(),
         }))

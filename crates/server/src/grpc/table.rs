@@ -153,7 +153,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(cancellations::list,                              Namespace,  nothing,             Read),
         rpc(cancellations::delete,                            Namespace,  nothing,             Write),
         rpc(of_sdk::checkpoint,                               Namespace,  function_run_id,     Worker).report(),
-        rpc(of_sdk::respond,                                  Namespace,  nothing,             Worker).report().on_all_nodes(),
+        rpc(of_sdk::respond,                                  Namespace,  function_run_id,     Worker).report(),
         rpc(of_sdk::publish,                                  Namespace,  nothing,             Worker).on_all_nodes(),
 
         // Job queues

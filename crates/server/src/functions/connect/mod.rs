@@ -1,6 +1,7 @@
 //! Workers that dial in over a WebSocket, for apps that the server cannot reach (docs/functions.md#connect). A worker belongs to the node
-//! that has its socket. Other nodes pass their calls on to that node.
+//! that has its socket. Other nodes pass their calls on to that node. A reply goes to the node that owns the run ([`Replies`]).
 
+mod replies;
 pub(crate) mod wire;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 use uuid::Uuid;
 
+pub(crate) use self::replies::{Expected, Replies};
 use self::wire::{Frame, Reply, Request};
 use super::over_http::Invocation;
 use crate::offload;
@@ -37,7 +39,26 @@ struct Known {
     workers: BTreeMap<u64, Worker>,
     last_id: u64,
     /// By namespace and request id.
-    calls: BTreeMap<(Uuid, String), mpsc::UnboundedSender<Option<Reply>>>,
+    calls: BTreeMap<(Uuid, String), mpsc::UnboundedSender<News>>,
+}
+
+/// What a worker has said about a call.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum News {
+    /// It has acknowledged the call, or extended its lease.
+    Working,
+    /// The owner of the run has its reply.
+    Replied,
+}
+
+/// The id of a call, which the worker repeats in its reply. It names the run, so that any node finds the run's owner.
+pub(super) fn request_id(run_id: &str, token: Uuid) -> String {
+    format!("{run_id}.{token}")
+}
+
+/// The run that a [`request_id`] names.
+pub(crate) fn run_of(request_id: &str) -> &str {
+    request_id.split_once('.').map_or(request_id, |(run_id, _)| run_id)
 }
 
 struct Worker {
@@ -67,8 +88,7 @@ struct Assigned<'w> {
     workers: &'w Workers,
     worker: u64,
     call: (Uuid, String),
-    /// `None` says that the worker has the call.
-    news: mpsc::UnboundedReceiver<Option<Reply>>,
+    news: mpsc::UnboundedReceiver<News>,
 }
 
 impl Drop for Assigned<'_> {
@@ -96,13 +116,11 @@ impl ForwardedCall {
     }
 }
 
-/// Without a reply, the call is lost if it was taken.
+/// The worker no longer has the call. Without a reply, the call is lost if it was taken.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Called {
     #[prost(bool, tag = "1")]
     was_taken: bool,
-    #[prost(message, optional, tag = "2")]
-    reply: Option<Reply>,
 }
 
 impl PeerRequest for ForwardedCall {
@@ -127,26 +145,26 @@ impl Workers {
         Ready { workers: self, id }
     }
 
-    /// A worker has acknowledged a call, extended its lease, or replied. It may have used another connection. Returns whether this node has the
-    /// call.
-    pub(crate) fn heard(&self, namespace: Uuid, request_id: String, reply: Option<Reply>) -> bool {
-        lock(&self.known)
-            .calls
-            .get(&(namespace, request_id))
-            .is_some_and(|call| call.send(reply).is_ok())
+    /// The news may have come on another connection than the call went.
+    pub(crate) fn heard(&self, namespace: Uuid, request_id: String, news: News) {
+        if let Some(call) = lock(&self.known).calls.get(&(namespace, request_id)) {
+            // The call may be ending.
+            let _ = call.send(news);
+        }
     }
 
-    /// `is_wanted` is asked if the call has had to wait for a worker here.
+    /// Makes a call, and waits for its reply. `is_wanted` is asked if the call has had to wait for a worker here.
     pub(super) async fn call(
         &self,
         peers: Option<&Peers>,
         namespace: Uuid,
         invocation: Invocation<'_>,
+        expected: &mut Expected<'_>,
         is_wanted: impl Future<Output = bool>,
     ) -> Answer {
         let Invocation { run_id, offer, token, call } = &invocation;
         let request = Request {
-            request_id: token.to_string(),
+            request_id: request_id(run_id, *token),
             env_id: namespace.to_string(),
             app_name: offer.app.clone(),
             function_id: offer.function_id.clone(),
@@ -163,28 +181,37 @@ impl Workers {
         };
         let forwarded =
             ForwardedCall { namespace: Bytes::copy_from_slice(namespace.as_bytes()), request };
-        let mut called = self.call_here(&forwarded, is_wanted).await;
+        let reply = tokio::select! {
+            biased;
+            Some(reply) = expected.reply.recv() => reply,
+            called = self.call_anywhere(peers, &forwarded, *token, is_wanted) => return if called.was_taken {
+                Failure::of_server("the worker has stopped during the call").into()
+            } else {
+                Outcome::Unreachable("none of its workers is connected".to_owned()).into()
+            },
+        };
+        offload::JSON.run(reply.body.len(), move || answer_of(reply)).await
+    }
+
+    async fn call_anywhere(
+        &self,
+        peers: Option<&Peers>,
+        call: &ForwardedCall,
+        token: Uuid,
+        is_wanted: impl Future<Output = bool>,
+    ) -> Called {
+        let mut called = self.call_here(call, is_wanted).await;
         let mut others = peers.map(Peers::others).unwrap_or_default();
         // Each node with workers should get its share.
         others.sort_by_key(|peer| peer.id.as_u128() ^ token.as_u128());
         while let Some((peers, peer)) = peers.zip(others.pop()).filter(|_| !called.was_taken) {
             if !peers.is_silent(peer.id) {
-                let broken = |error| Called {
-                    was_taken: matches!(error, TransportError::Broken(_)),
-                    reply: None,
-                };
-                called = peers.ask(&peer, &forwarded).await.unwrap_or_else(broken);
+                let broken =
+                    |error| Called { was_taken: matches!(error, TransportError::Broken(_)) };
+                called = peers.ask(&peer, call).await.unwrap_or_else(broken);
             }
         }
-        match called {
-            Called { reply: Some(reply), .. } => {
-                offload::JSON.run(reply.body.len(), move || answer_of(reply)).await
-            }
-            Called { was_taken: true, .. } => {
-                Failure::of_server("the worker has stopped during the call").into()
-            }
-            _ => Outcome::Unreachable("none of its workers is connected".to_owned()).into(),
-        }
+        called
     }
 
     pub(crate) async fn call_here(
@@ -200,17 +227,18 @@ impl Workers {
         };
         if has_waited && !is_wanted.await {
             // No other node should try.
-            return Called { was_taken: true, reply: None };
+            return Called { was_taken: true };
         }
         if let Some(worker) = lock(&self.known).workers.get(&assigned.worker) {
             // If the socket has closed just now, the lease ends.
             let _ = worker.frames.send(Frame::of(wire::Kind::Request, &call.request));
         }
         // A worker that shuts down ignores a call without a word.
-        while called.reply.is_none()
-            && let Ok(Some(reply)) = timeout(LEASE, assigned.news.recv()).await
-        {
-            called = Called { was_taken: true, reply };
+        while let Ok(Some(news)) = timeout(LEASE, assigned.news.recv()).await {
+            called.was_taken = true;
+            if news == News::Replied {
+                break;
+            }
         }
         called
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use engine::execution::Kind;
 use engine::function_run::Input;
 use engine::function_run::answer::Operation;
 use prost::Message as _;
@@ -12,6 +13,7 @@ use super::function_runs::run_id;
 use crate::functions::connect::wire::Reply;
 use crate::grpc::{Call, WireError};
 use crate::offload;
+use crate::shard::CallError;
 
 const TOPICS_MAX: usize = 100;
 
@@ -37,13 +39,26 @@ pub(crate) async fn checkpoint(
     Ok(own::CheckpointFunctionRunResponse {})
 }
 
-/// A reply that no call waits for is late. The server has made that call again.
 pub(crate) async fn respond(
     Call { frontend, request, namespace, .. }: Call<own::RespondConnectCallRequest>,
 ) -> Result<own::RespondConnectCallResponse, WireError> {
     let reply = Reply::decode(request.reply)
         .map_err(|error| WireError::invalid(format!("The reply cannot be read: {error}")))?;
-    frontend.node.functions.workers.heard(namespace.id, reply.request_id.clone(), Some(reply));
+    let node = &frontend.node;
+    if let Some(delivery) = node.functions.replies.deliver(namespace.id, reply) {
+        delivery.await.map_err(|error| WireError::unavailable(error.to_string()))?;
+    } else {
+        // A node that does not own the run passes the call on. On the owner, the reply is late or a repetition.
+        let id = &*request.function_run_id;
+        match node
+            .shards
+            .read_execution(&namespace, Kind::FunctionRun, id, run_id(id)?, |_| ())
+            .await
+        {
+            Ok(()) | Err(CallError::Rejected(_)) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
     Ok(own::RespondConnectCallResponse {})
 }
 

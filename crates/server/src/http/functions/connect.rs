@@ -11,15 +11,15 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{SinkExt as _, StreamExt as _};
 use prost::Message as _;
 use proto::steadfast::api::v1::{self as own, KeyPurpose};
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use uuid::Uuid;
 
 use super::client::{Answer, Body, Client, Refusal, presented, text};
 use crate::access::{Role, Target};
-use crate::functions::connect::EXTEND_EVERY;
 use crate::functions::connect::wire::{self, Frame, Kind};
+use crate::functions::connect::{self, EXTEND_EVERY, News};
 use crate::grpc::{Caller, Frontend};
 use crate::http::web_socket::{self, Socket};
 
@@ -32,6 +32,8 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 /// The limit for that message, in bytes. It has the settings of all functions.
 const GREETING_MAX: usize = 1 << 20;
 const APPS_MAX: usize = 100;
+/// The server stops reading a socket while so many of its replies wait for their commits.
+const UNCONFIRMED_MAX: usize = 1000;
 
 fn protobuf(message: &impl prost::Message) -> Answer {
     Ok(([(header::CONTENT_TYPE, "application/protobuf")], message.encode_to_vec()).into_response())
@@ -59,9 +61,25 @@ pub(super) async fn start(client: Client, request: Request) -> Answer {
 }
 
 pub(super) async fn flush(client: Client, Body(reply): Body) -> Answer {
+    protobuf(&record(&client, reply).await?)
+}
+
+/// Takes a reply to the owner of its run. Returns the confirmation for the worker when the reply is on disk.
+async fn record(client: &Client, reply: Bytes) -> Result<wire::RequestId, Refusal> {
     let id = wire::RequestId::decode(reply.clone()).unwrap_or_default();
-    client.call(|namespace| own::RespondConnectCallRequest { namespace, reply }).await?;
-    protobuf(&id)
+    let function_run_id = connect::run_of(&id.request_id).to_owned();
+    client
+        .call(|namespace| own::RespondConnectCallRequest { namespace, reply, function_run_id })
+        .await?;
+    let frontend = &client.frontend;
+    if let Some(entry) = frontend.namespaces.by_name(&client.namespace) {
+        frontend.node.functions.workers.heard(
+            entry.namespace.id,
+            id.request_id.clone(),
+            News::Replied,
+        );
+    }
+    Ok(id)
 }
 
 pub(super) async fn accept(
@@ -74,6 +92,7 @@ pub(super) async fn accept(
             let _call = connection.call();
             let greeted = timeout(HANDSHAKE_MAX, greet(&frontend, caller, &mut socket)).await;
             let Ok(Some((client, greeting))) = greeted else { return };
+            let client = Arc::new(client);
             // The worker now waits for an answer, so nothing is on its way.
             let mut socket =
                 web_socket::over(socket.into_inner(), crate::wire::REPORT_RECEIVE_MAX).await;
@@ -138,7 +157,7 @@ async fn greet(
 ///
 /// # Errors
 /// An app is refused.
-async fn serve(client: &Client, greeting: Bytes, socket: &mut Socket) -> Result<(), Refusal> {
+async fn serve(client: &Arc<Client>, greeting: Bytes, socket: &mut Socket) -> Result<(), Refusal> {
     // Any call refuses a stranger.
     client.call(|namespace| own::ListEventRulesRequest { namespace }).await?;
     let worker = wire::WorkerConnect::decode(greeting)
@@ -161,13 +180,13 @@ async fn serve(client: &Client, greeting: Bytes, socket: &mut Socket) -> Result<
 }
 
 async fn exchange(
-    client: &Client,
+    client: &Arc<Client>,
     worker: &wire::WorkerConnect,
     socket: &mut Socket,
 ) -> Option<()> {
     let (frontend, functions) = (&client.frontend, &client.frontend.node.functions);
     let namespace = Arc::clone(&frontend.namespaces.by_name(&client.namespace)?.namespace);
-    let (frames, mut calls) = mpsc::unbounded_channel();
+    let (frames, mut outgoing) = mpsc::unbounded_channel();
     let become_ready = || {
         let apps = Vec::from_iter(worker.apps.iter().map(|app| app.name.clone()));
         let ready = functions.workers.add(
@@ -186,6 +205,7 @@ async fn exchange(
     };
     send(socket, Frame::of(Kind::ConnectionReady, &intervals)).await?;
     let mut ready = (!worker.says_when_ready).then(become_ready);
+    let unconfirmed = Arc::new(Semaphore::new(UNCONFIRMED_MAX));
     let (mut stopping, mut heard) = (frontend.stopping.clone(), Instant::now());
     loop {
         let may_work = || {
@@ -198,8 +218,8 @@ async fn exchange(
             biased;
             () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => return send(socket, Frame::of(Kind::Closing, &())).await,
             frame = receive(socket) => frame.filter(|_| may_work())?,
-            Some(call) = calls.recv() => {
-                send(socket, Some(call).filter(|_| may_work())?).await?;
+            Some(frame) = outgoing.recv() => {
+                send(socket, Some(frame).filter(|_| may_work())?).await?;
                 continue;
             }
             () = sleep_until(heard + SILENCE_MAX) => return None,
@@ -211,11 +231,11 @@ async fn exchange(
             Ok(Kind::WorkerPause) => ready = None,
             Ok(Kind::WorkerHeartbeat) => send(socket, Frame::of(Kind::Heartbeat, &())).await?,
             Ok(Kind::RequestAck) => {
-                functions.workers.heard(namespace.id, id().request_id, None);
+                functions.workers.heard(namespace.id, id().request_id, News::Working);
             }
             Ok(Kind::ExtendLease) => {
                 let request_id = id().request_id;
-                functions.workers.heard(namespace.id, request_id.clone(), None);
+                functions.workers.heard(namespace.id, request_id.clone(), News::Working);
                 send(
                     socket,
                     Frame::of(
@@ -229,16 +249,16 @@ async fn exchange(
                 .await?;
             }
             Ok(Kind::Reply) => {
-                let reply = Some(wire::Reply::decode(frame.payload.clone()).ok()?);
-                // The worker may have got the call on an earlier connection, to another node.
-                if !functions.workers.heard(namespace.id, id().request_id, reply) {
-                    let reply = frame.payload.clone();
-                    client
-                        .call(|namespace| own::RespondConnectCallRequest { namespace, reply })
-                        .await
-                        .ok()?;
-                }
-                send(socket, Frame::of(Kind::ReplyAck, &id())).await?;
+                let permit = Arc::clone(&unconfirmed).acquire_owned().await.ok()?;
+                let (client, frames) = (Arc::clone(client), frames.clone());
+                // The reply also counts if the socket closes now.
+                tokio::spawn(async move {
+                    // Without a confirmation, the worker sends the reply again, over HTTP.
+                    if let Ok(id) = record(&client, frame.payload).await {
+                        let _ = frames.send(Frame::of(Kind::ReplyAck, &id));
+                    }
+                    drop(permit);
+                });
             }
             _ => {}
         }

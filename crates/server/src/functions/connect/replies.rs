@@ -1,0 +1,114 @@
+//! Takes the reply of a worker to the call that expects it, on the node that owns the run. The worker forgets a reply that the server has
+//! confirmed, so the confirmation waits for the commit.
+
+use std::collections::BTreeMap;
+
+use tokio::sync::{mpsc, watch};
+use uuid::Uuid;
+
+use super::wire::Reply;
+use crate::sync::{Mutex, lock};
+
+/// By namespace and request id.
+#[derive(Default)]
+pub(crate) struct Replies(Mutex<BTreeMap<(Uuid, String), Recipient>>);
+
+#[derive(Clone)]
+struct Recipient {
+    reply: mpsc::Sender<Reply>,
+    is_recorded: watch::Receiver<bool>,
+}
+
+/// The reply that a call expects, until this is dropped.
+pub(crate) struct Expected<'r> {
+    replies: &'r Replies,
+    call: (Uuid, String),
+    pub(super) reply: mpsc::Receiver<Reply>,
+    is_recorded: watch::Sender<bool>,
+}
+
+impl Expected<'_> {
+    /// Says that the run has recorded the end of the call.
+    pub(crate) fn confirm(self) {
+        self.is_recorded.send_replace(true);
+    }
+}
+
+impl Drop for Expected<'_> {
+    fn drop(&mut self) {
+        lock(&self.replies.0).remove(&self.call);
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("The reply was not recorded: its run has ended or has left this node.")]
+pub(crate) struct NotRecorded;
+
+impl Replies {
+    pub(crate) fn expect(&self, namespace: Uuid, request_id: String) -> Expected<'_> {
+        let (call, (sender, reply)) = ((namespace, request_id), mpsc::channel(1));
+        let is_recorded = watch::Sender::new(false);
+        let recipient = Recipient { reply: sender, is_recorded: is_recorded.subscribe() };
+        lock(&self.0).insert(call.clone(), recipient);
+        Expected { replies: self, call, reply, is_recorded }
+    }
+
+    /// The future ends when the end of the call is on disk. `None` if no call on this node expects the reply.
+    pub(crate) fn deliver(
+        &self,
+        namespace: Uuid,
+        reply: Reply,
+    ) -> Option<impl Future<Output = Result<(), NotRecorded>> + use<>> {
+        let mut recipient = lock(&self.0).get(&(namespace, reply.request_id.clone()))?.clone();
+        // A worker sends its reply again if the commit is slow. The call reads only the first.
+        let _ = recipient.reply.try_send(reply);
+        Some(async move {
+            recipient
+                .is_recorded
+                .wait_for(|is_recorded| *is_recorded)
+                .await
+                .map(drop)
+                .or(Err(NotRecorded))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    fn deliver(replies: &Replies) -> impl Future<Output = Result<(), NotRecorded>> {
+        replies
+            .deliver(Uuid::nil(), Reply { request_id: "1".to_owned(), ..Reply::default() })
+            .unwrap()
+    }
+
+    #[test]
+    fn a_reply_and_its_repetition_wait_for_the_commit() {
+        let replies = Replies::default();
+        let mut expected = replies.expect(Uuid::nil(), "1".to_owned());
+        let (mut first, mut second) = (pin!(deliver(&replies)), pin!(deliver(&replies)));
+        assert!(first.as_mut().now_or_never().is_none());
+        assert!(expected.reply.try_recv().is_ok());
+        assert!(second.as_mut().now_or_never().is_none());
+        expected.confirm();
+        assert!(matches!(
+            (first.now_or_never(), second.now_or_never()),
+            (Some(Ok(())), Some(Ok(())))
+        ));
+    }
+
+    #[test]
+    fn a_reply_is_not_confirmed_if_its_call_ends_without_a_commit() {
+        let replies = Replies::default();
+        let expected = replies.expect(Uuid::nil(), "1".to_owned());
+        let mut delivery = pin!(deliver(&replies));
+        assert!(delivery.as_mut().now_or_never().is_none());
+        drop(expected);
+        assert!(matches!(delivery.now_or_never(), Some(Err(NotRecorded))));
+    }
+}
