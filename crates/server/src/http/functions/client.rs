@@ -190,7 +190,7 @@ fn wrong_key(purpose: KeyPurpose, why: Unknown) -> String {
         _ => ("INNGEST_SIGNING_KEY", "signing"),
     };
     format!(
-        "Request unauthorized: {why}. {variable} must be a key from `steadfast access create-key --for {flag}`."
+        "Request unauthorized: {why}. For an SDK, {variable} must be a key from `steadfast access create-key --for {flag}`."
     )
 }
 
