@@ -29,18 +29,20 @@ pub(in crate::sqlite) fn disown(conn: &Connection) -> rusqlite::Result<()> {
 }
 
 /// Whether there must be a log. Tools may get a database of an older version, which does not know that.
-fn is_in_use(conn: &Connection) -> bool {
-    conn.query_row("SELECT is_in_use FROM redo", (), |row| row.get(0)) == Ok(true)
+fn is_in_use(conn: &Connection) -> rusqlite::Result<bool> {
+    let columns = "SELECT count(*) FROM pragma_table_info('redo') WHERE name = 'is_in_use'";
+    Ok(conn.query_row(columns, (), |row| row.get(0))?
+        && conn.query_row("SELECT is_in_use FROM redo", (), |row| row.get(0))?)
 }
 
 /// Notes that the tables have everything, so that the next start does not miss the log.
 pub(in crate::sqlite) fn end_use(conn: &Connection) -> rusqlite::Result<()> {
-    if is_in_use(conn) { conn.execute_batch("UPDATE redo SET is_in_use = 0") } else { Ok(()) }
+    if is_in_use(conn)? { conn.execute_batch("UPDATE redo SET is_in_use = 0") } else { Ok(()) }
 }
 
 /// Says so if the last server has not closed its log, and the file is gone or was cut.
 pub(in crate::sqlite) fn absence(database: &Path, conn: &Connection) -> Option<String> {
-    (is_in_use(conn) && !file::is_whole(database)).then(|| {
+    (is_in_use(conn) == Ok(true) && !file::is_whole(database)).then(|| {
         let path = file::path_of(database);
         format!(
             "{} is missing or too short, so the last commits before the crash may be lost",
