@@ -30,7 +30,7 @@ pub(crate) fn all() -> Result<(), String> {
     conclude(server, &failures)
 }
 
-/// The suites that need a server, with each request to another node of a cluster.
+/// The suites that need a server, with each request to another node of a cluster, and the sample that embeds the server.
 pub(crate) fn cluster() -> Result<(), String> {
     let compiling = compile_samples()?;
     let programs =
@@ -38,7 +38,11 @@ pub(crate) fn cluster() -> Result<(), String> {
     step::run("build the server", cargo(&programs))?;
     let cluster = Server::start_cluster()?;
     let wire_marks = "not quirk and not pending and not own_server and not direct";
-    let failures = end_to_end(&cluster, wire_marks, Vec::new(), compiling);
+    let mut failures = end_to_end(&cluster, wire_marks, Vec::new(), compiling);
+    // Not in `all`: it compiles the server a second time, which would take a tenth of that run.
+    let mut embedded = Command::new("samples/run");
+    embedded.arg("embedded");
+    failures.extend(step::run_suite("a program that embeds the server", embedded).err());
     conclude(cluster, &failures)
 }
 
@@ -106,11 +110,7 @@ fn end_to_end(
     let failure = |(name, suite)| step::run_suite(name, suite).err();
     let mut failures: Vec<String> = suites.into_iter().chain(others).filter_map(failure).collect();
     failures.extend(compiling.finish().err());
-    // It mostly waits for its countdown.
-    let name = "a program that embeds the server";
-    let embedded = Background::start(name, Command::new("samples/run").arg("embedded"));
     failures.extend(in_rust.into_iter().filter_map(failure));
-    failures.extend(embedded.and_then(Background::finish).err());
     failures
 }
 
