@@ -160,12 +160,15 @@ fn settled(script: &Script) -> Result<(), String> {
     started_once(script)
 }
 
-/// A start that is sent again never begins another chain right after its own.
+/// A start that is sent again never begins another chain right after its own, unless the retention of that has passed.
 fn started_once(script: &Script) -> Result<(), String> {
-    let runs = script.world.runs.iter().map(|run| &run.state);
-    let mut last: BTreeMap<&str, &State> = BTreeMap::new();
-    for state in runs {
-        let before = last.insert(&state.workflow_id, state);
+    let mut last = BTreeMap::new();
+    for run in &script.world.runs {
+        let state = &run.state;
+        let before = last
+            .insert(&state.workflow_id, run)
+            .filter(|before| !before.gone)
+            .map(|before| &before.state);
         let Some(before) = before.filter(|_| state.core.start.reset.is_none()) else {
             continue;
         };

@@ -81,7 +81,7 @@ pub(super) struct Run {
     /// The status of each close that was observed.
     observed_closes: Vec<WorkflowExecutionStatus>,
     /// Its retention has passed: it cannot be found any more.
-    gone: bool,
+    pub(super) gone: bool,
 }
 
 /// A message or an answer on its way between runs.
@@ -580,7 +580,12 @@ impl Run {
                 reaches.then_some(offer.scheduled_event_id)
             }
             Input::StartWorkflowTask(claim) => {
-                let offer = self.workflow_offer.as_ref()?;
+                // Each offer that leaves its queue gets a new request id, so a repetition of a claim takes none.
+                let started =
+                    self.state.core.workflow_task.as_ref().and_then(|task| task.started.as_ref());
+                let is_repetition =
+                    started.is_some_and(|started| *started.request_id == claim.request_id);
+                let offer = self.workflow_offer.as_ref().filter(|_| !is_repetition)?;
                 let versioning = self.state.core.versioning.as_ref();
                 let to = if claim.sticky {
                     offer.sticky_queue.as_ref()?;
