@@ -259,6 +259,20 @@ fn tools_see_what_only_the_log_has() {
 }
 
 #[test]
+fn no_server_starts_during_the_export_of_a_crashed_database() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    write_run(&store, 3);
+    let (crashed, mut start) = (folder.crashed(), None);
+    let mut try_to_start = |_| {
+        start = Some(SqliteStore::open(&crashed.file()).map(drop));
+        ControlFlow::Break(())
+    };
+    SqliteStore::dump(&crashed.file(), false, &mut try_to_start).unwrap();
+    assert!(matches!(start, Some(Err(StoreError::Locked { .. }))), "{start:?}");
+}
+
+#[test]
 fn a_replaced_database_keeps_its_log() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
@@ -376,6 +390,22 @@ fn a_batch_that_needs_a_damaged_page_does_not_block_the_others_for_long() {
         let refused = shard.try_commit(vec![with_row(append(&b, 2))]);
         assert!(matches!(refused, Err(StoreError::Corrupt { .. })), "{refused:?}");
     }
+}
+
+/// SQLite reports a failed read as damage. A trigger causes an error of the same kind, and can end by itself.
+#[test]
+fn no_batch_is_given_up_if_the_tables_refuse_it_only_for_a_moment() {
+    let folder = Folder::new();
+    let policy = RedoPolicy { give_up_after: Duration::from_secs(60), ..ALWAYS_REDO };
+    let store = SqliteStore::open_with(&folder.file(), policy).unwrap();
+    let (shard, a) = write_run(&store, 1);
+    shard.commit(vec![with_row(append(&a, 2))]);
+    let fault = "CREATE TABLE fault AS SELECT unixepoch('subsec') + 0.3 AS until;
+        CREATE TRIGGER refuse BEFORE INSERT ON owned_rows WHEN unixepoch('subsec') < (SELECT until FROM fault)
+        BEGIN SELECT raise(ABORT, 'fault'); END";
+    Connection::open(folder.file()).unwrap().execute_batch(fault).unwrap();
+    assert_eq!(records_of(&store, &a), 2);
+    assert!(!has_copy_of_log(&folder));
 }
 
 #[test]
