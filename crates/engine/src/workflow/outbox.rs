@@ -140,7 +140,11 @@ fn signal(state: &State, seq: u64, id: EventId) -> Option<Envelope> {
         header: a.header.clone(),
         ..SignalWorkflowExecutionRequest::default()
     };
-    let mut earlier = state.external_signals.before(&id);
+    // Only a signal without an answer counts. A closed run records no answers, so it keeps a refused one among its pending signals.
+    let mut earlier = state.outbox.before(&seq).filter_map(|entry| match entry {
+        OutboxEntry::Signal(id) => state.external_signals.get(id),
+        _ => None,
+    });
     let earlier =
         earlier.find(|earlier| earlier.initiated.workflow_execution == a.workflow_execution);
     let follows = earlier.map(|earlier| earlier.request_id.to_string());
