@@ -316,7 +316,7 @@ impl World {
     ) -> Result<Result<Uuid, Rejection>, Broken> {
         let mut now = self.moment();
         let workflow_id = self.runs[base].state.workflow_id.clone();
-        let current = self.current(&workflow_id).ok_or("no current run")?;
+        let current = self.current(&workflow_id);
         let mut chain = vec![base];
         while let Some(next) = self.continued(chain[chain.len() - 1]) {
             chain.push(next);
@@ -347,8 +347,8 @@ impl World {
             routing: &self.routing,
             memory_is_full: self.memory_is_full,
         };
-        let (base, current) = (&self.runs[base].state, &self.runs[current].state);
-        let outcome = workflow::reset(base, Some(current), input, &mut now, env);
+        let (base, current) = (&self.runs[base].state, current.map(|run| &self.runs[run].state));
+        let outcome = workflow::reset(base, current, input, &mut now, env);
         self.task_id = now.task_id;
         let workflow::ResetOutcome { steps, new_run } = match outcome {
             Ok(outcome) => outcome,

@@ -4,6 +4,7 @@ use prost::Message;
 use proto::temporal::api::history::v1::ActivityTaskCompletedEventAttributes;
 
 use super::{activity_task, activity_task_failed};
+use crate::ids::EventId;
 use crate::machine::failure::server_failure;
 use crate::machine::{ActivityFailed, ActivityTarget, AttemptEnd, Reply};
 use crate::rejection::Rejection;
@@ -19,6 +20,7 @@ pub(crate) fn complete(
     let ActivityCompleted { result, identity, worker_version } = completed;
     let id = activity_task::resolve(step.state, target)?;
     if result.as_ref().map_or(0, Message::encoded_len) > step.env.limits.blob_size_error {
+        ensure_started(step, id, &identity);
         let failed = ActivityFailed {
             failure: Some(server_failure("Complete result exceeds size limit.", true)),
             last_heartbeat_details: None,
@@ -29,17 +31,7 @@ pub(crate) fn complete(
         return Ok(Reply::Done);
     }
     step.observe_last_attempt(id, AttemptEnd::Completed);
-    let unstarted = step.state.activities.get(&id).is_some_and(|a| a.started.is_none());
-    if unstarted {
-        // The activity was completed by id before a worker had it. History still shows a start.
-        let started = ActivityStarted {
-            scheduled_event_id: id,
-            time: step.time().0,
-            identity: identity.clone(),
-            request_id: String::new(),
-        };
-        step.change(ChangeKind::ActivityStarted(started));
-    }
+    ensure_started(step, id, &identity);
     let started_event_id = activity_task::record_started(step, id, worker_version);
     activity_task::record_close(
         step,
@@ -52,4 +44,17 @@ pub(crate) fn complete(
         },
     );
     Ok(Reply::Done)
+}
+
+/// A caller can complete an activity by id before a worker has it. The SDKs refuse a history in which it ends without a start.
+fn ensure_started(step: &mut Step<'_>, id: EventId, identity: &str) {
+    if step.state.activities.get(&id).is_some_and(|activity| activity.started.is_none()) {
+        let started = ActivityStarted {
+            scheduled_event_id: id,
+            time: step.time().0,
+            identity: identity.to_owned(),
+            request_id: String::new(),
+        };
+        step.change(ChangeKind::ActivityStarted(started));
+    }
 }
