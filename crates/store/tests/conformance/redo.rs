@@ -265,7 +265,7 @@ fn no_server_starts_during_the_export_of_a_crashed_database() {
     write_run(&store, 3);
     let (crashed, mut start) = (folder.crashed(), None);
     let mut try_to_start = |_| {
-        start = Some(SqliteStore::open(&crashed.file()).map(drop));
+        start = Some(SqliteStore::open(crashed.file()).map(drop));
         ControlFlow::Break(())
     };
     SqliteStore::dump(&crashed.file(), false, &mut try_to_start).unwrap();
