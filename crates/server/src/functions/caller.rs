@@ -110,7 +110,7 @@ impl Caller {
         }
     }
 
-    /// Sets `expected` if a worker gets the call.
+    /// Sets `expected` if the app uses Connect.
     async fn call_app<'c>(
         &'c self,
         key: &ExecutionKey,

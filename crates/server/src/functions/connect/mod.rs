@@ -116,7 +116,7 @@ impl ForwardedCall {
     }
 }
 
-/// The worker no longer has the call. Without a reply, the call is lost if it was taken.
+/// Says that no worker of a node has the call any more. If one has taken it and the owner has got no reply, the call is lost.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Called {
     #[prost(bool, tag = "1")]

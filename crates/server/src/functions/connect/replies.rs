@@ -40,10 +40,6 @@ impl Drop for Expected<'_> {
     }
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("The reply was not recorded: its run has ended or has left this node.")]
-pub(crate) struct NotRecorded;
-
 impl Replies {
     pub(crate) fn expect(&self, namespace: Uuid, request_id: String) -> Expected<'_> {
         let (call, (sender, reply)) = ((namespace, request_id), mpsc::channel(1));
@@ -53,23 +49,13 @@ impl Replies {
         Expected { replies: self, call, reply, is_recorded }
     }
 
-    /// The future ends when the end of the call is on disk. `None` if no call on this node expects the reply.
-    pub(crate) fn deliver(
-        &self,
-        namespace: Uuid,
-        reply: Reply,
-    ) -> Option<impl Future<Output = Result<(), NotRecorded>> + use<>> {
-        let mut recipient = lock(&self.0).get(&(namespace, reply.request_id.clone()))?.clone();
-        // A worker sends its reply again if the commit is slow. The call reads only the first.
+    /// Waits until the end of the call is on disk. Returns false if no call on this node expects the reply, or its run has not recorded it.
+    pub(crate) async fn deliver(&self, namespace: Uuid, reply: Reply) -> bool {
+        let found = lock(&self.0).get(&(namespace, reply.request_id.clone())).cloned();
+        let Some(mut recipient) = found else { return false };
+        // A worker may send its reply twice. The call reads only the first.
         let _ = recipient.reply.try_send(reply);
-        Some(async move {
-            recipient
-                .is_recorded
-                .wait_for(|is_recorded| *is_recorded)
-                .await
-                .map(drop)
-                .or(Err(NotRecorded))
-        })
+        recipient.is_recorded.wait_for(|is_recorded| *is_recorded).await.is_ok()
     }
 }
 
@@ -81,10 +67,8 @@ mod tests {
 
     use super::*;
 
-    fn deliver(replies: &Replies) -> impl Future<Output = Result<(), NotRecorded>> {
-        replies
-            .deliver(Uuid::nil(), Reply { request_id: "1".to_owned(), ..Reply::default() })
-            .unwrap()
+    fn deliver(replies: &Replies) -> impl Future<Output = bool> {
+        replies.deliver(Uuid::nil(), Reply { request_id: "1".to_owned(), ..Reply::default() })
     }
 
     #[test]
@@ -96,10 +80,7 @@ mod tests {
         assert!(expected.reply.try_recv().is_ok());
         assert!(second.as_mut().now_or_never().is_none());
         expected.confirm();
-        assert!(matches!(
-            (first.now_or_never(), second.now_or_never()),
-            (Some(Ok(())), Some(Ok(())))
-        ));
+        assert_eq!((first.now_or_never(), second.now_or_never()), (Some(true), Some(true)));
     }
 
     #[test]
@@ -109,6 +90,6 @@ mod tests {
         let mut delivery = pin!(deliver(&replies));
         assert!(delivery.as_mut().now_or_never().is_none());
         drop(expected);
-        assert!(matches!(delivery.now_or_never(), Some(Err(NotRecorded))));
+        assert_eq!(delivery.now_or_never(), Some(false));
     }
 }

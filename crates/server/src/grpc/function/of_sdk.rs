@@ -45,16 +45,11 @@ pub(crate) async fn respond(
     let reply = Reply::decode(request.reply)
         .map_err(|error| WireError::invalid(format!("The reply cannot be read: {error}")))?;
     let node = &frontend.node;
-    if let Some(delivery) = node.functions.replies.deliver(namespace.id, reply) {
-        delivery.await.map_err(|error| WireError::unavailable(error.to_string()))?;
-    } else {
-        // A node that does not own the run passes the call on. On the owner, the reply is late or a repetition.
+    if !node.functions.replies.deliver(namespace.id, reply).await {
+        // A node that does not own the run passes the call on. On the owner, the reply is late or a repetition, and changes nothing.
         let id = &*request.function_run_id;
-        match node
-            .shards
-            .read_execution(&namespace, Kind::FunctionRun, id, run_id(id)?, |_| ())
-            .await
-        {
+        let run_id = run_id(id).unwrap_or_default();
+        match node.shards.read_execution(&namespace, Kind::FunctionRun, id, run_id, |_| ()).await {
             Ok(()) | Err(CallError::Rejected(_)) => {}
             Err(error) => return Err(error.into()),
         }

@@ -1,5 +1,6 @@
 //! The socket of a worker that dials in (docs/functions.md#connect).
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{SinkExt as _, StreamExt as _};
 use prost::Message as _;
 use proto::steadfast::api::v1::{self as own, KeyPurpose};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use uuid::Uuid;
@@ -32,8 +33,10 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 /// The limit for that message, in bytes. It has the settings of all functions.
 const GREETING_MAX: usize = 1 << 20;
 const APPS_MAX: usize = 100;
-/// The server stops reading a socket while so many of its replies wait for their commits.
-const UNCONFIRMED_MAX: usize = 1000;
+/// The server stops reading a socket while so many bytes of its replies wait for their commits.
+const UNCONFIRMED_MAX: usize = 64 << 20;
+/// A small reply counts as so many bytes, because its task needs memory, too.
+const REPLY_BYTES_MIN: usize = 32 << 10;
 
 fn protobuf(message: &impl prost::Message) -> Answer {
     Ok(([(header::CONTENT_TYPE, "application/protobuf")], message.encode_to_vec()).into_response())
@@ -64,22 +67,33 @@ pub(super) async fn flush(client: Client, Body(reply): Body) -> Answer {
     protobuf(&record(&client, reply).await?)
 }
 
-/// Takes a reply to the owner of its run. Returns the confirmation for the worker when the reply is on disk.
+/// Takes a reply to the owner of its run. Returns the confirmation for the worker when the reply is on disk, or is no longer wanted.
 async fn record(client: &Client, reply: Bytes) -> Result<wire::RequestId, Refusal> {
     let id = wire::RequestId::decode(reply.clone()).unwrap_or_default();
-    let function_run_id = connect::run_of(&id.request_id).to_owned();
-    client
-        .call(|namespace| own::RespondConnectCallRequest { namespace, reply, function_run_id })
-        .await?;
     let frontend = &client.frontend;
-    if let Some(entry) = frontend.namespaces.by_name(&client.namespace) {
+    let namespace = frontend.namespaces.by_name(&client.namespace).map(|entry| entry.namespace.id);
+    let tell = |news| {
         frontend.node.functions.workers.heard(
-            entry.namespace.id,
+            namespace.unwrap_or_default(),
             id.request_id.clone(),
-            News::Replied,
-        );
+            news,
+        )
+    };
+    let function_run_id = connect::run_of(&id.request_id).to_owned();
+    let mut recording = pin!(client.call(|namespace| own::RespondConnectCallRequest {
+        namespace,
+        reply,
+        function_run_id
+    }));
+    loop {
+        // The worker no longer extends the lease, and a large reply may have to wait for its turn.
+        tell(News::Working);
+        if let Ok(recorded) = timeout(EXTEND_EVERY, &mut recording).await {
+            recorded?;
+            tell(News::Replied);
+            return Ok(id.clone());
+        }
     }
-    Ok(id)
 }
 
 pub(super) async fn accept(
@@ -206,6 +220,7 @@ async fn exchange(
     send(socket, Frame::of(Kind::ConnectionReady, &intervals)).await?;
     let mut ready = (!worker.says_when_ready).then(become_ready);
     let unconfirmed = Arc::new(Semaphore::new(UNCONFIRMED_MAX));
+    let has_failed = Arc::new(Notify::new());
     let (mut stopping, mut heard) = (frontend.stopping.clone(), Instant::now());
     loop {
         let may_work = || {
@@ -222,6 +237,8 @@ async fn exchange(
                 send(socket, Some(frame).filter(|_| may_work())?).await?;
                 continue;
             }
+            // The SDKs send their unconfirmed replies again only when they connect or close.
+            () = has_failed.notified() => return None,
             () = sleep_until(heard + SILENCE_MAX) => return None,
         };
         heard = Instant::now();
@@ -249,13 +266,23 @@ async fn exchange(
                 .await?;
             }
             Ok(Kind::Reply) => {
-                let permit = Arc::clone(&unconfirmed).acquire_owned().await.ok()?;
-                let (client, frames) = (Arc::clone(client), frames.clone());
+                let bytes =
+                    frame.payload.len().clamp(REPLY_BYTES_MIN, UNCONFIRMED_MAX).try_into().ok()?;
+                let permit = Arc::clone(&unconfirmed).acquire_many_owned(bytes).await.ok()?;
+                let (client, frames, has_failed) =
+                    (Arc::clone(client), frames.clone(), Arc::clone(&has_failed));
                 // The reply also counts if the socket closes now.
                 tokio::spawn(async move {
-                    // Without a confirmation, the worker sends the reply again, over HTTP.
-                    if let Ok(id) = record(&client, frame.payload).await {
-                        let _ = frames.send(Frame::of(Kind::ReplyAck, &id));
+                    match record(&client, frame.payload).await {
+                        Ok(id) => drop(frames.send(Frame::of(Kind::ReplyAck, &id))),
+                        Err(Refusal { message, .. }) => {
+                            tracing::warn!(
+                                namespace = client.namespace,
+                                why = message,
+                                "the reply of a worker was not recorded"
+                            );
+                            has_failed.notify_one();
+                        }
                     }
                     drop(permit);
                 });
