@@ -85,11 +85,14 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
         if context.ledger.facts().finding_count > 0 {
             break;
         }
-        if options.awaits_redo_log && life % 2 == 0 {
+        let uses_redo_log = options.awaits_redo_log && life % 2 == 0;
+        if uses_redo_log {
             await_redo_log(&context, &database).await;
         }
         run_for_a_while(&context, &mut random, options.life_max).await;
         match random.below(100) {
+            // The next two cases stop the server, which removes its redo log.
+            0..15 if uses_redo_log => kill(&context, server).await?,
             0..10 if disk.is_some() => {
                 kill_in_checkpoint(&context, server, &database, &mut random).await?
             }
