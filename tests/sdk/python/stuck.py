@@ -113,9 +113,10 @@ class Faulty:
             raise ApplicationError("order 48213 is empty", type="EmptyOrder")
         if does == "signal":
             await workflow.get_external_workflow_handle("no-such-order").signal("go")
-        if does == "again":
-            await workflow.sleep(timedelta(milliseconds=50))
-            workflow.continue_as_new(does)
+        if does == "continue as new":
+            workflow.continue_as_new("sleep")
+        if does == "sleep":
+            await workflow.sleep(HOUR)
         if does == "busy end":
             # Long enough for a signal to arrive while the code runs.
             time.sleep(0.5)

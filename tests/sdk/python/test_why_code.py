@@ -129,10 +129,10 @@ async def test_signals_do_not_keep_the_workflow_from_ending():
         signals.cancel()
 
 
-async def test_a_loop_of_continue_as_new():
+async def test_the_answer_is_about_the_run_that_continues_as_new():
     s = await situation()
     async with s.worker():
-        path = await s.begin("Faulty", "again")
+        path = await s.begin("Faulty", "continue as new")
         await until(path, "WAITING", "SLEEPS")
 
 

@@ -110,8 +110,8 @@ async def test_it_waits_for_many_children():
         pause(path + "/15")
         resume = "UNPAUSE_WORKFLOW " + path.removeprefix("workflows/") + "/15"
         await until(path, "WAITING", "WAITS_FOR_CHILD", "/15, which is paused by oncall", resume)
-        # A child that continues as new again and again.
-        path = await s.begin("Parent", 0, s.queue, 1, "Faulty", ["again"])
+        # The answer follows a child to its latest run.
+        path = await s.begin("Parent", 0, s.queue, 1, "Faulty", ["continue as new"])
         await until(path, "WAITING", "WAITS_FOR_CHILD", "which sleeps until")
 
 
