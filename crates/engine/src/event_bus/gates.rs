@@ -37,7 +37,7 @@ impl GateUse {
         }
         let function = catalog.function(function_id);
         match self.limit {
-            Some(Limit::Throttle(_)) => {
+            Some(Limit::Throttle(_) | Limit::ThrottleCheck(_)) => {
                 match function.and_then(|function| function.throttle.as_ref()) {
                     Some(rate) => {
                         Demand::Pace { pause: rate.period / rate.limit, burst: rate.burst - 1 }
@@ -54,7 +54,11 @@ impl GateUse {
     }
 
     fn has_slots(&self) -> bool {
-        !matches!(self.limit, Some(Limit::Throttle(_)))
+        !matches!(self.limit, Some(Limit::Throttle(_) | Limit::ThrottleCheck(_)))
+    }
+
+    fn is_check(&self) -> bool {
+        matches!(self.limit, Some(Limit::ThrottleCheck(_)))
     }
 }
 
@@ -90,12 +94,24 @@ impl Transaction<'_> {
     /// Makes the claim for the first call of a run that has no journal yet. So runs pass their gates in the order of their events, whichever
     /// asks first.
     pub(super) fn reserve(&mut self, run_id: &str, run: &Run) -> Decided {
-        self.claim(run_id, run, Acquire { claim: FIRST_CLAIM, is_first: true }, true)
+        self.claim(run_id, run, Acquire { claim: FIRST_CLAIM, is_first: true, replaces: 0 }, true)
     }
 
     pub(super) fn acquire(&mut self, run_id: &str, run: &Run, asked: Acquire) -> Decided {
         if run.is_canceled {
-            return Ok(());
+            return if asked.replaces > 0 {
+                self.release(keys::claim(run_id, asked.replaces))
+            } else {
+                Ok(())
+            };
+        }
+        if asked.replaces > 0
+            && let Some(expired) = self.get::<Claim>(&keys::claim(run_id, asked.replaces))?
+        {
+            // It keeps its slots and its place, and passes the throttle again, which is its last gate.
+            self.remove(expired.key());
+            let passed = expired.passed.saturating_sub(1);
+            return self.walk(Claim { number: asked.claim, passed, ..expired });
         }
         let reserved = if asked.is_first {
             self.get::<Claim>(&keys::claim(run_id, asked.claim))?
@@ -111,7 +127,7 @@ impl Transaction<'_> {
     }
 
     fn claim(&mut self, run_id: &str, run: &Run, asked: Acquire, is_unasked: bool) -> Decided {
-        let Acquire { claim: number, is_first } = asked;
+        let Acquire { claim: number, is_first, .. } = asked;
         self.head.last_place += 1;
         let gates =
             Vec::from_iter(run.gates.iter().filter(|gate| is_first || gate.has_slots()).cloned());
@@ -137,7 +153,12 @@ impl Transaction<'_> {
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();
             let demand = next.demand(&claim.function_id, &self.around.catalog);
             let opens = self.opens(&mut gate, &demand);
-            if gate.waiting > 0 || opens.is_none_or(|at| at > self.time()) {
+            let is_closed = opens.is_none_or(|at| at > self.time());
+            if is_closed && next.is_check() {
+                self.start_over(&mut claim, gate.paced_until)?;
+                continue;
+            }
+            if is_closed || gate.waiting > 0 {
                 gate.waiting += 1;
                 self.put(claim.place_in(&next.gate), &claim.key());
                 self.change_counts(&claim.counted_by(), |counts| counts.waiting += 1)?;
@@ -163,6 +184,25 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// A claim has got its slots late, and too soon after another start. It goes back to the throttle, which then opens together with its
+    /// check. To wait with the slots would stop the runs that have started.
+    fn start_over(&mut self, claim: &mut Claim, paced_until: i64) -> Decided {
+        for used in claim.gates.iter().take(claim.passed as usize) {
+            let key = Table::Gates.row(&used.gate);
+            let mut gate: Gate = self.get(&key)?.unwrap_or_default();
+            if used.has_slots() {
+                gate.held = gate.held.saturating_sub(1);
+                // The next in line may start over, too. A timer keeps each transaction short.
+                let look_at = (gate.waiting > 0).then(|| self.time());
+                self.save_gate(key, gate, look_at);
+            } else {
+                self.put(key, &Gate { paced_until, ..gate });
+            }
+        }
+        claim.passed = 0;
+        Ok(())
+    }
+
     /// When a claim may pass. `None` if a holder must leave first.
     fn opens(&self, gate: &mut Gate, demand: &Demand) -> Option<i64> {
         match *demand {
@@ -183,11 +223,12 @@ impl Transaction<'_> {
         if let Some(holder) = claim.next_gate().and_then(|next| claim.as_holder(next)) {
             self.rows.set(holder, Some(Bytes::new()));
         }
+        let follows_timer = gate.waiting > 0 || claim.next_gate().is_some_and(GateUse::is_check);
         claim.passed += 1;
         match *demand {
             Demand::Slots(_) => gate.held += 1,
             Demand::Pace { pause, .. } => {
-                let late = if gate.waiting > 0 { LATE_MAX } else { 0 };
+                let late = if follows_timer { LATE_MAX } else { 0 };
                 gate.paced_until = later(gate.paced_until.max(self.time() - late), pause);
             }
         }

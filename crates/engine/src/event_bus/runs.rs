@@ -48,10 +48,14 @@ fn gates(function: &Function, event: &Value) -> Vec<GateUse> {
     slots.sort_by(|one, other| (one.0, &one.1.gate, one.2).cmp(&(other.0, &other.1.gate, other.2)));
     // With two slots of the same gate, a call could wait for itself.
     slots.dedup_by(|one, other| one.1.gate == other.1.gate);
-    let throttle = function.throttle.iter().map(|rate| {
-        gate([&function.id, "\0throttle"], key_of(&rate.key, event), Limit::Throttle(true))
-    });
-    throttle.chain(slots.into_iter().map(|(_, gate, _)| gate)).collect()
+    let throttle = |name, limit| {
+        let rate = function.throttle.as_ref()?;
+        Some(gate([&function.id, name], key_of(&rate.key, event), limit))
+    };
+    // Slots may become free together.
+    let check = throttle("\0check", Limit::ThrottleCheck(true)).filter(|_| !slots.is_empty());
+    let slots = slots.into_iter().map(|(_, gate, _)| gate);
+    throttle("\0throttle", Limit::Throttle(true)).into_iter().chain(slots).chain(check).collect()
 }
 
 impl Transaction<'_> {
@@ -112,6 +116,10 @@ impl Transaction<'_> {
             events,
             attempts_max: function.attempts_max,
             has_throttle: function.throttle.is_some(),
+            throttle_pause: function
+                .throttle
+                .as_ref()
+                .map_or(0, |rate| nanos(rate.period / rate.limit)),
             has_concurrency_limit: !function.concurrency.is_empty(),
             start_timeout: nanos(function.start_timeout),
             finish_timeout: nanos(function.finish_timeout),

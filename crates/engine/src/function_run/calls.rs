@@ -24,6 +24,8 @@ pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(CALL_TIME_MAX.a
 const PAUSES: [u64; 10] = [1, 5, 30, 120, 300, 600, 1200, 2400, 3600, 7200];
 /// The longest pause that the app can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
+/// The grant of a throttle lasts for one pause, but at least so long. A slow commit must not use it up.
+const GRANT_TIME_MIN: Duration = Duration::from_secs(2);
 const FAILURE_CHARS_MAX: usize = 1000;
 
 fn stale() -> Rejection {
@@ -64,8 +66,7 @@ fn offer(step: &mut Step<'_>, call: Call) {
     let is_fetch = step.state.open_step(&call.step_id).is_some_and(|step| step.fetch.is_some());
     let is_first = last_claim == 0;
     if call.claim == 0 && !is_fetch && needs_grant(start, is_first) {
-        step.change(Request::Acquire(Acquire { claim: last_claim + 1, is_first }));
-        return step.change(ChangeKind::Call(Call { claim: last_claim + 1, ..call }));
+        return acquire(step, call, is_first);
     }
     let offer = FunctionOffer {
         function_id: start.function_id.clone(),
@@ -77,21 +78,35 @@ fn offer(step: &mut Step<'_>, call: Call) {
     step.effect(Effect::OfferFunctionCall(Box::new(offer)));
 }
 
+/// Asks the bus for a grant. The new claim replaces the one that the call has.
+fn acquire(step: &mut Step<'_>, call: Call, is_first: bool) {
+    let claim = step.state.stored.last_claim + 1;
+    step.change(Request::Acquire(Acquire { claim, is_first, replaces: call.claim }));
+    step.change(ChangeKind::Call(Call { claim, is_granted: false, ..call }));
+}
+
 pub(super) fn granted(step: &mut Step<'_>, claim: u64) {
     let waiting =
         step.state.stored.calls.values().find(|call| call.claim == claim && !call.is_granted);
     if let Some(call) = waiting.cloned() {
-        step.change(ChangeKind::Call(Call { is_granted: true, ..call }));
+        let pause = step.state.start().throttle_pause;
+        let grant_expires = match pause > 0 && step.state.stored.started == 0 {
+            true => step.time().0.saturating_add(pause).max(step.time().after(GRANT_TIME_MIN).0),
+            false => 0,
+        };
+        step.change(ChangeKind::Call(Call { is_granted: true, grant_expires, ..call }));
     }
 }
 
+/// `None` if the call must pass the throttle again. Otherwise all runs that have waited for their app would start together.
+///
 /// # Errors
 /// The call is not ready, or another claim has it.
 pub(super) fn claim(
     step: &mut Step<'_>,
     step_id: &str,
     token: Uuid,
-) -> Result<FunctionCall, Rejection> {
+) -> Result<Option<FunctionCall>, Rejection> {
     let state = &*step.state;
     let is_late = state.timeout().is_some_and(|at| at <= step.time());
     let call = state
@@ -113,6 +128,12 @@ pub(super) fn claim(
     if !is_ready {
         return Err(stale());
     }
+    if (1..step.time().0).contains(&call.grant_expires) && state.started().is_none() {
+        let call = call.clone();
+        step.state.offered.remove(step_id);
+        acquire(step, call, true);
+        return Ok(None);
+    }
     let made = request::make(state, call, token, step.time());
     // Otherwise the first answer records the start, and the call need not wait for a commit.
     if state.stored.started == 0
@@ -123,7 +144,7 @@ pub(super) fn claim(
     step.state.offered.remove(step_id);
     let running = Running { token, began: step.time(), has_checkpoint: false, is_outdated: false };
     step.state.running.insert(step_id.to_owned(), running);
-    Ok(made)
+    Ok(Some(made))
 }
 
 fn with_token(step: &Step<'_>, token: Uuid) -> Result<(Call, Running), Rejection> {

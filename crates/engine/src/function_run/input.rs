@@ -43,7 +43,9 @@ impl Machine for State {
         let (mut reply, waited_for_app) = (Reply::Done, step.state.waits_for_app());
         match input {
             Input::Claim(id, token) => {
-                reply = Reply::FunctionCall(Box::new(calls::claim(step, &id, token)?))
+                if let Some(call) = calls::claim(step, &id, token)? {
+                    reply = Reply::FunctionCall(Box::new(call));
+                }
             }
             Input::Answered(token, answer) => calls::answered(step, token, *answer)?,
             Input::Checkpoint(token, operations) => calls::checkpoint(step, token, operations)?,

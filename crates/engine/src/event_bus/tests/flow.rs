@@ -127,6 +127,57 @@ fn a_throttle_spreads_the_starts_and_drops_none() {
 }
 
 #[test]
+fn a_throttle_spreads_the_runs_that_get_their_slots_together() {
+    let limit = json!([{"limit": 3, "key": "'database'", "scope": "env"}]);
+    let throttle = json!({"limit": 1, "period": "10s"});
+    let functions = json!([
+        {"id": "f", "concurrency": limit, "throttle": throttle, "program": taking(1)},
+        {"id": "g", "concurrency": limit, "program": [{"id": "b", "takes": 95}]},
+    ]);
+    story(&functions, |world| {
+        (1..=3).for_each(|n| world.send("g", n, ""));
+        send_keys(world, 1, &[""; 5]);
+        // Those that wait for the throttle again hold no slots.
+        world.until(100);
+        (4..=5).for_each(|n| world.send("g", n, ""));
+        world.until(3 * DAY);
+        let of_g = ["b(1) at 0", "b(2) at 0", "b(3) at 0", "b(4) at 100", "b(5) at 100"];
+        let of_f = ["a(1) at 95", "a(2) at 105", "a(3) at 115", "a(4) at 125", "a(5) at 135"];
+        world.has_run(&[of_g, of_f].concat());
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_throttle_spreads_the_runs_that_have_waited_for_their_app() {
+    let throttle = json!({"limit": 1, "period": "10s"});
+    for concurrency in [json!([]), json!(1), json!(10)] {
+        story(&json!({"id": "f", "throttle": throttle, "concurrency": concurrency}), |world| {
+            world.app_is_down_while(|world| {
+                send_keys(world, 1, &[""; 4]);
+                world.until(95);
+            });
+            world.until(3 * DAY);
+            let times = Vec::from_iter(world.log.iter().map(|entry| &entry["a(n) at ".len()..]));
+            assert_eq!(times, ["95", "105", "115", "125"]);
+            world.is_clean();
+        });
+    }
+}
+
+#[test]
+fn a_short_outage_costs_a_run_no_turn_of_its_throttle() {
+    story(&json!({"id": "f", "throttle": {"limit": 1, "period": "1h"}}), |world| {
+        world.app_is_down_while(|world| {
+            send_keys(world, 1, &[""; 2]);
+            world.until(60);
+        });
+        world.until(3 * DAY);
+        world.has_run(&["a(1) at 60", "a(2) at 3600"]);
+    });
+}
+
+#[test]
 fn a_rate_limit_drops_events_until_its_period_is_over() {
     story(&json!({"id": "f", "rateLimit": {"limit": 2, "period": "1m", "key": KEY}}), |world| {
         send_keys(world, 1, &["x", "x", "x", "y"]);
@@ -228,14 +279,17 @@ fn a_cron_follows_its_zone_and_catches_up_once() {
 fn no_crash_loses_a_slot_or_gives_one_out_twice() {
     let limits = json!([{"limit": 2, "key": KEY}, {"limit": 3}]);
     let parallel = json!([{"id": "b", "takes": 2}, {"id": "c", "takes": 3, "fails": 1}]);
-    let function = json!({
+    let mut function = json!({
         "id": "f",
         "concurrency": limits,
         "cancel": [{"event": "stop", "if": "async.data.n == event.data.n"}],
         "program": [{"id": "a", "takes": 1}, parallel],
     });
-    story(&function, |world| {
-        for second in 0..60 {
+    let tell = |world: &mut World| {
+        for second in (0..60).filter(|second| second % 20 < 15) {
+            if second % 20 == 0 {
+                world.app_is_down_while(|world| world.until(second));
+            }
             match world.random.below(6) {
                 0 => world.crash_until(second),
                 1 => {
@@ -257,5 +311,8 @@ fn no_crash_loses_a_slot_or_gives_one_out_twice() {
         world.until(3 * DAY);
         assert!(world.statuses("f").iter().all(|status| [Completed, Canceled].contains(status)));
         world.is_clean();
-    });
+    };
+    story(&function, tell);
+    function["throttle"] = json!({"limit": 1, "period": "2s", "key": KEY});
+    story(&function, tell);
 }

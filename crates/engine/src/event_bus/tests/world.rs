@@ -66,6 +66,8 @@ pub(super) struct World {
     pub(super) calls: Vec<Call>,
     /// The ids of the workflows that want their slots. The log gets `id(ticket) at seconds` for the first grant of each ticket.
     pub(super) holders: BTreeSet<String>,
+    /// While the app is down: the calls that wait for it.
+    outage: Option<Vec<Work>>,
     pub(super) random: Random,
     /// With it, messages come twice and out of order, and whatever is at rest leaves memory.
     is_stormy: bool,
@@ -104,6 +106,7 @@ impl World {
             responses: BTreeMap::new(),
             calls: Vec::new(),
             holders: BTreeSet::new(),
+            outage: None,
             random: Random(seed),
             is_stormy: seed > 0,
             log: Vec::new(),
@@ -195,6 +198,13 @@ impl World {
         self.bus = new_bus();
         self.bus.wake(self.time);
         Vec::from_iter(self.runs.keys().cloned()).iter().for_each(|id| self.reload(id));
+        self.settle();
+    }
+
+    pub(super) fn app_is_down_while(&mut self, happens: impl FnOnce(&mut Self)) {
+        self.outage = Some(Vec::new());
+        happens(self);
+        self.work.extend(self.outage.take().unwrap());
         self.settle();
     }
 
@@ -320,6 +330,9 @@ impl World {
     }
 
     fn call(&mut self, run_id: String, step_id: String) {
+        if let Some(waiting) = &mut self.outage {
+            return waiting.push(Work::Claim(run_id, step_id));
+        }
         let token = self.now().run_id();
         let Ok(Reply::FunctionCall(call)) = self.give(&run_id, Input::Claim(step_id, token)) else {
             return;
