@@ -73,8 +73,10 @@ pub(super) fn spaced(runs: &[Run], next: &Run, limits: &Limits) -> Result<(), Br
     let Some(before) = before.filter(|_| goes_on && start.reset.is_none()) else {
         return Ok(());
     };
-    let first = before.state.execution_time().after(limits.chain_interval_min);
-    if next.state.execution_time() < first {
+    // In spans, because a restart may set the clock back. A run that was woken and closed during its start delay has lived no time.
+    let lived = before.state.close_time().unwrap_or_default().since(before.state.execution_time());
+    let waits = next.state.execution_time().since(start.time);
+    if lived + waits < limits.chain_interval_min {
         return Err(format!("{} begins too soon after {}", next.label, before.label));
     }
     Ok(())

@@ -163,11 +163,11 @@ fn settled(script: &Script) -> Result<(), String> {
 /// A start that is sent again never begins another chain right after its own, unless the retention of that has passed.
 fn started_once(script: &Script) -> Result<(), String> {
     let mut last = BTreeMap::new();
-    for run in &script.world.runs {
+    for (index, run) in script.world.runs.iter().enumerate() {
         let state = &run.state;
         let before = last
             .insert(&state.workflow_id, run)
-            .filter(|before| !before.gone)
+            .filter(|before| before.gone_at.is_none_or(|count| count > index))
             .map(|before| &before.state);
         let Some(before) = before.filter(|_| state.core.start.reset.is_none()) else {
             continue;

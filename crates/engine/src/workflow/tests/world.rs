@@ -80,8 +80,8 @@ pub(super) struct Run {
     observed_starts: usize,
     /// The status of each close that was observed.
     observed_closes: Vec<WorkflowExecutionStatus>,
-    /// Its retention has passed: it cannot be found any more.
-    pub(super) gone: bool,
+    /// Its retention has passed when the world had so many runs. It cannot be found any more.
+    pub(super) gone_at: Option<usize>,
 }
 
 /// A message or an answer on its way between runs.
@@ -156,21 +156,21 @@ impl World {
         self.runs
             .iter()
             .rposition(|run| *run.state.workflow_id == *workflow_id)
-            .filter(|run| !self.runs[*run].gone)
+            .filter(|run| self.runs[*run].gone_at.is_none())
     }
 
     pub(super) fn by_run_id(&self, run_id: Uuid) -> Option<usize> {
-        let is_it = |run: &Run| run.state.run_id == run_id && !run.gone;
+        let is_it = |run: &Run| run.state.run_id == run_id && run.gone_at.is_none();
         self.runs.iter().position(is_it)
     }
 
     /// The retention of a run passes, if the run has closed and has no messages left.
     pub(super) fn expire(&mut self, run: usize) -> Result<(), &'static str> {
-        let run = &mut self.runs[run];
+        let (count, run) = (self.runs.len(), &mut self.runs[run]);
         if run.state.is_open() || !run.state.outbox.is_empty() {
             return Err("it is still needed");
         }
-        run.gone = true;
+        run.gone_at.get_or_insert(count);
         Ok(())
     }
 
@@ -561,7 +561,7 @@ impl Run {
             shown_deadline: None,
             observed_starts: 0,
             observed_closes: Vec::new(),
-            gone: false,
+            gone_at: None,
         }
     }
 
