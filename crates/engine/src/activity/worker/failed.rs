@@ -86,6 +86,8 @@ pub(in crate::activity) fn retry_after(
 ) {
     let limit = step.env.limits.activity_failure_size_max;
     let at = step.state.not_before_delay(step.time().after(after));
+    // A reset that has waited for this may restore the task queue, which lists show.
+    step.row_changed |= step.state.core.reset.is_some_and(|reset| reset.restores_options);
     step.change(ChangeKind::AttemptEnded(Box::new(AttemptEnded {
         failure: failure.map(|failure| kept(failure, limit)),
         interval: i64::try_from(after.as_nanos()).unwrap_or(i64::MAX),
