@@ -73,6 +73,16 @@ def test_a_reply_that_the_server_has_confirmed_survives_a_kill(shop, way):
     assert shop.request("POST", "/v0/connect/flush", reply.SerializeToString()).status == 200
 
 
+def test_the_socket_closes_if_a_reply_cannot_be_recorded(shop):
+    """The SDKs send an unconfirmed reply again only on a new socket."""
+    with greeted(shop.server) as socket:
+        receive(socket)
+        socket.send(wire.ConnectMessage(kind=wire.WORKER_REPLY, payload=b"\xff").SerializeToString())
+        # Heartbeats rule out that the server closes a silent socket.
+        with pytest.raises(ConnectionClosed):
+            eventually(lambda: send(socket, wire.WORKER_HEARTBEAT, wire.ConnectMessage()), PATIENCE)
+
+
 def test_a_reply_counts_on_another_node_than_its_call(cluster, tmp_path):
     one, other = cluster.start(2)
     shop = Shop(one, tmp_path)

@@ -39,12 +39,12 @@ struct Known {
     workers: BTreeMap<u64, Worker>,
     last_id: u64,
     /// By namespace and request id.
-    calls: BTreeMap<(Uuid, String), mpsc::UnboundedSender<News>>,
+    calls: BTreeMap<(Uuid, String), mpsc::UnboundedSender<Progress>>,
 }
 
 /// What a worker has said about a call.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum News {
+pub(crate) enum Progress {
     /// It has acknowledged the call, or extended its lease.
     Working,
     /// The owner of the run has its reply.
@@ -88,7 +88,7 @@ struct Assigned<'w> {
     workers: &'w Workers,
     worker: u64,
     call: (Uuid, String),
-    news: mpsc::UnboundedReceiver<News>,
+    progress: mpsc::UnboundedReceiver<Progress>,
 }
 
 impl Drop for Assigned<'_> {
@@ -145,11 +145,11 @@ impl Workers {
         Ready { workers: self, id }
     }
 
-    /// The news may have come on another connection than the call went.
-    pub(crate) fn heard(&self, namespace: Uuid, request_id: String, news: News) {
+    /// The worker may use another connection than the call did.
+    pub(crate) fn heard(&self, namespace: Uuid, request_id: String, progress: Progress) {
         if let Some(call) = lock(&self.known).calls.get(&(namespace, request_id)) {
             // The call may be ending.
-            let _ = call.send(news);
+            let _ = call.send(progress);
         }
     }
 
@@ -164,7 +164,7 @@ impl Workers {
     ) -> Answer {
         let Invocation { run_id, offer, token, call } = &invocation;
         let request = Request {
-            request_id: request_id(run_id, *token),
+            request_id: expected.request_id().to_owned(),
             env_id: namespace.to_string(),
             app_name: offer.app.clone(),
             function_id: offer.function_id.clone(),
@@ -234,9 +234,9 @@ impl Workers {
             let _ = worker.frames.send(Frame::of(wire::Kind::Request, &call.request));
         }
         // A worker that shuts down ignores a call without a word.
-        while let Ok(Some(news)) = timeout(LEASE, assigned.news.recv()).await {
+        while let Ok(Some(progress)) = timeout(LEASE, assigned.progress.recv()).await {
             called.was_taken = true;
-            if news == News::Replied {
+            if progress == Progress::Replied {
                 break;
             }
         }
@@ -258,10 +258,13 @@ impl Workers {
                 let (id, worker) = of_app.max_by_key(|(_, worker)| worker.room)?;
                 if worker.room > 0 {
                     worker.room -= 1;
-                    let (call, (sender, news)) =
+                    let (call, (sender, progress)) =
                         ((namespace, request.request_id.clone()), mpsc::unbounded_channel());
                     known.calls.insert(call.clone(), sender);
-                    return Some((Assigned { workers: self, worker: *id, call, news }, has_waited));
+                    return Some((
+                        Assigned { workers: self, worker: *id, call, progress },
+                        has_waited,
+                    ));
                 }
             }
             changed.await;

@@ -28,6 +28,10 @@ pub(crate) struct Expected<'r> {
 }
 
 impl Expected<'_> {
+    pub(super) fn request_id(&self) -> &str {
+        &self.call.1
+    }
+
     /// Says that the run has recorded the end of the call.
     pub(crate) fn confirm(self) {
         self.is_recorded.send_replace(true);
@@ -84,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reply_is_not_confirmed_if_its_call_ends_without_a_commit() {
+    fn a_delivery_fails_if_its_call_ends_without_a_commit() {
         let replies = Replies::default();
         let expected = replies.expect(Uuid::nil(), "1".to_owned());
         let mut delivery = pin!(deliver(&replies));

@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::client::{Answer, Body, Client, Refusal, presented, text};
 use crate::access::{Role, Target};
 use crate::functions::connect::wire::{self, Frame, Kind};
-use crate::functions::connect::{self, EXTEND_EVERY, News};
+use crate::functions::connect::{self, EXTEND_EVERY, Progress};
 use crate::grpc::{Caller, Frontend};
 use crate::http::web_socket::{self, Socket};
 
@@ -71,13 +71,12 @@ pub(super) async fn flush(client: Client, Body(reply): Body) -> Answer {
 async fn record(client: &Client, reply: Bytes) -> Result<wire::RequestId, Refusal> {
     let id = wire::RequestId::decode(reply.clone()).unwrap_or_default();
     let frontend = &client.frontend;
+    // Without the namespace, the call below fails.
     let namespace = frontend.namespaces.by_name(&client.namespace).map(|entry| entry.namespace.id);
-    let tell = |news| {
-        frontend.node.functions.workers.heard(
-            namespace.unwrap_or_default(),
-            id.request_id.clone(),
-            news,
-        )
+    let tell = |progress| {
+        if let Some(namespace) = namespace {
+            frontend.node.functions.workers.heard(namespace, id.request_id.clone(), progress);
+        }
     };
     let function_run_id = connect::run_of(&id.request_id).to_owned();
     let mut recording = pin!(client.call(|namespace| own::RespondConnectCallRequest {
@@ -87,10 +86,10 @@ async fn record(client: &Client, reply: Bytes) -> Result<wire::RequestId, Refusa
     }));
     loop {
         // The worker no longer extends the lease, and a large reply may have to wait for its turn.
-        tell(News::Working);
+        tell(Progress::Working);
         if let Ok(recorded) = timeout(EXTEND_EVERY, &mut recording).await {
             recorded?;
-            tell(News::Replied);
+            tell(Progress::Replied);
             return Ok(id.clone());
         }
     }
@@ -248,11 +247,11 @@ async fn exchange(
             Ok(Kind::WorkerPause) => ready = None,
             Ok(Kind::WorkerHeartbeat) => send(socket, Frame::of(Kind::Heartbeat, &())).await?,
             Ok(Kind::RequestAck) => {
-                functions.workers.heard(namespace.id, id().request_id, News::Working);
+                functions.workers.heard(namespace.id, id().request_id, Progress::Working);
             }
             Ok(Kind::ExtendLease) => {
                 let request_id = id().request_id;
-                functions.workers.heard(namespace.id, request_id.clone(), News::Working);
+                functions.workers.heard(namespace.id, request_id.clone(), Progress::Working);
                 send(
                     socket,
                     Frame::of(
