@@ -71,6 +71,7 @@ class Server:
         try:
             self._process.wait(STOP_SECONDS_MAX)
         except subprocess.TimeoutExpired:
+            print(f"the server has not stopped within {STOP_SECONDS_MAX} s, and is killed", file=sys.stderr)
             self._process.kill()
             self._process.wait()
         self._log.close()
