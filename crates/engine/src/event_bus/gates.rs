@@ -99,16 +99,12 @@ impl Transaction<'_> {
 
     pub(super) fn acquire(&mut self, run_id: &str, run: &Run, asked: Acquire) -> Decided {
         if run.is_canceled {
-            return if asked.replaces > 0 {
-                self.release(keys::claim(run_id, asked.replaces))
-            } else {
-                Ok(())
-            };
+            return Ok(());
         }
         if asked.replaces > 0
             && let Some(expired) = self.get::<Claim>(&keys::claim(run_id, asked.replaces))?
         {
-            // It keeps its slots and its place, and passes the throttle again, which is its last gate.
+            // It keeps its slots and its place, and passes the throttle again. Only first calls expire, so that is its last gate.
             self.remove(expired.key());
             let passed = expired.passed.saturating_sub(1);
             return self.walk(Claim { number: asked.claim, passed, ..expired });
@@ -153,12 +149,12 @@ impl Transaction<'_> {
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();
             let demand = next.demand(&claim.function_id, &self.around.catalog);
             let opens = self.opens(&mut gate, &demand);
-            let is_closed = opens.is_none_or(|at| at > self.time());
-            if is_closed && next.is_check() {
+            let is_closed = gate.waiting > 0 || opens.is_none_or(|at| at > self.time());
+            if is_closed && next.is_check() && !claim.has_started_over {
                 self.start_over(&mut claim, gate.paced_until)?;
                 continue;
             }
-            if is_closed || gate.waiting > 0 {
+            if is_closed {
                 gate.waiting += 1;
                 self.put(claim.place_in(&next.gate), &claim.key());
                 self.change_counts(&claim.counted_by(), |counts| counts.waiting += 1)?;
@@ -184,8 +180,9 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// A claim has got its slots late, and too soon after another start. It goes back to the throttle, which then opens together with its
-    /// check. To wait with the slots would stop the runs that have started.
+    /// A claim has got its slots late, and too soon after another start. It goes back to the throttle, which then opens no earlier than
+    /// its check. To wait with the slots would stop the runs that have started. The next time, the claim does wait with them, because it
+    /// might otherwise never have a slot and a turn together.
     fn start_over(&mut self, claim: &mut Claim, paced_until: i64) -> Decided {
         for used in claim.gates.iter().take(claim.passed as usize) {
             let key = Table::Gates.row(&used.gate);
@@ -196,10 +193,10 @@ impl Transaction<'_> {
                 let look_at = (gate.waiting > 0).then(|| self.time());
                 self.save_gate(key, gate, look_at);
             } else {
-                self.put(key, &Gate { paced_until, ..gate });
+                self.put(key, &Gate { paced_until: paced_until.max(gate.paced_until), ..gate });
             }
         }
-        claim.passed = 0;
+        (claim.passed, claim.has_started_over) = (0, true);
         Ok(())
     }
 

@@ -90,7 +90,8 @@ pub(super) fn granted(step: &mut Step<'_>, claim: u64) {
         step.state.stored.calls.values().find(|call| call.claim == claim && !call.is_granted);
     if let Some(call) = waiting.cloned() {
         let pause = step.state.start().throttle_pause;
-        let grant_expires = match pause > 0 && step.state.stored.started == 0 {
+        let is_first = call.attempt == 0 && step.state.stored.started == 0;
+        let grant_expires = match pause > 0 && is_first {
             true => step.time().0.saturating_add(pause).max(step.time().after(GRANT_TIME_MIN).0),
             false => 0,
         };

@@ -135,7 +135,8 @@ impl Caller {
         if function.url.is_empty() {
             // A run that was canceled in the meantime refuses the same claim.
             let is_wanted = async {
-                self.step(key, Input::Claim(offer.step_id.clone(), token)).await.is_some()
+                let again = self.step(key, Input::Claim(offer.step_id.clone(), token)).await;
+                matches!(again, Some(Reply::FunctionCall(_)))
             };
             let request_id = connect::request_id(&key.id, token);
             let expected = expected.insert(functions.replies.expect(key.namespace, request_id));

@@ -1,5 +1,5 @@
-//! Apps that this node cannot reach. Their calls wait here, and one of them tries each second. So an app that is down costs no attempts and
-//! no writes, however many runs wait for it.
+//! Apps that this node cannot reach. Their calls wait here, and one of them tries each second. So an app that is down costs no attempts,
+//! however many runs wait for it. It only costs writes for a throttle, whose grants expire.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -76,6 +76,8 @@ impl Outages {
     }
 
     pub(crate) fn why(&self, app: &AppId) -> Option<String> {
-        lock(&self.0).get(app).map(|outage| outage.why.clone())
+        let all = lock(&self.0);
+        let outage = all.get(app).filter(|outage| outage.tried.elapsed() < FORGOTTEN_AFTER)?;
+        Some(outage.why.clone())
     }
 }

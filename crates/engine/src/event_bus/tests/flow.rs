@@ -158,11 +158,50 @@ fn a_throttle_spreads_the_runs_that_have_waited_for_their_app() {
                 world.until(95);
             });
             world.until(3 * DAY);
+            // The run that asks first gets the first turn, so their order is open.
             let times = Vec::from_iter(world.log.iter().map(|entry| &entry["a(n) at ".len()..]));
             assert_eq!(times, ["95", "105", "115", "125"]);
             world.is_clean();
         });
     }
+}
+
+#[test]
+fn a_run_with_a_busy_slot_gets_a_turn_of_a_busy_throttle() {
+    let limit = json!([{"limit": 1, "key": KEY, "scope": "env"}]);
+    let throttle = json!({"limit": 1, "period": "10s"});
+    let functions = json!([
+        {"id": "f", "concurrency": limit, "throttle": throttle},
+        {"id": "g", "concurrency": limit, "program": [{"id": "b", "takes": 37}]},
+    ]);
+    story(&functions, |world| {
+        world.send("g", 0, "busy");
+        world.send("f", 0, "busy");
+        for n in 1..20 {
+            world.send("g", n, "busy");
+            world.send("f", n, "other");
+        }
+        world.until(100);
+        assert_eq!(world.statuses("f")[0], Completed);
+        world.until(3 * DAY);
+        world.is_clean();
+    });
+}
+
+#[test]
+fn the_retry_of_a_lost_first_call_keeps_its_slot_through_an_outage() {
+    let throttle = json!({"limit": 1, "period": "10s"});
+    story(
+        &json!({"id": "f", "concurrency": 1, "throttle": throttle, "program": taking(5)}),
+        |world| {
+            world.send("f", 1, "");
+            world.calls.clear();
+            world.app_is_down_while(|world| world.until(DAY));
+            world.until(3 * DAY);
+            assert_eq!(world.statuses("f"), [Completed]);
+            world.is_clean();
+        },
+    );
 }
 
 #[test]
