@@ -1,5 +1,5 @@
 //! One connection of the HTTP port. Each request is read completely before it is served, unless it is large and from a
-//! stranger. Large files are sent while they are read.
+//! stranger, or is a stream for a realtime channel. Large files are sent while they are read.
 
 use std::convert::Infallible;
 use std::pin::pin;
@@ -20,6 +20,7 @@ use hyper_util::rt::TokioIo;
 use tokio::sync::{mpsc, watch};
 use tower_service::Service;
 
+use super::functions;
 use super::strangers::{Strangers, Unread};
 use super::web_socket::Upgrade;
 use crate::connections::{Connection, NoRoom, Priority, STOP_GRACE, Stream};
@@ -132,6 +133,13 @@ where
     };
     if is_from_stranger && body.size_hint().lower() > SMALL_BODY_MAX as u64 {
         return ask_without_body(router, head, body).await;
+    }
+    if !is_from_stranger && functions::is_stream(&head) {
+        // The route takes one part at a time, and hyper reads no more at once than a head may have.
+        let _held = connection.count_unanswered(HEAD_MAX);
+        let parts =
+            body.into_data_stream().map(|part| part.map_err(|_| "the stream has broken off"));
+        return route(router, head, Body::from_stream(parts)).await;
     }
     let (limit, held) = if is_from_stranger || size <= SMALL_BODY_MAX {
         (SMALL_BODY_MAX, None)

@@ -18,6 +18,7 @@ use axum::extract::DefaultBodyLimit;
 use axum::routing::{delete, get, post};
 
 pub(super) use self::client::has_key;
+pub(super) use self::realtime::is_stream;
 use crate::grpc::Frontend;
 use crate::wire;
 
@@ -40,7 +41,7 @@ pub(super) fn router(frontend: Arc<Frontend>) -> Router {
         .route("/v1/events", get(rest::events))
         .route("/v1/events/{id}", get(rest::event))
         .route("/v1/events/{id}/runs", get(rest::runs_of_event))
-        .route("/v1/realtime/publish", post(realtime::publish))
+        .route(realtime::PUBLISH_PATH, post(realtime::publish))
         .route("/v1/realtime/token", post(realtime::token))
         .route("/v1/runs/{run}", get(rest::run).delete(rest::cancel))
         .route("/v1/runs/{run}/jobs", get(rest::jobs))

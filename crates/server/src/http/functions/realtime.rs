@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{RawQuery, Request, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::extract::{FromRequest as _, Request, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use engine::functions::json::quoted;
@@ -26,10 +27,13 @@ use crate::functions::realtime::Subscription;
 use crate::grpc::Frontend;
 use crate::http::web_socket::{self, Socket};
 
+pub(super) const PUBLISH_PATH: &str = "/v1/realtime/publish";
 /// How long a token opens a subscription.
 const TOKEN_TIME: Duration = Duration::from_secs(60);
 const TOPICS_MAX: usize = 100;
 const MESSAGE_MAX: usize = 1 << 20;
+/// A language model may think for minutes before its next word.
+const STREAM_SILENCE_MAX: Duration = Duration::from_secs(300);
 const PING_EVERY: Duration = Duration::from_secs(20);
 
 /// What a subscriber may read.
@@ -127,49 +131,99 @@ async fn deliver(
     }
 }
 
-pub(super) async fn publish(
-    client: Client,
-    RawQuery(asked): RawQuery,
-    headers: HeaderMap,
-    Body(body): Body,
-) -> Answer {
-    let mut asked = query(asked.as_deref());
+/// Whether a request publishes a stream. Its route reads the body while it arrives.
+pub(in crate::http) fn is_stream(head: &Parts) -> bool {
+    head.uri.path() == PUBLISH_PATH && text(&head.headers, "content-type") == "text/stream"
+}
+
+pub(super) async fn publish(client: Client, request: Request) -> Answer {
+    let (head, body) = request.into_parts();
+    let mut asked = query(head.uri.query());
     let mut take = |name| asked.remove(name).unwrap_or_default();
-    let (channel, topics, run_id) =
-        (take("channel").pop().unwrap_or_default(), take("topic"), take("run_id").pop());
-    let publish = async |kind: &str, data: &str, stream_id: Option<&str>| {
+    let publisher = Publisher {
+        client,
+        channel: take("channel").pop().unwrap_or_default(),
+        topics: take("topic"),
+        run_id: take("run_id").pop(),
+    };
+    if is_stream(&head) {
+        // In a task of its own, so that subscribers get the end of the stream if the publisher disconnects.
+        let streaming = tokio::spawn(async move { publisher.stream(body).await });
+        streaming.await.map_err(WireError::internal)??;
+    } else {
+        let Body(body) = Body::from_request(Request::from_parts(head, body), &()).await?;
+        publisher.message(&body).await?;
+    }
+    json(&json!({ "ok": true }))
+}
+
+struct Publisher {
+    client: Client,
+    channel: String,
+    topics: Vec<String>,
+    run_id: Option<String>,
+}
+
+impl Publisher {
+    async fn message(&self, body: &[u8]) -> Result<(), Refusal> {
+        if body.len() > MESSAGE_MAX {
+            let message = format!("a message may have {MESSAGE_MAX} bytes");
+            return Err(Refusal { status: StatusCode::PAYLOAD_TOO_LARGE, message });
+        }
+        let data = String::from_utf8_lossy(body);
+        match serde_json::from_str::<IgnoredAny>(&data) {
+            Ok(_) => self.send("data", &data, None).await,
+            // The SDK sends a text without quotes.
+            Err(_) => self.send("data", &quoted(&data), None).await,
+        }
+    }
+
+    async fn stream(&self, body: axum::body::Body) -> Result<(), Refusal> {
+        let id = Uuid::new_v4().to_string();
+        self.send("datastream-start", &quoted(&id), Some(&id)).await?;
+        let sent = self.chunks(body, &id).await;
+        sent.and(self.send("datastream-end", &quoted(&id), Some(&id)).await)
+    }
+
+    async fn chunks(&self, body: axum::body::Body, id: &str) -> Result<(), Refusal> {
+        let silent = |_| Refusal {
+            status: StatusCode::REQUEST_TIMEOUT,
+            message: format!("the stream was silent for {} s", STREAM_SILENCE_MAX.as_secs()),
+        };
+        let (mut parts, mut unsent) = (body.into_data_stream(), Vec::new());
+        while let Some(part) = timeout(STREAM_SILENCE_MAX, parts.next()).await.map_err(silent)? {
+            unsent.extend(part.map_err(|error| Refusal::invalid(error.to_string()))?);
+            let chunk = take_text(&mut unsent);
+            if !chunk.is_empty() {
+                self.send("chunk", &quoted(&chunk), Some(id)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `data` is JSON.
+    async fn send(&self, kind: &str, data: &str, stream_id: Option<&str>) -> Result<(), Refusal> {
         let mut message = format!(
             r#"{{"kind":"{kind}","data":{data},"created_at":{}"#,
             json!(date(Some(&wall_time().to_proto())))
         );
-        message.extend([("run_id", run_id.as_deref()), ("stream_id", stream_id)].map(
+        message.extend([("run_id", self.run_id.as_deref()), ("stream_id", stream_id)].map(
             |(name, value)| {
                 value.map(|value| format!(r#","{name}":{}"#, quoted(value))).unwrap_or_default()
             },
         ));
-        let (channel, topics, messages) = (channel.clone(), topics.clone(), vec![message + "}"]);
-        client
+        let (channel, topics, messages) =
+            (self.channel.clone(), self.topics.clone(), vec![message + "}"]);
+        self.client
             .call(|namespace| own::PublishRealtimeRequest { namespace, channel, topics, messages })
             .await
             .map(drop)
-    };
-    if body.len() > MESSAGE_MAX {
-        let message = format!("a message may have {MESSAGE_MAX} bytes");
-        return Err(Refusal { status: StatusCode::PAYLOAD_TOO_LARGE, message });
     }
-    let data = String::from_utf8_lossy(&body);
-    if text(&headers, "content-type") == "text/stream" {
-        // The connection has read the whole stream, so it is one chunk.
-        let id = Uuid::new_v4().to_string();
-        for (kind, data) in [("datastream-start", &*id), ("chunk", &data), ("datastream-end", &id)]
-        {
-            publish(kind, &quoted(data), Some(&id)).await?;
-        }
-    } else if serde_json::from_str::<IgnoredAny>(&data).is_ok() {
-        publish("data", &data, None).await?;
-    } else {
-        // The SDK sends a text without quotes.
-        publish("data", &quoted(&data), None).await?;
-    }
-    json(&json!({ "ok": true }))
+}
+
+/// Takes the text out of `bytes`, except for a character at their end that the next part may complete.
+fn take_text(bytes: &mut Vec<u8>) -> String {
+    let open = bytes.utf8_chunks().last().map_or(0, |last| last.invalid().len());
+    let rest = bytes.split_off(bytes.len() - open);
+    String::from_utf8_lossy(&std::mem::replace(bytes, rest)).into_owned()
 }
