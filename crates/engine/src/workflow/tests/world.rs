@@ -586,10 +586,9 @@ impl Run {
                 let is_repetition =
                     started.is_some_and(|started| *started.request_id == claim.request_id);
                 let offer = self.workflow_offer.as_ref().filter(|_| !is_repetition)?;
-                let versioning = self.state.core.versioning.as_ref();
                 let to = if claim.sticky {
                     offer.sticky_queue.as_ref()?;
-                    versioning.and_then(|it| it.version.clone())
+                    self.state.effective_version()
                 } else {
                     route(TaskQueueType::Workflow, &offer.task_queue, &offer.directive)
                 };
