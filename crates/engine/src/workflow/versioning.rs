@@ -134,6 +134,8 @@ pub(crate) enum Start {
 fn begin_transition(step: &mut Step<'_>, target: Target) {
     let transition =
         Transition { version: target.version, revision_number: target.revision_number };
+    // Only a workflow task ends the move. A speculative one would vanish in a crash, or if its update is rejected.
+    step.write_speculative_task();
     record_transition(step, &transition);
     step.clear_sticky();
     // A task that a worker of the old version has may complete: one for the new version follows it.
