@@ -57,7 +57,7 @@ impl Step<'_> {
             || (self.state.is_open() && self.cause != Cause::of(self.state));
         let paused = self.saved.paused_activities != self.state.core.paused_activities
             || self.saved.status != self.state.core.status
-            || index_row::builds(&self.saved) != index_row::builds(&self.state.core);
+            || !index_row::has_same_builds(&self.saved, &self.state.core);
         let moved = self.saved.versioning != self.state.core.versioning;
         let record = self.take_record();
         if record.is_some() {

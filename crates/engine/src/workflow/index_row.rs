@@ -1,15 +1,15 @@
 //! The index row of a run: what lists show and filters use. It is derived from the state, and written in the same
 //! transaction as the record that changed it.
 
-use proto::temporal::api::common::v1::{Payload, SearchAttributes, WorkerVersionStamp};
+use proto::temporal::api::common::v1::{Payload, SearchAttributes};
 use proto::temporal::api::enums::v1::VersioningBehavior as Behavior;
+use proto::temporal::api::workflow::v1::ResetPointInfo;
 
 use super::cause::Cause;
 use super::state::versioning::{Versioning, override_target};
 use super::state::{Core, State, worker_builds};
 use crate::Namespace;
 use crate::deployment::Version;
-use crate::ids::EventId;
 use crate::machine::{IndexRow, typed_attributes};
 use crate::search_attributes::value::Value;
 use crate::spelling::camel;
@@ -102,12 +102,13 @@ fn pause_info(state: &State) -> Option<Vec<String>> {
     (!entries.is_empty()).then_some(entries)
 }
 
-/// The part of the state that decides which builds the row lists.
-pub(crate) fn builds(core: &Core) -> (bool, Option<&WorkerVersionStamp>, EventId) {
-    let points = core.reset_points.iter().rev();
-    let checked = points.filter(|point| !point.binary_checksum.is_empty());
-    let last = checked.map(|point| point.first_workflow_task_completed_id);
-    (core.previous_started_event_id > 0, core.worker_version.as_deref(), last.max().unwrap_or(0))
+/// Whether the rows of two states list the same builds and checksums.
+pub(crate) fn has_same_builds(one: &Core, other: &Core) -> bool {
+    let has_checksum = |point: &&ResetPointInfo| !point.binary_checksum.is_empty();
+    let [points, other_points] = [one, other].map(|it| it.reset_points.iter().filter(has_checksum));
+    (one.previous_started_event_id > 0) == (other.previous_started_event_id > 0)
+        && one.worker_version == other.worker_version
+        && points.eq(other_points)
 }
 
 /// Adds the attributes about versioning, and returns the behavior in effect.
