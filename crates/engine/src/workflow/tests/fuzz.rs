@@ -34,7 +34,7 @@ fn random_worlds_keep_the_invariants() {
 fn world(seed: u64) {
     let mut random = Random(seed);
     let mut script = quiet();
-    let mut story = Vec::new();
+    let mut story = Story::default();
     let mut fault = None;
     if random.percent(40) {
         fault = play(&mut script, &mut story, random.limits());
@@ -47,12 +47,12 @@ fn world(seed: u64) {
             }
         }
     }
-    while fault.is_none() && story.len() < STEPS {
+    while fault.is_none() && story.applied < STEPS {
         let line = random.line(&script);
         fault = play(&mut script, &mut story, line);
     }
     if let Some(fault) = fault.or_else(|| settle(&mut script)) {
-        let (story, fault) = shortened(story, fault);
+        let (story, fault) = shortened(story.lines, fault);
         let blocks: Vec<String> = story.iter().map(|line| format!("{line}\n----\n")).collect();
         panic!("seed {seed}: {fault}\n\n{}", blocks.join("\n"));
     }
@@ -64,16 +64,23 @@ fn quiet() -> Script {
     script
 }
 
-/// Plays one line and returns what broke. A line that does not apply is left out of the story.
-fn play(script: &mut Script, story: &mut Vec<String>, line: String) -> Option<String> {
+#[derive(Default)]
+struct Story {
+    /// Also those that did not apply: such a line may have changed the world, with the poll that it begins with.
+    lines: Vec<String>,
+    applied: usize,
+}
+
+/// Plays one line and returns what broke.
+fn play(script: &mut Script, story: &mut Story, line: String) -> Option<String> {
     let played = catch_unwind(AssertUnwindSafe(|| script.play(&line)));
-    story.push(line);
+    story.lines.push(line);
     match played {
-        Ok(Ok(_)) => None,
-        Ok(Err(Fault::Line(_))) => {
-            story.pop();
+        Ok(Ok(_)) => {
+            story.applied += 1;
             None
         }
+        Ok(Err(Fault::Line(_))) => None,
         Ok(Err(Fault::Broken(fault))) => Some(fault),
         Err(_) => Some("a panic".to_owned()),
     }
@@ -81,7 +88,7 @@ fn play(script: &mut Script, story: &mut Vec<String>, line: String) -> Option<St
 
 /// Delivers everything, and lets children ask that wait for nothing. Returns what is wrong then.
 fn settle(script: &mut Script) -> Option<String> {
-    let mut ignored = Vec::new();
+    let mut ignored = Story::default();
     for _ in 0..8 {
         for line in ["resend", "deliver all", "clock +10s"] {
             let fault = play(script, &mut ignored, line.to_owned());
@@ -103,13 +110,13 @@ fn shortened(mut story: Vec<String>, mut fault: String) -> (Vec<String>, String)
             let mut shorter = story.clone();
             shorter.drain(at..(at + chunk).min(story.len()));
             let mut script = quiet();
-            let mut played = Vec::new();
+            let mut played = Story::default();
             let broken = shorter
                 .into_iter()
                 .find_map(|line| play(&mut script, &mut played, line))
                 .or_else(|| settle(&mut script));
             match broken {
-                Some(broken) => (story, fault) = (played, broken),
+                Some(broken) => (story, fault) = (played.lines, broken),
                 None => at += chunk,
             }
         }
