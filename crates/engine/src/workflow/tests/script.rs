@@ -116,6 +116,9 @@ impl Script {
             "job" => self.job(&mut words),
             "reset" => {
                 let run = self.target(&mut words)?;
+                if self.world.runs[run].gone_at.is_some() {
+                    return Err(Fault::Line("its retention has passed".to_owned()));
+                }
                 let request = operator::reset(&mut words);
                 let outcome = self.world.reset(run, request).map_err(Fault::Broken)?;
                 Ok(outcome.map_or_else(|rejection| self.rejected(&rejection), |_| String::new()))
