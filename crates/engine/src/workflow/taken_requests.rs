@@ -10,8 +10,8 @@ use super::record::{TakenRequest, TakenUpdate};
 use super::state::{RequestIdSeen, State};
 use crate::ids::EventId;
 
-/// Messages from other workflows that are handed on.
-const MESSAGES_MAX: usize = 64;
+/// Messages from other workflows that are handed on (docs/behaviour.md#signals).
+const MESSAGES_MAX: usize = 256;
 /// Requests of clients that are handed on, and as many updates.
 const CLIENTS_MAX: usize = 256;
 /// Bytes of their ids.

@@ -11,6 +11,7 @@ mod deployment;
 mod fuzz;
 mod jobs;
 mod line;
+mod many_signals;
 mod moves;
 mod nexus;
 mod older_journals;
