@@ -39,9 +39,7 @@ impl GateUse {
         match self.limit {
             Some(Limit::Throttle(_) | Limit::ThrottleCheck(_)) => {
                 match function.and_then(|function| function.throttle.as_ref()) {
-                    Some(rate) => {
-                        Demand::Pace { pause: rate.period / rate.limit, burst: rate.burst - 1 }
-                    }
+                    Some(rate) => Demand::Pace { pause: rate.pause(), burst: rate.burst - 1 },
                     None => Demand::Pace { pause: Duration::ZERO, burst: u32::MAX },
                 }
             }

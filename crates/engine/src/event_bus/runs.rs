@@ -48,10 +48,8 @@ fn gates(function: &Function, event: &Value) -> Vec<GateUse> {
     slots.sort_by(|one, other| (one.0, &one.1.gate, one.2).cmp(&(other.0, &other.1.gate, other.2)));
     // With two slots of the same gate, a call could wait for itself.
     slots.dedup_by(|one, other| one.1.gate == other.1.gate);
-    let throttle = |name, limit| {
-        let rate = function.throttle.as_ref()?;
-        Some(gate([&function.id, name], key_of(&rate.key, event), limit))
-    };
+    let throttle_key = function.throttle.as_ref().map(|rate| key_of(&rate.key, event));
+    let throttle = |name, limit| Some(gate([&function.id, name], throttle_key.clone()?, limit));
     // Slots may become free together.
     let check = throttle("\0check", Limit::ThrottleCheck(true)).filter(|_| !slots.is_empty());
     let slots = slots.into_iter().map(|(_, gate, _)| gate);
@@ -116,10 +114,7 @@ impl Transaction<'_> {
             events,
             attempts_max: function.attempts_max,
             has_throttle: function.throttle.is_some(),
-            throttle_pause: function
-                .throttle
-                .as_ref()
-                .map_or(0, |rate| nanos(rate.period / rate.limit)),
+            throttle_pause: function.throttle.as_ref().map_or(0, |rate| nanos(rate.pause())),
             has_concurrency_limit: !function.concurrency.is_empty(),
             start_timeout: nanos(function.start_timeout),
             finish_timeout: nanos(function.finish_timeout),

@@ -142,7 +142,7 @@ fn of_call(
         (CallPhase::Offered, Some(why)) => cannot_reach(run, call, why),
         (CallPhase::Running(_), Some(why)) if own_try.is_some() => cannot_reach(run, call, why),
         _ if call.attempt > 0 && own_try.is_none() => fails(run, call, phase, subject),
-        // No limit lets more runs pass while the app is down.
+        // The calls that hold the slots wait for the app, so a higher limit would not help.
         (CallPhase::Slot, Some(why)) => cannot_reach(run, call, why),
         (CallPhase::Slot, None) => held_back(line).since(Timestamp(call.due)),
         (CallPhase::Running(since), _) => {

@@ -99,7 +99,8 @@ pub(super) fn granted(step: &mut Step<'_>, claim: u64) {
     }
 }
 
-/// `None` if the call must pass the throttle again. Otherwise all runs that have waited for their app would start together.
+/// Takes a call for its app. Returns `None` if the run's turn at the throttle has expired: the run then waits for a new turn, so that
+/// the runs do not start together when their app comes back.
 ///
 /// # Errors
 /// The call is not ready, or another claim has it.

@@ -69,6 +69,13 @@ pub(crate) struct Rate {
     pub(crate) burst: u32,
 }
 
+impl Rate {
+    /// The time between two runs that come at an even pace.
+    pub(crate) fn pause(&self) -> Duration {
+        self.period / self.limit
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Debounce {
     pub(crate) key: Option<Expression>,

@@ -325,7 +325,7 @@ fn no_crash_loses_a_slot_or_gives_one_out_twice() {
         "program": [{"id": "a", "takes": 1}, parallel],
     });
     let tell = |world: &mut World| {
-        for second in (0..60).filter(|second| second % 20 < 15) {
+        for second in (0..80).filter(|second| second % 20 < 15) {
             if second % 20 == 0 {
                 world.app_is_down_while(|world| world.until(second));
             }
