@@ -52,6 +52,25 @@ def test_a_subscriber_gets_each_part_before_the_next_is_sent(guarded, ends):
         assert receive() == ("datastream-end", stream_id)
 
 
+def test_a_stream_that_ends_within_a_character_shows_it(guarded):
+    with subscribed(guarded) as receive, begin_stream(guarded, guarded.headers) as stream:
+        send(stream, "ü".encode()[:1])
+        send(stream, b"")
+        _, stream_id = receive()
+        assert [receive(), receive()] == [("chunk", "\N{REPLACEMENT CHARACTER}"), ("datastream-end", stream_id)]
+
+
+def test_a_stream_ends_for_its_subscribers_if_its_key_is_revoked(guarded):
+    key = guarded.steadfast("access", "create-key", "chat", "--role", "default:worker").strip()
+    headers = {"authorization": f"Bearer {key}"}
+    with subscribed(guarded) as receive, begin_stream(guarded, headers) as stream:
+        _, stream_id = receive()
+        guarded.steadfast("access", "revoke-key", "chat")
+        send(stream, b"too late")
+        assert receive() == ("datastream-end", stream_id)
+        assert stream.getresponse().status == 403
+
+
 def test_a_stranger_cannot_publish_a_stream(guarded):
     with subscribed(guarded) as receive, begin_stream(guarded, {}) as stream:
         send(stream, b"forged")

@@ -24,7 +24,7 @@ use super::rest::date;
 use crate::clock::wall_time;
 use crate::error::WireError;
 use crate::functions::realtime::Subscription;
-use crate::grpc::Frontend;
+use crate::grpc::{Caller, Frontend, Metadata};
 use crate::http::web_socket::{self, Socket};
 
 pub(super) const PUBLISH_PATH: &str = "/v1/realtime/publish";
@@ -148,7 +148,7 @@ pub(super) async fn publish(client: Client, request: Request) -> Answer {
     };
     if is_stream(&head) {
         // In a task of its own, so that subscribers get the end of the stream if the publisher disconnects.
-        let streaming = tokio::spawn(async move { publisher.stream(body).await });
+        let streaming = tokio::spawn(publisher.stream(body));
         streaming.await.map_err(WireError::internal)??;
     } else {
         let Body(body) = Body::from_request(Request::from_parts(head, body), &()).await?;
@@ -178,10 +178,12 @@ impl Publisher {
         }
     }
 
-    async fn stream(&self, body: axum::body::Body) -> Result<(), Refusal> {
+    async fn stream(mut self, body: axum::body::Body) -> Result<(), Refusal> {
         let id = Uuid::new_v4().to_string();
         self.send("datastream-start", &quoted(&id), Some(&id)).await?;
         let sent = self.chunks(body, &id).await;
+        // Subscribers wait for the end, also if the publisher has lost its role meanwhile.
+        self.client.metadata = Metadata::of(Caller::Program);
         sent.and(self.send("datastream-end", &quoted(&id), Some(&id)).await)
     }
 
@@ -193,12 +195,13 @@ impl Publisher {
         let (mut parts, mut unsent) = (body.into_data_stream(), Vec::new());
         while let Some(part) = timeout(STREAM_SILENCE_MAX, parts.next()).await.map_err(silent)? {
             unsent.extend(part.map_err(|error| Refusal::invalid(error.to_string()))?);
-            let chunk = take_text(&mut unsent);
-            if !chunk.is_empty() {
-                self.send("chunk", &quoted(&chunk), Some(id)).await?;
-            }
+            self.chunk(&take_text(&mut unsent), id).await?;
         }
-        Ok(())
+        self.chunk(&String::from_utf8_lossy(&unsent), id).await
+    }
+
+    async fn chunk(&self, text: &str, id: &str) -> Result<(), Refusal> {
+        if text.is_empty() { Ok(()) } else { self.send("chunk", &quoted(text), Some(id)).await }
     }
 
     /// `data` is JSON.
