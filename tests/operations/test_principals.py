@@ -5,14 +5,16 @@ import re
 import subprocess
 import uuid
 from datetime import timedelta
+from queue import Queue
 
 import commands
 import pytest
-from client import eventually
+from client import CALL_TIMEOUT, WORKFLOW_SERVICE, eventually
 from own_server import Server, binary, free_port
 from scene import Scene
 from secured import ADMIN_KEY, ADMIN_PASSWORD, Caller, Secured, Visitor, grants, reason, unauthorized
 from temporalio import activity, workflow
+from temporalio.api.workflowservice.v1 import StartWorkflowExecutionRequest
 from temporalio.client import Client
 from temporalio.service import RPCError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
@@ -66,6 +68,33 @@ def test_a_waiting_poll_ends_with_its_role(ours, lost):
     why = ours.rpc("ExplainExecution", namespace=ours.namespace, workflow_id=w.id)
     assert why.json["explanation"]["reason"] == "REASON_NO_WORKER"
     assert w.poll().attempt == 1
+
+
+@pytest.mark.parametrize("lost", ["key", "role"])
+def test_a_role_that_is_lost_between_the_headers_and_the_message_does_not_count(secured, ours, lost):
+    role = f"{ours.namespace}:write"
+    key, messages = ours.create_key(role), Queue()
+    start = key.channel.stream_unary(f"/{WORKFLOW_SERVICE}/StartWorkflowExecution")
+    call = start.future(iter(messages.get, None), timeout=CALL_TIMEOUT, metadata=[*key.headers.items()])
+    eventually(lambda: listed(secured.admin)[key.principal].get("lastUseTime"))
+    reply = delete(ours, key.principal) if lost == "key" else revoke(ours, key.principal, role)
+    assert reply.status == 200
+    messages.put(StartWorkflowExecutionRequest(namespace=ours.namespace).SerializeToString())
+    messages.put(None)
+    with unauthorized():
+        call.result()
+
+
+def test_a_waiting_poll_outlasts_the_expiry_of_its_key(ours):
+    key = ours.create_key(f"{ours.namespace}:write", lifetime="5s")
+    w = Scene(key)
+    poll = w.waiting_poll(timeout=50)
+    eventually(lambda: key.rpc("DescribeCaller").status != 200)
+    # After this change, the server checks all waiting polls again.
+    ours.create_key(f"{ours.namespace}:read")
+    w.client = w.call = ours
+    w.start()
+    assert poll.result(timeout=10).workflow_execution.workflow_id == w.id
 
 
 def test_the_refused_poll_of_another_caller_leaves_a_worker_present(ours, theirs):

@@ -20,7 +20,9 @@ impl FirstKey {
     pub(crate) fn digest(&self, header: &[u8]) -> Option<Digest> {
         let (first, digest) = self.0.get()?;
         // Behind a proxy, a stranger may share the connection, and must learn nothing from the time that this takes.
-        bool::from(first.ct_eq(&words(header)?)).then_some(*digest)
+        let difference =
+            first.iter().zip(words(header)?).fold(0, |all, (one, other)| all | (one ^ other));
+        bool::from(difference.ct_eq(&0)).then_some(*digest)
     }
 
     pub(crate) fn remember(&self, header: &[u8], digest: Digest) {

@@ -4,6 +4,7 @@
 use std::borrow::Borrow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
 
 use engine::time::Timestamp;
 use prost::Message;
@@ -12,6 +13,8 @@ use uuid::Uuid;
 
 use super::principal::{Grant, Place, Principal, Role};
 use crate::registry::{Entries, Entry};
+
+const LAST_USE_PRECISION: Duration = Duration::from_millis(10);
 
 pub(crate) type Accounts = Entries<Account>;
 
@@ -100,7 +103,10 @@ impl Account {
     }
 
     pub(super) fn used(&self, now: Timestamp) {
-        self.last_use.fetch_max(now.0, Ordering::Relaxed);
+        // All cores read this for each call, and a write takes it out of their caches.
+        if now.since(Timestamp(self.last_use.load(Ordering::Relaxed))) >= LAST_USE_PRECISION {
+            self.last_use.fetch_max(now.0, Ordering::Relaxed);
+        }
     }
 
     /// When the API key was last accepted, as far as this server knows.

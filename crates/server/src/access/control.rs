@@ -219,8 +219,12 @@ impl AccessControl {
         }
     }
 
-    /// As [`Self::principal`] with access control, for a call that arrived at this time.
-    pub(crate) fn principal_at(&self, credential: &Credential, time: Timestamp) -> Arc<Principal> {
+    /// As [`Self::principal`] with access control, for a call that was admitted: its credential may have expired since.
+    pub(crate) fn admitted_principal(&self, credential: &Credential) -> Arc<Principal> {
+        self.principal_at(credential, Timestamp(0))
+    }
+
+    fn principal_at(&self, credential: &Credential, time: Timestamp) -> Arc<Principal> {
         let accounts = self.accounts();
         match credential {
             Credential::InProcess => Principal::unrestricted(),

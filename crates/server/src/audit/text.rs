@@ -8,7 +8,8 @@ const VALUE_MAX: usize = 1000;
 /// At most about `bytes_max` bytes of a text, and "…" if that is not all. Characters that begin a line, control a terminal
 /// or turn the direction of writing are escaped as in Rust: `\n`, `\u{202e}`.
 pub(super) fn harmless(text: String, bytes_max: usize) -> String {
-    let is_printable = text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
+    // Without an early exit, the compiler checks many bytes at once.
+    let is_printable = text.bytes().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'));
     if text.len() <= bytes_max && (is_printable || !text.contains(is_harmful)) {
         return text;
     }
@@ -43,10 +44,14 @@ impl Detail {
             return self;
         }
         let shown = &value[..value.floor_char_boundary(VALUE_MAX)];
-        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.:/@*".contains(letter);
+        let is_plain = |byte: u8| {
+            byte.is_ascii_alphanumeric()
+                || matches!(byte, b'-' | b'_' | b'.' | b':' | b'/' | b'@' | b'*')
+        };
+        self.0.reserve(2 * (name.len() + shown.len()));
         self.word(name);
         self.0.push(' ');
-        if shown.chars().all(is_plain) {
+        if shown.bytes().all(is_plain) {
             self.0.push_str(shown);
         } else {
             self.0.push('"');

@@ -48,7 +48,7 @@ pub(crate) use accept::{Listener, STOP_GRACE, accept};
 pub(crate) use calls::{CallExecutor, take_answer_until, with_calls};
 pub(crate) use gather::Gathering;
 pub(crate) use open_files::connections_max;
-pub(crate) use retirement::{ClientConnection, Poller};
+pub(crate) use retirement::{ClientConnection, MayPoll};
 pub(crate) use stream::Stream;
 
 use self::closing::{Buffered, Usage, least_used, stalled_to_close};

@@ -42,12 +42,14 @@ struct Shared {
 }
 
 /// A principal that access control has allowed to poll in a namespace.
-pub(crate) struct Poller {
-    pub(crate) principal: Arc<str>,
-    pub(crate) namespace: Uuid,
-    /// Whether access control would allow it now.
-    pub(crate) may_poll: Box<dyn Fn() -> bool + Send>,
+struct Poller {
+    principal: Arc<str>,
+    namespace: Uuid,
+    may_poll: MayPoll,
 }
+
+/// Whether access control would allow a poller's poll now.
+pub(crate) type MayPoll = Box<dyn Fn() -> bool + Send>;
 
 impl fmt::Debug for Poller {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -119,11 +121,25 @@ impl ClientConnection {
         self.0.end.set(at_ns);
     }
 
-    pub(crate) fn poll_admitted(&self, poller: Poller) {
+    pub(crate) fn poll_admitted(
+        &self,
+        principal: &Arc<str>,
+        namespace: Uuid,
+        may_poll: impl FnOnce() -> MayPoll,
+    ) {
         let mut pollers = lock(&self.0.pollers);
-        pollers.retain(|it| it.namespace != poller.namespace || it.principal != poller.principal);
+        // An equal name is not enough: the principal may have a new token, which has its own copy of the name.
+        let is_same =
+            |it: &Poller| it.namespace == namespace && Arc::ptr_eq(&it.principal, principal);
+        if pollers.first().is_some_and(is_same) {
+            return;
+        }
+        pollers.retain(|it| it.namespace != namespace || it.principal != *principal);
         pollers.truncate(POLLERS_MAX - 1);
-        pollers.insert(0, poller);
+        pollers.insert(
+            0,
+            Poller { principal: Arc::clone(principal), namespace, may_poll: may_poll() },
+        );
     }
 
     /// Access control has refused a poll. A worker with a revoked key stays connected, but takes no task. So the workers of
@@ -210,13 +226,13 @@ mod tests {
         let connection = ClientConnection::default();
         let ended = || connection.end().ended_ns(9);
         let admit = |name: &str, may_poll: bool| {
-            let (namespace, may_poll) = (Uuid::nil(), Box::new(move || may_poll));
-            connection.poll_admitted(Poller { principal: name.into(), namespace, may_poll });
+            connection.poll_admitted(&name.into(), Uuid::nil(), || Box::new(move || may_poll));
         };
         admit("a", true);
         admit("b", false);
         connection.poll_refused(1);
         assert_eq!(ended(), None);
+        admit("a", true);
         admit("a", false);
         connection.poll_refused(2);
         assert_eq!(ended(), Some(2));

@@ -16,8 +16,7 @@ use super::about::About;
 use super::call::{Caller, Metadata};
 use super::rule::{ATTACH_CALLBACK, Access, Rule, Scope};
 use crate::access::{Principal, Role, Target, TokenHolder, Unknown, role_name};
-use crate::clock::wall_time;
-use crate::connections::Poller;
+use crate::connections::MayPoll;
 use crate::error::WireError;
 use crate::nexus::endpoints::{self, Endpoint};
 
@@ -84,8 +83,13 @@ impl Frontend {
                 .credential(headers, connection.certificate_name(), connection.first_key())
                 .await;
         }
-        metadata.principal = self.access.principal(&metadata.credential);
+        self.update_principal(&mut metadata);
         metadata
+    }
+
+    /// Looks up the caller's present roles. A call must do this after each wait before its admission, because they may have changed.
+    pub(super) fn update_principal(&self, metadata: &mut Metadata) {
+        metadata.principal = self.access.principal(&metadata.credential);
     }
 
     /// # Errors
@@ -145,14 +149,12 @@ impl Frontend {
         }
     }
 
-    fn poller(&self, metadata: &Metadata, namespace: &Arc<Namespace>) -> Poller {
+    fn may_poll(&self, metadata: &Metadata, namespace: &Arc<Namespace>) -> MayPoll {
         let (access, credential) = (Arc::clone(&self.access), metadata.credential.clone());
-        let (id, namespace) = (namespace.id, Arc::clone(namespace));
-        let may_poll = move || {
+        let namespace = Arc::clone(namespace);
+        Box::new(move || {
             access.principal(&credential).may(Access::Worker, Target::Namespace(&namespace))
-        };
-        let principal = Arc::clone(&metadata.principal.name);
-        Poller { principal, namespace: id, may_poll: Box::new(may_poll) }
+        })
     }
 
     /// Waits until the caller of an admitted call loses its role. Otherwise a revoked key could still get a task, through a
@@ -161,30 +163,28 @@ impl Frontend {
     /// The connection remembers the caller of a poll, so that it can judge a refused poll later.
     pub(super) async fn until_revoked(
         &self,
-        metadata: &mut Metadata,
+        metadata: &Metadata,
         rule: Rule,
         namespace: &Arc<Namespace>,
     ) -> Result<Infallible, WireError> {
         if rule.is_poll_for_tasks()
             && let Some(connection) = metadata.caller.connection()
         {
-            connection.poll_admitted(self.poller(metadata, namespace));
+            connection.poll_admitted(&metadata.principal.name, namespace.id, || {
+                self.may_poll(metadata, namespace)
+            });
         }
-        let (mut changes, admitted) = (self.access.changes(), wall_time());
+        let mut changes = self.access.changes();
         loop {
-            let principal = self.access.principal_at(&metadata.credential, admitted);
-            match principal.unknown {
-                None => metadata.principal = principal,
-                Some(why) if why.is_expiry() => {}
-                // The audit log shows which revoked key was still in use.
-                Some(why) => {
-                    metadata.principal =
-                        Principal::rejected(Arc::clone(&metadata.principal.name), why);
-                }
-            }
+            let principal = self.access.admitted_principal(&metadata.credential);
             let target = Target::Namespace(namespace);
-            if let Some(reason) = refusal(&metadata.principal, rule, target) {
-                return Err(self.refuse(metadata, rule, target, &About::Nothing, reason));
+            if let Some(reason) = refusal(&principal, rule, target) {
+                // The audit log shows which revoked key was still in use.
+                let name = Arc::clone(&metadata.principal.name);
+                let principal =
+                    principal.unknown.map_or(principal, |why| Principal::rejected(name, why));
+                let metadata = Metadata { principal, ..metadata.clone() };
+                return Err(self.refuse(&metadata, rule, target, &About::Nothing, reason));
             }
             // The sender lives as long as `self`.
             let _ = changes.changed().await;

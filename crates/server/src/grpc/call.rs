@@ -247,7 +247,8 @@ fn parse_timeout(value: &str) -> Option<Duration> {
 pub(crate) struct Call<R, N = Arc<Namespace>> {
     pub(crate) frontend: Arc<Frontend>,
     pub(crate) request: R,
-    pub(crate) metadata: Metadata,
+    /// Shared, because each future between the connection and the handler would otherwise have a copy.
+    pub(crate) metadata: Arc<Metadata>,
     /// The namespace, in a state that allows the call.
     pub(crate) namespace: N,
 }

@@ -112,7 +112,7 @@ pub(super) struct Forwardable {
 pub(super) struct Forwarding<'f> {
     pub(super) peers: &'f Peers,
     pub(super) rule: Forwardable,
-    pub(super) metadata: Metadata,
+    pub(super) metadata: Arc<Metadata>,
     pub(super) message: Bytes,
 }
 

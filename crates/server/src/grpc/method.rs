@@ -66,7 +66,9 @@ pub(super) struct Admission {
 /// The compiler makes a copy for each method, so it only does what depends on the type of the request. All else is in
 /// [`Method::call`].
 pub(super) type Handler = Box<
-    dyn Fn(&Arc<Frontend>, Metadata, Counts, Bytes) -> Result<Admission, WireError> + Send + Sync,
+    dyn Fn(&Arc<Frontend>, Arc<Metadata>, Counts, Bytes) -> Result<Admission, WireError>
+        + Send
+        + Sync,
 >;
 
 pub(super) struct Method {
@@ -248,26 +250,25 @@ impl Method {
     pub(super) async fn call(
         &self,
         frontend: &Arc<Frontend>,
-        metadata: Metadata,
+        metadata: &Arc<Metadata>,
         message: Bytes,
         counted: Option<&CountedCall<'_>>,
     ) -> Answer {
         let (size, is_own) = (message.len(), metadata.forwarded.is_none());
         let may_wait = self.only_reads() || self.rule.access == Access::Worker;
-        let watched =
+        let is_watched =
             is_own && frontend.access.is_on() && may_wait && self.requests != Requests::Reports;
-        let watched = watched.then(|| metadata.of_caller());
         let trace = metadata.trace.clone();
         let _counted = frontend.node.peers.as_deref().map(Peers::count_call);
         let forwarding = frontend.node.peers.as_deref().map(|peers| {
             Box::new(Forwarding {
                 peers,
                 rule: self.forwarding_rule(),
-                metadata: metadata.clone(),
+                metadata: Arc::clone(metadata),
                 message: message.clone(),
             })
         });
-        let mut admitted = (self.handler)(frontend, metadata, self.counts, message);
+        let mut admitted = (self.handler)(frontend, Arc::clone(metadata), self.counts, message);
         // This node may have been frozen or cut off when another one announced the namespace.
         if let (Some(call), Err(error)) = (&forwarding, &admitted)
             && error.is_namespace_not_found()
@@ -314,10 +315,10 @@ impl Method {
                 _ => result,
             }
         };
-        let result = match (watched, &entry) {
-            (Some(mut caller), Some(entry)) => tokio::select! {
+        let result = match &entry {
+            Some(entry) if is_watched => tokio::select! {
                 biased;
-                Err(refusal) = frontend.until_revoked(&mut caller, self.rule, &entry.namespace) => Err(refusal),
+                Err(refusal) = frontend.until_revoked(metadata, self.rule, &entry.namespace) => Err(refusal),
                 result = answering => result,
             },
             _ => answering.await,

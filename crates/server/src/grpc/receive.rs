@@ -46,18 +46,19 @@ pub(super) async fn message_to_service(
 ) -> Result<(Bytes, Held), WireError> {
     frontend.admit_to_service(metadata, rule)?;
     let end = transfer_end(Instant::now(), metadata.deadline);
-    message(request, connection, size_max_for(metadata, wire::RECEIVE_MAX), Priority::New, end)
-        .await
+    let size_max = size_max_for(metadata, wire::RECEIVE_MAX);
+    message(request, connection, size_max, Priority::New, end, || ()).await
 }
 
 /// Reads the message of a request, of at most `size_max` bytes, until `end`. The headers are dropped first, so that a
-/// slow client does not keep them in memory.
+/// slow client does not keep them in memory. If the message has not arrived yet, `after_wait` runs when the wait is over.
 pub(super) async fn message(
     request: Request<Incoming>,
     connection: &Arc<Connection>,
     size_max: usize,
     priority: Priority,
     end: Instant,
+    after_wait: impl FnOnce(),
 ) -> Result<(Bytes, Held), WireError> {
     let (mut head, body) = request.into_parts();
     let encoding = head.headers.remove(&wire::GRPC_ENCODING);
@@ -69,6 +70,7 @@ pub(super) async fn message(
         return read;
     }
     let read = tokio::time::timeout_at(end, read).await;
+    after_wait();
     read.unwrap_or_else(|_| Err(WireError::deadline_exceeded()))
 }
 

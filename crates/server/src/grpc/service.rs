@@ -72,7 +72,10 @@ pub(super) async fn serve(
     let end = transfer_end(started, deadline);
     let size_max = size_max_for(&metadata, found.receive_max());
     let read = match frontend.refuse_unknown(&metadata, found.rule) {
-        Ok(()) => message(request, &connection, size_max, found.priority(), end).await,
+        Ok(()) => {
+            let after_wait = || frontend.update_principal(&mut metadata);
+            message(request, &connection, size_max, found.priority(), end, after_wait).await
+        }
         Err(refusal) => Err(refusal),
     };
     let request = read.as_ref().map_or(&[][..], |(message, _)| message);
@@ -87,7 +90,7 @@ pub(super) async fn serve(
                 counted: &counted,
                 gzip,
             };
-            call.answer_within_room(metadata, message).await
+            call.answer_within_room(Arc::new(metadata), message).await
         }
         Err(error) => Answer::from(error),
     };
@@ -120,9 +123,9 @@ impl Received<'_> {
     ///
     /// If there is no memory for the answer to a call that only reads, the answer is dropped, and the call is repeated
     /// when there is. All other answers are sent in any case: a task that was given to a worker is in no other place.
-    async fn answer_within_room(&self, metadata: Metadata, message: Bytes) -> Answer {
-        let again = self.method.is_repeatable().then(|| (metadata.clone(), message.clone()));
-        let mut answer = self.call_and_compress(metadata, message).await;
+    async fn answer_within_room(&self, mut metadata: Arc<Metadata>, message: Bytes) -> Answer {
+        let again = self.method.is_repeatable().then(|| message.clone());
+        let mut answer = self.call_and_compress(&metadata, message).await;
         let framed = match answer.result {
             Ok(framed) => framed,
             Err(_) => return answer,
@@ -131,7 +134,7 @@ impl Received<'_> {
         let room = match (self.connection.try_answer(size), again) {
             (Some(room), _) => room,
             (None, None) => self.connection.hold(None, size),
-            (None, Some((metadata, message))) => {
+            (None, Some(message)) => {
                 drop(framed);
                 let end = transfer_end(Instant::now(), metadata.deadline);
                 let room = tokio::time::timeout_at(end, self.connection.answer(size)).await;
@@ -140,7 +143,8 @@ impl Received<'_> {
                     Ok(Err(no_room)) => return Answer::from(WireError::from(no_room)),
                     Err(_) => return Answer::from(WireError::deadline_exceeded()),
                 };
-                let mut answer = self.call_and_compress(metadata, message).await;
+                self.frontend.update_principal(Arc::make_mut(&mut metadata));
+                let mut answer = self.call_and_compress(&metadata, message).await;
                 answer.result = answer.result.map(|framed| room.keep(framed));
                 return answer;
             }
@@ -149,7 +153,7 @@ impl Received<'_> {
         answer
     }
 
-    async fn call_and_compress(&self, metadata: Metadata, message: Bytes) -> Answer {
+    async fn call_and_compress(&self, metadata: &Arc<Metadata>, message: Bytes) -> Answer {
         let mut answer =
             call_handler(self.frontend, self.method, metadata, message, self.counted).await;
         if self.gzip
@@ -193,7 +197,8 @@ impl Frontend {
         let started = Instant::now();
         let span = self.begin_span(&mut metadata, service, method, "http");
         let counted = CountedCall::new(&self.node.metrics, operation(found, &message), started);
-        let answer = call_handler(self, found, metadata, message, &counted).await;
+        self.update_principal(&mut metadata);
+        let answer = call_handler(self, found, &Arc::new(metadata), message, &counted).await;
         let (namespace, result) = end_call(counted, span, found, started.elapsed(), answer);
         (namespace, result.map(wire::unframe))
     }
@@ -231,7 +236,8 @@ impl Frontend {
             .trace_parent
             .is_some()
             .then(|| self.begin_span(&mut metadata, service, name, "node"));
-        let result = surviving(method.call(self, metadata, call.message, None)).await.result;
+        let result =
+            surviving(method.call(self, &Arc::new(metadata), call.message, None)).await.result;
         if let Some(span) = span.flatten() {
             let error = result.as_ref().err();
             span.end(
@@ -247,17 +253,15 @@ impl Frontend {
 async fn call_handler(
     frontend: &Arc<Frontend>,
     method: &Method,
-    mut metadata: Metadata,
+    metadata: &Arc<Metadata>,
     message: Bytes,
     counted: &CountedCall<'_>,
 ) -> Answer {
-    // The roles may have changed while the message was on its way.
-    metadata.principal = frontend.access.principal(&metadata.credential);
     if let Some(call) = &metadata.trace {
         // The pages of the web UI have no principal before this.
         super::trace::describe_principal(call, &metadata.principal);
     }
-    if let Err(refusal) = frontend.refuse_unknown(&metadata, method.rule) {
+    if let Err(refusal) = frontend.refuse_unknown(metadata, method.rule) {
         return Answer::from(refusal);
     }
     if let Err(refusal) = message_count::check(method.service, method.rule.method, &message) {
@@ -320,9 +324,9 @@ mod tests {
             method(while_it_runs()),
             method(while_it_runs()).runs_to_end(),
         ] {
-            let metadata = Metadata::of(Caller::Program);
+            let metadata = Arc::new(Metadata::of(Caller::Program));
             let counted = crate::grpc::tests::counted(&env.frontend, &method);
-            let call = call_handler(&env.frontend, &method, metadata, Bytes::new(), &counted);
+            let call = call_handler(&env.frontend, &method, &metadata, Bytes::new(), &counted);
             assert_eq!(call.await.result.unwrap_err().code, Code::Unknown);
         }
     }

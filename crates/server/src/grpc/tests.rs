@@ -106,7 +106,8 @@ impl TestEnv {
         let method = self.frontend.table.find(R::SERVICE, R::METHOD).unwrap();
         let message = Bytes::from(request.encode_to_vec());
         let counted = counted(&self.frontend, method);
-        let answer = method.call(&self.frontend, metadata, message, Some(&counted)).await;
+        let answer =
+            method.call(&self.frontend, &Arc::new(metadata), message, Some(&counted)).await;
         match answer.result {
             Ok(framed) => Ok(R::Response::decode(wire::unframe(framed)).unwrap()),
             Err(error) => Err((error.code, error.message)),
@@ -164,8 +165,9 @@ async fn what_is_not_served_says_its_name() {
     let env = env().await;
     for method in super::table::not_served() {
         let name = method.rule.method;
-        let (metadata, counted) = (Metadata::of(Caller::Program), counted(&env.frontend, &method));
-        let answering = method.call(&env.frontend, metadata, Bytes::new(), Some(&counted));
+        let (metadata, counted) =
+            (Arc::new(Metadata::of(Caller::Program)), counted(&env.frontend, &method));
+        let answering = method.call(&env.frontend, &metadata, Bytes::new(), Some(&counted));
         let error = answering.await.result.unwrap_err();
         // Methods that are switched off in Temporal's server have the texts of that server.
         let known = [Code::PermissionDenied, Code::InvalidArgument].contains(&error.code)

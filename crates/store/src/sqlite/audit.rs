@@ -13,12 +13,13 @@ pub(super) fn last_time(conn: &Connection) -> rusqlite::Result<i64> {
 }
 
 /// Appends entries. `last` is the time of the entry before them, and becomes that of the last of them.
-pub(super) fn append(
+pub(super) fn append<'e>(
     conn: &Connection,
-    entries: &[AuditEntry],
+    entries: impl IntoIterator<Item = &'e AuditEntry>,
     last: &mut i64,
 ) -> rusqlite::Result<()> {
-    if entries.is_empty() {
+    let mut entries = entries.into_iter().peekable();
+    if entries.peek().is_none() {
         return Ok(());
     }
     let mut insert = conn.prepare_cached(

@@ -1,6 +1,8 @@
 //! Gives the result of a Nexus operation to the execution that waits for it. The result has come over HTTP, so no row of the table
 //! passes it on to the node of that execution.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use engine::execution::{NexusCompletion, completed};
 use engine::nexus::callback::CallbackToken;
@@ -41,7 +43,7 @@ impl Frontend {
         let forwarding = Forwarding {
             peers,
             rule: Forwardable { service: NEXUS_SERVICE, method, is_repeatable: false },
-            metadata: metadata.clone(),
+            metadata: Arc::new(metadata.clone()),
             message: completion.encode_to_vec().into(),
         };
         forwarding.follow(error, here).await.map(drop)

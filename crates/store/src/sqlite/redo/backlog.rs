@@ -156,13 +156,15 @@ fn write(
     audit_time: &mut i64,
 ) -> rusqlite::Result<()> {
     let mut group = apply::begin(conn, batches.iter(), runs)?;
+    let mut entries = Vec::new();
     for batch in batches {
         match group.add_admitted(batch, runs) {
-            Ok(()) => audit::append(conn, &batch.audit, audit_time)?,
+            Ok(()) => entries.extend(&batch.audit),
             // It follows a batch that was lost.
             Err(cause) => report_loss(batch, &cause),
         }
     }
+    audit::append(conn, entries, audit_time)?;
     apply::write(conn, &group)
 }
 
