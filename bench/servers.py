@@ -63,8 +63,9 @@ class Server:
         raise RuntimeError(f"the server did not start; the end of its log:\n{log}")
 
     def cpu_ns(self) -> int:
-        """The CPU that its threads have used. `/proc/PID/stat` would only count in steps of 10 ms."""
-        return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{self.pid}/task").glob("*/schedstat"))
+        """The CPU of the process, with that of threads that have ended. `/proc/PID/stat` would only count in steps of 10 ms."""
+        # The clock that clock_getcpuclockid(3) gives on Linux. Python lacks this function.
+        return time.clock_gettime_ns(~self.pid << 3 | 2)
 
     def stop(self) -> None:
         self._process.send_signal(signal.SIGTERM)
