@@ -264,6 +264,32 @@ def test_a_ca_that_has_expired_is_ignored(pki, tmp_path):
             server.get("http", "/metrics", old.issue("worker"))
 
 
+@pytest.mark.parametrize("has_another", [False, True])
+def test_a_ca_is_not_trusted_after_its_end(pki, tmp_path, has_another):
+    short = pki.strangers.issue("short", days=(-1, 15 / 86400), is_ca=True)
+    cas, worker = tmp_path / "cas.pem", short.issue("worker")
+    cas.write_text(short.cert.read_text() + has_another * pki.clients.cert.read_text())
+
+    def is_served(certificate):
+        with suppress(OSError):
+            return server.get("http", "/metrics", certificate)[0] == 200
+
+    with serving(tmp_path, pki.ca, *files(pki.server), "--tls-client-ca-file", cas) as server:
+        assert is_served(worker)
+        eventually(lambda: "a client CA expired at" in server.log(), timeout=30)
+        eventually(lambda: not is_served(worker))
+        assert "a client CA expires at" in server.log()
+        assert bool(is_served(pki.worker)) == has_another
+
+
+def test_an_intermediate_that_ends_first_counts_as_the_end(pki, tmp_path):
+    intermediate = pki.ca.issue("intermediate", days=(-90, 3), is_ca=True)
+    with serving(tmp_path, pki.ca, *files(intermediate.issue("server", LOCAL))) as server:
+        expiry = re.search(r"^tls_certificate_expiry_timestamp_seconds\S* (\S+)", server.get("http", "/metrics")[1], re.MULTILINE)
+        assert float(expiry[1]) == intermediate.expires.timestamp()
+        eventually(lambda: "the TLS certificate expires at" in server.log())
+
+
 async def test_a_certificate_can_be_optional_on_some_ports(pki, tmp_path):
     flags = ["--tls-client-ca-file", pki.clients.cert, "--tls-client-cert-optional", "grpc,metrics"]
     with serving(tmp_path, pki.ca, *files(pki.server), *flags) as server:

@@ -17,7 +17,7 @@ use tokio_rustls::LazyConfigAcceptor;
 use super::retirement::{ClientConnection, Encryption};
 use super::socket::{Metered, Socket};
 use crate::sync::{Mutex, lock};
-use crate::tls::{Chain, Tls, TlsPort};
+use crate::tls::{Chain, Tls, TlsPort, first_to_end};
 
 const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
 /// In bytes. A client with a chain of three large certificates sends about 8 KB, and its first request may follow at once.
@@ -94,6 +94,9 @@ impl Handshakes {
         let (metered, session) = stream.get_mut();
         metered.left = None;
         let chain = session.peer_certificates().and_then(|shown| Chain::new(shown, &client_cas));
+        if chain.is_some() && first_to_end(&client_cas, began).is_none() {
+            return Err(io::Error::other("all client CAs have expired"));
+        }
         client.encrypt(Encryption {
             certificate_name: chain.as_ref().and_then(Chain::client_name).map(Arc::from),
             certificate_end: chain.as_ref().and_then(|chain| chain.end(began)),

@@ -53,7 +53,7 @@ pub struct TlsError {
     problem: String,
 }
 
-#[derive(PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 struct File {
     flag: &'static str,
     path: PathBuf,
@@ -84,7 +84,7 @@ impl File {
 }
 
 /// The contents of the files at one time.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Files {
     cert: File,
     key: File,
@@ -94,10 +94,19 @@ pub(super) struct Files {
 /// What the server uses for handshakes.
 pub(super) struct Loaded {
     pub(super) certificate: CertificateDer<'static>,
+    /// Of the certificate in the server's chain that ends first.
     pub(super) validity: Validity,
+    /// Of the client CA that ends first, among those that the server trusts.
+    pub(super) client_ca_validity: Option<Validity>,
     pub(super) grpc: Arc<ServerConfig>,
     pub(super) http: Arc<ServerConfig>,
     pub(super) client_cas: Arc<[CertificateDer<'static>]>,
+}
+
+/// Among the certificates that have not expired.
+pub(crate) fn first_to_end(all: &[CertificateDer<'_>], now: Timestamp) -> Option<Validity> {
+    let all = all.iter().filter_map(|certificate| Validity::of(certificate));
+    all.filter(|it| it.until >= now).min_by_key(|it| it.until)
 }
 
 impl Files {
@@ -130,14 +139,20 @@ impl Files {
             let problem = format!("has a certificate that is not valid before {from}");
             return Err(self.cert.error(problem));
         }
+        // Some CAs add an expired cross-signature above the issuer, which clients do not need.
+        let issuer = chain.get(1).and_then(|issuer| Validity::of(issuer));
+        let others = issuer.into_iter().chain(first_to_end(&chain, now));
+        let validity =
+            others.filter(|it| it.until < until).min_by_key(|it| it.until).unwrap_or(validity);
         let key = Arc::new(self.certified(chain)?);
         let required = options.requires_certificate(TlsPort::Grpc);
         let grpc = self.config(&key, b"h2", required)?;
         // HTTP refuses a client without a certificate after the handshake: probes pass, and people read why.
         let http = self.config(&key, b"http/1.1", false)?;
         let client_cas = self.client_ca.as_ref().map(File::certificates).transpose()?;
-        let client_cas = client_cas.unwrap_or_default().into();
-        Ok(Loaded { certificate, validity, grpc, http, client_cas })
+        let client_cas: Arc<[_]> = client_cas.unwrap_or_default().into();
+        let client_ca_validity = first_to_end(&client_cas, now);
+        Ok(Loaded { certificate, validity, client_ca_validity, grpc, http, client_cas })
     }
 
     fn certified(&self, chain: Vec<CertificateDer<'static>>) -> Result<CertifiedKey, TlsError> {

@@ -8,6 +8,7 @@ mod certificate;
 mod files;
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 pub(crate) use self::certificate::{Chain, Validity};
+pub(crate) use self::files::first_to_end;
 use self::files::{Files, Loaded};
 pub use self::files::{TlsError, TlsOptions, TlsPort};
 
@@ -61,7 +63,7 @@ impl Tls {
         self.options.requires_certificate(port)
     }
 
-    /// The dates of the certificate that new connections get.
+    /// The dates of the certificate that new connections get, or of an intermediate that ends earlier.
     pub(crate) fn validity(&self) -> Validity {
         self.current.load().1.validity
     }
@@ -81,9 +83,23 @@ impl Tls {
 
     /// Follows the files. Never returns.
     pub(crate) async fn watch(self: Arc<Self>) {
-        let (mut last_error, mut warned) = (None, None);
+        let (mut last_error, mut warned, mut warned_of_ca) = (None, None, None);
         loop {
-            self.warn_of_the_end(&mut warned);
+            let current = self.current.load_full();
+            let (files, Loaded { validity, client_ca_validity, .. }) = &*current;
+            warn_of_the_end("the TLS certificate", *validity, &self.options.cert_file, &mut warned);
+            if let Some((validity, path)) =
+                client_ca_validity.zip(self.options.client_ca_file.as_ref())
+            {
+                warn_of_the_end("a client CA", validity, path, &mut warned_of_ca);
+                // This leaves the CA out. If it was the last one, loading fails, and the handshakes refuse its clients.
+                let now = Timestamp::now();
+                if validity.until < now
+                    && let Ok(loaded) = files.load(&self.options, now, CLOCKS_DIFFER)
+                {
+                    self.current.store(Arc::new((files.clone(), loaded)));
+                }
+            }
             let is_asked = timeout(LOOK_EVERY, self.reload.notified()).await.is_ok();
             let error = self.renew(is_asked).await.err();
             if let Some(error) = &error
@@ -119,22 +135,25 @@ impl Tls {
         let tls = Arc::clone(self);
         tokio::task::spawn_blocking(move || Files::read(&tls.options)).await.ok().transpose()
     }
+}
 
-    /// Logs once that a certificate ends soon, and once that it has ended.
-    fn warn_of_the_end(&self, warned: &mut Option<(Timestamp, bool)>) {
-        let (validity, now) = (self.validity(), Timestamp::now());
-        let (until, has_ended) = (validity.until, validity.until < now);
-        if !validity.ends_soon(now)
-            || warned.replace((until, has_ended)) == Some((until, has_ended))
-        {
-            return;
-        }
-        let file = self.options.cert_file.display();
-        if has_ended {
-            tracing::error!("the TLS certificate expired at {until}; replace {file}");
-        } else {
-            tracing::warn!("the TLS certificate expires at {until}; replace {file}");
-        }
+/// Logs once that a certificate ends soon, and once that it has ended.
+fn warn_of_the_end(
+    what: &str,
+    validity: Validity,
+    file: &Path,
+    warned: &mut Option<(Timestamp, bool)>,
+) {
+    let now = Timestamp::now();
+    let (until, has_ended) = (validity.until, validity.until < now);
+    if !validity.ends_soon(now) || warned.replace((until, has_ended)) == Some((until, has_ended)) {
+        return;
+    }
+    let file = file.display();
+    if has_ended {
+        tracing::error!("{what} expired at {until}; replace {file}");
+    } else {
+        tracing::warn!("{what} expires at {until}; replace {file}");
     }
 }
 
