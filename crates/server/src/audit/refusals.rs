@@ -278,7 +278,7 @@ impl Repeats {
     fn take(&mut self, now: Timestamp) -> Option<AuditEntry> {
         let (mut event, _) = self.last.take()?;
         if std::mem::take(&mut self.differ) {
-            event.detail += " (the last of refusals that differ)";
+            event.detail += " (these refusals differ; this is the last one)";
         }
         self.pause = (self.pause * PAUSE.1).min(PERIOD);
         self.due = now.after(self.pause);

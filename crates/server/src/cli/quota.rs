@@ -40,6 +40,11 @@ pub(super) async fn quota(asked: &QuotaArguments, look: Look) -> Result<String, 
     };
     match asked.output {
         TextOrJson::Json => json(&ListQuotasResponse { quotas }),
+        TextOrJson::Text
+            if quotas.is_empty() && matches!(asked.command, QuotaCommand::Remove(_)) =>
+        {
+            Ok("Done. No quota applies now.\n".to_owned())
+        }
         TextOrJson::Text if quotas.is_empty() => Ok(NONE.to_owned()),
         TextOrJson::Text => Ok(text(&quotas, look)),
     }
