@@ -18,13 +18,13 @@ GREETING_MAX = 1 << 20
 
 
 @contextmanager
-def greeted(server, **greeting):
-    """The socket of a worker that has sent its greeting. It has no valid key, and one function, which the event `f` starts."""
+def greeted(server, key="wrong", **greeting):
+    """The socket of a worker that has sent its greeting. It has one function, which the event `f` starts."""
     steps = {"step": {"id": "step", "runtime": {"type": "ws", "url": "ws://connect"}}}
     app = {"app_name": "other", "functions": json.dumps([{"id": "other-f", "triggers": [{"event": "f"}], "steps": steps}]).encode()}
     with connect(f"ws://{server.http_address}/v0/connect", subprotocols=["v0.connect.inngest.com"], proxy=None, open_timeout=PATIENCE) as socket:
         assert receive(socket).kind == wire.GATEWAY_HELLO
-        send(socket, wire.WORKER_CONNECT, wire.WorkerConnectRequestData(auth_data={"session_token": "wrong\ndefault"}, apps=[app], **greeting))
+        send(socket, wire.WORKER_CONNECT, wire.WorkerConnectRequestData(auth_data={"session_token": f"{key}\ndefault"}, apps=[app], **greeting))
         yield socket
 
 
@@ -41,6 +41,17 @@ def test_the_server_does_not_read_a_large_greeting_of_a_stranger(guarded):
         assert receive(socket).kind == wire.SYNC_FAILED
     with pytest.raises(ConnectionClosed), greeted(guarded.server, instance_id="x" * GREETING_MAX) as socket:
         receive(socket)
+
+
+def test_a_worker_that_loses_its_role_gets_no_more_calls(guarded):
+    key = guarded.steadfast("access", "create-key", "app", "--role", "default:write", "--role", "default:worker").strip()
+    with greeted(guarded.server, key) as socket:
+        assert receive(socket).kind == wire.GATEWAY_CONNECTION_READY
+        guarded.steadfast("access", "revoke", "key:app", "default:write")
+        guarded.send("f")
+        with pytest.raises(ConnectionClosed):
+            receive(socket)
+    assert "Connect needs write" in guarded.steadfast("audit", "--outcome", "refused")
 
 
 def reply_to(call, body):

@@ -71,6 +71,24 @@ def test_a_stream_ends_for_its_subscribers_if_its_key_is_revoked(guarded):
         assert stream.getresponse().status == 403
 
 
+def test_the_end_of_a_stream_does_not_reach_a_later_namespace_of_the_same_name(guarded):
+    with subscribed(guarded) as receive, begin_stream(guarded, guarded.headers) as stream:
+        receive()
+        admin = {"metadata": [*guarded.headers.items()]}
+        guarded.server.client("DeleteNamespace", namespace="default", **admin)
+        guarded.server.client("RegisterNamespace", namespace="default", workflow_execution_retention_period={"seconds": 86400}, **admin)
+        with subscribed(guarded) as receive_later:
+            send(stream, b"")
+            stream.getresponse()
+            assert guarded.request("POST", "/v1/realtime/publish", {"n": 1}, channel="chat", topic="words").status == 200
+            assert receive_later() == ("data", {"n": 1})
+
+
+def test_a_forged_token_is_refused_and_recorded(guarded):
+    assert guarded.request("GET", "/v1/realtime/connect", headers={}, token="forged.token").status == 401
+    assert "SubscribeRealtime" in guarded.steadfast("audit", "--outcome", "refused")
+
+
 def test_a_stranger_cannot_publish_a_stream(guarded):
     with subscribed(guarded) as receive, begin_stream(guarded, {}) as stream:
         send(stream, b"forged")

@@ -1,5 +1,7 @@
 """What only a real server and a real app can show. The stories of the engine have the rules."""
 
+import hashlib
+import hmac
 import itertools
 import json
 import threading
@@ -8,17 +10,21 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from client import eventually
+from http_api import request
+from own_server import free_port
 from shop import PATIENCE, counts_survive
 
 
 @pytest.fixture
 def site():
-    """A web server. Its `answers` are those to the next calls: a status, a type, a body, and any more headers."""
+    """A web server. Its `answers` are those to the next calls: a status, a type, a body, and any more headers. Or a function
+    that gives these."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self):
             server.asked.append((self.headers, self.rfile.read(int(self.headers["content-length"]))))
-            status, kind, body, *more = server.answers.pop(0)
+            answer = server.answers.pop(0)
+            status, kind, body, *more = answer() if callable(answer) else answer
             self.send_response(status)
             for header in [("content-type", kind), ("x-answered", "yes"), ("content-length", len(body)), *more]:
                 self.send_header(*header)
@@ -188,10 +194,54 @@ def test_a_rule_starts_a_workflow_and_signals_it(shop):
     eventually(lambda: len(signals()) == 2)
 
 
-def test_readers_see_no_credentials_in_the_address_of_an_app(shop):
-    assert shop.request("POST", "/fn/register", registration("http://ann:secret@127.0.0.1:1/api?token=secret")).status == 200
-    assert shop.api("functions")["apps"][0]["url"] == "http://127.0.0.1:1/api"
+@pytest.mark.parametrize("url", ["http://ann:secret@127.0.0.1:1/api", "http://127.0.0.1:1/api?token=secret"])
+@pytest.mark.parametrize("of_app", [{}, {"url": "http://127.0.0.1:1/api"}, {"url": None}])
+def test_readers_see_no_credentials_in_the_addresses_of_an_app(shop, url, of_app):
+    assert shop.request("POST", "/fn/register", {**registration(url), **of_app}).status == 200
+    assert shop.api("functions")["apps"][0].get("url") == of_app.get("url", "http://127.0.0.1:1/api")
     assert "secret" not in str(shop.api("functions")) + shop.request("GET", "/dev").text
+
+
+@pytest.mark.parametrize("is_revoked", [False, True])
+def test_an_answer_does_not_count_if_its_key_is_revoked_during_the_call(guarded, site, is_revoked):
+    key = guarded.keys["INNGEST_SIGNING_KEY"].removeprefix("signkey-prod-")
+
+    def answer():
+        if is_revoked:
+            guarded.steadfast("access", "revoke-key", "signing")
+        signature = f"t=1&s={hmac.new(key.encode(), b'7' + b'1', 'sha256').hexdigest()}"
+        return 200, "application/json", b"7", ("x-inngest-sdk", "js:v4"), ("x-inngest-signature", signature)
+
+    site.answers = [answer]
+    as_app = {"authorization": f"Bearer {hashlib.sha256(bytes.fromhex(key)).hexdigest()}"}
+    assert guarded.request("POST", "/fn/register", registration(site.url), as_app).status == 200
+    event = guarded.send("f")
+    if is_revoked:
+        guarded.why(event, "APP_UNREACHABLE")
+    else:
+        assert guarded.result(event) == 7
+
+
+def test_a_step_cannot_fetch_the_metrics_of_all_namespaces(guarded, site):
+    address = f"127.0.0.1:{free_port()}"
+    guarded.options += ["--metrics-port", address.split(":")[1]]
+    guarded.restart()
+    guarded.open()
+    site.answers = [(200, "text/plain", b"")]
+    guarded.result(guarded.send("fetch", url=site.url))
+    # The app's step sends a POST, which that port refuses anyway. So the test repeats its headers in a GET.
+    [(of_step, _)] = site.asked
+    status = lambda headers: request("GET", "/metrics", None, headers, address=address).status
+    assert [status({}), status({"via": "1.1 proxy"}), status({"via": of_step["via"]})] == [200, 200, 403]
+
+
+def test_a_request_that_finds_nothing_to_change_has_no_audit_entry(guarded):
+    guarded.send("first")
+    before = guarded.steadfast("audit")
+    assert guarded.request("DELETE", "/v1/cancellations/01ARZ3NDEKTSV4RRFFQ69G5FAV").status == 404
+    assert guarded.request("DELETE", "/v1/runs/01ARZ3NDEKTSV4RRFFQ69G5FAV").status == 404
+    assert guarded.request("POST", "/v1/signals", {"signal": "nobody-waits", "data": {}}).status == 404
+    assert guarded.steadfast("audit") == before
 
 
 def test_a_run_that_is_canceled_while_it_waits_for_a_worker_runs_no_step(shop, tmp_path):

@@ -27,6 +27,15 @@ def call(server, path, body=None, namespace="default", **headers):
     return request("POST", f"/jobs/v1/{namespace}/{path}", body, headers, address=server.http_address)
 
 
+def send(server, rpc, operations):
+    """Sends a batch over gRPC."""
+    pool = descriptor_pool.DescriptorPool(ProtoReflectionDescriptorDatabase(server.client.channel))
+    service = pool.FindServiceByName("steadfast.api.v1.SteadfastService")
+    kind = message_factory.GetMessageClass(service.methods_by_name[rpc].input_type)
+    message = kind(namespace="default", batch={"operations": operations})
+    return server.client.channel.unary_unary(f"/{service.full_name}/{rpc}")(message.SerializeToString())
+
+
 def test_no_job_is_lost_or_doubled_when_server_and_workers_are_killed(tmp_path):
     options = ["-f", str(tmp_path / "db")]
     server = Server(*options)
@@ -85,6 +94,25 @@ def test_a_reader_creates_nothing(secured, ours):
     assert reader("CountWorkflowExecutions", query=query).count == 1
 
 
+def test_a_reader_can_neither_pass_for_a_worker_nor_hide_one(secured, ours):
+    worker, reader = (f"Bearer {ours.create_key(f'{ours.namespace}:{role}').secret}" for role in ("worker", "read"))
+    attend = lambda key, body: call(secured, "q/attend", body, ours.namespace, Authorization=key).status
+    as_worker = {"client": {"id": "w", "isWorker": True}}
+    assert [attend(reader, as_worker), attend(worker, as_worker), attend(reader, {"client": {"id": "w"}, "leaves": True})] == [403, 200, 200]
+    assert call(secured, "q/clients", {}, ours.namespace, Authorization=reader).json["clients"] == [as_worker["client"]]
+
+
+def test_a_writer_cannot_hide_a_change_from_the_audit_log():
+    with serving("--in-memory", "--audit") as server:
+        log = lambda: steadfast("audit", "--address", server.address)
+        assert call(server, "decoy/add", {"queue": "payments"}).status == 200
+        assert call(server, "decoy/addMany", {"jobs": [{"queue": "payroll"}] * 2}).status == 200
+        assert "add payments" in log() and "payroll (2 times)" in log()
+        noise = [{"queue": letter * 900, "clean": {"state": 1}} for letter in "xyz"]
+        send(server, "ChangeJobs", [*noise, {"queue": "payments", "pause": {}}, {"queue": "payroll", "obliterate": {"force": True}}])
+        assert 'operations "clean obliterate pause", obliterate payroll' in log()
+
+
 def test_each_rpc_only_takes_the_operations_of_its_role():
     operations = {
         "ChangeJobs": {"add": {}},
@@ -93,21 +121,13 @@ def test_each_rpc_only_takes_the_operations_of_its_role():
         "ReadJobs": {"describe": {}},
     }
     with serving("--in-memory") as server:
-        pool = descriptor_pool.DescriptorPool(ProtoReflectionDescriptorDatabase(server.client.channel))
-        service = pool.FindServiceByName("steadfast.api.v1.SteadfastService")
-
-        def send(rpc, operation):
-            kind = message_factory.GetMessageClass(service.methods_by_name[rpc].input_type)
-            message = kind(namespace="default", batch={"operations": [{"queue": "q", **operation}]})
-            return server.client.channel.unary_unary(f"/{service.full_name}/{rpc}")(message.SerializeToString())
-
         for rpc in operations:
             for owner, operation in operations.items():
                 if owner == rpc or (rpc, owner) == ("ChangeJobs", "ProcessJobs"):
-                    assert send(rpc, operation)
+                    assert send(server, rpc, [{"queue": "q", **operation}])
                 else:
                     with pytest.raises(grpc.RpcError, match="belongs to another method"):
-                        send(rpc, operation)
+                        send(server, rpc, [{"queue": "q", **operation}])
 
 
 def test_a_full_disk_refuses_jobs_and_loses_none(tmp_path):

@@ -1,5 +1,6 @@
 """Users, API keys and roles: who may change them, when a change takes effect, and how secrets are kept."""
 
+import hashlib
 import json
 import re
 import subprocess
@@ -9,7 +10,7 @@ from queue import Queue
 
 import commands
 import pytest
-from client import CALL_TIMEOUT, WORKFLOW_SERVICE, eventually
+from client import CALL_TIMEOUT, WORKFLOW_SERVICE, eventually, refused
 from own_server import Server, binary, free_port
 from scene import Scene
 from secured import ADMIN_KEY, ADMIN_PASSWORD, Caller, Secured, Visitor, grants, reason, unauthorized
@@ -85,16 +86,12 @@ def test_a_role_that_is_lost_between_the_headers_and_the_message_does_not_count(
         call.result()
 
 
-def test_a_waiting_poll_outlasts_the_expiry_of_its_key(ours):
-    key = ours.create_key(f"{ours.namespace}:write", lifetime="5s")
-    w = Scene(key)
-    poll = w.waiting_poll(timeout=50)
-    eventually(lambda: key.rpc("DescribeCaller").status != 200)
-    # After this change, the server checks all waiting polls again.
-    ours.create_key(f"{ours.namespace}:read")
-    w.client = w.call = ours
-    w.start()
-    assert poll.result(timeout=10).workflow_execution.workflow_id == w.id
+def test_a_waiting_poll_ends_when_its_key_expires(ours):
+    key = ours.create_key(f"{ours.namespace}:write", lifetime=f"{CALL_TIMEOUT}s")
+    poll = Scene(key).waiting_poll(timeout=50)
+    with refused("UNAVAILABLE", contains="has expired during the call"):
+        poll.result()
+    assert reason(key.rpc("DescribeCaller")) == "the API key has expired"
 
 
 def test_the_refused_poll_of_another_caller_leaves_a_worker_present(ours, theirs):
@@ -124,6 +121,16 @@ def test_why_marks_a_name_as_unchecked_and_causes_no_refusal(ours):
 def test_the_variables_of_a_kubernetes_service_are_ignored():
     links = {f"STEADFAST_{name}": "tcp://10.96.0.7:7233" for name in ("UI_PORT", "METRICS_PORT")}
     Secured("--in-memory", env=links).kill()
+
+
+@pytest.mark.parametrize("number, purpose", [(1, "events"), (2, "signing")])
+def test_the_key_of_an_app_opens_neither_the_api_nor_the_web_ui(secured, ours, number, purpose):
+    key = ours.run("access", "create-key", purpose, "--role", f"{ours.namespace}:write", "--for", purpose).stdout.strip()
+    presented = hashlib.sha256(bytes.fromhex(key.removeprefix("signkey-prod-"))).hexdigest() if purpose == "signing" else key
+    # The server stores the hash of the last text.
+    for text in (key, presented, f"{number}.{presented}"):
+        assert not Visitor(secured).sign_in(key=text)
+        assert Caller(secured, text).rpc("DescribeCaller").status == 403
 
 
 def test_a_key_expires(ours):

@@ -12,6 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
+use http::header::VIA;
 use http::uri::Scheme;
 use http::{HeaderValue, Request, Response, Uri};
 use http_body_util::{BodyExt as _, Collected, Full, Limited};
@@ -33,6 +34,9 @@ const PING_AFTER: Duration = Duration::from_secs(30);
 /// Web servers close idle connections after two seconds or more. A call that meets such a close would fail.
 const APP_IDLE_MAX: Duration = Duration::from_millis(1500);
 const APP_CONNECT_MAX: Duration = Duration::from_secs(5);
+
+/// The header `Via` of the requests whose addresses users choose.
+pub(crate) const VIA_APP_CLIENT: &str = "1.1 steadfast";
 
 /// A client that keeps its connections.
 #[derive(Debug, Clone)]
@@ -101,8 +105,11 @@ impl WebClient {
 
     async fn try_send(
         &self,
-        request: Request<Full<Bytes>>,
+        mut request: Request<Full<Bytes>>,
     ) -> Result<Response<Incoming>, SendError> {
+        if self.settings.is_for_apps {
+            request.headers_mut().append(VIA, HeaderValue::from_static(VIA_APP_CLIENT));
+        }
         let answer = if request.uri().scheme() == Some(&Scheme::HTTPS) {
             self.secure().await.map_err(SendError::NotSent)?.request(request)
         } else {

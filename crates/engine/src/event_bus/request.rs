@@ -112,8 +112,10 @@ impl Transaction<'_> {
             }
             Request::DeleteCancellation(id) => {
                 let key = Table::Cancellations.row(id);
-                response.ids.extend(self.rows.get(&key)?.map(|_| id.clone()));
-                self.remove(key);
+                if self.rows.get(&key)?.is_some() {
+                    response.ids.push(id.clone());
+                    self.remove(key);
+                }
             }
             Request::Slot(request) => self.serve_slot(request)?,
             Request::OfRun(requests) => {

@@ -57,7 +57,7 @@ pub struct State {
     /// The queues of the chores among the tasks. An empty name stands for the removal of what has expired.
     chores: BTreeSet<String>,
     /// By queue and id, each with the time at which it no longer counts.
-    clients: BTreeMap<(String, String), (i64, Client)>,
+    clients: BTreeMap<(String, String, bool), (i64, Client)>,
     /// When none of them counts any more.
     pub(super) attended_until: Option<i64>,
     last_ticket: Ticket,
@@ -454,7 +454,9 @@ impl State {
     }
 
     fn attend(&mut self, queue: &str, client: Client, leaves: bool, now: i64) {
-        let (key, until) = ((queue.to_owned(), client.id.clone()), now + ATTENDANCE_MS);
+        // Readers see the ids of workers, and must not replace a worker by using its id.
+        let key = (queue.to_owned(), client.id.clone(), client.is_worker);
+        let until = now + ATTENDANCE_MS;
         if self.clients.remove(&key).is_none() && self.clients.len().is_multiple_of(64) {
             self.clients.retain(|_, (until, _)| now < *until);
         }
@@ -465,8 +467,8 @@ impl State {
     }
 
     fn clients_of(&self, queue: &str, now: i64) -> outcome::Kind {
-        let from = self.clients.range((queue.to_owned(), String::new())..);
-        let of_queue = from.take_while(|((name, _), _)| name == queue);
+        let from = self.clients.range((queue.to_owned(), String::new(), false)..);
+        let of_queue = from.take_while(|((name, ..), _)| name == queue);
         let present =
             of_queue.filter(|(_, (until, _))| now < *until).map(|(_, (_, client))| client.clone());
         outcome::Kind::Clients(Clients {

@@ -103,7 +103,7 @@ impl Account {
     }
 
     pub(super) fn used(&self, now: Timestamp) {
-        // All cores read this for each call, and a write takes it out of their caches.
+        // Each write makes all other cores load this value again.
         if now.since(Timestamp(self.last_use.load(Ordering::Relaxed))) >= LAST_USE_PRECISION {
             self.last_use.fetch_max(now.0, Ordering::Relaxed);
         }
@@ -118,7 +118,11 @@ impl Account {
 impl From<Record> for Account {
     fn from(record: Record) -> Self {
         let grants = record.grants.iter().map(StoredGrant::to_grant).collect();
-        let principal = Principal::known(record.name.as_str().into(), grants);
+        let principal = Principal::known_until(
+            record.name.as_str().into(),
+            grants,
+            record.expire_time.map(Timestamp),
+        );
         Self { record, principal, last_use: Arc::default() }
     }
 }

@@ -1,5 +1,5 @@
-//! The keys of apps: event keys and signing keys (docs/functions.md#keys). They are API keys with a purpose. Their digests are of a text with
-//! a dot, which no other key has, so they only work on the paths that look for them.
+//! The keys of apps: event keys and signing keys (docs/functions.md#keys). They are API keys with a purpose, and only work on the
+//! paths that look for them.
 
 use engine::rejection::Rejection;
 use proto::steadfast::api::v1::KeyPurpose;
@@ -55,6 +55,10 @@ fn digest_of(purpose: KeyPurpose, presented: &str) -> Digest {
 }
 
 impl Record {
+    pub(super) fn is_of_app(&self) -> bool {
+        self.key_purpose() != KeyPurpose::Unspecified
+    }
+
     /// Gives a new API key its purpose, and returns its secret. `given` is the operator's, or empty.
     ///
     /// # Errors
@@ -111,7 +115,7 @@ impl AccessControl {
         let record = &accounts.named(digest.as_str())?.record;
         let namespace = record.grants.iter().find_map(|grant| grant.namespace_id())?;
         Some(AppKey {
-            credential: Credential::Key(digest),
+            credential: Credential::AppKey(digest),
             principal: record.name.clone(),
             namespace,
         })

@@ -44,6 +44,8 @@ pub(crate) enum Credential {
     Invalid(Unknown),
     /// Perhaps an API key.
     Key(Digest),
+    /// An event key or a signing key, on a path that takes such keys.
+    AppKey(Digest),
     /// A user's password. It is valid until the user's hash has another digest.
     Password {
         user: Arc<str>,
@@ -219,8 +221,9 @@ impl AccessControl {
         }
     }
 
-    /// As [`Self::principal`] with access control, for a call that was admitted: its credential may have expired since.
+    /// The present roles of a caller that access control has admitted, also if its credential has expired since.
     pub(crate) fn admitted_principal(&self, credential: &Credential) -> Arc<Principal> {
+        // Nothing has expired at this time, and it does not count as a use of the key.
         self.principal_at(credential, Timestamp(0))
     }
 
@@ -230,8 +233,14 @@ impl AccessControl {
             Credential::InProcess => Principal::unrestricted(),
             Credential::Forwarded(principal) => Arc::clone(principal),
             Credential::Invalid(why) => Principal::unknown(*why),
-            Credential::Key(digest) => match accounts.named(digest.as_str()) {
+            Credential::Key(digest) | Credential::AppKey(digest) => match accounts
+                .named(digest.as_str())
+            {
                 None => Principal::unknown(Unknown::Key),
+                // Its role is wider than its purpose, so only the paths of apps may accept it.
+                Some(key) if key.record.is_of_app() && matches!(credential, Credential::Key(_)) => {
+                    Principal::unknown(Unknown::Key)
+                }
                 Some(key) if key.record.expire_time.is_some_and(|end| end <= time.0) => {
                     Principal::rejected(Arc::clone(&key.principal.name), Unknown::KeyExpired)
                 }
@@ -257,7 +266,7 @@ impl AccessControl {
                 let stored = names.filter_map(|name| accounts.get(name));
                 let stored = stored.flat_map(|account| &account.principal.grants);
                 let grants = token.grants.iter().chain(stored).cloned().collect();
-                Principal::known(Arc::clone(&token.name), grants)
+                Principal::known_until(Arc::clone(&token.name), grants, token.expires)
             }
             Credential::Certificate(name) => match accounts.get(name) {
                 Some(account) => Arc::clone(&account.principal),

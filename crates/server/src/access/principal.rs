@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
 use engine::Namespace;
+use engine::time::Timestamp;
 pub(crate) use proto::steadfast::api::v1::Role;
 use uuid::Uuid;
 
@@ -34,6 +35,8 @@ pub(crate) struct Principal {
     pub(crate) grants: Vec<Grant>,
     /// Why the server does not accept the caller's credential. Such a caller has no roles.
     pub(crate) unknown: Option<Unknown>,
+    /// When its API key or its token expires.
+    pub(crate) expires: Option<Timestamp>,
 }
 
 /// A role in a place.
@@ -135,7 +138,15 @@ impl Principal {
     }
 
     pub(crate) fn known(name: Arc<str>, grants: Vec<Grant>) -> Arc<Self> {
-        Arc::new(Self { name, grants, unknown: None })
+        Self::known_until(name, grants, None)
+    }
+
+    pub(super) fn known_until(
+        name: Arc<str>,
+        grants: Vec<Grant>,
+        expires: Option<Timestamp>,
+    ) -> Arc<Self> {
+        Arc::new(Self { name, grants, unknown: None, expires })
     }
 
     pub(crate) fn unknown(why: Unknown) -> Arc<Self> {
@@ -144,7 +155,7 @@ impl Principal {
 
     /// A caller whose credential was valid once. Its name helps the operator to find it.
     pub(crate) fn rejected(name: Arc<str>, why: Unknown) -> Arc<Self> {
-        Arc::new(Self { name, grants: Vec::new(), unknown: Some(why) })
+        Arc::new(Self { name, grants: Vec::new(), unknown: Some(why), expires: None })
     }
 
     /// Whether the server has checked its name, now or when its credential was still valid.

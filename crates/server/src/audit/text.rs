@@ -48,7 +48,6 @@ impl Detail {
             byte.is_ascii_alphanumeric()
                 || matches!(byte, b'-' | b'_' | b'.' | b':' | b'/' | b'@' | b'*')
         };
-        self.0.reserve(2 * (name.len() + shown.len()));
         self.word(name);
         self.0.push(' ');
         if shown.bytes().all(is_plain) {

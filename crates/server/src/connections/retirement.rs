@@ -244,6 +244,13 @@ mod tests {
     }
 
     #[test]
+    fn a_poller_that_polls_again_costs_nothing() {
+        let (connection, name) = (ClientConnection::default(), Arc::from("a"));
+        connection.poll_admitted(&name, Uuid::nil(), || Box::new(|| true));
+        connection.poll_admitted(&name, Uuid::nil(), || panic!("it is known"));
+    }
+
+    #[test]
     fn the_connection_of_a_busy_worker_stays() {
         let connection = ClientConnection::default();
         assert!(connection.may_retire().now_or_never().is_some(), "no worker");

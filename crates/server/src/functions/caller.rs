@@ -145,24 +145,27 @@ impl Caller {
                 .call(self.peers.as_deref(), key.namespace, invocation, expected, is_wanted)
                 .await;
         }
-        let signing_key = match registered.app.signing_key.as_str() {
-            "" => None,
-            name => match self
-                .access
-                .signing_keys(key.namespace)
-                .into_iter()
-                .find(|(known, _)| known == name)
-            {
-                Some((_, secret)) => Some(secret),
-                None => {
-                    let why = format!(
-                        "its signing key {name} is revoked or has expired; let the app register with another one"
-                    );
-                    return Outcome::Unreachable(why).into();
-                }
-            },
+        let name = registered.app.signing_key.as_str();
+        if name.is_empty() {
+            return over_http::call(&functions.web, &function.url, None, invocation).await;
+        }
+        let present_secret = || {
+            let mut keys = self.access.signing_keys(key.namespace).into_iter();
+            keys.find_map(|(known, secret)| (known == name).then_some(secret))
         };
-        over_http::call(&functions.web, &function.url, signing_key, invocation).await
+        if let Some(secret) = present_secret() {
+            let answer =
+                over_http::call(&functions.web, &function.url, Some(secret.clone()), invocation)
+                    .await;
+            // A call can take hours.
+            if present_secret() == Some(secret) {
+                return answer;
+            }
+        }
+        let why = format!(
+            "its signing key {name} is revoked or has expired; let the app register with another one"
+        );
+        Outcome::Unreachable(why).into()
     }
 
     /// Gives a run an input, as often as it takes to record it. `None` if the run refuses it, or has left this node. The node that has it

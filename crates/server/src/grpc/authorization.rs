@@ -8,7 +8,7 @@ use engine::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
 use http::HeaderMap;
 use proto::temporal::api::common::v1::Callback;
 use proto::temporal::api::common::v1::callback::Variant;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::Frontend;
@@ -16,6 +16,7 @@ use super::about::About;
 use super::call::{Caller, Metadata};
 use super::rule::{ATTACH_CALLBACK, Access, Rule, Scope};
 use crate::access::{Principal, Role, Target, TokenHolder, Unknown, role_name};
+use crate::clock::wall_time;
 use crate::connections::MayPoll;
 use crate::error::WireError;
 use crate::nexus::endpoints::{self, Endpoint};
@@ -88,7 +89,7 @@ impl Frontend {
     }
 
     /// Looks up the caller's present roles. A call must do this after each wait before its admission, because they may have changed.
-    pub(super) fn update_principal(&self, metadata: &mut Metadata) {
+    pub(crate) fn update_principal(&self, metadata: &mut Metadata) {
         metadata.principal = self.access.principal(&metadata.credential);
     }
 
@@ -157,8 +158,8 @@ impl Frontend {
         })
     }
 
-    /// Waits until the caller of an admitted call loses its role. Otherwise a revoked key could still get a task, through a
-    /// poll that began before. A credential that expires meanwhile does not end the call.
+    /// Waits until the caller of an admitted call loses its role, or until its credential expires. Otherwise such a key could
+    /// still get a task, through a poll that began before.
     ///
     /// The connection remembers the caller of a poll, so that it can judge a refused poll later.
     pub(super) async fn until_revoked(
@@ -186,8 +187,21 @@ impl Frontend {
                 let metadata = Metadata { principal, ..metadata.clone() };
                 return Err(self.refuse(&metadata, rule, target, &About::Nothing, reason));
             }
+            let expires = principal
+                .expires
+                .and_then(|end| Instant::now().checked_add(end.since(wall_time())));
+            // Most calls end earlier, and need no timer.
+            let expires =
+                expires.filter(|end| metadata.deadline.is_none_or(|deadline| *end < deadline));
             // The sender lives as long as `self`.
-            let _ = changes.changed().await;
+            let changed = changes.changed();
+            match expires {
+                None => drop(changed.await),
+                // Not PERMISSION_DENIED: the caller may have a new token by now, and SDKs only repeat the call after this code.
+                Some(end) => drop(timeout_at(end, changed).await.map_err(|_| {
+                    WireError::unavailable("the API key or the token has expired during the call")
+                })?),
+            }
         }
     }
 

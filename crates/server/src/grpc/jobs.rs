@@ -12,8 +12,8 @@ use engine::time::Timestamp;
 use proto::steadfast::api::v1::{self as own, JobsResponse};
 use tokio::time::sleep;
 
-use super::rule::Access;
-use super::{Call, Frontend, Metadata};
+use super::rule::{ATTEND_AS_WORKER, Access};
+use super::{About, Call, Frontend, Metadata};
 use crate::access::Target;
 use crate::error::{CallError, WireError};
 use crate::peers::JOBS_LEVEL;
@@ -85,6 +85,12 @@ async fn carry_out(
         batch.session = format!("{OWN_SESSION}{:?}{}", metadata.principal.name, batch.session);
     }
     let (shards, first) = (&frontend.node.shards, &batch.operations[0]);
+    if let Some(operation::Kind::Attend(attend)) = &first.kind
+        && attend.client.as_ref().is_some_and(|client| client.is_worker)
+    {
+        let (target, about) = (Target::Namespace(namespace), About::JobQueue(&first.queue));
+        frontend.authorize(metadata, ATTEND_AS_WORKER, target, &about)?;
+    }
     let now = || batch.now.map_or_else(|| frontend.node.clock.now(), Timestamp::from_millis);
     if let Some(operation::Kind::Queues(page)) = &first.kind {
         let queues = shards.job_queues(namespace, page.cursor.clone(), now()).await?;

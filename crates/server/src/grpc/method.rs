@@ -274,12 +274,11 @@ impl Method {
             && error.is_namespace_not_found()
         {
             admitted = match Box::pin(frontend.namespaces.catch_up()).await {
-                Ok(()) => (self.handler)(
-                    frontend,
-                    call.metadata.clone(),
-                    self.counts,
-                    call.message.clone(),
-                ),
+                Ok(()) => {
+                    let mut metadata = Metadata::clone(metadata);
+                    frontend.update_principal(&mut metadata);
+                    (self.handler)(frontend, metadata.into(), self.counts, call.message.clone())
+                }
                 Err(error) => Err(error.into()),
             };
         }

@@ -78,7 +78,7 @@ pub(crate) use call::{Call, Caller, Metadata};
 pub(crate) use listener::serve;
 pub(crate) use proto::temporal::api::workflowservice::v1 as api;
 pub(crate) use quota::Claim;
-pub(crate) use rule::{COMPLETE_NEXUS_OPERATION, DISPATCH_NEXUS_TASK, METRICS, Rule};
+pub(crate) use rule::{COMPLETE_NEXUS_OPERATION, CONNECT, DISPATCH_NEXUS_TASK, METRICS, Rule};
 pub(crate) use table::{OPERATOR_SERVICE, STEADFAST_SERVICE, WORKFLOW_SERVICE};
 
 pub(crate) use self::authorization::is_about_role;

@@ -37,7 +37,7 @@ pub(super) fn transfer_end(begins: Instant, deadline: Option<Instant>) -> Instan
     deadline.map_or(end, |deadline| deadline.min(end))
 }
 
-/// Reads the message of a request to a service outside the API, if its caller is admitted.
+/// Reads the message of a request to a service outside the API, if its caller is admitted. The roles when the headers arrive decide.
 pub(super) async fn message_to_service(
     frontend: &Frontend,
     (metadata, rule): (&Metadata, Rule),

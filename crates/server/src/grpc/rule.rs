@@ -34,6 +34,10 @@ pub(crate) const DISPATCH_NEXUS_TASK: Rule =
 pub(crate) const COMPLETE_NEXUS_OPERATION: Rule =
     Rule::new("CompleteNexusOperation", Scope::Namespace, Access::Write);
 pub(crate) const METRICS: Rule = Rule::new("Metrics", Scope::Cluster, Access::Read);
+pub(crate) const ATTEND_AS_WORKER: Rule =
+    Rule::new("AttendAsWorker", Scope::Namespace, Access::Worker);
+/// The socket of a worker that has registered its apps.
+pub(crate) const CONNECT: Rule = Rule::new("Connect", Scope::Namespace, Access::Write);
 pub(crate) const ATTACH_CALLBACK: Rule =
     Rule::new("AttachCallback", Scope::Namespace, Access::Write);
 /// The rule for parts of a request that take effect in another namespace, such as the start of a child workflow.

@@ -33,6 +33,7 @@ use self::strangers::Strangers;
 use crate::connections::{ClientConnection, Connections, Listener, Port, accept};
 use crate::grpc::{Caller, Frontend, METRICS};
 use crate::node::Fault;
+use crate::web_client::VIA_APP_CLIENT;
 
 /// What a port serves besides health and metrics.
 #[derive(Debug, Clone)]
@@ -198,7 +199,9 @@ async fn metrics_text(
     Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Response {
-    if !state.metrics_are_open {
+    // A step of a function can make a node send a request, and a firewall does not stop that.
+    let is_of_step = headers.get_all(header::VIA).iter().any(|via| via == VIA_APP_CLIENT);
+    if !state.metrics_are_open || is_of_step {
         let metadata = state.frontend.identify(caller, &headers, Instant::now()).await;
         if let Err(refusal) = state.frontend.admit_to_service(&metadata, METRICS) {
             return api::refusal(&refusal);

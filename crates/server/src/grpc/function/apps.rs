@@ -130,14 +130,24 @@ fn without_credentials(url: &str) -> String {
     format!("{scheme}://{}{path}", authority.rsplit('@').next().unwrap_or_default())
 }
 
-/// The addresses of the functions repeat the credentials of the app's URL.
-fn without_secrets(app: own::App) -> own::App {
-    let url = without_credentials(&app.url);
-    if app.url.is_empty() || url == app.url {
-        app
-    } else {
-        own::App { url, functions_json: String::new(), ..app }
+/// Whether a function's URL has a user, or more in its query than the SDKs add.
+fn may_have_credentials(url: &str) -> bool {
+    let (address, query) = url.split_once('?').unwrap_or((url, ""));
+    let is_of_sdk = |pair: &str| pair.starts_with("fnId=") || pair.starts_with("stepId=");
+    address.contains('@') || !query.split_terminator('&').all(is_of_sdk)
+}
+
+/// The definitions of the functions have their URLs, so they are left out if any URL has credentials.
+fn without_secrets(Registered { app, functions, .. }: &Registered) -> own::App {
+    let mut shown = app.clone();
+    if !app.url.is_empty() {
+        shown.url = without_credentials(&app.url);
     }
+    if shown.url != app.url || functions.iter().any(|function| may_have_credentials(&function.url))
+    {
+        shown.functions_json.clear();
+    }
+    shown
 }
 
 pub(crate) async fn list(
@@ -173,7 +183,7 @@ pub(crate) async fn list(
         }
     }
     Ok(own::ListFunctionsResponse {
-        apps: all.iter().map(|registered| without_secrets(registered.app.clone())).collect(),
+        apps: all.iter().map(|registered| without_secrets(registered)).collect(),
         functions: functions.into_values().collect(),
     })
 }

@@ -15,6 +15,7 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::time::Instant;
 use tonic::Code;
+use uuid::Uuid;
 
 use crate::access::{Place, Unknown};
 use crate::error::WireError;
@@ -133,14 +134,17 @@ impl Client {
         Self { frontend: Arc::clone(frontend), metadata, namespace, signing_key }
     }
 
-    /// Calls the API. `request` gets the name of the namespace.
+    /// The id of the namespace that has its name now.
+    pub(super) fn namespace_id(&self) -> Option<Uuid> {
+        self.frontend.namespaces.by_name(&self.namespace).map(|entry| entry.namespace.id)
+    }
+
+    /// Calls the API with the caller's present roles. `request` gets the name of the namespace.
     pub(super) async fn call<R: proto::Request>(
         &self,
         request: impl FnOnce(String) -> R,
     ) -> Result<R::Response, Refusal> {
-        // A connection can outlast a role.
-        let principal = self.frontend.access.principal(&self.metadata.credential);
-        let metadata = Metadata { received: Instant::now(), principal, ..self.metadata.clone() };
+        let metadata = Metadata { received: Instant::now(), ..self.metadata.clone() };
         let (_, reply) = self
             .frontend
             .invoke(

@@ -18,10 +18,10 @@ use tokio_tungstenite::tungstenite::Message;
 use uuid::Uuid;
 
 use super::client::{Answer, Body, Client, Refusal, presented, text};
-use crate::access::{Role, Target};
+use crate::access::Target;
 use crate::functions::connect::wire::{self, Frame, Kind};
 use crate::functions::connect::{self, EXTEND_EVERY, Progress};
-use crate::grpc::{Caller, Frontend};
+use crate::grpc::{About, CONNECT, Caller, Frontend};
 use crate::http::web_socket::{self, Socket};
 
 const PROTOCOL: &str = "v0.connect.inngest.com";
@@ -223,10 +223,10 @@ async fn exchange(
     let (mut stopping, mut heard) = (frontend.stopping.clone(), Instant::now());
     loop {
         let may_work = || {
-            frontend
-                .access
-                .principal(&client.metadata.credential)
-                .has(Role::Worker, Target::Namespace(&namespace))
+            let mut metadata = client.metadata.of_caller();
+            frontend.update_principal(&mut metadata);
+            let target = Target::Namespace(&namespace);
+            frontend.authorize(&metadata, CONNECT, target, &About::Nothing).is_ok()
         };
         let frame = tokio::select! {
             biased;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::{FromRequest as _, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
@@ -21,6 +22,7 @@ use uuid::Uuid;
 
 use super::client::{Answer, Body, Client, Refusal, json, query, text};
 use super::rest::date;
+use crate::audit::Event;
 use crate::clock::wall_time;
 use crate::error::WireError;
 use crate::functions::realtime::Subscription;
@@ -28,6 +30,8 @@ use crate::grpc::{Caller, Frontend, Metadata};
 use crate::http::web_socket::{self, Socket};
 
 pub(super) const PUBLISH_PATH: &str = "/v1/realtime/publish";
+/// The action in the audit log.
+const SUBSCRIBE: &str = "SubscribeRealtime";
 /// How long a token opens a subscription.
 const TOKEN_TIME: Duration = Duration::from_secs(60);
 const TOPICS_MAX: usize = 100;
@@ -67,14 +71,8 @@ pub(super) async fn token(client: Client, body: Body) -> Answer {
     }
     // Who may read the namespace may read its channels.
     client.call(|namespace| own::ListEventRulesRequest { namespace }).await?;
-    let namespace = client
-        .frontend
-        .namespaces
-        .by_name(&client.namespace)
-        .map(|entry| entry.namespace.id)
-        .unwrap_or_default();
     let token = Token {
-        namespace: namespace.to_string(),
+        namespace: client.namespace_id().unwrap_or_default().to_string(),
         topics,
         expires: wall_time().after(TOKEN_TIME).0,
     };
@@ -90,14 +88,22 @@ fn read_token(frontend: &Frontend, text: &str) -> Option<Token> {
     (wall_time().0 < token.expires && token.topics.len() <= TOPICS_MAX).then_some(token)
 }
 
-pub(super) async fn accept(State(frontend): State<Arc<Frontend>>, request: Request) -> Answer {
+pub(super) async fn accept(
+    State(frontend): State<Arc<Frontend>>,
+    Extension(caller): Extension<Caller>,
+    request: Request,
+) -> Answer {
     let token = query(request.uri().query())
         .get("token")
         .and_then(|given| read_token(&frontend, given.first()?));
-    let token = token.ok_or_else(|| Refusal {
-        status: StatusCode::UNAUTHORIZED,
-        message: "the token is not valid, or has expired".to_owned(),
-    })?;
+    let Some(token) = token else {
+        let message = "the token is not valid, or has expired".to_owned();
+        if frontend.access.is_on() {
+            let event = Metadata::of(caller).audit_event(SUBSCRIBE);
+            frontend.audit_refusal(Event { detail: message.clone(), ..event }, false);
+        }
+        return Err(Refusal { status: StatusCode::UNAUTHORIZED, message });
+    };
     // Before the answer, because the subscriber may publish as soon as it has that.
     let namespace = token.namespace.parse().unwrap_or_default();
     let subscription = frontend.node.functions.realtime.subscribe(
@@ -181,7 +187,12 @@ impl Publisher {
     async fn stream(mut self, body: axum::body::Body) -> Result<(), Refusal> {
         let id = Uuid::new_v4().to_string();
         self.send("datastream-start", &quoted(&id), Some(&id)).await?;
+        let namespace = self.client.namespace_id();
         let sent = self.chunks(body, &id).await;
+        // Another namespace may have the name by now.
+        if self.client.namespace_id() != namespace {
+            return sent;
+        }
         // Subscribers wait for the end, also if the publisher has lost its role meanwhile.
         self.client.metadata = Metadata::of(Caller::Program);
         sent.and(self.send("datastream-end", &quoted(&id), Some(&id)).await)
