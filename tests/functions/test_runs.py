@@ -217,7 +217,9 @@ def test_an_answer_does_not_count_if_its_key_is_revoked_during_the_call(guarded,
     assert guarded.request("POST", "/fn/register", registration(site.url), as_app).status == 200
     event = guarded.send("f")
     if is_revoked:
-        guarded.why(event, "APP_UNREACHABLE")
+        why = f"function-runs/{guarded.run_of(event)['run_id']}/why"
+        eventually(lambda: "revoked" in str(guarded.api(why)), PATIENCE)
+        assert guarded.run_of(event)["status"] == "Running"
     else:
         assert guarded.result(event) == 7
 
@@ -232,16 +234,17 @@ def test_a_step_cannot_fetch_the_metrics_of_all_namespaces(guarded, site):
     # The app's step sends a POST, which that port refuses anyway. So the test repeats its headers in a GET.
     [(of_step, _)] = site.asked
     status = lambda headers: request("GET", "/metrics", None, headers, address=address).status
-    assert [status({}), status({"via": "1.1 proxy"}), status({"via": of_step["via"]})] == [200, 200, 403]
+    assert [status({}), status({"via": "1.1 proxy"}), status({"via": f"{of_step['via']}, 1.1 proxy"})] == [200, 200, 403]
 
 
 def test_a_request_that_finds_nothing_to_change_has_no_audit_entry(guarded):
     guarded.send("first")
-    before = guarded.steadfast("audit")
+    log = lambda: guarded.steadfast("audit", "--principal", "key:admin")
+    before = log()
     assert guarded.request("DELETE", "/v1/cancellations/01ARZ3NDEKTSV4RRFFQ69G5FAV").status == 404
     assert guarded.request("DELETE", "/v1/runs/01ARZ3NDEKTSV4RRFFQ69G5FAV").status == 404
     assert guarded.request("POST", "/v1/signals", {"signal": "nobody-waits", "data": {}}).status == 404
-    assert guarded.steadfast("audit") == before
+    assert log() == before
 
 
 def test_a_run_that_is_canceled_while_it_waits_for_a_worker_runs_no_step(shop, tmp_path):

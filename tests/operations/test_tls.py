@@ -290,6 +290,12 @@ def test_an_intermediate_that_ends_first_counts_as_the_end(pki, tmp_path):
         eventually(lambda: "the TLS certificate expires at" in server.log())
 
 
+def test_doctor_finds_an_intermediate_that_has_expired(pki):
+    server = pki.ca.issue("intermediate", days=(-90, -3), is_ca=True).issue("server", LOCAL)
+    code, text = run(binary(), "doctor", "--in-memory", *files(server))
+    assert code != 0 and "The issuer of the TLS certificate expired 3 days ago" in text, text
+
+
 async def test_a_certificate_can_be_optional_on_some_ports(pki, tmp_path):
     flags = ["--tls-client-ca-file", pki.clients.cert, "--tls-client-cert-optional", "grpc,metrics"]
     with serving(tmp_path, pki.ca, *files(pki.server), *flags) as server:

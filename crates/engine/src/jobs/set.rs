@@ -460,7 +460,9 @@ impl State {
         if self.clients.remove(&key).is_none() && self.clients.len().is_multiple_of(64) {
             self.clients.retain(|_, (until, _)| now < *until);
         }
-        if !leaves && self.clients.len() < CLIENTS_MAX {
+        // Readers must leave room for workers.
+        let max = if client.is_worker { CLIENTS_MAX } else { CLIENTS_MAX / 2 };
+        if !leaves && self.clients.len() < max {
             self.clients.insert(key, (until, client));
             self.attended_until = Some(until);
         }

@@ -115,7 +115,7 @@ pub(crate) fn grant(
         return write(all, author.record(name.to_owned(), std::slice::from_ref(grant)).into());
     };
     let mut record = account.record.clone();
-    if record.key_purpose != 0 {
+    if record.is_of_app() {
         return Err(Rejection::FailedPrecondition(
             "The key of an app can have no further role.".to_owned(),
         ));

@@ -65,7 +65,7 @@ impl ClaimNames {
 /// What a token says about its holder. Its signature has been checked.
 #[derive(Debug)]
 pub(crate) struct Token {
-    /// The name of its principal. Connections tell tokens apart by its address, so tokens must not share it.
+    /// The name of its principal. Connections compare this `Arc` by pointer, so each token needs its own.
     pub(crate) name: Arc<str>,
     pub(crate) grants: Vec<Grant>,
     /// As names of principals, such as `group:ops`.

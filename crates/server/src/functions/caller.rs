@@ -153,19 +153,20 @@ impl Caller {
             let mut keys = self.access.signing_keys(key.namespace).into_iter();
             keys.find_map(|(known, secret)| (known == name).then_some(secret))
         };
-        if let Some(secret) = present_secret() {
-            let answer =
-                over_http::call(&functions.web, &function.url, Some(secret.clone()), invocation)
-                    .await;
-            // A call can take hours.
-            if present_secret() == Some(secret) {
-                return answer;
-            }
+        let Some(secret) = present_secret() else {
+            let why = format!(
+                "its signing key {name} is revoked or has expired; let the app register with another one"
+            );
+            return Outcome::Unreachable(why).into();
+        };
+        let answer =
+            over_http::call(&functions.web, &function.url, Some(secret.clone()), invocation).await;
+        // A call can take hours.
+        if present_secret() != Some(secret) {
+            let why = format!("the signing key {name} was revoked or has expired during the call");
+            return Failure::of_server(&why).into();
         }
-        let why = format!(
-            "its signing key {name} is revoked or has expired; let the app register with another one"
-        );
-        Outcome::Unreachable(why).into()
+        answer
     }
 
     /// Gives a run an input, as often as it takes to record it. `None` if the run refuses it, or has left this node. The node that has it

@@ -158,7 +158,7 @@ impl Frontend {
         })
     }
 
-    /// Waits until the caller of an admitted call loses its role, or until its credential expires. Otherwise such a key could
+    /// Waits until the caller of an admitted call loses its role, or until its credential expires. Otherwise the caller could
     /// still get a task, through a poll that began before.
     ///
     /// The connection remembers the caller of a poll, so that it can judge a refused poll later.

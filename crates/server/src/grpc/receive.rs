@@ -37,7 +37,8 @@ pub(super) fn transfer_end(begins: Instant, deadline: Option<Instant>) -> Instan
     deadline.map_or(end, |deadline| deadline.min(end))
 }
 
-/// Reads the message of a request to a service outside the API, if its caller is admitted. The roles when the headers arrive decide.
+/// Reads the message of a request to a service outside the API, if its caller is admitted. The server uses the roles that the caller
+/// had when the headers arrived.
 pub(super) async fn message_to_service(
     frontend: &Frontend,
     (metadata, rule): (&Metadata, Rule),

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, Method, Request, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -200,8 +200,9 @@ async fn metrics_text(
     headers: HeaderMap,
 ) -> Response {
     // A step of a function can make a node send a request, and a firewall does not stop that.
-    let is_of_step = headers.get_all(header::VIA).iter().any(|via| via == VIA_APP_CLIENT);
-    if !state.metrics_are_open || is_of_step {
+    let is_of_step =
+        |via: &HeaderValue| String::from_utf8_lossy(via.as_bytes()).contains(VIA_APP_CLIENT);
+    if !state.metrics_are_open || headers.get_all(header::VIA).iter().any(is_of_step) {
         let metadata = state.frontend.identify(caller, &headers, Instant::now()).await;
         if let Err(refusal) = state.frontend.admit_to_service(&metadata, METRICS) {
             return api::refusal(&refusal);

@@ -293,8 +293,12 @@ fn certificate(facts: &Facts) -> Option<Finding> {
         }
     };
     let now = jiff::Timestamp::from_nanosecond(facts.now.0.into()).ok()?;
-    let left = validity.until.duration_since(now).unsigned_abs();
-    let text = format!("The TLS certificate is valid for {} more.", span(left));
+    let distance = validity.until.duration_since(now).unsigned_abs();
+    let text = match validity.until < now {
+        // The files do not load if the server's own certificate has expired.
+        true => format!("The issuer of the TLS certificate expired {} ago.", span(distance)),
+        false => format!("The TLS certificate is valid for {} more.", span(distance)),
+    };
     Some(match validity.ends_soon(now) {
         true => Finding::urgent(text, "Renew it. The server reads the new files by itself."),
         false => Finding::fine(text),
