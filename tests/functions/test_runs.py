@@ -155,6 +155,31 @@ def test_wrong_keys_do_nothing(guarded):
     assert guarded.api("functions") == {} and guarded.api("events") == {}
 
 
+def test_a_caller_with_roles_in_several_namespaces_must_name_one(guarded):
+    day = {"seconds": 86400}
+    guarded.server.client("RegisterNamespace", namespace="other", workflow_execution_retention_period=day, metadata=[*guarded.headers.items()])
+    key = guarded.steadfast("access", "create-key", "both", "--role", "other:write", "--role", "default:write").strip()
+    for headers in ({}, {"x-inngest-env": "a-branch"}):
+        reply = guarded.request("POST", f"/e/{key}", {"name": "e"}, headers)
+        assert reply.status == 400 and "INNGEST_ENV" in reply.text, reply.text
+    assert guarded.request("POST", f"/e/{key}", {"name": "e"}, {"x-inngest-env": "default"}).status == 200
+    assert len(guarded.api("events")["events"]) == 1
+
+
+def test_nobody_can_own_the_key_that_sdks_send_if_they_have_none(guarded):
+    key = {"name": "k", "grants": [{"namespace": "default", "role": "ROLE_WRITE"}], "purpose": "KEY_PURPOSE_EVENTS", "secret": "NO_EVENT_KEY_SET"}
+    assert "placeholder" in guarded.request("POST", "/api/v1/api-keys", key).text
+
+
+@pytest.mark.parametrize("query, is_quoted", [("", True), ("?token=secret", False)])
+def test_the_page_of_a_proxy_is_not_quoted_if_it_may_repeat_a_secret(shop, site, query, is_quoted):
+    site.answers = [(308, "text/html", b"Redirecting")] * 5
+    assert shop.request("POST", "/fn/register", registration(site.url + query)).status == 200
+    why = f"function-runs/{shop.run_of(shop.send('f'))['run_id']}/why"
+    eventually(lambda: "not from the SDK" in str(shop.api(why)), PATIENCE)
+    assert ("Redirecting" in str(shop.api(why))) == is_quoted
+
+
 def test_an_answer_to_a_sync_needs_a_signature(guarded, site):
     for headers in ([], [("x-inngest-signature", f"t={int(time.time())}&s={'ab' * 32}")]):
         # The server asks with its key, and then without one.

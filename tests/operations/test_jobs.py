@@ -102,6 +102,13 @@ def test_a_reader_can_neither_pass_for_a_worker_nor_hide_one(secured, ours):
     assert call(secured, "q/clients", {}, ours.namespace, Authorization=reader).json["clients"] == [as_worker["client"]]
 
 
+def test_a_worker_cannot_advance_a_scheduler_that_the_server_advances(secured, ours):
+    as_worker = {"Authorization": f"Bearer {ours.create_key(f'{ours.namespace}:worker').secret}"}
+    first = call(secured, "q/upsertScheduler", {"id": "s", "pattern": "0 0 1 1 *", "job": {}}, ours.namespace, **ours.headers).json["id"]
+    advanced = call(secured, "q/advanceScheduler", {"id": "s", "jobId": first, "nextAt": 1000}, ours.namespace, **as_worker)
+    assert (advanced.status, advanced.json.get("id")) == (200, None)
+
+
 def test_a_writer_cannot_hide_a_change_from_the_audit_log():
     with serving("--in-memory", "--audit") as server:
         log = lambda: steadfast("audit", "--address", server.address)

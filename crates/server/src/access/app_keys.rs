@@ -78,6 +78,10 @@ impl Record {
         let secret = match (given, purpose) {
             ("", KeyPurpose::Signing) => format!("signkey-prod-{}", hex(&random_bytes::<32>())),
             ("", _) => Secret::api_key().expose().to_owned(),
+            // The SDKs send this if they have no key. Its owner would get the events of other namespaces' apps.
+            ("NO_EVENT_KEY_SET", _) => {
+                return Err(invalid("This is the SDKs' placeholder, not a key."));
+            }
             _ if LENGTH.contains(&given.len())
                 && given
                     .bytes()

@@ -23,7 +23,7 @@ pub(crate) use self::apps::Registered;
 pub(crate) use self::caller::{Caller, Offers};
 use self::connect::{Replies, Workers};
 use self::outages::Outages;
-pub(crate) use self::over_http::{Registration, sync};
+pub(crate) use self::over_http::{Registration, may_have_credentials, sync};
 use self::realtime::Realtime;
 use crate::registry::Registries;
 use crate::web_client::WebClient;

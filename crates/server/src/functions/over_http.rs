@@ -147,6 +147,13 @@ async fn send(
     Ok(Arrived { status: head.status.as_u16(), headers, body: body.to_bytes() })
 }
 
+/// Whether a function's URL has a user, or more in its query than the SDKs add.
+pub(crate) fn may_have_credentials(url: &str) -> bool {
+    let (address, query) = url.split_once('?').unwrap_or((url, ""));
+    let is_of_sdk = |pair: &str| pair.starts_with("fnId=") || pair.starts_with("stepId=");
+    address.contains('@') || !query.split_terminator('&').all(is_of_sdk)
+}
+
 /// `url` is that of the function. It has the query `stepId=step`.
 pub(super) async fn call(
     web: &WebClient,
@@ -181,7 +188,11 @@ pub(super) async fn call(
     )
     .await
     {
-        Ok(arrived) => {
+        Ok(mut arrived) => {
+            // Readers see the beginning of such an answer, and the page of a proxy may repeat the URL.
+            if arrived.header("x-inngest-sdk").is_empty() && may_have_credentials(url) {
+                arrived.body.clear();
+            }
             offload::JSON.run(arrived.body.len(), move || arrived.into_answer(key.as_ref())).await
         }
         Err(SendError::NotSent(why)) => Outcome::Unreachable(why).into(),

@@ -130,6 +130,8 @@ impl Transaction<'_> {
             return Ok(Scheduled::default());
         };
         let scheduler: Option<Scheduler> = self.get(&self.keys(queue).scheduler(&advance.id))?;
+        // Otherwise a worker could add any number of jobs, although the writer has left the times to the server.
+        let scheduler = scheduler.filter(|it| it.next_options.is_some());
         let Some(scheduler) =
             scheduler.filter(|it| last_job_id(it).as_ref() == Some(&advance.job_id))
         else {

@@ -14,7 +14,7 @@ use store::{Column, Value};
 use tokio::time::sleep;
 
 use super::ask_bus;
-use crate::functions::{self, Registered};
+use crate::functions::{self, Registered, may_have_credentials};
 use crate::grpc::{Call, Frontend, WireError};
 use crate::offload;
 use crate::visibility::{count_groups, kind_is};
@@ -128,13 +128,6 @@ fn without_credentials(url: &str) -> String {
         url.split('?').next().and_then(|url| url.split_once("://")).unwrap_or_default();
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     format!("{scheme}://{}{path}", authority.rsplit('@').next().unwrap_or_default())
-}
-
-/// Whether a function's URL has a user, or more in its query than the SDKs add.
-fn may_have_credentials(url: &str) -> bool {
-    let (address, query) = url.split_once('?').unwrap_or((url, ""));
-    let is_of_sdk = |pair: &str| pair.starts_with("fnId=") || pair.starts_with("stepId=");
-    address.contains('@') || !query.split_terminator('&').all(is_of_sdk)
 }
 
 /// The definitions of the functions have their URLs, so they are left out if any URL has credentials.

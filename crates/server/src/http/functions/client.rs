@@ -1,6 +1,6 @@
 //! The caller of a path, its namespace, and the form of answers and errors.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::body::Bytes;
@@ -17,17 +17,19 @@ use tokio::time::Instant;
 use tonic::Code;
 use uuid::Uuid;
 
-use crate::access::{Place, Unknown};
+use crate::access::{Place, Principal, Unknown};
 use crate::error::WireError;
 use crate::grpc::{Caller, Frontend, Metadata, STEADFAST_SERVICE};
 use crate::http::api::forwarded;
 
 const NAMESPACE_HEADER: &str = "x-inngest-env";
+const DEFAULT: &str = "default";
 
 /// A caller that the server knows.
 pub(super) struct Client {
     pub(super) frontend: Arc<Frontend>,
     pub(super) metadata: Metadata,
+    /// Empty if the caller must name one.
     pub(super) namespace: String,
     /// The principal of the signing key that it has presented. Empty for any other credential.
     pub(super) signing_key: String,
@@ -107,26 +109,10 @@ impl Client {
             metadata.credential = app_key.credential.clone();
         }
         let name_of = |id| frontend.namespaces.by_id(id).map(|entry| entry.record.name.clone());
-        let places =
-            Vec::from_iter(metadata.principal.grants.iter().map(|grant| {
-                match &grant.place {
-                    Place::Id(id) => name_of(*id),
-                    Place::Name(name) => Some(name.clone()),
-                    Place::All => Some(wanted.to_owned())
-                        .filter(|name| frontend.namespaces.by_name(name).is_some()),
-                }
-            }));
-        let of_roles = places
-            .iter()
-            .flatten()
-            .find(|name| *name == wanted)
-            .or(places.iter().flatten().next())
-            .cloned();
-        let namespace = app_key
-            .as_ref()
-            .and_then(|key| name_of(key.namespace))
-            .or(of_roles)
-            .unwrap_or_else(|| "default".to_owned());
+        let namespace = match &app_key {
+            Some(key) => name_of(key.namespace).unwrap_or_else(|| DEFAULT.to_owned()),
+            None => namespace_of_roles(frontend, &metadata.principal, wanted).unwrap_or_default(),
+        };
         let signing_key = app_key
             .filter(|_| purpose == KeyPurpose::Signing)
             .map(|key| key.principal)
@@ -144,6 +130,11 @@ impl Client {
         &self,
         request: impl FnOnce(String) -> R,
     ) -> Result<R::Response, Refusal> {
+        if self.namespace.is_empty() {
+            return Err(Refusal::invalid(format!(
+                "the caller has roles in several namespaces; name one in INNGEST_ENV, or in the header {NAMESPACE_HEADER}"
+            )));
+        }
         let metadata = Metadata { received: Instant::now(), ..self.metadata.clone() };
         let (_, reply) = self
             .frontend
@@ -184,6 +175,27 @@ impl FromRequestParts<Arc<Frontend>> for Client {
                 .map_or(error.message, |why| wrong_key(purpose, why)),
         })?;
         Ok(client)
+    }
+}
+
+/// `None` if the caller has roles in several namespaces and names none of them. The server must not choose: the admin of any
+/// namespace can give a role to the subject of a token, and would then get its events.
+fn namespace_of_roles(frontend: &Frontend, principal: &Principal, wanted: &str) -> Option<String> {
+    let mut names = BTreeSet::new();
+    for grant in &principal.grants {
+        names.extend(match &grant.place {
+            Place::Id(id) => frontend.namespaces.by_id(*id).map(|entry| entry.record.name.clone()),
+            Place::Name(name) => Some(name.clone()),
+            Place::All if frontend.namespaces.by_name(wanted).is_some() => {
+                return Some(wanted.to_owned());
+            }
+            Place::All => return Some(DEFAULT.to_owned()),
+        });
+    }
+    match names.len() {
+        0 => Some(DEFAULT.to_owned()),
+        1 => names.pop_first(),
+        _ => names.take(wanted),
     }
 }
 
