@@ -64,7 +64,7 @@ class Server:
             command = [binary(), self.verb]
         command += ["--port", str(port), "--http-port", str(http_port), *options]
         if ulimit:
-            # With `preexec_fn`, gRPC's threads would run in the child, and may end it before it has become the server.
+            # `preexec_fn` is not safe in a process with threads.
             command = ["sh", "-c", f'ulimit {ulimit} && exec "$@"', "sh", *command]
         self.log = tempfile.TemporaryFile()
         self.child = subprocess.Popen(
