@@ -8,6 +8,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { pipeline } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 
@@ -52,10 +53,12 @@ export async function startTemporalUi(address, ca) {
 
   let log = '';
   temporal.stderr.on('data', (part) => (log = (log + part).slice(-2000))).resume();
-  let said = '';
-  for await (const part of temporal.stdout.iterator({ destroyOnReturn: false })) {
-    said += part;
-    if (said.includes('Metrics:')) return { address: `http://${HOST}:${uiPort}`, stop };
+  temporal.stdout.resume();
+  // The program prints the UI's address before that port is open, so only an answer shows that the UI is ready.
+  const uiAddress = `http://${HOST}:${uiPort}`;
+  while (temporal.exitCode === null && temporal.signalCode === null) {
+    if (await fetch(uiAddress, { method: 'HEAD' }).catch(() => false)) return { address: uiAddress, stop };
+    await pause(50);
   }
   throw new Error(`${program} has ended: ${log}`);
 }
