@@ -4,9 +4,10 @@ import type { VersioningBehavior } from '@temporalio/common';
 import { NAMESPACE, Stage, unique, until } from '../stage';
 import { counter, finish, goOn, steps, stepsDone } from '../workflows';
 
+const NOT_FOUND = 5;
 const stage = Stage.forThisFile();
 
-/** Runs `body` with one worker for each of two versions. Their activities return the version. */
+/** Runs `body` when a worker of each of two versions polls. Their activities return the version. */
 async function withTwoVersions(
   behavior: VersioningBehavior,
   body: (taskQueue: string, deploymentName: string) => Promise<void>,
@@ -22,22 +23,27 @@ async function withTwoVersions(
     },
   });
   await stage.withWorker(options('1'), () =>
-    stage.withWorker(options('2'), () => body(taskQueue, deploymentName)),
+    stage.withWorker(options('2'), async () => {
+      for (const buildId of ['1', '2']) await until(() => hasBothQueues(deploymentName, buildId));
+      await body(taskQueue, deploymentName);
+    }),
   );
 }
 
-/** Waits until the server knows a version, and makes it the current one. */
+/** A version exists from its first poll, which may be for activities. A pinned start needs its workflow queue, too. */
+async function hasBothQueues(deploymentName: string, buildId: string): Promise<boolean> {
+  try {
+    const request = { namespace: NAMESPACE, deploymentVersion: { deploymentName, buildId } };
+    const { versionTaskQueues } = await stage.api.describeWorkerDeploymentVersion(request);
+    return versionTaskQueues.length >= 2;
+  } catch (error) {
+    if ((error as { code: number }).code === NOT_FOUND) return false;
+    throw error;
+  }
+}
+
 async function setCurrent(deploymentName: string, buildId: string): Promise<void> {
-  await until(async () => {
-    try {
-      await stage.api.setWorkerDeploymentCurrentVersion({ namespace: NAMESPACE, deploymentName, buildId });
-      return true;
-    } catch (error) {
-      // The server does not know the version yet, because its workers have only just begun to poll.
-      if ([5, 9].includes((error as { code: number }).code)) return false;
-      throw error;
-    }
-  });
+  await stage.api.setWorkerDeploymentCurrentVersion({ namespace: NAMESPACE, deploymentName, buildId });
 }
 
 async function firstStep(taskQueue: string) {
@@ -70,10 +76,6 @@ test('an auto-upgrade workflow continues on the new version', () =>
 test('a workflow can start on a version that is not the current one', () =>
   withTwoVersions('PINNED', async (taskQueue, deploymentName) => {
     await setCurrent(deploymentName, '1');
-    await until(async () => {
-      const { workerDeploymentInfo } = await stage.api.describeWorkerDeployment({ namespace: NAMESPACE, deploymentName });
-      return workerDeploymentInfo?.versionSummaries?.length === 2;
-    });
     const handle = await stage.start(steps, taskQueue, {
       args: [1],
       versioningOverride: { pinnedTo: { deploymentName, buildId: '2' } },
@@ -88,10 +90,7 @@ test('the description of a deployment has its versions', () =>
     const handle = await stage.start(counter, taskQueue);
     await handle.signal(finish);
     await handle.result();
-    const { workerDeploymentInfo: info } = await until(async () => {
-      const description = await stage.api.describeWorkerDeployment({ namespace: NAMESPACE, deploymentName });
-      return description.workerDeploymentInfo?.versionSummaries?.length === 2 && description;
-    });
+    const { workerDeploymentInfo: info } = await stage.api.describeWorkerDeployment({ namespace: NAMESPACE, deploymentName });
     assert.equal(info?.routingConfig?.currentDeploymentVersion?.buildId, '2');
     const builds = info?.versionSummaries?.map(({ deploymentVersion }) => deploymentVersion?.buildId);
     assert.deepEqual(builds?.sort(), ['1', '2']);
