@@ -4,7 +4,7 @@ shared="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 root="$(cd "$shared/../.." && pwd)"
 venv="$root/target/venv-wire"
 export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH="$shared"
-# gRPC would start its threads again in a forked child, where they can crash it before it runs its program. No child calls gRPC.
+# By default, gRPC starts threads in each forked child. They can crash the child before `exec`, and no child needs them.
 export GRPC_ENABLE_FORK_SUPPORT=0
 "$shared/prepare"
 TEMPORAL="$("$shared/temporal")"

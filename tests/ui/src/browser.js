@@ -5,7 +5,7 @@ import { mkdir } from 'node:fs/promises';
 import { after, before } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
-import { until } from './space.js';
+import { until } from './until.js';
 
 export const UI = process.env.STEADFAST_UI ?? 'http://127.0.0.1:8233';
 /// A wide screen, a small laptop and a phone.

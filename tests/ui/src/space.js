@@ -24,17 +24,6 @@ const json = (value, type) => ({
   data: Buffer.from(JSON.stringify(value)),
 });
 
-/// Waits until `check` returns something.
-export async function until(check, what = 'the condition') {
-  const end = Date.now() + 40_000;
-  for (;;) {
-    const found = await check();
-    if (found) return found;
-    if (Date.now() > end) throw new Error(`waited in vain for ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}
-
 /// `attributes` has the search attributes of the namespace, with their types.
 export async function space(name, attributes = {}) {
   const { TEMPORAL_API_KEY: key, TEMPORAL_TLS_SERVER_CA_CERT_PATH: ca } = process.env;

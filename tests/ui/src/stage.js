@@ -4,7 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { after, before } from 'node:test';
 import { Client, Connection } from '@temporalio/client';
 import { open } from './browser.js';
-import { ADDRESS, until as untilHolds } from './space.js';
+import { ADDRESS } from './space.js';
+import { until as untilHolds } from './until.js';
 import { startWorker } from './worker.js';
 
 export const taskQueue = `ui-${randomUUID()}`;

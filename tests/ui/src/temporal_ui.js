@@ -8,9 +8,9 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { pipeline } from 'node:stream';
-import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
+import { until } from './until.js';
 
 const HOST = '127.0.0.1';
 /// `--log-config` prints the settings between the two steps. SQLite ignores these pragmas, but they make the text longer than
@@ -54,11 +54,10 @@ export async function startTemporalUi(address, ca) {
   let log = '';
   temporal.stderr.on('data', (part) => (log = (log + part).slice(-2000))).resume();
   temporal.stdout.resume();
-  // The program prints the UI's address before that port is open, so only an answer shows that the UI is ready.
   const uiAddress = `http://${HOST}:${uiPort}`;
-  while (temporal.exitCode === null && temporal.signalCode === null) {
-    if (await fetch(uiAddress, { method: 'HEAD' }).catch(() => false)) return { address: uiAddress, stop };
-    await pause(50);
-  }
-  throw new Error(`${program} has ended: ${log}`);
+  await until(() => {
+    if (temporal.exitCode !== null || temporal.signalCode !== null) throw new Error(`${program} has ended: ${log}`);
+    return fetch(uiAddress, { method: 'HEAD' }).catch(() => false);
+  }, "an answer of Temporal's web UI");
+  return { address: uiAddress, stop };
 }

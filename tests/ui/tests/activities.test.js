@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { checkPage, open, reloadUntil, UI } from '../src/browser.js';
-import { HOSTILE_IDS, space, until } from '../src/space.js';
+import { HOSTILE_IDS, space } from '../src/space.js';
+import { until } from '../src/until.js';
 
 const STATUS = { running: 1, completed: 2, failed: 3, canceled: 4, terminated: 5, paused: 7 };
 const failure = (message, nonRetryable) => ({ failure: { message, applicationFailureInfo: { type: 'X', nonRetryable } } });

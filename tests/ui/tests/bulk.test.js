@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { checkPage, open, reloadUntil, UI } from '../src/browser.js';
-import { COMPLETE, runActivity, space, until } from '../src/space.js';
+import { COMPLETE, runActivity, space } from '../src/space.js';
+import { until } from '../src/until.js';
 
 const STATUS = { running: 1, completed: 2, canceled: 4, terminated: 5, paused: 8 };
 

@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import test, { after, before } from 'node:test';
 import { checkPage, open, text } from '../src/browser.js';
-import { COMPLETE, space, until } from '../src/space.js';
+import { COMPLETE, space } from '../src/space.js';
+import { until } from '../src/until.js';
 
 let s;
 before(async () => { s = await space('deployments'); });

@@ -5,7 +5,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { after, test } from 'node:test';
 import { checkPage, open, text } from '../src/browser.js';
-import { space, until } from '../src/space.js';
+import { space } from '../src/space.js';
+import { until } from '../src/until.js';
 
 const s = await space('events');
 const HTTP = process.env.STEADFAST_HTTP_ADDRESS ?? '127.0.0.1:7243';

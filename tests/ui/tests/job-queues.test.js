@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { checkPage, open, text } from '../src/browser.js';
-import { space, until } from '../src/space.js';
+import { space } from '../src/space.js';
+import { until } from '../src/until.js';
 
 const s = await space('job-queues');
 after(() => s.close());

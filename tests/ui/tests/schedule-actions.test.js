@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import test, { after, before } from 'node:test';
 import { open, reloadUntil, text } from '../src/browser.js';
-import { fail, space, until } from '../src/space.js';
+import { fail, space } from '../src/space.js';
+import { until } from '../src/until.js';
 
 const EVERY_15 = { interval: [{ interval: { seconds: 900 } }] };
 const WEEKDAYS = { cronString: ['CRON_TZ=Europe/Berlin 30 5 * * 1-5'] };

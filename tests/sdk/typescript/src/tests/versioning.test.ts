@@ -30,7 +30,7 @@ async function withTwoVersions(
   );
 }
 
-/** A version exists from its first poll, which may be for activities. A pinned start needs its workflow queue, too. */
+/** Whether a version has polled for workflows and for activities. It exists after either poll, but a pinned start needs the first. */
 async function hasBothQueues(deploymentName: string, buildId: string): Promise<boolean> {
   try {
     const request = { namespace: NAMESPACE, deploymentVersion: { deploymentName, buildId } };

@@ -1,0 +1,10 @@
+/// Waits until `check` returns something.
+export async function until(check, what = 'the condition') {
+  const end = Date.now() + 40_000;
+  for (;;) {
+    const found = await check();
+    if (found) return found;
+    if (Date.now() > end) throw new Error(`waited in vain for ${what}`);
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+}
