@@ -10,9 +10,11 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import commands as c
 import nexus
 import pytest
+import updates
 from client import eventually, payload, refused, seconds
 from scene import Scene
 from secured import unauthorized
+from temporalio.api.update.v1.message_pb2 import Acceptance
 
 
 def id_of(caller):
@@ -248,3 +250,54 @@ def test_a_handler_does_not_get_the_key_of_its_caller(secured, endpoint):
         )
         assert call.result().status == 200
     assert {"authorization", "cookie", "other"} & set(task.request.header) == {"other"}
+
+
+def test_a_worker_cannot_attach_a_callback_through_an_update(ours):
+    w = Scene(ours)
+    w.start()
+    plain = {**updates.request("u"), "request_id": "r"}
+    forged = {**plain, "completion_callbacks": [{"nexus": {"url": "http://169.254.169.254/"}}]}
+    said = Acceptance(accepted_request_message_id="u/request", accepted_request_sequencing_event_id=1, accepted_request=forged)
+    ours("RespondWorkflowTaskCompleted", task_token=w.poll().task_token, messages=[updates.said("u", "accept", said)])
+    urls = lambda: [it.callback.nexus.url for it in ours("DescribeWorkflowExecution", execution={"workflow_id": w.id}).callbacks]
+    assert urls() == []
+    # A real caller, whose update the server had forgotten, repeats its request.
+    again = {**plain, "completion_callbacks": [{"nexus": {"url": "temporal://system"}}]}
+    ours("UpdateWorkflowExecution", workflow_execution={"workflow_id": w.id}, request=again, wait_policy={"lifecycle_stage": 2})
+    assert urls() == ["temporal://system"]
+
+
+def test_a_caller_cannot_steer_the_request_to_an_external_endpoint(secured, ours):
+    received = queue.Queue()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self):
+            received.put([self.headers.get_all(name) for name in ("Host", "Content-Length")])
+            self.send_error(400)
+
+    def start(**fields):
+        fields = {"service": "s", "operation": "o", "operation_id": uuid.uuid4().hex, **fields}
+        ours("StartNexusOperationExecution", endpoint=name, input=payload(12), **fields)
+        return fields["operation_id"]
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as handler:
+        host = f"127.0.0.1:{handler.server_port}"
+        name = nexus.endpoint(Scene(secured.admin), external={"url": f"http://{host}/tenant"})
+        secured.admin.rpc("SetEndpointCallers", {"namespaces": [ours.namespace]}, endpoint=name)
+        for part in ("service", "operation"):
+            outcome = ours("PollNexusOperationExecution", operation_id=start(**{part: ".."}), wait_stage=2)
+            assert "cannot be called" in str(outcome.failure)
+        start(nexus_header={"host": "other.internal", "content-length": "1"})
+        handler.handle_request()
+    assert received.get() == [[host], ["2"]]
+
+
+def test_a_retry_does_not_reach_a_new_endpoint_that_is_closed_to_its_namespace(secured, ours):
+    target = {"external": {"url": "http://127.0.0.1:1"}}
+    name, w = nexus.endpoint(Scene(secured.admin), **target), Scene(ours)
+    secured.admin.rpc("SetEndpointCallers", {"namespaces": [ours.namespace]}, endpoint=name)
+    w.begin(nexus.schedule(name))
+    [old] = [it for it in secured.admin("ListNexusEndpoints").endpoints if it.spec.name == name]
+    secured.admin("DeleteNexusEndpoint", id=old.id, version=old.version)
+    secured.admin("CreateNexusEndpoint", spec={"name": name, "target": target})
+    assert "endpoint not registered" in str(w.wait_for("NexusOperationFailed"))

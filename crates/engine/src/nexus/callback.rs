@@ -103,6 +103,9 @@ fn check_url(url: &str, allowed: &[AllowedAddress]) -> Result<(), Rejection> {
     if host.is_empty() {
         return refused("missing host");
     }
+    if !is_unambiguous(host) {
+        return refused(&format!("malformed host: {url}"));
+    }
     for address in allowed {
         if is_like(host, &address.pattern) {
             if secure || address.allow_insecure {
@@ -114,6 +117,16 @@ fn check_url(url: &str, allowed: &[AllowedAddress]) -> Result<(), Rejection> {
         }
     }
     refused(&format!("url does not match any configured callback address: {url}"))
+}
+
+/// Whether only a port follows the name or the address. An HTTP client ignores other text there, but a pattern could match it.
+fn is_unambiguous(host: &str) -> bool {
+    let rest = match host.strip_prefix('[') {
+        Some(address) => address.split_once(']').map(|(_, rest)| rest),
+        None => Some(host.find([':', '[', ']']).map_or("", |at| &host[at..])),
+    };
+    let is_number = |port: &str| port.bytes().all(|byte| byte.is_ascii_digit());
+    rest.is_some_and(|rest| rest.is_empty() || rest.strip_prefix(':').is_some_and(is_number))
 }
 
 /// The completion for the receiver that a callback names. The caller adds when and where the work ran.
@@ -220,7 +233,18 @@ mod tests {
     fn only_known_addresses_are_called() {
         let long = format!("http://{}", "x".repeat(1000));
         type Case<'a> = (&'a str, &'a [(&'a str, bool)], &'a str);
-        let table: [Case<'_>; 12] = [
+        let table: [Case<'_>; 15] = [
+            ("http://[::1]:80/x", &[("*", true)], ""),
+            (
+                "http://[::1].a.com",
+                &[("*.a.com", true)],
+                "invalid url: malformed host: http://[::1].a.com",
+            ),
+            (
+                "http://db:1.a.com",
+                &[("*.a.com", true)],
+                "invalid url: malformed host: http://db:1.a.com",
+            ),
             ("temporal://system", &[], ""),
             ("temporal://system/", &[], "invalid url: unknown scheme: temporal://system/"),
             ("http:///x", &[("*", true)], "invalid url: missing host"),

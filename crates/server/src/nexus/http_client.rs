@@ -10,9 +10,13 @@ use engine::Namespace;
 use engine::execution::{CallbackAnswer, CallbackCall, NexusAnswer, NexusOutcome};
 use engine::nexus::answer::{ended_badly, refused};
 use engine::nexus::callback::SYSTEM_URL;
-use engine::nexus::failure::{OPERATION_ERROR, from_json, from_nexus, is_retryable, to_json};
+use engine::nexus::failure::{
+    OPERATION_ERROR, from_json, from_nexus, handler_failure, is_retryable, to_json,
+};
 use engine::nexus::link;
-use http::header::{CONTENT_TYPE, USER_AGENT};
+use http::header::{
+    CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, HOST, TRANSFER_ENCODING, UPGRADE, USER_AGENT,
+};
 use http::request::Builder;
 use http::{HeaderMap, Method, StatusCode};
 use http_body::Body;
@@ -106,6 +110,12 @@ impl HttpClient {
             Ok(built) => built,
             Err(error) => return call_failed(&error.to_string()),
         };
+        // The receiver would resolve such a name, and leave the path of the endpoint.
+        let path = built.uri().path().trim_end_matches("/cancel");
+        if path.rsplit('/').take(2).any(|name| matches!(name, "." | "..")) {
+            let text = "a service or an operation cannot be called \".\" or \"..\"";
+            return refused(handler_failure("BAD_REQUEST", text));
+        }
         match self.send(caller.id, built, timeout, large).await {
             Err(cause) => call_failed(&cause),
             Ok(answered) if start => answered.to_start(),
@@ -191,10 +201,16 @@ impl HttpClient {
     async fn send(
         &self,
         namespace: Uuid,
-        request: http::Request<Full<Bytes>>,
+        mut request: http::Request<Full<Bytes>>,
         timeout: Duration,
         large: &mut LargePermit,
     ) -> Result<Answered, String> {
+        // Callers choose headers. With these, they could reach another virtual host, or hide a second request in the body.
+        let length = request.body().size_hint().lower();
+        for name in [HOST, CONNECTION, TRANSFER_ENCODING, UPGRADE] {
+            request.headers_mut().remove(name);
+        }
+        request.headers_mut().insert(CONTENT_LENGTH, length.into());
         let end = Instant::now() + timeout;
         let response = timeout_at(end, self.web.send(request)).await.map_err(timed_out)??;
         let (parts, body) = response.into_parts();

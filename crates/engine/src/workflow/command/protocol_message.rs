@@ -231,6 +231,15 @@ fn receive(step: &mut Step<'_>, context: &Context, message: &Message) -> Result<
     }
 }
 
+/// Nobody has checked the callbacks in a worker's copy of a request, so they could lead to any address or namespace. A real
+/// caller has had no answer and repeats its request. That attaches its callbacks, if the run does not know its request id.
+fn without_callbacks(mut request: Request) -> Request {
+    if !std::mem::take(&mut request.completion_callbacks).is_empty() {
+        request.request_id.clear();
+    }
+    request
+}
+
 fn accept(step: &mut Step<'_>, id: &Arc<str>, said: &Acceptance) -> Result<(), BadCommand> {
     let not_set = |field| bad(format!("invalid *update.Acceptance: {field} is not set"));
     if said.accepted_request_sequencing_event_id == 0 {
@@ -246,7 +255,7 @@ fn accept(step: &mut Step<'_>, id: &Arc<str>, said: &Acceptance) -> Result<(), B
     let request = match ours {
         Some(ours) => ours.map(|request| (*request).clone()),
         None if step.state.updates.contains(&**id) => None,
-        None => said.accepted_request.clone(),
+        None => said.accepted_request.clone().map(without_callbacks),
     };
     let links = request
         .iter()
