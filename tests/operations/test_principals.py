@@ -68,6 +68,7 @@ def test_a_waiting_poll_ends_with_its_role(ours, lost):
     w.start()
     why = ours.rpc("ExplainExecution", namespace=ours.namespace, workflow_id=w.id)
     assert why.json["explanation"]["reason"] == "REASON_NO_WORKER"
+    assert "access control refuses it" in why.text
     assert w.poll().attempt == 1
 
 

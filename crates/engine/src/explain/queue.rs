@@ -63,14 +63,16 @@ pub(super) fn without_worker(
                 0 => say("No worker has polled ").words(queue_link(name)).text(" since "),
                 _ => only_other_kind(name).text(" any more, since "),
             };
-            let how = match how {
+            let what = match how {
                 Departure::ShutDown => " shut down.",
                 Departure::LostConnection => " was killed, or lost its connection.",
+                Departure::Refused => " may not poll any more: access control refuses it.",
             };
             let sentence = sentence.time(left).text(".").strong();
-            Finding::new(Condition::Stuck, Reason::NoWorker, sentence)
-                .know(Level::Info, say("The last worker, ").code(identity).text(",").text(how))
-                .since(waits_since.max(left))
+            let finding = Finding::new(Condition::Stuck, Reason::NoWorker, sentence)
+                .know(Level::Info, say("The last worker, ").code(identity).text(",").text(what))
+                .since(waits_since.max(left));
+            if *how == Departure::Refused { finding.todo(renew_access()) } else { finding }
         }
         _ => unknown_worker(name, queue, around, waiting).since(waits_since),
     };
@@ -98,6 +100,14 @@ pub(super) fn without_worker(
     };
     let start = start.text(".").strong().text(CONTINUES);
     Some(finding.todo(start).step("", format!("no worker on {}", name.name)))
+}
+
+fn renew_access() -> Words {
+    let advice = say("Give it a valid key or token with the role worker.").strong();
+    advice
+        .text(" An admin sees the reason with ")
+        .code("steadfast audit --outcome refused")
+        .text(".")
 }
 
 /// "No worker runs activities of payments"

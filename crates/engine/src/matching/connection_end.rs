@@ -1,16 +1,24 @@
 //! Tells others that a connection has ended.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+
+use super::presence::Departure;
 
 /// When a connection has ended, or that it is still open. All clones have the same value.
 #[derive(Clone, Debug)]
-pub struct ConnectionEnd(Arc<AtomicI64>);
+pub struct ConnectionEnd(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    at_ns: AtomicI64,
+    is_refused: AtomicBool,
+}
 
 impl Default for ConnectionEnd {
     /// An open connection.
     fn default() -> Self {
-        Self(Arc::new(AtomicI64::new(i64::MAX)))
+        Self(Arc::new(Shared { at_ns: i64::MAX.into(), is_refused: false.into() }))
     }
 }
 
@@ -25,12 +33,25 @@ impl Eq for ConnectionEnd {}
 impl ConnectionEnd {
     /// The connection counts as open until this time, in nanoseconds since the epoch.
     pub fn set(&self, at_ns: i64) {
-        self.0.store(at_ns, Ordering::Relaxed);
+        self.0.at_ns.store(at_ns, Ordering::Relaxed);
+    }
+
+    /// Says whether access control refuses the polls of its workers. If so, that is why they have left, also if they
+    /// disconnect later: SDKs give up after a minute of refusals.
+    pub fn set_refused(&self, is_refused: bool) {
+        self.0.is_refused.store(is_refused, Ordering::Relaxed);
     }
 
     /// When it ended. `None` if it is open.
     pub fn ended_ns(&self, now_ns: i64) -> Option<i64> {
-        let at_ns = self.0.load(Ordering::Relaxed);
+        let at_ns = self.0.at_ns.load(Ordering::Relaxed);
         (at_ns <= now_ns).then_some(at_ns)
+    }
+
+    /// When and how its workers left. `None` if it is open.
+    pub fn departure(&self, now_ns: i64) -> Option<(i64, Departure)> {
+        let is_refused = self.0.is_refused.load(Ordering::Relaxed);
+        let how = if is_refused { Departure::Refused } else { Departure::LostConnection };
+        Some((self.ended_ns(now_ns)?, how))
     }
 }

@@ -186,8 +186,7 @@ impl Known {
         if let Some(at_ns) = self.shut_down_ns {
             return Some((at_ns, Departure::ShutDown));
         }
-        let ended_ns = self.connection.as_ref()?.ended_ns(now_ns)?;
-        Some((ended_ns, Departure::LostConnection))
+        self.connection.as_ref()?.departure(now_ns)
     }
 }
 

@@ -17,6 +17,8 @@ pub enum Departure {
     ShutDown,
     /// Its connection ended without a word: it was killed or crashed, lost its network, or is too old to say it.
     LostConnection,
+    /// Access control refuses its polls.
+    Refused,
 }
 
 /// A worker, and whether it is still there.
@@ -68,13 +70,12 @@ impl PresentWorker {
 
     /// The same worker at a later time. It may have left meanwhile.
     pub fn at(&self, now_ns: i64) -> Self {
-        let ended_ns = self.connection.as_ref().and_then(|connection| connection.ended_ns(now_ns));
-        let lost = ended_ns.map(|at_ns| (at_ns, Departure::LostConnection));
+        let lost = self.connection.as_ref().and_then(|connection| connection.departure(now_ns));
         Self { left: self.left.or(lost), ..self.clone() }
     }
 
     fn is_lost(&self) -> bool {
-        matches!(self.left, Some((_, Departure::LostConnection)))
+        matches!(self.left, Some((_, Departure::LostConnection | Departure::Refused)))
     }
 
     /// When it was last known to be there.

@@ -74,7 +74,11 @@ pub(crate) fn queue(words: &mut Words, now: Timestamp) -> Queue {
     let workers: Vec<_> = (0..words.number("workers").unwrap_or(1))
         .map(|_| PresentWorker { since_ns, ..worker("worker", "") })
         .collect();
-    let how = if words.flag("killed") { Departure::LostConnection } else { Departure::ShutDown };
+    let how = match (words.flag("killed"), words.flag("refused")) {
+        (true, _) => Departure::LostConnection,
+        (_, true) => Departure::Refused,
+        _ => Departure::ShutDown,
+    };
     let connection = words.flag("stopping").then(ConnectionEnd::default);
     let left = words.text("left").map(|identity| PresentWorker {
         left: Some((now.0, how)),

@@ -152,6 +152,7 @@ impl ClientConnection {
         let mut absence = lock(&self.0.absence);
         if absence.is_none() {
             *absence = Some(Absence::Refused);
+            self.0.end.set_refused(true);
             self.0.end.set(at_ns);
         }
     }
@@ -161,6 +162,7 @@ impl ClientConnection {
         let mut absence = lock(&self.0.absence);
         if absence.take_if(|absence| *absence == Absence::Refused).is_some() {
             self.0.end.set(i64::MAX);
+            self.0.end.set_refused(false);
         }
         drop(absence);
         self.0.polls.fetch_add(1, Ordering::SeqCst);
@@ -217,6 +219,7 @@ impl Drop for Polling<'_> {
 
 #[cfg(test)]
 mod tests {
+    use engine::matching::Departure;
     use futures_util::FutureExt as _;
 
     use super::*;
@@ -224,7 +227,7 @@ mod tests {
     #[test]
     fn workers_are_gone_while_none_of_them_may_poll() {
         let connection = ClientConnection::default();
-        let ended = || connection.end().ended_ns(9);
+        let ended = || connection.end().departure(9);
         let admit = |name: &str, may_poll: bool| {
             connection.poll_admitted(&name.into(), Uuid::nil(), || Box::new(move || may_poll));
         };
@@ -235,12 +238,12 @@ mod tests {
         admit("a", true);
         admit("a", false);
         connection.poll_refused(2);
-        assert_eq!(ended(), Some(2));
+        assert_eq!(ended(), Some((2, Departure::Refused)));
         drop(connection.poll());
         assert_eq!(ended(), None, "they are back");
         connection.closed(3);
         drop(connection.poll());
-        assert_eq!(ended(), Some(3));
+        assert_eq!(ended(), Some((3, Departure::LostConnection)));
     }
 
     #[test]

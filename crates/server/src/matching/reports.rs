@@ -134,6 +134,8 @@ struct ReportedWorker {
     /// Whether its connection is open.
     #[prost(bool, tag = "9")]
     is_open: bool,
+    #[prost(bool, tag = "10")]
+    is_refused: bool,
 }
 
 impl ReportedWorker {
@@ -148,14 +150,18 @@ impl ReportedWorker {
             version_capabilities: worker.version_capabilities,
             left_ns: worker.left.map(|(at_ns, _)| at_ns),
             has_shut_down: matches!(worker.left, Some((_, Departure::ShutDown))),
+            is_refused: matches!(worker.left, Some((_, Departure::Refused))),
         }
     }
 }
 
 impl From<ReportedWorker> for PresentWorker {
     fn from(worker: ReportedWorker) -> Self {
-        let how =
-            if worker.has_shut_down { Departure::ShutDown } else { Departure::LostConnection };
+        let how = match (worker.has_shut_down, worker.is_refused) {
+            (true, _) => Departure::ShutDown,
+            (_, true) => Departure::Refused,
+            _ => Departure::LostConnection,
+        };
         Self {
             id: WorkerId::from_bits(worker.id),
             identity: worker.identity,
