@@ -159,10 +159,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The TLS certificate of {{ $labels.instance }} expires soon
+          summary: >-
+            {{ if eq $labels.certificate "client_ca" }}A client CA{{ else }}The TLS certificate{{ end }} of {{ $labels.instance }} expires soon
           description: >-
             {{ if gt $value 0.0 }}It expires in {{ $value | humanizeDuration }}.{{ else }}It has expired.{{ end }}
-            No client connects to a server with an expired certificate. Replace the files: the server reads them again
+            Clients that depend on it cannot connect after its end. Replace the files: the server reads them again
             without a restart.
           runbook_url: http://localhost:8233/runbooks/slow-or-failing-server
 

@@ -235,6 +235,16 @@ def test_a_certificate_that_expires_soon(hook, stack, tmp_path):
     assert alert["runbookUrl"].endswith("/runbooks/slow-or-failing-server")
 
 
+def test_a_client_ca_that_expires_soon(hook, stack, tmp_path):
+    authority = certificates.authority(tmp_path, "ca")
+    own, clients = authority.issue("s", "DNS:localhost"), authority.issue("c", days=(-87, 3.5), is_ca=True)
+    flags = ["--tls-cert-file", own.cert, "--tls-key-file", own.key, "--tls-client-ca-file", clients.cert, *QUICK]
+    command = [own_server.binary(), "dev", "--in-memory", "--port", "0", *flags]
+    server = stack.enter_context(subprocess.Popen([*command, "--alert-webhook", hook.url]))
+    stack.callback(server.kill)
+    assert hook.wait_for("CertificateExpires")["summary"] == "A client CA expires in 3 days."
+
+
 @pytest.mark.parametrize("security", ["starttls", "tls"])
 def test_the_test_alert_goes_out_over_tls_with_a_login(security, hook, stack, tmp_path):
     authority = certificates.authority(tmp_path, "ca")

@@ -282,6 +282,17 @@ def test_a_ca_is_not_trusted_after_its_end(pki, tmp_path, has_another):
         assert bool(is_served(pki.worker)) == has_another
 
 
+def test_metrics_and_doctor_show_the_end_of_a_client_ca(pki, tmp_path):
+    ending = pki.strangers.issue("ending", days=(-90, 3.5), is_ca=True)
+    flags = mount(tmp_path, pki.server, [pki.clients, ending])
+    with serving(tmp_path, pki.ca, *flags) as server:
+        metrics = server.get("http", "/metrics", pki.worker)[1]
+    expiry = re.search(r'(?m)^tls_certificate_expiry_timestamp_seconds\S*"client_ca"\S* (.*)', metrics)
+    assert float(expiry[1]) == ending.expires.timestamp()
+    code, text = run(binary(), "doctor", "--in-memory", *flags)
+    assert code != 0 and "The client CA that ends first is valid for 3 days more" in text, text
+
+
 def test_an_intermediate_that_ends_first_counts_as_the_end(pki, tmp_path):
     intermediate = pki.ca.issue("intermediate", days=(-90, 3), is_ca=True)
     with serving(tmp_path, pki.ca, *files(intermediate.issue("server", LOCAL))) as server:
@@ -521,9 +532,9 @@ async def test_certificates_rotate_under_load(pki, tmp_path):
             await server.client(pki.worker)
         assert server.shows(renewed, "ui") and server.shows(renewed, "metrics")
         metrics = server.get("metrics", "/metrics", pki.stranger)[1]
-        expiry = re.search(r"(?m)^tls_certificate_expiry_timestamp_seconds\S* (.*)", metrics)
+        expiry = re.search(r"(?m)^tls_certificate_expiry_timestamp_seconds\S*\"server\"\S* (.*)", metrics)
         assert float(expiry[1]) == renewed.expires.timestamp()
-        start = re.search(r"(?m)^tls_certificate_start_timestamp_seconds\S* (.*)", metrics)
+        start = re.search(r"(?m)^tls_certificate_start_timestamp_seconds\S*\"server\"\S* (.*)", metrics)
         assert float(start[1]) == renewed.begins.timestamp()
 
 
@@ -536,6 +547,7 @@ def test_a_service_without_tls_survives_the_signal_to_reload():
 
 def test_a_broken_file_keeps_the_old_certificate(pki, tmp_path):
     renewed, expired = pki.ca.issue("new", LOCAL), pki.ca.issue("old", LOCAL, days=(-2, -1))
+    orphan = pki.ca.issue("intermediate", days=(-90, -3), is_ca=True).issue("server", LOCAL)
     with serving(tmp_path, pki.ca, *mount(tmp_path, pki.server, [pki.clients])) as server:
         server.child.send_signal(signal.SIGHUP)
         server.wait_for("the TLS files are reloaded")
@@ -543,6 +555,7 @@ def test_a_broken_file_keeps_the_old_certificate(pki, tmp_path):
             (renewed.cert.read_text()[:300], pki.server.key, "cut off"),
             (renewed.cert.read_text(), pki.server.key, "is not the key of"),
             (expired.cert.read_text(), expired.key, "expired at"),
+            (orphan.cert.read_text(), orphan.key, "has an issuer that expired at"),
         ]:
             (tmp_path / "tls.crt").write_text(cert)
             shutil.copy(key, tmp_path / "tls.key")

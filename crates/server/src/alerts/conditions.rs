@@ -14,7 +14,7 @@ use ui::{Runbook, segment, size, span_text};
 use super::alert::{Alert, Severity, Source, fingerprint};
 use crate::cluster_problems;
 use crate::grpc::ProblemKind;
-use crate::tls::Validity;
+use crate::tls::{Validity, Watched};
 
 const DISK_ALMOST_FULL: &str = "DiskAlmostFull";
 const SERVER_ERRORS: &str = "ServerErrors";
@@ -197,17 +197,27 @@ pub(super) fn disk(disk: &Disk, free_percent_min: u8, now: Timestamp) -> Option<
     })
 }
 
-pub(super) fn certificate(validity: Validity, now: Timestamp) -> Option<Alert> {
+pub(super) fn certificate(watched: Watched, validity: Validity, now: Timestamp) -> Option<Alert> {
     let time = jiff::Timestamp::from_nanosecond(now.0.into()).ok()?;
     let left = Duration::try_from(validity.until.duration_since(time));
+    let (what, detail) = match watched {
+        Watched::Server => (
+            "The server's TLS certificate",
+            "Clients refuse an expired one. Replace the file; the server needs no restart.",
+        ),
+        Watched::ClientCa => (
+            "A client CA",
+            "The server refuses the clients of an expired CA. Add a new CA to the file, renew the clients, and remove the old CA.",
+        ),
+    };
     validity.ends_soon(time).then(|| Alert {
+        id: fingerprint(&[CERTIFICATE_EXPIRES, what]),
         severity: Severity::Error,
         summary: match left {
-            Ok(left) => format!("The server's TLS certificate expires in {}.", span_text(left)),
-            Err(_) => "The server's TLS certificate has expired.".to_owned(),
+            Ok(left) => format!("{what} expires in {}.", span_text(left)),
+            Err(_) => format!("{what} has expired."),
         },
-        detail: "Clients refuse an expired one. Replace the file; the server needs no restart."
-            .to_owned(),
+        detail: detail.to_owned(),
         ..of_server(CERTIFICATE_EXPIRES, Some(Runbook::SlowOrFailingServer), now)
     })
 }

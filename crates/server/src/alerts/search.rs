@@ -246,9 +246,13 @@ impl InServer {
             }),
             disk.and_then(|disk| conditions::disk(&disk, thresholds.disk_free_percent, now)),
             self.calls.observe((calls, errors), window, now),
-            frontend.tls.as_ref().and_then(|tls| conditions::certificate(tls.validity(), now)),
         ];
-        found.into_iter().flatten().chain(self.in_cluster(node, is_idle, window).await).collect()
+        let validities = frontend.tls.as_ref().map(|tls| tls.validities()).unwrap_or_default();
+        let certificates = validities
+            .into_iter()
+            .map(|(watched, validity)| conditions::certificate(watched, validity, now));
+        let found = found.into_iter().chain(certificates).flatten();
+        found.chain(self.in_cluster(node, is_idle, window).await).collect()
     }
 
     /// What this node sees of the others, and of the standbys. A fence lasts at least for `window`, or its alert would not fire.

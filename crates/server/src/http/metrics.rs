@@ -11,7 +11,7 @@ use crate::cluster_problems::{lag, missing_standbys};
 use crate::grpc::Frontend;
 use crate::metrics::{Exposition, Labels, names};
 use crate::node::Node;
-use crate::tls::Validity;
+use crate::tls::{Validity, Watched};
 
 /// The text to serve.
 ///
@@ -21,7 +21,7 @@ pub(super) async fn scrape(frontend: Arc<Frontend>) -> Result<String, JoinError>
     let node = Arc::clone(&frontend.node);
     // Anybody who reaches the port for metrics may scrape. Together they use one thread at most.
     let turn = Arc::clone(&frontend.scraping).acquire_owned().await;
-    let validity = frontend.tls.as_ref().map(|tls| tls.validity());
+    let validities = frontend.tls.as_ref().map(|tls| tls.validities()).unwrap_or_default();
     let all = frontend.namespaces.all();
     let namespaces: Vec<Arc<Namespace>> = all.iter().map(|it| Arc::clone(&it.namespace)).collect();
     let survey = node.survey();
@@ -49,9 +49,11 @@ pub(super) async fn scrape(frontend: Arc<Frontend>) -> Result<String, JoinError>
         if let Ok(replication) = replication {
             expose_standbys(&replication.unwrap_or_default(), &mut out);
         }
-        if let Some(Validity { from, until }) = validity {
-            out.add(&names::CERTIFICATE_START, &Labels::NONE, from.as_second() as f64);
-            out.add(&names::CERTIFICATE_EXPIRY, &Labels::NONE, until.as_second() as f64);
+        for (watched, Validity { from, until }) in validities {
+            let name = if watched == Watched::Server { "server" } else { "client_ca" };
+            let labels = Labels::NONE.with("certificate", name);
+            out.add(&names::CERTIFICATE_START, &labels, from.as_second() as f64);
+            out.add(&names::CERTIFICATE_EXPIRY, &labels, until.as_second() as f64);
         }
         let text = out.to_string();
         drop(turn);

@@ -251,9 +251,9 @@ metrics! {
     BUILD_INFORMATION: Gauge "build_information"
         "Always 1. The labels say which build runs.";
     CERTIFICATE_START: Gauge "tls_certificate_start_timestamp_seconds"
-        "Since when the certificate of the ports is valid, in seconds since 1970.";
+        "Since when the server's certificate or a client CA is valid, in seconds since 1970.";
     CERTIFICATE_EXPIRY: Gauge "tls_certificate_expiry_timestamp_seconds"
-        "When the certificate of the ports expires, in seconds since 1970.";
+        "When the server's certificate or a client CA expires, in seconds since 1970.";
 }
 
 #[cfg(test)]

@@ -4,8 +4,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
+use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{RootCertStore, ServerConfig};
@@ -146,13 +148,29 @@ impl Files {
             others.filter(|it| it.until < until).min_by_key(|it| it.until).unwrap_or(validity);
         let key = Arc::new(self.certified(chain)?);
         let required = options.requires_certificate(TlsPort::Grpc);
-        let grpc = self.config(&key, b"h2", required)?;
+        let grpc = self.config(&key, b"h2", self.verifier(required)?)?;
         // HTTP refuses a client without a certificate after the handshake: probes pass, and people read why.
-        let http = self.config(&key, b"http/1.1", false)?;
+        let http = self.config(&key, b"http/1.1", self.verifier(false)?)?;
         let client_cas = self.client_ca.as_ref().map(File::certificates).transpose()?;
         let client_cas: Arc<[_]> = client_cas.unwrap_or_default().into();
         let client_ca_validity = first_to_end(&client_cas, now);
         Ok(Loaded { certificate, validity, client_ca_validity, grpc, http, client_cas })
+    }
+
+    /// As [`Self::load`], for files that are to replace those of `before`.
+    pub(super) fn reload(
+        &self,
+        options: &TlsOptions,
+        now: Timestamp,
+        before: &Loaded,
+    ) -> Result<Loaded, TlsError> {
+        let loaded = self.load(options, now, SignedDuration::ZERO)?;
+        // Some clients know another way to the root, so such a chain is better than none, but worse than a valid one.
+        let until = loaded.validity.until;
+        if until < now && before.validity.until >= now {
+            return Err(self.cert.error(format!("has an issuer that expired at {until}")));
+        }
+        Ok(loaded)
     }
 
     fn certified(&self, chain: Vec<CertificateDer<'static>>) -> Result<CertifiedKey, TlsError> {
@@ -175,37 +193,37 @@ impl Files {
         }
     }
 
+    fn verifier(
+        &self,
+        requires_certificate: bool,
+    ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+        let Some(file) = &self.client_ca else { return Ok(WebPkiClientVerifier::no_client_auth()) };
+        let unusable = |error: &dyn std::error::Error| {
+            file.error(format!("has a certificate that cannot be a CA ({error})"))
+        };
+        let mut roots = RootCertStore::empty();
+        for authority in file.certificates()? {
+            // `webpki` ignores the dates of a root. Go and OpenSSL do not, and operators rely on that.
+            if Validity::of(&authority).is_none_or(|it| it.until >= Timestamp::now()) {
+                roots.add(authority).map_err(|error| unusable(&error))?;
+            }
+        }
+        if roots.is_empty() {
+            return Err(file.error("has only CAs that have expired"));
+        }
+        let builder =
+            WebPkiClientVerifier::builder_with_provider(roots.into(), default_provider().into());
+        let builder = if requires_certificate { builder } else { builder.allow_unauthenticated() };
+        builder.build().map_err(|error| unusable(&error))
+    }
+
     fn config(
         &self,
         key: &Arc<CertifiedKey>,
         protocol: &[u8],
-        requires_certificate: bool,
+        verifier: Arc<dyn ClientCertVerifier>,
     ) -> Result<Arc<ServerConfig>, TlsError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let verifier = match &self.client_ca {
-            None => WebPkiClientVerifier::no_client_auth(),
-            Some(file) => {
-                let unusable = |error: &dyn std::error::Error| {
-                    file.error(format!("has a certificate that cannot be a CA ({error})"))
-                };
-                let mut roots = RootCertStore::empty();
-                for authority in file.certificates()? {
-                    // `webpki` ignores the dates of a root. Go and OpenSSL do not, and operators rely on that.
-                    if Validity::of(&authority).is_none_or(|it| it.until >= Timestamp::now()) {
-                        roots.add(authority).map_err(|error| unusable(&error))?;
-                    }
-                }
-                if roots.is_empty() {
-                    return Err(file.error("has only CAs that have expired".to_owned()));
-                }
-                let builder =
-                    WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone());
-                let builder =
-                    if requires_certificate { builder } else { builder.allow_unauthenticated() };
-                builder.build().map_err(|error| unusable(&error))?
-            }
-        };
-        let mut config = ServerConfig::builder_with_provider(provider)
+        let mut config = ServerConfig::builder_with_provider(default_provider().into())
             .with_safe_default_protocol_versions()
             .map_err(|error| self.cert.error(format!("cannot be used: {error}")))?
             .with_client_cert_verifier(verifier)

@@ -31,6 +31,15 @@ const SETTLE: Duration = Duration::from_millis(200);
 /// At the start, a certificate may begin this much later: it may be new, from a CA whose clock is ahead.
 const CLOCKS_DIFFER: SignedDuration = SignedDuration::from_mins(5);
 
+/// The certificates whose ends the operator must know.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Watched {
+    /// The one that new connections get, or an intermediate that ends earlier.
+    Server,
+    /// The client CA that ends first.
+    ClientCa,
+}
+
 pub(crate) struct Tls {
     options: TlsOptions,
     current: ArcSwap<(Files, Loaded)>,
@@ -66,6 +75,12 @@ impl Tls {
     /// The dates of the certificate that new connections get, or of an intermediate that ends earlier.
     pub(crate) fn validity(&self) -> Validity {
         self.current.load().1.validity
+    }
+
+    pub(crate) fn validities(&self) -> Vec<(Watched, Validity)> {
+        let (_, loaded) = &**self.current.load();
+        let client_ca = loaded.client_ca_validity.map(|validity| (Watched::ClientCa, validity));
+        [(Watched::Server, loaded.validity)].into_iter().chain(client_ca).collect()
     }
 
     /// `HOST:PORT` for a port of this server, with a host that the certificate names, if one fits.
@@ -115,7 +130,8 @@ impl Tls {
     /// because a certificate may become valid.
     async fn renew(self: &Arc<Self>, always: bool) -> Result<(), TlsError> {
         let Some(files) = self.read().await? else { return Ok(()) };
-        if files != self.current.load().0 {
+        let current = self.current.load_full();
+        if files != current.0 {
             sleep(SETTLE).await;
             if self.read().await?.as_ref() != Some(&files) {
                 return Ok(());
@@ -123,7 +139,7 @@ impl Tls {
         } else if !always {
             return Ok(());
         }
-        let loaded = files.load(&self.options, Timestamp::now(), SignedDuration::ZERO)?;
+        let loaded = files.reload(&self.options, Timestamp::now(), &current.1)?;
         let expires = loaded.validity.until;
         self.current.store(Arc::new((files, loaded)));
         tracing::info!(%expires, "the TLS files are reloaded");

@@ -15,7 +15,7 @@ use crate::clock::{Clock, SystemClock};
 use crate::config::{CommandLine, Dev, Doctor};
 use crate::dynamic_config::{SettingError, Settings};
 use crate::storage::compare_clocks;
-use crate::tls::{Tls, TlsError, Validity};
+use crate::tls::{Tls, TlsError, Validity, Watched};
 
 /// Reading a larger file takes some time.
 const LARGE: u64 = 1 << 30;
@@ -31,8 +31,8 @@ pub(super) struct Facts {
     pub address: SocketAddr,
     pub server: Answers,
     pub ports: Vec<Port>,
-    /// The dates of the certificate, if the flags name one.
-    pub tls: Option<Result<Validity, TlsError>>,
+    /// The dates of the certificates that the flags name.
+    pub tls: Result<Vec<(Watched, Validity)>, TlsError>,
     /// Values of `--dynamic-config-value` that are wrong or unknown, and flags without effect.
     pub settings: Vec<SettingError>,
     pub without_effect: Vec<&'static str>,
@@ -100,7 +100,10 @@ pub(super) async fn look(Doctor { dev, security }: &Doctor) -> Facts {
         address,
         server,
         ports: ports(dev),
-        tls: dev.tls.options().map(|options| Ok(Tls::open(options)?.validity())),
+        tls: dev
+            .tls
+            .options()
+            .map_or(Ok(Vec::new()), |options| Ok(Tls::open(options)?.validities())),
         settings: values.filter_map(|(name, value)| settings.set(name, value).err()).collect(),
         without_effect: dev.accepted.without_effect(),
         unknown_variables: unknown_variables(),

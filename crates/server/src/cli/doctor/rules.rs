@@ -12,6 +12,7 @@ use super::Finding;
 use super::ask::Answers;
 use super::look::{DataFile, Database, Facts, Port, State};
 use crate::dynamic_config::SettingError;
+use crate::tls::{Validity, Watched};
 
 const MB: u64 = 1_000_000;
 const GB: u64 = 1_000_000_000;
@@ -61,7 +62,7 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
         )),
         Answers::Nobody | Answers::Other => found.extend(ports(facts)),
     }
-    found.extend(certificate(facts));
+    found.extend(certificates(facts));
     found.extend(settings(facts));
     found.extend(limits(facts));
     found.extend(clock(facts, running));
@@ -283,21 +284,30 @@ fn taken(port: &Port, facts: &Facts) -> Option<Finding> {
     })
 }
 
-fn certificate(facts: &Facts) -> Option<Finding> {
-    let validity = match facts.tls.as_ref()? {
-        Ok(validity) => validity,
+fn certificates(facts: &Facts) -> Vec<Finding> {
+    match &facts.tls {
+        Ok(all) => all
+            .iter()
+            .filter_map(|(watched, validity)| certificate(*watched, *validity, facts))
+            .collect(),
         Err(error) => {
             let todo =
                 "No server starts with this file. One that runs keeps the files that it has read.";
-            return Some(Finding::urgent(format!("{error}."), todo));
+            vec![Finding::urgent(format!("{error}."), todo)]
         }
-    };
+    }
+}
+
+fn certificate(watched: Watched, validity: Validity, facts: &Facts) -> Option<Finding> {
     let now = jiff::Timestamp::from_nanosecond(facts.now.0.into()).ok()?;
-    let distance = validity.until.duration_since(now).unsigned_abs();
-    let text = match validity.until < now {
+    let distance = span(validity.until.duration_since(now).unsigned_abs());
+    let text = match watched {
+        Watched::ClientCa => format!("The client CA that ends first is valid for {distance} more."),
         // The files do not load if the server's own certificate has expired.
-        true => format!("The issuer of the TLS certificate expired {} ago.", span(distance)),
-        false => format!("The TLS certificate is valid for {} more.", span(distance)),
+        Watched::Server if validity.until < now => {
+            format!("The issuer of the TLS certificate expired {distance} ago.")
+        }
+        Watched::Server => format!("The TLS certificate is valid for {distance} more."),
     };
     Some(match validity.ends_soon(now) {
         true => Finding::urgent(text, "Renew it. The server reads the new files by itself."),
@@ -435,7 +445,7 @@ mod tests {
             address: ([127, 0, 0, 1], 7233).into(),
             server: Answers::Nobody,
             ports: vec![port("--port", true, Ok(()))],
-            tls: None,
+            tls: Ok(Vec::new()),
             settings: Vec::new(),
             without_effect: Vec::new(),
             unknown_variables: Vec::new(),
