@@ -7,6 +7,7 @@ use std::time::Duration;
 use arc_swap::ArcSwapOption;
 use bytes::Bytes;
 use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use http::Uri;
 use http::header::LOCATION;
 use http_body_util::Full;
@@ -28,8 +29,6 @@ const READ_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct KeySet {
     sources: Vec<Source>,
     web: WebClient,
-    /// When the last reading ended. It is locked while the next one runs.
-    read: tokio::sync::Mutex<Option<Instant>>,
     revision: AtomicU64,
 }
 
@@ -38,6 +37,8 @@ struct Source {
     address: String,
     /// `None` until the server has read the source once.
     keys: ArcSwapOption<Vec<Jwk>>,
+    /// When the last reading ended. It is locked while the next one runs.
+    read: tokio::sync::Mutex<Option<Instant>>,
 }
 
 /// Why a source cannot be read.
@@ -71,12 +72,14 @@ fn is_url(address: &str) -> bool {
 impl KeySet {
     /// Reads nothing yet.
     pub(crate) fn new(addresses: &[String]) -> Arc<Self> {
-        let source =
-            |address: &String| Source { address: address.clone(), keys: ArcSwapOption::empty() };
+        let source = |address: &String| Source {
+            address: address.clone(),
+            keys: ArcSwapOption::empty(),
+            read: tokio::sync::Mutex::default(),
+        };
         Arc::new(Self {
             sources: addresses.iter().map(source).collect(),
             web: WebClient::new(SIZE_MAX),
-            read: tokio::sync::Mutex::default(),
             revision: AtomicU64::new(0),
         })
     }
@@ -100,14 +103,21 @@ impl KeySet {
 
     /// The keys with this id. If there is none, the provider may have added it, so this reads the sources first.
     pub(super) async fn find(self: &Arc<Self>, id: &str) -> Vec<DecodingKey> {
-        let known = self.known(id);
+        let mut known = self.known(id);
         if !known.is_empty() {
             return known;
         }
-        // In a task, because a caller that disconnects must not end the pause between two readings.
-        let this = Arc::clone(self);
-        let _ = tokio::spawn(async move { this.refresh().await }).await;
-        self.known(id)
+        // In tasks, because a caller that disconnects must not end the pause between two readings.
+        let begin = |index: usize| {
+            let this = Arc::clone(self);
+            tokio::spawn(async move { this.refresh_one(&this.sources[index]).await })
+        };
+        // A source that hangs must not delay the tokens of the others.
+        let mut readings: FuturesUnordered<_> = (0..self.sources.len()).map(begin).collect();
+        while known.is_empty() && readings.next().await.is_some() {
+            known = self.known(id);
+        }
+        known
     }
 
     fn known(&self, id: &str) -> Vec<DecodingKey> {
@@ -121,24 +131,28 @@ impl KeySet {
 
     /// Reads all sources, unless that has just happened, and logs those that fail.
     pub(crate) async fn refresh(&self) {
-        for error in self.read().await {
-            tracing::warn!("{error}; {}", error.consequence());
-        }
+        join_all(self.sources.iter().map(|source| self.refresh_one(source))).await;
     }
 
     /// As [`Self::refresh`], but returns the errors.
     pub(super) async fn read(&self) -> Vec<Unreadable> {
-        let mut last = self.read.lock().await;
-        if last.is_some_and(|last| last.elapsed() < READ_PAUSE) {
-            return Vec::new();
-        }
         let read = join_all(self.sources.iter().map(|source| self.read_one(source))).await;
-        *last = Some(Instant::now());
         read.into_iter().filter_map(Result::err).collect()
     }
 
+    async fn refresh_one(&self, source: &Source) {
+        if let Err(error) = self.read_one(source).await {
+            tracing::warn!("{error}; {}", error.consequence());
+        }
+    }
+
     async fn read_one(&self, source: &Source) -> Result<(), Unreadable> {
+        let mut last = source.read.lock().await;
+        if last.is_some_and(|last| last.elapsed() < READ_PAUSE) {
+            return Ok(());
+        }
         let text = timeout(READ_TIME, self.fetch(&source.address)).await;
+        *last = Some(Instant::now());
         let text = text.unwrap_or_else(|_| Err(format!("no answer within {READ_TIME:?}")));
         let keys = text.and_then(|text| parse(&text));
         let known = source.keys.load_full();
@@ -211,6 +225,20 @@ fn parse(text: &[u8]) -> Result<Vec<Jwk>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_source_that_hangs_does_not_delay_the_keys_of_another() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let file = std::env::temp_dir().join(format!("steadfast-keys-{}", std::process::id()));
+        let key = r#"{"kid": "new", "kty": "RSA", "n": "AQAB", "e": "AQAB"}"#;
+        std::fs::write(&file, format!(r#"{{"keys": [{key}]}}"#)).unwrap();
+        let url = format!("http://{}", silent.local_addr().unwrap());
+        let keys = KeySet::new(&[url, file.display().to_string()]);
+        assert_eq!(keys.find("new").await.len(), 1);
+        let has_given_up = keys.sources[0].read.try_lock().is_ok_and(|last| last.is_some());
+        assert!(!has_given_up, "the caller has waited for the other source");
+        std::fs::remove_file(file).unwrap();
+    }
 
     #[test]
     fn a_redirect_cannot_take_tls_away() {
