@@ -115,6 +115,8 @@ def test_queues_without_a_worker_and_with_a_slow_one(serve, hook):
     alert = hook.wait_for("Backlog")
     assert alert["count"] == 2 and alert["summary"].startswith(f"2 tasks wait in {slow.queue}")
     assert alert["url"] == f"https://ui.example.com/namespaces/default/task-queues/{slow.queue}"
+    why = [own_server.binary(), "why", slow.id, "--address", server.address]
+    assert f"https://ui.example.com/namespaces/default/workflows/{slow.id}" in subprocess.run(why, capture_output=True, text=True).stdout
 
     server.client.channel.close()
     alert = hook.wait_for("NoWorker")

@@ -286,7 +286,7 @@ pub(crate) struct Dev {
 
     /// The address under which people reach the web UI, such as https://steadfast.example.com.
     ///
-    /// Single sign-on returns to it, and links in alerts lead to it.
+    /// Single sign-on returns to it, and the links of alerts and of `steadfast why` lead to it.
     #[arg(long, env = "STEADFAST_UI_URL", value_name = "URL", value_parser = parse_origin)]
     pub ui_url: Option<String>,
 

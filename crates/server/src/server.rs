@@ -186,7 +186,7 @@ impl Server {
         });
         let codec = codec.transpose()?.map(Arc::new);
         let tls = options.tls.map(Tls::open).transpose()?;
-        let pages = PageOptions { codec, url: options.ui_url, has_tls: tls.is_some() };
+        let pages = PageOptions { codec, url: options.ui_url.clone(), has_tls: tls.is_some() };
         let (address, http_address) = match &ports {
             Some(ports) => (ports.grpc.local_addr()?, ports.http.local_addr()?),
             None => (NOWHERE, NOWHERE),
@@ -255,6 +255,7 @@ impl Server {
         if let Some(listener) = ports.as_ref().and_then(|ports| ports.ui.as_ref()) {
             frontend.ui_address = Some(listener.local_addr()?);
         }
+        frontend.ui_url = options.ui_url;
         if let Some(tls) = tls.clone() {
             frontend.tls = Some(tls.clone());
             background.push(restarting("watch the TLS files", move || tls.clone().watch()));

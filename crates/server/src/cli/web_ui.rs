@@ -16,6 +16,9 @@ pub(super) async fn origin(client: &Client, remote: &Remote) -> Option<String> {
     let grants = client.call(DescribeCallerRequest {}).await.ok()?.grants;
     grants.iter().find(|grant| grant.namespace == ALL && grant.role() != Role::Worker)?;
     let described = client.call(DescribeServerRequest::default()).await.ok()?;
+    if !described.ui_url.is_empty() {
+        return Some(described.ui_url);
+    }
     let ui: SocketAddr = described.ui_address.parse().ok()?;
     let server = remote.address.rsplit("://").next()?;
     let host = host(ui, server)?;

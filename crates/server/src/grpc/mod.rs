@@ -120,6 +120,8 @@ pub(crate) struct Frontend {
     pub http_address: SocketAddr,
     /// Where the web UI listens, if it is on.
     pub ui_address: Option<SocketAddr>,
+    /// `--ui-url`.
+    pub ui_url: Option<String>,
     /// The certificates of the ports, if they use TLS.
     pub tls: Option<Arc<Tls>>,
     pub tracer: Option<Tracer>,
@@ -195,6 +197,7 @@ impl Frontend {
             address,
             http_address,
             ui_address: None,
+            ui_url: None,
             tls: None,
             tracer: None,
             stopping,

@@ -31,5 +31,6 @@ pub(crate) async fn handle(
         commit_p50: commits.quantile(0.5).map(wire),
         commit_p99: commits.quantile(0.99).map(wire),
         ui_address: frontend.ui_address.map_or_else(String::new, |address| address.to_string()),
+        ui_url: frontend.ui_url.clone().unwrap_or_default(),
     })
 }
