@@ -3,7 +3,16 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
-use super::presence::Departure;
+/// How a worker left.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Departure {
+    /// It said that it shuts down.
+    ShutDown,
+    /// Its connection ended without a word: it was killed or crashed, lost its network, or is too old to say it.
+    LostConnection,
+    /// Access control refuses its polls.
+    Refused,
+}
 
 /// When a connection has ended, or that it is still open. All clones have the same value.
 #[derive(Clone, Debug)]

@@ -34,10 +34,10 @@ use self::pollers::{Pollers, Waiters};
 use self::reserved::ReservedTasks;
 use self::workers::Workers;
 
-pub use self::connection_end::ConnectionEnd;
+pub use self::connection_end::{ConnectionEnd, Departure};
 pub use self::limiter::{RateLimit, RateLimitState};
 pub use self::pollers::PollerInfo;
-pub use self::presence::{Departure, Presence, PresentWorker};
+pub use self::presence::{Presence, PresentWorker};
 pub use self::reserved::Reserved;
 pub use self::sharing::{Announcement, Rank, Sharing, Supply, Visit};
 pub use self::workers::{Arrival, Poller, WorkerId};

@@ -6,9 +6,9 @@ use std::time::Duration;
 use proto::temporal::api::common::v1::WorkerVersionCapabilities;
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 
-use super::connection_end::ConnectionEnd;
+use super::connection_end::{ConnectionEnd, Departure};
 use super::nanos;
-use super::presence::{Departure, PresentWorker};
+use super::presence::PresentWorker;
 use super::workers::{Arrival, Poller, SWEEP_NS, WorkerId, is_recent};
 
 /// The rate that is shown for a poller without a limit.

@@ -6,20 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use proto::temporal::api::common::v1::WorkerVersionCapabilities;
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 
-use super::connection_end::ConnectionEnd;
+use super::connection_end::{ConnectionEnd, Departure};
 use super::workers::is_recent;
 use super::{Stats, WorkerId};
-
-/// How a worker left.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Departure {
-    /// It said that it shuts down.
-    ShutDown,
-    /// Its connection ended without a word: it was killed or crashed, lost its network, or is too old to say it.
-    LostConnection,
-    /// Access control refuses its polls.
-    Refused,
-}
 
 /// A worker, and whether it is still there.
 #[derive(Clone, Debug, Default, PartialEq)]
