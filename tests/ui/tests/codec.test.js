@@ -6,11 +6,12 @@ import test, { after, before } from 'node:test';
 import { Client, Connection } from '@temporalio/client';
 import { codec, startCodecServer } from '../src/codec.js';
 import { startServer } from '../src/own_server.js';
+import { until } from '../src/until.js';
 
 const codecServer = await startCodecServer();
 const stopServer = await startServer('--ui-codec-endpoint', `${codecServer.address}/{namespace}`, '--ui-codec-pass-access-token');
 const { checkPage, open, UI } = await import('../src/browser.js');
-const { ADDRESS, until } = await import('../src/space.js');
+const { ADDRESS } = await import('../src/space.js');
 const { startWorker } = await import('../src/worker.js');
 
 const dataConverter = { payloadCodecs: [codec] };

@@ -5,10 +5,11 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import test, { after } from 'node:test';
 import { ADMIN_KEY, Visitor, startSecured } from '../src/secured.js';
+import { until } from '../src/until.js';
 
 const server = await startSecured('-n', 'other');
 const { checkPage, closePage, open, UI } = await import('../src/browser.js');
-const { COMPLETE, runActivity, space, until } = await import('../src/space.js');
+const { COMPLETE, runActivity, space } = await import('../src/space.js');
 const s = await space('shop');
 const shop = s.namespace;
 after(async () => {

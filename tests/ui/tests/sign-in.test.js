@@ -10,6 +10,7 @@ import { codec, startCodecServer } from '../src/codec.js';
 import { binary } from '../src/own_server.js';
 import { CLIENT, OTHER_KEY, startProvider } from '../src/provider.js';
 import { ADMIN_KEY, PASSWORD, Visitor, startSecured } from '../src/secured.js';
+import { until } from '../src/until.js';
 
 const provider = await startProvider({
   ada: { email: 'Ada@example.com', email_verified: true, permissions: ['shop:read'], groups: ['ops'] },
@@ -27,7 +28,7 @@ const OPTIONS = [
 ];
 let server = await startSecured(...OPTIONS);
 const { checkPage, closePage, open, text, UI } = await import('../src/browser.js');
-const { ADDRESS, space, until } = await import('../src/space.js');
+const { ADDRESS, space } = await import('../src/space.js');
 after(async () => {
   await server.stop();
   provider.close();
