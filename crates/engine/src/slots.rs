@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use crate::formats::activity::Status;
 use crate::formats::slots::RuleKey;
 pub use crate::formats::slots::{Holder, SlotGrant, SlotRequest};
-use crate::functions::{Catalog, LimitRule};
+use crate::functions::{Catalog, LimitRule, Work};
 use crate::ids::EventId;
 use crate::machine::{Effect, ExecutionState, Priority, job_queue};
 use crate::matching::clamp_priority;
@@ -177,7 +177,8 @@ impl<'s> Limited<'s> {
                     Map::from_iter(fields.map(|(key, value)| (key.clone(), parsed(value)))).into();
             }
         }
-        let key = rule.key.key(&variable).chars().take(KEY_CHARS_MAX).collect();
+        let key =
+            rule.key.key(&variable, &mut Work::default()).chars().take(KEY_CHARS_MAX).collect();
         RuleKey { rule: rule.given.name.clone(), key }
     }
 }

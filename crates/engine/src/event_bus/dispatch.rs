@@ -12,7 +12,7 @@ use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, entry};
 use crate::formats::event_bus::{OutboxEntry, Position};
 use crate::functions::event::is_covered;
-use crate::functions::{Event, Function, Rule};
+use crate::functions::{Event, Expression, Function, Rule};
 use crate::machine::{MessageAnswer, WorkflowTarget};
 
 const FUNCTIONS: u32 = 0;
@@ -65,7 +65,7 @@ impl Transaction<'_> {
                 continue;
             };
             position.after = after;
-            self.count_work(event.json.len());
+            self.count_bytes(event.json.len());
             self.rows.uses += 1;
             if self.rows.uses >= uses_max {
                 self.head.position = position;
@@ -99,9 +99,10 @@ impl Transaction<'_> {
     /// Triggers a function, if the event matches one of its triggers.
     fn offer(&mut self, function: &Function, event: &Event, parsed: &Value) -> Decided {
         let triggers = function.triggers.iter().filter(|(name, _)| is_covered(&event.name, name));
-        let results = Vec::from_iter(
-            triggers.map(|(_, test)| test.as_ref().map_or(Ok(true), |test| test.matches(parsed))),
-        );
+        let results = self.evaluate(|work| {
+            let mut matches = |test: &Expression| test.matches(parsed, work);
+            Vec::from_iter(triggers.map(|(_, test)| test.as_ref().map_or(Ok(true), &mut matches)))
+        });
         let failure = match (results.contains(&Ok(true)), self.is_in_loop(event)) {
             (true, None) => return self.trigger(function, event, parsed),
             (true, why) => why,
@@ -114,7 +115,10 @@ impl Transaction<'_> {
     }
 
     fn apply_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) {
-        let matches = rule.condition.as_ref().map_or(Ok(true), |test| test.matches(parsed));
+        let matches = rule
+            .condition
+            .as_ref()
+            .map_or(Ok(true), |test| self.evaluate(|work| test.matches(parsed, work)));
         if matches == Ok(false) {
             return;
         }
@@ -122,7 +126,9 @@ impl Transaction<'_> {
         let request_id = format!("{}:{}:0", self.now.uuid(), self.head.last_message + 1);
         let name = &rule.given.name;
         let outcome = EventOutcome { rule: name.clone(), ..EventOutcome::default() };
-        match matches.and_then(|_| rule.message(event, parsed, request_id, self.around.limits)) {
+        let limits = self.around.limits;
+        let message = |work: &mut _| rule.message(event, parsed, request_id, limits, work);
+        match matches.and_then(|_| self.evaluate(message)) {
             Err(detail) => self.note(
                 event.time,
                 &["rule", name],

@@ -9,12 +9,11 @@ use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
 use super::keys::{self, Table};
-use super::runs::key_of;
 use super::transaction::{Decided, Transaction, later};
 use crate::formats::event_bus::{Held, Window};
 use crate::functions::config::{Batch, Debounce};
 use crate::functions::event::SIZE_MAX;
-use crate::functions::{Event, Function};
+use crate::functions::{Event, Expression, Function};
 use crate::machine::error::cut;
 
 const IDEMPOTENCY_TIME: Duration = Duration::from_secs(24 * 3600);
@@ -31,7 +30,7 @@ impl Transaction<'_> {
         parsed: &Value,
     ) -> Decided {
         // Without a key, all such events would count as one.
-        let once = Some(key_of(&function.idempotency, parsed)).filter(|key| !key.is_empty());
+        let once = Some(self.key_of(&function.idempotency, parsed)).filter(|key| !key.is_empty());
         let once = once.map(|key| {
             (Table::Windows.row(keys::digest(&["idempotency", &function.id, &key])), key)
         });
@@ -47,7 +46,7 @@ impl Transaction<'_> {
             return Ok(());
         }
         if let Some(rate) = &function.rate_limit {
-            let key = key_of(&rate.key, parsed);
+            let key = self.key_of(&rate.key, parsed);
             let row = Table::Windows.row(keys::digest(&["rate limit", &function.id, &key]));
             let Window { count } = self.get(&row)?.unwrap_or_default();
             if count >= rate.limit {
@@ -65,7 +64,8 @@ impl Transaction<'_> {
             self.count_in(row, 0, later(event.time, IDEMPOTENCY_TIME));
         }
         let is_batched = |batch: &&Batch| {
-            batch.condition.as_ref().is_none_or(|test| test.matches(parsed) == Ok(true))
+            let matches = |test: &Expression| self.evaluate(|work| test.matches(parsed, work));
+            batch.condition.as_ref().map_or(Ok(true), matches) == Ok(true)
         };
         match (function.batch.as_ref().filter(is_batched), &function.debounce) {
             (Some(batch), _) => self.batch(function, batch, event, parsed),
@@ -89,7 +89,7 @@ impl Transaction<'_> {
         event: &Event,
         parsed: &Value,
     ) -> Decided {
-        let key = key_of(&batch.key, parsed);
+        let key = self.key_of(&batch.key, parsed);
         let row = Table::Held.row(keys::digest(&["batch", &function.id, &key]));
         let new = Held {
             function_id: function.id.clone(),
@@ -127,7 +127,7 @@ impl Transaction<'_> {
         event: &Event,
         parsed: &Value,
     ) -> Decided {
-        let key = key_of(&debounce.key, parsed);
+        let key = self.key_of(&debounce.key, parsed);
         let row = Table::Held.row(keys::digest(&["debounce", &function.id, &key]));
         let (held, earlier) =
             (self.get::<Held>(&row), self.get::<Event>(&keys::held_event(&row, 0)));

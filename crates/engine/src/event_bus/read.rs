@@ -13,13 +13,15 @@ use super::keys::{self, Table};
 use crate::formats::event_bus::{Cancellation, Claim, EventId, Gate, Head};
 use crate::formats::slots::Holder;
 use crate::functions::event::INTERNAL;
-use crate::functions::{Catalog, Event, Expression};
+use crate::functions::{Catalog, Event, Expression, Work};
 use crate::owned_rows::key::{just, signed_at};
 use crate::owned_rows::{FoundRows, RowQuery};
 use crate::time::Timestamp;
 
 /// A page of a search ends when it has looked at so many events, or so many bytes.
 const EXAMINED_MAX: (usize, usize) = (2000, 4 << 20);
+/// A page ends when its condition has done this amount of [`Work`].
+const WORK_MAX: usize = 16 << 20;
 /// Each event may have megabytes.
 const READ_AT_A_TIME: usize = 8;
 /// A list has the JSON of an event up to this size, unless the caller asks for all.
@@ -72,16 +74,23 @@ pub struct Search {
 }
 
 impl Search {
-    fn matches(&self, event: &Event) -> bool {
+    /// Adds the amount of [`Work`] to `spent`.
+    fn matches(&self, event: &Event, spent: &mut usize) -> bool {
         let api::ListEventsRequest { name, contains, includes_internal, .. } = &self.request;
         let is_named = if name.is_empty() {
             *includes_internal || !event.name.starts_with(INTERNAL)
         } else {
             event.name == *name
         };
-        is_named
+        let mut work = Work::default();
+        let matches = is_named
             && (event.id == *contains || String::from_utf8_lossy(&event.json).contains(contains))
-            && self.condition.as_ref().is_none_or(|test| test.matches(&event.parsed()) == Ok(true))
+            && self
+                .condition
+                .as_ref()
+                .is_none_or(|test| test.matches(&event.parsed(), &mut work) == Ok(true));
+        *spent += work.amount();
+        matches
     }
 
     /// A page without its outcomes, and where the next one begins.
@@ -119,22 +128,25 @@ impl Search {
                 events.extend(decoded(rows.iter().flatten()));
                 before = times.last().copied().unwrap_or(before);
             }
-            events.retain(|event| self.matches(event));
-            return Ok((
-                events,
-                (has_more || chunks.next().is_some()).then_some(Timestamp(before)),
-            ));
+            let rest = (has_more || chunks.next().is_some()).then_some(Timestamp(before));
+            return Ok(self.select(events, rest));
         }
         let (rows, has_more) = found.newest(keys::event(after)..keys::event(before), count)?;
-        let mut events = Vec::new();
-        for event in decoded::<Event>(rows) {
-            if events.len() == self.count {
-                return Ok((events, Some(Timestamp(before))));
+        let events = Vec::from_iter(decoded::<Event>(rows));
+        let last = events.last().map_or(before, |event| event.time);
+        Ok(self.select(events, has_more.then_some(Timestamp(last))))
+    }
+
+    /// The page from these events, which are the newest first. `rest` is where older ones begin.
+    fn select(&self, all: Vec<Event>, rest: Option<Timestamp>) -> (Vec<Event>, Option<Timestamp>) {
+        let (mut events, mut spent) = (Vec::new(), 0);
+        for event in all {
+            if events.len() == self.count || spent >= WORK_MAX {
+                return (events, Some(Timestamp(event.time + 1)));
             }
-            before = event.time;
-            events.extend(self.matches(&event).then_some(event));
+            events.extend(self.matches(&event, &mut spent).then_some(event));
         }
-        Ok((events, has_more.then_some(Timestamp(before))))
+        (events, rest)
     }
 }
 

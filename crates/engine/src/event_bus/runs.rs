@@ -14,7 +14,7 @@ use crate::formats::event_bus::gate_use::Limit;
 use crate::formats::event_bus::{GateUse, Run};
 use crate::formats::functions::{Cancel, CancelOn, Resume, Start, StepOfRun, news};
 use crate::functions::json::{self, wrapped};
-use crate::functions::{Event, Expression, Function, new_id};
+use crate::functions::{Event, Expression, Function, Work, new_id};
 use crate::machine::Message;
 use crate::machine::error::cut;
 use crate::owned_rows::outbox::Outbox;
@@ -23,13 +23,11 @@ use crate::time::Timestamp;
 /// A priority moves a run by at most so many seconds.
 const PRIORITY_MAX: f64 = 600.0;
 
-pub(super) fn key_of(expression: &Option<Expression>, event: &Value) -> String {
-    expression.as_ref().map(|expression| expression.key(event)).unwrap_or_default()
-}
-
 /// The gates that the calls of a run pass, in their order. All runs pass shared gates in the same order, so none can wait for another in a
 /// circle. Narrow gates come first, so that a call holds no slot of a wide one while it waits for its key.
-fn gates(function: &Function, event: &Value) -> Vec<GateUse> {
+fn gates(function: &Function, event: &Value, work: &mut Work) -> Vec<GateUse> {
+    let mut key_of =
+        |key: &Option<Expression>| key.as_ref().map(|it| it.key(event, work)).unwrap_or_default();
     let gate = |parts: [&str; 2], key: String, limit| GateUse {
         gate: Bytes::copy_from_slice(&keys::digest(&[parts[0], parts[1], &key])),
         key: cut(&key, 200),
@@ -41,14 +39,14 @@ fn gates(function: &Function, event: &Value) -> Vec<GateUse> {
         let parts = if limit.is_shared { ["", "shared"] } else { own };
         (
             (limit.is_shared, limit.key.is_none()),
-            gate(parts, key_of(&limit.key, event), Limit::Concurrency(index)),
+            gate(parts, key_of(&limit.key), Limit::Concurrency(index)),
             limit.limit,
         )
     }));
     slots.sort_by(|one, other| (one.0, &one.1.gate, one.2).cmp(&(other.0, &other.1.gate, other.2)));
     // With two slots of the same gate, a call could wait for itself.
     slots.dedup_by(|one, other| one.1.gate == other.1.gate);
-    let throttle_key = function.throttle.as_ref().map(|rate| key_of(&rate.key, event));
+    let throttle_key = function.throttle.as_ref().map(|rate| key_of(&rate.key));
     let throttle = |name, limit| Some(gate([&function.id, name], throttle_key.clone()?, limit));
     // Slots may become free together.
     let check = throttle("\0check", Limit::ThrottleCheck(true)).filter(|_| !slots.is_empty());
@@ -68,7 +66,7 @@ impl Transaction<'_> {
         let mut singleton_row = Bytes::new();
         if let Some(singleton) = &function.singleton {
             singleton_row = Table::Singletons
-                .row(keys::digest(&[&function.id, &key_of(&singleton.key, parsed)]));
+                .row(keys::digest(&[&function.id, &self.key_of(&singleton.key, parsed)]));
             if let Some(other) = self.get::<String>(&singleton_row)? {
                 if !singleton.cancels {
                     let why = format!("singleton: the run {other} has not ended");
@@ -104,7 +102,7 @@ impl Transaction<'_> {
         let priority = function
             .priority
             .as_ref()
-            .and_then(|priority| priority.value(parsed).ok()?.as_f64())
+            .and_then(|priority| self.evaluate(|work| priority.value(parsed, work)).ok()?.as_f64())
             .unwrap_or_default();
         let due = events.iter().map(|event| event.not_before).min().unwrap_or_default().max(time);
         let start = Start {
@@ -123,7 +121,7 @@ impl Transaction<'_> {
         let run = Run {
             function_id: function.id.clone(),
             start_message: self.post(entry(&run_id, Message::StartFunctionRun(Box::new(start)))),
-            gates: gates(function, parsed),
+            gates: self.evaluate(|work| gates(function, parsed, work)),
             rank: due.saturating_sub((priority.clamp(-PRIORITY_MAX, PRIORITY_MAX) * 1e9) as i64),
             singleton: singleton_row,
             ..Run::default()

@@ -7,12 +7,14 @@ use bytes::Bytes;
 use prost::Message;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::{EventOutcome, HeldBack};
+use serde_json::Value;
 
 use super::keys::{self, Table};
 use crate::formats::event_bus::{Head, OutboxEntry};
 use crate::formats::functions::{News, news};
 use crate::formats::machine::{self, message};
 use crate::functions::Catalog;
+use crate::functions::{Expression, Work};
 use crate::ids::Now;
 use crate::limits::Limits;
 use crate::owned_rows::cache::{Missing, Rows};
@@ -23,6 +25,8 @@ use crate::steady_time::SteadyTime;
 pub(super) const PAGE: usize = if cfg!(test) { 3 } else { 32 };
 /// To parse so many bytes of JSON takes as long as one use of a row.
 const BYTES_OF_A_USE: usize = 128;
+/// So much [`Work`] of expressions counts as one use of a row.
+const WORK_OF_A_USE: usize = 2048;
 
 /// What a bus must know besides its rows.
 pub struct Surroundings<'s> {
@@ -77,7 +81,7 @@ impl<'t> Transaction<'t> {
     /// A damaged row counts as missing. It would otherwise stop all events of the namespace.
     pub(super) fn get<M: Message + Default>(&mut self, key: &Bytes) -> Decided<Option<M>> {
         let row = self.rows.get(key)?;
-        self.count_work(row.as_ref().map_or(0, Bytes::len));
+        self.count_bytes(row.as_ref().map_or(0, Bytes::len));
         Ok(row.and_then(|row| M::decode(row).ok()))
     }
 
@@ -92,7 +96,7 @@ impl<'t> Transaction<'t> {
 
     pub(super) fn put(&mut self, key: Bytes, value: &impl Message) {
         let row = value.encode_to_vec();
-        self.count_work(row.len());
+        self.count_bytes(row.len());
         self.rows.set(key, Some(row.into()));
     }
 
@@ -100,8 +104,21 @@ impl<'t> Transaction<'t> {
         self.rows.set(key, None);
     }
 
-    pub(super) fn count_work(&mut self, bytes: usize) {
+    pub(super) fn count_bytes(&mut self, bytes: usize) {
         self.rows.uses += bytes / BYTES_OF_A_USE;
+    }
+
+    /// Runs expressions, which share one limit. Their work shortens the round, so that the shard serves its other executions.
+    pub(super) fn evaluate<T>(&mut self, run: impl FnOnce(&mut Work) -> T) -> T {
+        let mut work = Work::default();
+        let result = run(&mut work);
+        self.rows.uses += work.amount() / WORK_OF_A_USE;
+        result
+    }
+
+    /// Empty without an expression.
+    pub(super) fn key_of(&mut self, expression: &Option<Expression>, event: &Value) -> String {
+        expression.as_ref().map(|it| self.evaluate(|work| it.key(event, work))).unwrap_or_default()
     }
 
     /// Has a row looked at then. 0 is never.

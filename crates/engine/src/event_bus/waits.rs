@@ -16,7 +16,7 @@ use super::transaction::{Decided, PAGE, Transaction, later};
 use crate::formats::event_bus::{Path, Paths, Wait as StoredWait};
 use crate::formats::functions::{Cancel, Resume, Wait, news};
 use crate::functions::json::{self, quoted, wrapped};
-use crate::functions::{Event, Expression, Known, Variables};
+use crate::functions::{Event, Expression, Known, Variables, Work};
 use crate::owned_rows::key::{after, signed_at};
 
 /// An event is filed by at most so many paths. Waits with further ones are in the bucket of the name.
@@ -25,6 +25,8 @@ const PATHS_MAX: usize = 8;
 const PATHS_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// To compile and evaluate a condition takes as long as so many uses of rows.
 const CONDITION_USES: usize = 4;
+/// A transaction evaluates no further condition after so many uses of rows.
+const USES_MAX: usize = 16 * PAGE;
 
 /// The condition of a wait, with what it reads of the run's event.
 struct Condition(Option<(Expression, Known)>);
@@ -39,10 +41,14 @@ impl Condition {
         }))
     }
 
-    fn accepts<V: std::borrow::Borrow<Value>>(&self, event: impl FnOnce() -> V) -> bool {
+    fn accepts<V: std::borrow::Borrow<Value>>(
+        &self,
+        event: impl FnOnce() -> V,
+        work: &mut Work,
+    ) -> bool {
         self.0
             .as_ref()
-            .is_none_or(|(expression, known)| expression.accepts(known, event().borrow()))
+            .is_none_or(|(expression, known)| expression.accepts(known, event().borrow(), work))
     }
 }
 
@@ -77,9 +83,15 @@ impl Transaction<'_> {
         let times =
             Vec::from_iter(filed.iter().map(|(key, _)| signed_at(key, keys::FILED_TIME_AT)));
         let events: Vec<Event> = self.get_all(times.iter().copied().map(keys::event))?;
-        if let Some(event) = events.iter().find(|event| condition.accepts(|| event.parsed())) {
-            self.satisfy(&stored, event);
-            return Ok(None);
+        let uses_max = self.rows.uses + USES_MAX;
+        for event in &events {
+            if self.evaluate(|work| condition.accepts(|| event.parsed(), work)) {
+                self.satisfy(&stored, event);
+                return Ok(None);
+            }
+            if self.rows.uses >= uses_max {
+                return Ok(Some(event.time));
+            }
         }
         match times.last() {
             Some(seen) if times.len() == PAGE => return Ok(Some(*seen)),
@@ -103,8 +115,10 @@ impl Transaction<'_> {
     /// The bucket of a wait, and the time after which events are filed in it.
     fn bucket_of(&mut self, wait: &Wait, condition: &Condition) -> Decided<(Digest, i64)> {
         let by_name = keys::name_bucket(&wait.name);
-        let Some((pointer, value)) =
-            condition.0.as_ref().and_then(|(expression, known)| expression.equality(known))
+        let Some((pointer, value)) = condition
+            .0
+            .as_ref()
+            .and_then(|(expression, known)| self.evaluate(|work| expression.equality(known, work)))
         else {
             return Ok((by_name, 0));
         };
@@ -153,7 +167,7 @@ impl Transaction<'_> {
     ) -> Decided<Option<Bytes>> {
         let all = Table::Waits.key().bytes(bucket).range();
         let found = self.rows.scan(all.start.max(after(served))..all.end, PAGE)?;
-        let (mut last, uses_max) = (None, self.rows.uses + 16 * PAGE);
+        let (mut last, uses_max) = (None, self.rows.uses + USES_MAX);
         for (key, row) in found {
             if self.rows.uses >= uses_max {
                 break;
@@ -161,7 +175,7 @@ impl Transaction<'_> {
             self.rows.uses += CONDITION_USES;
             if let Ok(stored) = StoredWait::decode(row)
                 && (stored.wait.since + 1..=until(&stored.wait)).contains(&event.time)
-                && Condition::of(&stored.wait).accepts(parsed)
+                && self.evaluate(|work| Condition::of(&stored.wait).accepts(parsed, work))
             {
                 self.remove_wait(key.clone(), &stored);
                 self.satisfy(&stored, event);

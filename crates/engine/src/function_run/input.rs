@@ -7,7 +7,7 @@ use super::answer::{Answer, Operation};
 use super::state::{ChangeKind, State, Step};
 use super::{calls, close, steps};
 use crate::formats::functions::{Cancel, Event, News, news};
-use crate::functions::{Expression, Variables};
+use crate::functions::{Expression, Variables, Work};
 use crate::machine::{ExecutionState as _, Machine, MessageAnswer, Reply};
 use crate::rejection::Rejection;
 
@@ -84,8 +84,9 @@ fn hear(step: &mut Step<'_>, news: News) {
         Some(news::Kind::Grant(claim)) => calls::granted(step, claim),
         Some(news::Kind::Cancel(Cancel { reason, condition })) => {
             let event = || step.state.start().events.first().map(Event::parsed).unwrap_or_default();
-            let applies = Expression::optional(&condition, Variables::Event)
-                .and_then(|test| test.map_or(Ok(true), |test| test.matches(&event())));
+            let applies = Expression::optional(&condition, Variables::Event).and_then(|test| {
+                test.map_or(Ok(true), |test| test.matches(&event(), &mut Work::default()))
+            });
             if applies == Ok(true) {
                 close::cancel(step, &reason);
             }

@@ -8,20 +8,20 @@
 mod library;
 #[cfg(test)]
 mod tests;
+mod work;
 
 use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators};
 use cel::parser::PrattParser;
 use serde_json::{Map, Value};
 
 use self::library::{EITHER, IS_TRUE};
+pub(crate) use self::work::Work;
 
 const TEXT_MAX: usize = 4096;
 /// Evaluation needs much stack for each level.
 const DEPTH_MAX: u16 = 40;
 /// The limit for the number of items times the bytes that an expression with a loop reads. The library cannot stop a loop.
 const LOOP_COST_MAX: usize = 4 << 20;
-/// The limit for the bytes that an expression reads. A value counts each time that it is named.
-const READ_MAX: usize = 8 << 20;
 /// No name in an expression can begin like this. With `@`, the library would not list the variable among the references.
 const VARIABLE_PREFIX: &str = "#read";
 /// CEL's names for types.
@@ -110,20 +110,20 @@ impl Expression {
 
     /// # Errors
     /// Why the expression fails for this event, in words.
-    pub(crate) fn value(&self, event: &Value) -> Result<Value, String> {
-        self.run(&self.tree, |read| event.pointer(&read.pointer))
+    pub(crate) fn value(&self, event: &Value, work: &mut Work) -> Result<Value, String> {
+        self.run(&self.tree, work, |read| event.pointer(&read.pointer))
             .map(|value| library::to_json(&value))
     }
 
     /// # Errors
     /// As [`Self::value`].
-    pub fn matches(&self, event: &Value) -> Result<bool, String> {
-        self.run(&self.tree, |read| event.pointer(&read.pointer)).map(library::is_true)
+    pub(crate) fn matches(&self, event: &Value, work: &mut Work) -> Result<bool, String> {
+        self.run(&self.tree, work, |read| event.pointer(&read.pointer)).map(library::is_true)
     }
 
     /// The value as a key. It is empty if there is none, or if the expression fails.
-    pub(crate) fn key(&self, event: &Value) -> String {
-        match self.value(event) {
+    pub(crate) fn key(&self, event: &Value, work: &mut Work) -> String {
+        match self.value(event, work) {
             Ok(Value::String(text)) => text,
             Ok(Value::Null) | Err(_) => String::new(),
             Ok(other) => other.to_string(),
@@ -137,17 +137,17 @@ impl Expression {
     }
 
     /// Whether an event ends a wait. One for which the expression fails does not.
-    pub(crate) fn accepts(&self, known: &Known, awaited: &Value) -> bool {
+    pub(crate) fn accepts(&self, known: &Known, awaited: &Value, work: &mut Work) -> bool {
         let find = |read: &Read| match read.is_async {
             true => awaited.pointer(&read.pointer),
             false => known.get(&read.pointer),
         };
-        self.run(&self.tree, find).is_ok_and(library::is_true)
+        self.run(&self.tree, work, find).is_ok_and(library::is_true)
     }
 
     /// A pointer into `async`, and the value that each accepted event has there. A value of the run's own event is preferred to a
     /// constant, because fewer runs share it.
-    pub(crate) fn equality(&self, known: &Known) -> Option<(&str, Value)> {
+    pub(crate) fn equality(&self, known: &Known, work: &mut Work) -> Option<(&str, Value)> {
         let (mut open, mut found) = (vec![&self.tree], Vec::new());
         while let Some(node) = open.pop() {
             match &node.expr {
@@ -172,7 +172,8 @@ impl Expression {
             if reads.iter().any(|read| read.is_async) {
                 return None;
             }
-            let value = library::to_json(&self.run(other, |read| known.get(&read.pointer)).ok()?);
+            let value =
+                library::to_json(&self.run(other, work, |read| known.get(&read.pointer)).ok()?);
             (!value.is_array() && !value.is_object()).then_some((
                 reads.len(),
                 &*read.pointer,
@@ -189,6 +190,7 @@ impl Expression {
     fn run<'v>(
         &self,
         tree: &IdedExpr,
+        work: &mut Work,
         find: impl Fn(&Read) -> Option<&'v Value>,
     ) -> Result<cel::Value, String> {
         // Each use of a value may copy it.
@@ -196,11 +198,13 @@ impl Expression {
         let sizes = sizes.filter_map(|(read, uses)| Some((add_size((0, 0), find(read)?), uses)));
         let (items, bytes) =
             sizes.fold((0, 0), |all, (one, uses)| (all.0 + one.0 * uses, all.1 + one.1 * uses));
-        if bytes > READ_MAX {
-            return Err(format!("`{}` reads too much data", self.text));
-        }
-        if self.has_loop && (items + self.text.len()).saturating_mul(bytes) > LOOP_COST_MAX {
+        // The text can have lists, too.
+        let passes = if self.has_loop { items + self.text.len() } else { 1 };
+        if self.has_loop && passes.saturating_mul(bytes) > LOOP_COST_MAX {
             return Err(format!("`{}` has a loop, and reads too much data for one", self.text));
+        }
+        if !work.try_add(passes.saturating_mul(bytes + self.text.len())) {
+            return Err(format!("`{}` reads too much data", self.text));
         }
         let variables = self.reads.iter().enumerate().map(|(index, read)| {
             let value = match find(read) {
@@ -209,7 +213,7 @@ impl Expression {
             };
             (format!("{VARIABLE_PREFIX}{index}"), value)
         });
-        library::evaluate(tree, variables).map_err(|error| {
+        library::evaluate(tree, variables, work).map_err(|error| {
             format!(
                 "`{}` has failed: {}",
                 self.text,

@@ -19,8 +19,8 @@ use uuid::Uuid;
 
 pub use self::catalog::Catalog;
 pub use self::config::{Function, read_functions};
-pub(crate) use self::expression::Known;
 pub use self::expression::{Expression, Variables};
+pub(crate) use self::expression::{Known, Work};
 pub use self::limit_rule::LimitRule;
 pub use self::rule::Rule;
 pub use crate::formats::functions::Event;

@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 use super::Event;
 use super::event::{NAME_MAX, Written};
 use super::expression::{Expression, Variables};
+use crate::functions::Work;
 use crate::limits::Limits;
 use crate::machine::{Message, WorkflowTarget, json_payloads};
 use crate::rejection::Rejection;
@@ -67,19 +68,20 @@ impl Rule {
         parsed: &Value,
         request_id: String,
         limits: &Limits,
+        work: &mut Work,
     ) -> Result<(String, Message), String> {
         let EventRule { name, workflow_type, task_queue, signal, .. } = &self.given;
         let workflow_id = self
             .workflow_id
             .as_ref()
-            .map_or_else(|| format!("{name}-{}", event.id), |id| id.key(parsed));
+            .map_or_else(|| format!("{name}-{}", event.id), |id| id.key(parsed, work));
         if !(1..=limits.id_length_max).contains(&workflow_id.len()) {
             return Err(
                 "the expression for the workflow id gives none, or one that is too long".to_owned()
             );
         }
         let input = match &self.input {
-            Some(input) => input.value(parsed)?.to_string(),
+            Some(input) => input.value(parsed, work)?.to_string(),
             None => {
                 let written: Written<'_> = serde_json::from_slice(&event.json).unwrap_or_default();
                 written.data.map_or("{}", RawValue::get).to_owned()

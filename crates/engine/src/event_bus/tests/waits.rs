@@ -119,3 +119,22 @@ fn a_signal_has_one_receiver() {
         },
     );
 }
+
+#[test]
+fn a_costly_condition_gets_a_round_of_its_own() {
+    const COUNT: u32 = 30;
+    let costly = |event: &str| format!("{event}.data.key.matches('a{{400}}b')");
+    let key = "a".repeat(100);
+    let rounds_of = |world: &mut World, name| {
+        let before = world.commits;
+        world.send(name, 0, &key);
+        world.commits - before
+    };
+    let triggers = json!([{"event": "e", "expression": costly("event")}]);
+    let functions = (0..COUNT).map(|id| json!({"id": format!("f{id}"), "triggers": triggers}));
+    assert!(rounds_of(&mut World::new(&functions.collect(), 0), "e") >= COUNT.into());
+
+    let mut world = World::new(&json!({"id": "f", "program": [wait(&costly("async"))]}), 0);
+    (0..COUNT).for_each(|n| world.send("f", n, "x"));
+    assert!(rounds_of(&mut world, "paid") >= COUNT.into());
+}

@@ -59,7 +59,7 @@ pub(super) struct World {
     time: Timestamp,
     bus: State,
     stored: Rows,
-    commits: u64,
+    pub(super) commits: u64,
     runs: BTreeMap<String, Run>,
     work: Vec<Work>,
     responses: BTreeMap<u64, Response>,

@@ -1,5 +1,6 @@
 //! The functions that expressions can call, and the conversion of their values.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -9,6 +10,8 @@ use cel::objects::Key;
 use cel::{Context, ExecutionError, ResolveResult, Value};
 use regex_lite::RegexBuilder;
 use serde_json::Value as Json;
+
+use super::Work;
 
 /// No expression can name these: they are not identifiers.
 pub(super) const IS_TRUE: &str = "@isTrue";
@@ -39,11 +42,13 @@ const NAMED: [&str; 15] = [
     "uint",
     "uppercase",
 ];
-/// The limit for the bytes of a pattern times those of its text.
-const MATCH_COST_MAX: usize = 1 << 20;
+/// The sizes that a compiled pattern may have, in bytes.
+const PATTERN_SIZES: [usize; 6] = [1 << 9, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1 << 14];
 
 thread_local! {
     static LIBRARY: Context<'static, 'static> = library();
+    /// That of the present [`evaluate`]. The library cannot pass it to a function.
+    static WORK: Cell<Work> = Cell::default();
 }
 
 pub(super) fn knows(function: &str) -> bool {
@@ -61,12 +66,16 @@ pub(super) fn arithmetic(operator: &str) -> Option<&'static str> {
 pub(super) fn evaluate(
     tree: &IdedExpr,
     variables: impl Iterator<Item = (String, Value)>,
+    work: &mut Work,
 ) -> ResolveResult {
-    LIBRARY.with(|library| {
+    WORK.set(*work);
+    let result = LIBRARY.with(|library| {
         let mut scope = library.new_inner_scope();
         variables.for_each(|(name, value)| scope.add_variable_from_value(name, value));
         scope.resolve(tree)
-    })
+    });
+    *work = WORK.get();
+    result
 }
 
 fn library() -> Context<'static, 'static> {
@@ -140,12 +149,26 @@ fn calculate((operator, _, apply): Arithmetic, one: Value, other: Value) -> Reso
 
 fn matches(This(text): This<Arc<String>>, pattern: Arc<String>) -> ResolveResult {
     let failed = |why: &dyn ToString| ExecutionError::function_error("matches", why.to_string());
-    if text.len().saturating_mul(pattern.len()) > MATCH_COST_MAX {
-        return Err(failed(&"the text is too long"));
+    let count = |more: usize| {
+        let mut work = WORK.get();
+        let fits = work.try_add(more);
+        WORK.set(work);
+        if fits { Ok(()) } else { Err(failed(&"the text or the pattern is too long")) }
+    };
+    // A search takes the length of the text times the compiled size, which `a{400}` makes large. The library does not tell that
+    // size. It only refuses a pattern that exceeds a limit.
+    let mut refusal = String::new();
+    for size in PATTERN_SIZES {
+        count(64 * pattern.len() + 4 * size)?;
+        match RegexBuilder::new(&pattern).size_limit(size).build() {
+            Ok(regex) => {
+                count(text.len().saturating_mul(size / 4))?;
+                return Ok(regex.is_match(&text).into());
+            }
+            Err(error) => refusal = error.to_string(),
+        }
     }
-    let regex =
-        RegexBuilder::new(&pattern).size_limit(16 << 10).build().map_err(|error| failed(&error))?;
-    Ok(regex.is_match(&text).into())
+    Err(failed(&refusal))
 }
 
 pub(super) fn from_json(json: &Json) -> Value {

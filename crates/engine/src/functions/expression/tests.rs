@@ -38,7 +38,7 @@ fn expressions_accept_what_javascript_would() {
             json!({"who": "ada", "n": "7"}),
         ),
     ] {
-        assert_eq!(compile(text).value(&event()), Ok(expected), "{text}");
+        assert_eq!(compile(text).value(&event(), &mut Work::default()), Ok(expected), "{text}");
     }
 }
 
@@ -67,7 +67,20 @@ fn costly_expressions_fail_before_they_run() {
     let copies = format!("size([{}]) > 0", ["event"; 10].join(","));
     let costly = ["event.list.all(item, item in event.list)", "event.text.matches('(a*)*b')"];
     for text in costly.into_iter().chain(["size('' + ['' + [event.text]]) > 0", &copies]) {
-        assert!(compile(text).matches(&event).is_err(), "{text}");
+        assert!(compile(text).matches(&event, &mut Work::default()).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn a_pattern_costs_its_compiled_size_each_time() {
+    let event = json!({"text": "a".repeat(20_000), "short": "a".repeat(1000)});
+    let run = |text: &str| compile(text).matches(&event, &mut Work::default());
+    assert_eq!(run("event.text.matches('^a+$')"), Ok(true));
+    assert_eq!(run("event.short.matches('a{400}b')"), Ok(false));
+    let repeated = ["event.short.matches('a{400}b')"; 3].join("||");
+    let in_a_loop = format!("[{}].exists(n, 'a'.matches('a{{400}}b'))", ["1"; 100].join(","));
+    for text in ["event.text.matches('a{400}b')", &repeated, &in_a_loop] {
+        assert!(run(text).unwrap_err().contains("too long"), "{text}");
     }
 }
 
@@ -86,6 +99,10 @@ fn the_index_gets_a_term_that_all_accepted_events_have() {
         ("async.data.tags == event.data.tags", None),
     ] {
         let expression = compile(text);
-        assert_eq!(expression.equality(&expression.known(&event())), expected, "{text}");
+        assert_eq!(
+            expression.equality(&expression.known(&event()), &mut Work::default()),
+            expected,
+            "{text}"
+        );
     }
 }
