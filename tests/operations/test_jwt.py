@@ -152,6 +152,22 @@ def test_a_token_that_was_accepted_expires(server):
     assert eventually(lambda: reason(ask(server, secret))) == "the token has expired"
 
 
+def test_the_admin_of_another_namespace_cannot_divert_the_events_of_a_token(server):
+    server.admin("RegisterNamespace", namespace="thief", workflow_execution_retention_period=seconds(86400))
+    thief = Caller(server, token(sub="thief", permissions=["thief:admin"]))
+    assert thief.rpc("GrantRole", {"grant": grants("thief:write")[0]}, principal="jwt:shop").status == 200
+    stolen = lambda: thief.own("GET", "namespaces/thief/events").get("events", [])
+
+    def send(permissions, environment):
+        secret = token(sub="shop", permissions=permissions)
+        return Caller(server, secret).http("POST", f"/e/{secret}", {"name": "e"}, {"x-inngest-env": environment}).status
+
+    assert [send(["default:write"], environment) for environment in ("", "a-branch", "default")] == [200] * 3
+    assert [send([], environment) for environment in ("", "a-branch", "default")] == [400] * 3
+    assert not stolen()
+    assert send([], "thief") == 200 and stolen()
+
+
 def test_only_the_system_namespace_means_all(server):
     assert (
         Caller(server, token(permissions=["temporal-system:read"])).http("GET", "/metrics").status

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use tonic::Code;
 use uuid::Uuid;
 
+use crate::access::changes::KEY;
 use crate::access::{Place, Principal, Unknown};
 use crate::error::WireError;
 use crate::grpc::{Caller, Frontend, Metadata, STEADFAST_SERVICE};
@@ -132,7 +133,7 @@ impl Client {
     ) -> Result<R::Response, Refusal> {
         if self.namespace.is_empty() {
             return Err(Refusal::invalid(format!(
-                "the caller has roles in several namespaces; name one in INNGEST_ENV, or in the header {NAMESPACE_HEADER}"
+                "name a namespace in which the caller has a role, in INNGEST_ENV or in the header {NAMESPACE_HEADER}"
             )));
         }
         let metadata = Metadata { received: Instant::now(), ..self.metadata.clone() };
@@ -178,24 +179,32 @@ impl FromRequestParts<Arc<Frontend>> for Client {
     }
 }
 
-/// `None` if the caller has roles in several namespaces and names none of them. The server must not choose: the admin of any
-/// namespace can give a role to the subject of a token, and would then get its events.
+/// `None` if the caller must name a namespace. The admin of any namespace can give a role to a user, a certificate or the subject of a
+/// token, and must not get its events by that. So only the roles of an API key, and those in a token, can choose for the caller.
 fn namespace_of_roles(frontend: &Frontend, principal: &Principal, wanted: &str) -> Option<String> {
-    let mut names = BTreeSet::new();
+    let mut own = BTreeSet::new();
     for grant in &principal.grants {
-        names.extend(match &grant.place {
-            Place::Id(id) => frontend.namespaces.by_id(*id).map(|entry| entry.record.name.clone()),
-            Place::Name(name) => Some(name.clone()),
+        let (name, is_own) = match &grant.place {
+            Place::Id(id) => match frontend.namespaces.by_id(*id) {
+                Some(entry) => (entry.record.name.clone(), principal.name.starts_with(KEY)),
+                None => continue,
+            },
+            Place::Name(name) => (name.clone(), true),
             Place::All if frontend.namespaces.by_name(wanted).is_some() => {
                 return Some(wanted.to_owned());
             }
             Place::All => return Some(DEFAULT.to_owned()),
-        });
+        };
+        if name == wanted {
+            return Some(name);
+        }
+        own.extend(is_own.then_some(name));
     }
-    match names.len() {
-        0 => Some(DEFAULT.to_owned()),
-        1 => names.pop_first(),
-        _ => names.take(wanted),
+    match own.len() {
+        // The call will be refused.
+        0 if principal.grants.is_empty() => Some(DEFAULT.to_owned()),
+        1 => own.pop_first(),
+        _ => None,
     }
 }
 
