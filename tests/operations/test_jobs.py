@@ -115,9 +115,10 @@ def test_a_writer_cannot_hide_a_change_from_the_audit_log():
         assert call(server, "decoy/add", {"queue": "payments"}).status == 200
         assert call(server, "decoy/addMany", {"jobs": [{"queue": "payroll"}] * 2}).status == 200
         assert "add payments" in log() and "payroll (2 times)" in log()
-        noise = [{"queue": letter * 900, "clean": {"state": 1}} for letter in "xyz"]
-        send(server, "ChangeJobs", [*noise, {"queue": "payments", "pause": {}}, {"queue": "payroll", "obliterate": {"force": True}}])
-        assert 'operations "clean obliterate pause", obliterate payroll' in log()
+        decoys = [{"queue": letter * 900, "obliterate": {"force": True}} for letter in "abcxyz"]
+        send(server, "ChangeJobs", [*decoys, {"queue": "payments", "pause": {}}, {"queue": "payroll", "obliterate": {"force": True}}])
+        for fact in ["obliterate payroll", "pause payments", *(f"obliterate {decoy['queue']}" for decoy in decoys)]:
+            assert fact in log()
 
 
 def test_each_rpc_only_takes_the_operations_of_its_role():

@@ -359,7 +359,7 @@ impl<V: Entry> Shared<V> {
         let written = self.store.registry_write(V::PREFIX, known.revision, stored.collect(), audit);
         match written.await {
             Ok(revision) => {
-                drop(pending.and_then(|pending| pending.take()));
+                drop(pending.map(|pending| pending.take()));
                 self.show(revision, &writes, []);
                 Ok(true)
             }

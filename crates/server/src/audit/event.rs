@@ -7,7 +7,7 @@ use prost::Message;
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome};
 use uuid::Uuid;
 
-use super::text::harmless;
+use super::text::{DETAIL_MAX, harmless};
 
 /// The action of a sign-in to the web UI.
 pub(crate) const SIGN_IN: &str = "SignIn";
@@ -56,7 +56,7 @@ pub(super) struct Bounds {
 }
 
 /// The longest id fits, so that a caller cannot hide what it has changed.
-pub(super) const CHANGE: Bounds = Bounds { name: 1000, subject: 1100, detail: 2500 };
+pub(super) const CHANGE: Bounds = Bounds { name: 1000, subject: 1100, detail: DETAIL_MAX };
 /// Anybody on the network can cause a refusal.
 const REFUSAL: Bounds = Bounds { name: 100, subject: 150, detail: 300 };
 const CLIENT_MAX: usize = 50;

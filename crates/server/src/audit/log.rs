@@ -13,6 +13,7 @@ use super::event::Event;
 use super::pending::PendingEntry;
 use super::refusals::Refusals;
 use super::retention;
+use super::text::Detail;
 use crate::background::restarting;
 use crate::clock::Clock;
 use crate::sync::{Mutex, lock};
@@ -54,9 +55,10 @@ impl AuditLog {
         (log, tasks)
     }
 
-    /// The entry of a call that may change something, for its [`crate::call_context::CallContext`].
-    pub(crate) fn pending(&self, event: Event) -> Arc<PendingEntry> {
-        Arc::new(PendingEntry::new(event, Arc::clone(&self.clock)))
+    /// The entry of a call that may change something, for its [`crate::call_context::CallContext`]. Each of `further`
+    /// continues its detail in an entry of its own.
+    pub(crate) fn pending(&self, event: Event, further: Vec<Detail>) -> Arc<PendingEntry> {
+        Arc::new(PendingEntry::new(event, further, Arc::clone(&self.clock)))
     }
 
     /// Ends a call that has succeeded. If it had its effect outside the shards and the registry, no write has taken its
@@ -65,10 +67,8 @@ impl AuditLog {
     /// # Errors
     /// The store cannot write it.
     pub(crate) async fn finish(&self, pending: &PendingEntry) -> Result<(), StoreError> {
-        match pending.take_undelivered() {
-            Some(entry) => self.store.audit_append(vec![entry]).await,
-            None => Ok(()),
-        }
+        let entries = pending.take_undelivered();
+        if entries.is_empty() { Ok(()) } else { self.store.audit_append(entries).await }
     }
 
     /// Records something that changes nothing in the store. The entry is durable when this returns.
@@ -76,7 +76,7 @@ impl AuditLog {
     /// # Errors
     /// The store cannot write it.
     pub(crate) async fn record(&self, event: Event) -> Result<(), StoreError> {
-        self.finish(&self.pending(event)).await
+        self.finish(&self.pending(event, Vec::new())).await
     }
 
     /// Records a refusal, or counts it as a repeat. Never waits. `known_as` names the source whose allowance it uses. It is

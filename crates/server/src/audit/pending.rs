@@ -6,26 +6,29 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use engine::time::Timestamp;
 use store::AuditEntry;
 use uuid::Uuid;
 
 use super::event::{CHANGE, Event};
-use super::text::harmless;
+use super::text::{Detail, harmless};
 use crate::clock::Clock;
 use crate::sync::{Mutex, lock};
 
 pub(crate) struct PendingEntry {
-    /// `None` once a write has taken it.
-    entry: Mutex<Option<AuditEntry>>,
+    /// Empty once a write has taken them. Only a detail that is too long for one entry makes several.
+    entries: Mutex<Vec<AuditEntry>>,
     /// Whether a shard or the registry has got the call, and so decides whether the entry is written.
     is_delivered: AtomicBool,
     clock: Arc<dyn Clock>,
 }
 
 impl PendingEntry {
-    pub(super) fn new(event: Event, clock: Arc<dyn Clock>) -> Self {
-        Self { entry: Mutex::new(Some(event.done())), is_delivered: AtomicBool::new(false), clock }
+    pub(super) fn new(event: Event, further: Vec<Detail>, clock: Arc<dyn Clock>) -> Self {
+        let mut entries = Vec::with_capacity(1 + further.len());
+        let continued = |detail: Detail| Event { detail: detail.into(), ..event.clone() }.done();
+        entries.extend(further.into_iter().map(continued));
+        entries.insert(0, event.done());
+        Self { entries: Mutex::new(entries), is_delivered: AtomicBool::new(false), clock }
     }
 
     /// Notes that a shard or the registry has got the call.
@@ -33,39 +36,33 @@ impl PendingEntry {
         self.is_delivered.store(true, Ordering::Relaxed);
     }
 
-    /// The entry, for the write that makes the change. Only the first write gets it.
-    pub(crate) fn take(&self) -> Option<AuditEntry> {
-        let entry = lock(&self.entry).take()?;
-        Some(self.dated(entry))
+    /// The entries, for the write that makes the change. Only the first write gets them.
+    pub(crate) fn take(&self) -> Vec<AuditEntry> {
+        let mut entries = std::mem::take(&mut *lock(&self.entries));
+        entries.iter_mut().for_each(|entry| entry.time = self.clock.now().0);
+        entries
     }
 
-    /// The entry, for a write that may have to be decided again. The writer calls [`Self::take`] when it has succeeded.
+    /// The entry, for a write to the registry, which may have to be decided again. The writer calls [`Self::take`] when it has
+    /// succeeded. No call that changes the registry has further entries.
     pub(crate) fn copy(&self) -> Option<AuditEntry> {
-        let entry = lock(&self.entry).clone()?;
-        Some(self.dated(entry))
+        let entry = lock(&self.entries).first()?.clone();
+        Some(AuditEntry { time: self.clock.now().0, ..entry })
     }
 
     /// Gives the entry to a namespace that had no id when the call was admitted.
     pub(crate) fn set_namespace(&self, id: Uuid) {
-        if let Some(entry) = &mut *lock(&self.entry) {
-            entry.namespace = id;
-        }
+        lock(&self.entries).iter_mut().for_each(|entry| entry.namespace = id);
     }
 
     /// Replaces the subject by one that only the handler knows.
     pub(crate) fn set_subject(&self, subject: String) {
-        if let Some(entry) = &mut *lock(&self.entry) {
-            entry.subject = harmless(subject, CHANGE.subject);
-        }
+        let subject = harmless(subject, CHANGE.subject);
+        lock(&self.entries).iter_mut().for_each(|entry| entry.subject.clone_from(&subject));
     }
 
-    /// The entry of a call that has reached neither a shard nor the registry.
-    pub(super) fn take_undelivered(&self) -> Option<AuditEntry> {
-        if self.is_delivered.load(Ordering::Relaxed) { None } else { self.take() }
-    }
-
-    fn dated(&self, entry: AuditEntry) -> AuditEntry {
-        let Timestamp(time) = self.clock.now();
-        AuditEntry { time, ..entry }
+    /// The entries of a call that has reached neither a shard nor the registry.
+    pub(super) fn take_undelivered(&self) -> Vec<AuditEntry> {
+        if self.is_delivered.load(Ordering::Relaxed) { Vec::new() } else { self.take() }
     }
 }

@@ -4,6 +4,12 @@ use std::fmt::{Display, Write};
 
 /// The most bytes of one value in a detail.
 const VALUE_MAX: usize = 1000;
+/// The most bytes of the detail of a change.
+pub(super) const DETAIL_MAX: usize = 2500;
+/// The bytes for the name of a value, its quotes and its separator.
+const NAME_ROOM: usize = 100;
+/// Most details have fewer bytes, and need only one allocation.
+const USUAL_MAX: usize = 128;
 
 /// At most about `bytes_max` bytes of a text, and "…" if that is not all. Characters that begin a line, control a terminal
 /// or turn the direction of writing are escaped as in Rust: `\n`, `\u{202e}`.
@@ -80,6 +86,13 @@ impl Detail {
         }
     }
 
+    /// Whether an entry might not have room for a further value.
+    pub(crate) fn is_full(&self) -> bool {
+        let escaped = self.0.chars().filter(|letter| is_harmful(*letter));
+        let more: usize = escaped.map(|letter| letter.escape_default().len()).sum();
+        self.0.len() + more + VALUE_MAX + NAME_ROOM > DETAIL_MAX
+    }
+
     /// Adds a value that the server has formatted, such as a number.
     pub(crate) fn value(&mut self, name: &str, value: impl Display) -> &mut Self {
         self.word(name);
@@ -97,7 +110,10 @@ impl Detail {
     }
 
     fn word(&mut self, word: &str) {
-        self.0.push_str(if self.0.is_empty() { "" } else { ", " });
+        match self.0.is_empty() {
+            true => self.0.reserve(USUAL_MAX),
+            false => self.0.push_str(", "),
+        }
         self.0.push_str(word);
     }
 }

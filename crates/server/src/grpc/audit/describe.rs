@@ -28,6 +28,8 @@ pub(super) struct Description {
     /// Replaces the subject from the table of the API. Without any, the namespace is the subject.
     pub(super) subject: Option<String>,
     pub(super) detail: Detail,
+    /// What one entry has no room for.
+    pub(super) further: Vec<Detail>,
     /// The name of the namespace that a call concerns, if it was admitted without one.
     pub(super) namespace: Option<String>,
 }
@@ -135,7 +137,7 @@ describers! { |r, to, frontend|
     api::PatchScheduleRequest => patch(&mut to.detail, &r.patch);
     api::DeleteScheduleRequest => {};
 
-    own::ChangeJobsRequest => describe_jobs(&mut to.detail, r);
+    own::ChangeJobsRequest => describe_jobs(to, r);
 
     own::SendEventsRequest => to.of("Events", "").value("bytes", r.json.len()).text("function", &r.function_id);
     own::SetEventRuleRequest => to.of("EventRule", name!(r.rule)).text("event", r.rule.as_ref().map_or("", |rule| &rule.event));
@@ -196,6 +198,14 @@ const DEPLOYMENT: &str = "WorkerDeployment";
 const PRINCIPAL: &str = "Principal";
 
 impl Description {
+    /// The last detail, or a further one if that is full.
+    pub(super) fn with_room(&mut self) -> &mut Detail {
+        if self.further.last().unwrap_or(&self.detail).is_full() {
+            self.further.push(Detail::default());
+        }
+        self.further.last_mut().unwrap_or(&mut self.detail)
+    }
+
     fn of(&mut self, kind: &str, name: impl Display) -> &mut Detail {
         self.subject = Some(format!("{kind} {name}"));
         &mut self.detail

@@ -1,26 +1,20 @@
 //! What the audit log says about a batch of operations on job queues.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use engine::jobs::api::operation::Kind;
 use proto::steadfast::api::v1::ChangeJobsRequest;
 
-use crate::audit::Detail;
+use super::describe::Description;
 
-/// The operations that can remove most jobs.
-const WIDEST: [&str; 3] = ["obliterate", "drain", "clean"];
-
-/// Counts the operations by their names and queues. A long entry is cut. So the names of all operations come first, and then the
-/// queues of those that affect most jobs.
-pub(super) fn describe_jobs(detail: &mut Detail, request: &ChangeJobsRequest) {
+/// Counts the operations by their names and queues. It names all of them, so that a caller cannot hide one behind others.
+pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest) {
     let mut counts = BTreeMap::new();
     let mut ids = Vec::new();
     for operation in request.batch.iter().flat_map(|batch| &batch.operations) {
         let Some(kind) = &operation.kind else { continue };
         let Some((name, id)) = name_and_id(kind) else { continue };
-        let width = WIDEST.iter().position(|wide| *wide == name).unwrap_or(WIDEST.len());
-        let rank = (width, name == "add", id.is_some());
-        let mut count = |queue| *counts.entry((rank, name, queue)).or_insert(0) += 1;
+        let mut count = |queue| *counts.entry((name, queue)).or_insert(0) += 1;
         let jobs = match kind {
             Kind::Add(job) => std::slice::from_ref(job),
             Kind::AddMany(many) => &many.jobs,
@@ -32,17 +26,13 @@ pub(super) fn describe_jobs(detail: &mut Detail, request: &ChangeJobsRequest) {
         jobs.iter().for_each(|job| count(job.queue.as_ref().unwrap_or(&operation.queue)));
         ids.extend(id);
     }
-    let names = Vec::from_iter(BTreeSet::from_iter(counts.keys().map(|(_, name, _)| *name)));
-    if names.len() > 1 {
-        detail.text("operations", &names.join(" "));
-    }
-    for ((_, name, queue), count) in counts {
-        detail.text(
+    for ((name, queue), count) in counts {
+        to.with_room().text(
             name,
             &if count == 1 { queue.clone() } else { format!("{queue} ({count} times)") },
         );
     }
-    detail.texts("id", ids);
+    to.with_room().texts("id", ids);
 }
 
 /// `None` for the operations of workers.

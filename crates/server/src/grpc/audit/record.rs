@@ -89,7 +89,8 @@ impl Frontend {
         }
         let namespace = namespace.map(|entry| &*entry.namespace);
         let mut event = metadata.audit_event(describer.method).about(namespace, about);
-        let Description { subject, detail, namespace: named } = describer.describe(request, self);
+        let Description { subject, detail, further, namespace: named } =
+            describer.describe(request, self);
         event.subject = subject.unwrap_or(event.subject);
         event.detail = detail.into();
         if let Some(named) = named.filter(|_| namespace.is_none()) {
@@ -102,7 +103,7 @@ impl Frontend {
                 name => format!("Namespace {name}"),
             };
         }
-        Some(log.pending(event))
+        Some(log.pending(event, further))
     }
 
     fn find_namespace(&self, event: &mut Event) {
@@ -116,7 +117,7 @@ impl Frontend {
     /// Makes a change outside the table of the API. Its first write takes the entry of `event`.
     pub(crate) async fn audit_change<F: Future>(&self, event: Event, change: F) -> F::Output {
         let mut context = CallContext::current();
-        context.audit = self.audit.as_ref().map(|log| log.pending(event));
+        context.audit = self.audit.as_ref().map(|log| log.pending(event, Vec::new()));
         context.scope(change).await
     }
 }
