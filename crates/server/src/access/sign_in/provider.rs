@@ -422,7 +422,10 @@ fn check_id_token(
 
 /// Adds the claims that the ID token lacks, if they are about the same visitor.
 fn merge(claims: &mut Value, info: Value) {
-    let (Some(claims), Value::Object(mut info)) = (claims.as_object_mut(), info) else { return };
+    let Value::Object(mut info) = info else { return };
+    // A name with dots would take the place of a nested claim.
+    info.retain(|name, _| !name.contains('.') || claim(claims, name).is_none());
+    let Some(claims) = claims.as_object_mut() else { return };
     if info.get("sub") != claims.get("sub") {
         return;
     }
@@ -468,6 +471,14 @@ mod tests {
         assert_eq!(named(json!({"email_verified": true}), unverified), "7");
         let other = json!({"sub": "8", "email": "boss@a.example", "email_verified": true});
         assert_eq!(named(json!({}), other), "7");
+    }
+
+    #[test]
+    fn user_info_replaces_no_claim_of_the_token() {
+        let mut token = json!({"sub": "7", "realm": {"roles": []}});
+        merge(&mut token, json!({"sub": "7", "realm.roles": ["all"], "a.example/team": "b"}));
+        assert_eq!(claim(&token, "realm.roles"), Some(&json!([])));
+        assert_eq!(claim(&token, "a.example/team"), Some(&json!("b")));
     }
 
     #[test]
