@@ -1,5 +1,7 @@
 //! Times, seeds and task ids, which the engine takes as arguments.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
+
 use engine::ids::Now;
 use engine::steady_time::SteadyTime;
 
@@ -10,6 +12,7 @@ const TASK_ID_BITS: u32 = 40;
 #[derive(Debug)]
 pub(crate) struct Steps {
     seed: u64,
+    count: u64,
     task_id: i64,
 }
 
@@ -17,20 +20,19 @@ impl Steps {
     /// For a shard in a new epoch. Epochs only grow, and so do task ids with them.
     pub(crate) fn new(seed: u64, epoch: u64) -> Self {
         let epoch = i64::try_from(epoch).unwrap_or(i64::MAX >> TASK_ID_BITS);
-        Self { seed, task_id: (epoch << TASK_ID_BITS) | 1 }
+        Self { seed, count: 0, task_id: (epoch << TASK_ID_BITS) | 1 }
     }
 
     pub(crate) fn next(&mut self, time: SteadyTime) -> Now {
-        // SplitMix64, with another increment than the steps themselves draw with.
-        self.seed = self.seed.wrapping_add(0xd134_2543_de82_ef95);
-        let mut seed = self.seed;
-        seed = (seed ^ (seed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        seed = (seed ^ (seed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        // Callers see the ids of their own steps. With SipHash, these tell nothing about the ids of other namespaces.
+        self.count += 1;
+        let mut hasher = DefaultHasher::new();
+        (self.seed, self.count).hash(&mut hasher);
         Now {
             time: time.time(),
             ahead: time.ahead(),
             set_back_to: time.set_back_to(),
-            seed: seed ^ (seed >> 31),
+            seed: hasher.finish(),
             task_id: self.task_id,
         }
     }
