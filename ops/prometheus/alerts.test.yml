@@ -299,6 +299,24 @@ tests:
         eval_time: 25m
         exp_samples: []
 
+  - name: a client CA expires before the server's certificate
+    interval: 1m
+    input_series:
+      - series: 'steadfast_ready{job="steadfast", instance="bad"}'
+        values: '1x30'
+      - series: 'tls_certificate_start_timestamp_seconds{job="steadfast", instance="bad", certificate="server"}'
+        values: '-7171200x30'
+      - series: 'tls_certificate_start_timestamp_seconds{job="steadfast", instance="bad", certificate="client_ca"}'
+        values: '-7171200x30'
+      - series: 'tls_certificate_expiry_timestamp_seconds{job="steadfast", instance="bad", certificate="server"}'
+        values: '7776000x30'
+      - series: 'tls_certificate_expiry_timestamp_seconds{job="steadfast", instance="bad", certificate="client_ca"}'
+        values: '604800x30'
+    promql_expr_test:
+      - expr: count by (certificate) (ALERTS{alertname="SteadfastCertificateExpires", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{ labels: '{certificate="client_ca"}', value: 1 }]
+
   - name: a certificate lasts a day
     interval: 1m
     input_series:

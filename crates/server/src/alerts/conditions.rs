@@ -14,7 +14,7 @@ use ui::{Runbook, segment, size, span_text};
 use super::alert::{Alert, Severity, Source, fingerprint};
 use crate::cluster_problems;
 use crate::grpc::ProblemKind;
-use crate::tls::{Validity, Watched};
+use crate::tls::{CertificateKind, Validity};
 
 const DISK_ALMOST_FULL: &str = "DiskAlmostFull";
 const SERVER_ERRORS: &str = "ServerErrors";
@@ -197,15 +197,19 @@ pub(super) fn disk(disk: &Disk, free_percent_min: u8, now: Timestamp) -> Option<
     })
 }
 
-pub(super) fn certificate(watched: Watched, validity: Validity, now: Timestamp) -> Option<Alert> {
+pub(super) fn certificate(
+    kind: CertificateKind,
+    validity: Validity,
+    now: Timestamp,
+) -> Option<Alert> {
     let time = jiff::Timestamp::from_nanosecond(now.0.into()).ok()?;
     let left = Duration::try_from(validity.until.duration_since(time));
-    let (what, detail) = match watched {
-        Watched::Server => (
+    let (what, detail) = match kind {
+        CertificateKind::Server => (
             "The server's TLS certificate",
             "Clients refuse an expired one. Replace the file; the server needs no restart.",
         ),
-        Watched::ClientCa => (
+        CertificateKind::ClientCa => (
             "A client CA",
             "The server refuses the clients of an expired CA. Add a new CA to the file, renew the clients, and remove the old CA.",
         ),

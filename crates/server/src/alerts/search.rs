@@ -250,7 +250,7 @@ impl InServer {
         let validities = frontend.tls.as_ref().map(|tls| tls.validities()).unwrap_or_default();
         let certificates = validities
             .into_iter()
-            .map(|(watched, validity)| conditions::certificate(watched, validity, now));
+            .map(|(kind, validity)| conditions::certificate(kind, validity, now));
         let found = found.into_iter().chain(certificates).flatten();
         found.chain(self.in_cluster(node, is_idle, window).await).collect()
     }

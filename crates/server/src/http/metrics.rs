@@ -11,7 +11,7 @@ use crate::cluster_problems::{lag, missing_standbys};
 use crate::grpc::Frontend;
 use crate::metrics::{Exposition, Labels, names};
 use crate::node::Node;
-use crate::tls::{Validity, Watched};
+use crate::tls::{CertificateKind, Validity};
 
 /// The text to serve.
 ///
@@ -49,8 +49,8 @@ pub(super) async fn scrape(frontend: Arc<Frontend>) -> Result<String, JoinError>
         if let Ok(replication) = replication {
             expose_standbys(&replication.unwrap_or_default(), &mut out);
         }
-        for (watched, Validity { from, until }) in validities {
-            let name = if watched == Watched::Server { "server" } else { "client_ca" };
+        for (kind, Validity { from, until }) in validities {
+            let name = if kind == CertificateKind::Server { "server" } else { "client_ca" };
             let labels = Labels::NONE.with("certificate", name);
             out.add(&names::CERTIFICATE_START, &labels, from.as_second() as f64);
             out.add(&names::CERTIFICATE_EXPIRY, &labels, until.as_second() as f64);

@@ -165,7 +165,7 @@ impl Files {
         before: &Loaded,
     ) -> Result<Loaded, TlsError> {
         let loaded = self.load(options, now, SignedDuration::ZERO)?;
-        // Some clients know another way to the root, so such a chain is better than none, but worse than a valid one.
+        // The server starts with an expired issuer, because some clients know another path to the root. But it keeps a valid chain.
         let until = loaded.validity.until;
         if until < now && before.validity.until >= now {
             return Err(self.cert.error(format!("has an issuer that expired at {until}")));

@@ -33,7 +33,7 @@ const CLOCKS_DIFFER: SignedDuration = SignedDuration::from_mins(5);
 
 /// The certificates whose ends the operator must know.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Watched {
+pub(crate) enum CertificateKind {
     /// The one that new connections get, or an intermediate that ends earlier.
     Server,
     /// The client CA that ends first.
@@ -77,10 +77,11 @@ impl Tls {
         self.current.load().1.validity
     }
 
-    pub(crate) fn validities(&self) -> Vec<(Watched, Validity)> {
+    pub(crate) fn validities(&self) -> Vec<(CertificateKind, Validity)> {
         let (_, loaded) = &**self.current.load();
-        let client_ca = loaded.client_ca_validity.map(|validity| (Watched::ClientCa, validity));
-        [(Watched::Server, loaded.validity)].into_iter().chain(client_ca).collect()
+        let client_ca =
+            loaded.client_ca_validity.map(|validity| (CertificateKind::ClientCa, validity));
+        [(CertificateKind::Server, loaded.validity)].into_iter().chain(client_ca).collect()
     }
 
     /// `HOST:PORT` for a port of this server, with a host that the certificate names, if one fits.

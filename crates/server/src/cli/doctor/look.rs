@@ -15,7 +15,7 @@ use crate::clock::{Clock, SystemClock};
 use crate::config::{CommandLine, Dev, Doctor};
 use crate::dynamic_config::{SettingError, Settings};
 use crate::storage::compare_clocks;
-use crate::tls::{Tls, TlsError, Validity, Watched};
+use crate::tls::{CertificateKind, Tls, TlsError, Validity};
 
 /// Reading a larger file takes some time.
 const LARGE: u64 = 1 << 30;
@@ -32,7 +32,7 @@ pub(super) struct Facts {
     pub server: Answers,
     pub ports: Vec<Port>,
     /// The dates of the certificates that the flags name.
-    pub tls: Result<Vec<(Watched, Validity)>, TlsError>,
+    pub tls: Result<Vec<(CertificateKind, Validity)>, TlsError>,
     /// Values of `--dynamic-config-value` that are wrong or unknown, and flags without effect.
     pub settings: Vec<SettingError>,
     pub without_effect: Vec<&'static str>,

@@ -12,7 +12,7 @@ use super::Finding;
 use super::ask::Answers;
 use super::look::{DataFile, Database, Facts, Port, State};
 use crate::dynamic_config::SettingError;
-use crate::tls::{Validity, Watched};
+use crate::tls::{CertificateKind, Validity};
 
 const MB: u64 = 1_000_000;
 const GB: u64 = 1_000_000_000;
@@ -286,10 +286,9 @@ fn taken(port: &Port, facts: &Facts) -> Option<Finding> {
 
 fn certificates(facts: &Facts) -> Vec<Finding> {
     match &facts.tls {
-        Ok(all) => all
-            .iter()
-            .filter_map(|(watched, validity)| certificate(*watched, *validity, facts))
-            .collect(),
+        Ok(all) => {
+            all.iter().filter_map(|(kind, validity)| certificate(*kind, *validity, facts)).collect()
+        }
         Err(error) => {
             let todo =
                 "No server starts with this file. One that runs keeps the files that it has read.";
@@ -298,19 +297,27 @@ fn certificates(facts: &Facts) -> Vec<Finding> {
     }
 }
 
-fn certificate(watched: Watched, validity: Validity, facts: &Facts) -> Option<Finding> {
+fn certificate(kind: CertificateKind, validity: Validity, facts: &Facts) -> Option<Finding> {
     let now = jiff::Timestamp::from_nanosecond(facts.now.0.into()).ok()?;
     let distance = span(validity.until.duration_since(now).unsigned_abs());
-    let text = match watched {
-        Watched::ClientCa => format!("The client CA that ends first is valid for {distance} more."),
+    let text = match kind {
+        CertificateKind::ClientCa => {
+            format!("The client CA that ends first is valid for {distance} more.")
+        }
         // The files do not load if the server's own certificate has expired.
-        Watched::Server if validity.until < now => {
+        CertificateKind::Server if validity.until < now => {
             format!("The issuer of the TLS certificate expired {distance} ago.")
         }
-        Watched::Server => format!("The TLS certificate is valid for {distance} more."),
+        CertificateKind::Server => format!("The TLS certificate is valid for {distance} more."),
+    };
+    let advice = match kind {
+        CertificateKind::Server => "Renew it. The server reads the new files by itself.",
+        CertificateKind::ClientCa => {
+            "Add a new CA to the file, renew the clients, and remove the old CA."
+        }
     };
     Some(match validity.ends_soon(now) {
-        true => Finding::urgent(text, "Renew it. The server reads the new files by itself."),
+        true => Finding::urgent(text, advice),
         false => Finding::fine(text),
     })
 }

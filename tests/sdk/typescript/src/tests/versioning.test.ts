@@ -30,7 +30,7 @@ async function withTwoVersions(
   );
 }
 
-/** Whether a version has polled for workflows and for activities. It exists after either poll, but a pinned start needs the first. */
+/** Whether a version has polled for workflows and for activities. It exists after either poll, but a pinned start needs the poll for workflows. */
 async function hasBothQueues(deploymentName: string, buildId: string): Promise<boolean> {
   try {
     const request = { namespace: NAMESPACE, deploymentVersion: { deploymentName, buildId } };
