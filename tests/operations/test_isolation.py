@@ -168,6 +168,40 @@ def test_an_endpoint_is_only_for_the_namespaces_on_its_list(secured, ours, endpo
                 start(ours)
 
 
+def test_a_reset_does_not_repeat_an_operation_after_its_namespace_has_left_the_list(ours, endpoint):
+    w = endpoint.caller
+    endpoint.open_to(ours.namespace)
+    w.begin(nexus.schedule(endpoint.name))
+    w.signal()
+    w.complete(w.poll())
+    before, during = [event.event_id for event in w.events() if event.HasField("workflow_task_completed_event_attributes")]
+    execution = {"workflow_id": w.id, "run_id": w.run_id}
+    reset = lambda to: ours("ResetWorkflowExecution", workflow_execution=execution, workflow_task_finish_event_id=to, request_id=str(uuid.uuid4()))
+    reset(during)
+    endpoint.open_to()
+    with refused("PERMISSION_DENIED", contains="would repeat a Nexus operation", detail="any"):
+        reset(during)
+    reset(before)
+
+
+def test_only_readers_of_the_handlers_namespace_see_the_task_queue_of_an_endpoint(secured, ours, endpoint):
+    endpoint.open_to(ours.namespace)
+    endpoint.caller.begin(nexus.schedule(endpoint.name))
+    why = lambda caller: json.dumps(caller.own("GET", f"namespaces/{ours.namespace}/workflows/{endpoint.caller.id}/why"))
+    eventually(lambda: endpoint.handler.queue in why(secured.admin))
+    assert "No worker handles" in why(ours) and endpoint.handler.queue not in why(ours)
+
+
+def test_a_refusal_does_not_show_whether_an_endpoint_exists(secured, ours, endpoint):
+    operator = Scene(secured.admin)
+    name = nexus.endpoint(operator, external={"url": "http://127.0.0.1:1"})
+    external = operator.endpoints[name]
+    ask = lambda caller, id: caller.http("POST", f"/nexus/endpoints/{id}/services/s/o")
+    replies = [ask(ours, id) for id in (endpoint.id, external.id, uuid.uuid4())]
+    assert {(reply.status, reply.text) for reply in replies} == {(403, replies[0].text)}
+    assert ask(secured.admin, uuid.uuid4()).status == 404
+
+
 def forgeries(token):
     """A token without its signature, and with it for another workflow and for another holder."""
     fields = json.loads(token)

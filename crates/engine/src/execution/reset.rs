@@ -127,6 +127,14 @@ impl Reset {
         Ok(())
     }
 
+    /// The ids of the Nexus endpoints that the new run would call at once.
+    ///
+    /// # Errors
+    /// A record does not decode.
+    pub fn called_endpoints(&self) -> Result<Vec<String>, Rejection> {
+        workflow::called_endpoints(&self.input)
+    }
+
     /// Adds the records that the last run has written since its journal was read. `since` returns the history from an
     /// event on, if it is in memory. Returns false if the caller must read the journals again.
     pub fn catch_up(

@@ -78,8 +78,8 @@ pub struct Surroundings {
 /// Who handles the operations of a Nexus endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Endpoint {
-    /// The workers that poll a task queue, and how many are connected.
-    Workers { task_queue: String, count: usize },
+    /// The workers that poll a task queue, and how many are connected. The name is `None` if the caller may not see it.
+    Workers { task_queue: Option<String>, count: usize },
     /// Whoever answers at this address.
     Url(String),
 }

@@ -137,15 +137,21 @@ fn no_handler(operation: &Operation, around: &Surroundings) -> Option<Finding> {
     };
     let sentence = say("No worker handles the Nexus endpoint ").code(&operation.endpoint);
     let sentence = sentence.link(Target::NexusEndpoint(operation.endpoint.clone()));
-    let sentence = sentence.text(": none polls its task queue ").code(task_queue).text(".");
+    let (sentence, start) = match task_queue {
+        Some(queue) => (
+            sentence.text(": none polls its task queue ").code(queue).text("."),
+            say("Start a worker for ").code(queue).text(" that has the service."),
+        ),
+        None => (sentence.text("."), say("Ask the endpoint's owners to start a worker.")),
+    };
     let waits = say("The operation ").code(&operation.name).text(" has waited since ");
-    let start = say("Start a worker for ").code(task_queue).text(" that has the service.").strong();
+    let place = task_queue.as_ref().unwrap_or(&operation.endpoint);
     Some(
         Finding::new(Condition::Stuck, Reason::NoWorker, sentence.strong())
             .know(Level::Info, waits.time(operation.scheduled).text("."))
-            .todo(start.text(" The workflow then continues by itself."))
+            .todo(start.strong().text(" The workflow then continues by itself."))
             .since(operation.scheduled)
-            .step(&operation.name, format!("no worker on {task_queue}")),
+            .step(&operation.name, format!("no worker on {place}")),
     )
 }
 

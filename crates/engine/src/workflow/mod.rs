@@ -51,8 +51,8 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 pub(crate) use cause::{Cause, helps_to_wait, task_problem};
-pub(crate) use client::reset::taken_over;
 pub use client::reset::{ResetInput, ResetOutcome, reset};
+pub(crate) use client::reset::{called_endpoints, taken_over};
 pub use client::start::{StartInput, StartOutcome, StartReply, start};
 pub use describe::describe;
 pub use index_row::row;

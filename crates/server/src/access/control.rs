@@ -9,7 +9,6 @@ use engine::time::Timestamp;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use store::StoreError;
-use tokio::sync::watch;
 use uuid::Uuid;
 
 use super::accounts::{Account, Accounts};
@@ -19,6 +18,7 @@ use super::first_admin::{FirstAdmin, NewAdmin};
 use super::jwt::{JwtOptions, Token, Tokens};
 use super::passwords::Passwords;
 use super::principal::{Principal, Unknown};
+use super::revision::{NextRevision, Revision, Revisions};
 use crate::clock::wall_time;
 use crate::digest::Digest;
 use crate::error::WireError;
@@ -66,7 +66,7 @@ pub(crate) struct AccessControl {
     /// An operator can prepare accounts while access control is off.
     accounts: Registry<Account>,
     passwords: Passwords,
-    changes: watch::Sender<()>,
+    revisions: Arc<Revisions>,
     /// `None` if access control is off.
     on: Option<On>,
 }
@@ -90,11 +90,11 @@ impl AccessControl {
         registries: &Registries,
         options: Option<&AccessOptions>,
     ) -> Result<Self, OpenError> {
-        let changes = watch::Sender::new(());
-        let changed = changes.clone();
-        let accounts = Registry::open_with(registries, move |_, _| changed.send_replace(()));
+        let revisions = Arc::<Revisions>::default();
+        let changed = Arc::clone(&revisions);
+        let accounts = Registry::open_with(registries, move |_, _| changed.advance());
         let accounts = accounts.await?;
-        let mut control = Self { accounts, passwords: Passwords::default(), changes, on: None };
+        let mut control = Self { accounts, passwords: Passwords::default(), revisions, on: None };
         if let Some(options) = options {
             let tokens = match options.jwt.clone() {
                 Some(jwt) => Some(Tokens::open(jwt).await.map_err(OpenError::Setting)?),
@@ -299,8 +299,13 @@ impl AccessControl {
         self.accounts.change(|all| Ok(((), decide(all)?))).await
     }
 
-    /// Wakes its holder after each change of an account.
-    pub(crate) fn changes(&self) -> watch::Receiver<()> {
-        self.changes.subscribe()
+    /// Read it before [`Self::principal`], to wait for later changes.
+    pub(crate) fn revision(&self) -> Revision {
+        self.revisions.current()
+    }
+
+    /// Waits for the next change of an account.
+    pub(crate) fn revision_after(&self, seen: Revision) -> NextRevision<'_> {
+        self.revisions.after(seen)
     }
 }

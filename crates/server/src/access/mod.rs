@@ -4,6 +4,7 @@
 //! - [`control`]: turns what a caller presents into a [`Credential`], and that into a [`Principal`].
 //! - [`principal`]: a caller and its roles.
 //! - [`accounts`]: users, API keys and stored roles, in the registry. [`changes`]: the rules for changing them.
+//! - [`revision`]: tells waiting calls that an account has changed.
 //! - [`first_admin`]: the user and the key of the first start. [`last_uses`]: when keys were used, on any node.
 //! - [`passwords`], [`secret`]: how passwords and keys are made and stored.
 //! - [`jwt`]: checks tokens. [`key_set`]: the keys that sign them. [`signatures`]: the cryptography.
@@ -21,6 +22,7 @@ mod key_set;
 mod last_uses;
 mod passwords;
 mod principal;
+mod revision;
 mod secret;
 pub(crate) mod sign_in;
 mod signatures;
@@ -39,5 +41,6 @@ pub(crate) use self::principal::{
     ALL, ANONYMOUS, Grant, NEXUS_HANDLER, Place, Principal, Role, SSO, Target, Unknown, includes,
     normal_name, parse_role, role_name,
 };
+pub(crate) use self::revision::Revision;
 pub use self::secret::Secret;
 pub use self::sign_in::{OidcOptions, SessionOptions, SignInOptions};

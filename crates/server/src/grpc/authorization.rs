@@ -4,7 +4,9 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use engine::Namespace;
+use engine::execution::Reset;
 use engine::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
+use engine::rejection::Rejection;
 use http::HeaderMap;
 use proto::temporal::api::common::v1::Callback;
 use proto::temporal::api::common::v1::callback::Variant;
@@ -90,6 +92,7 @@ impl Frontend {
 
     /// Looks up the caller's present roles. A call must do this after each wait before its admission, because they may have changed.
     pub(crate) fn update_principal(&self, metadata: &mut Metadata) {
+        metadata.revision = self.access.revision();
         metadata.principal = self.access.principal(&metadata.credential);
     }
 
@@ -175,8 +178,19 @@ impl Frontend {
                 self.may_poll(metadata, namespace)
             });
         }
-        let mut changes = self.access.changes();
+        let (mut seen, mut expires) = (metadata.revision, metadata.principal.expires);
         loop {
+            let end = expires.and_then(|end| Instant::now().checked_add(end.since(wall_time())));
+            let changed = self.access.revision_after(seen);
+            // Most calls end earlier, and need no timer.
+            seen = match end.filter(|end| metadata.deadline.is_none_or(|deadline| *end < deadline))
+            {
+                None => changed.await,
+                // Not PERMISSION_DENIED: the caller may have a new token by now, and SDKs only repeat the call after this code.
+                Some(end) => timeout_at(end, changed).await.map_err(|_| {
+                    WireError::unavailable("the API key or the token has expired during the call")
+                })?,
+            };
             let principal = self.access.admitted_principal(&metadata.credential);
             let target = Target::Namespace(namespace);
             if let Some(reason) = refusal(&principal, rule, target) {
@@ -187,21 +201,7 @@ impl Frontend {
                 let metadata = Metadata { principal, ..metadata.clone() };
                 return Err(self.refuse(&metadata, rule, target, &About::Nothing, reason));
             }
-            let expires = principal
-                .expires
-                .and_then(|end| Instant::now().checked_add(end.since(wall_time())));
-            // Most calls end earlier, and need no timer.
-            let expires =
-                expires.filter(|end| metadata.deadline.is_none_or(|deadline| *end < deadline));
-            // The sender lives as long as `self`.
-            let changed = changes.changed();
-            match expires {
-                None => drop(changed.await),
-                // Not PERMISSION_DENIED: the caller may have a new token by now, and SDKs only repeat the call after this code.
-                Some(end) => drop(timeout_at(end, changed).await.map_err(|_| {
-                    WireError::unavailable("the API key or the token has expired during the call")
-                })?),
-            }
+            expires = principal.expires;
         }
     }
 
@@ -213,16 +213,45 @@ impl Frontend {
         name: &str,
     ) -> Option<Arc<Endpoint>> {
         let endpoint = self.node.nexus.endpoints.named(name)?;
-        let handlers = match &endpoint.target {
-            Some(endpoints::Target::Worker(worker)) => {
-                Some(self.namespaces.by_id(worker.namespace()).filter(|it| !it.is_deleted())?)
-            }
-            Some(endpoints::Target::External(_)) | None => None,
+        self.may_call(&metadata.principal, from, &endpoint).then_some(endpoint)
+    }
+
+    fn may_call(&self, principal: &Principal, from: &Namespace, endpoint: &Endpoint) -> bool {
+        let is_listed = endpoint.is_open_to(from.id);
+        let Some(endpoints::Target::Worker(worker)) = &endpoint.target else {
+            return is_listed || principal.has(Role::Write, Target::Server);
         };
-        let target =
-            handlers.as_ref().map_or(Target::Server, |it| Target::Namespace(&it.namespace));
-        let is_open = endpoint.is_open_to(from.id) || metadata.principal.has(Role::Write, target);
-        is_open.then_some(endpoint)
+        let handlers = self.namespaces.by_id(worker.namespace()).filter(|it| !it.is_deleted());
+        handlers.is_some_and(|it| {
+            is_listed || principal.has(Role::Write, Target::Namespace(&it.namespace))
+        })
+    }
+
+    /// A reset repeats the Nexus operations that had no answer at its point, so its caller must still be allowed to call them.
+    ///
+    /// # Errors
+    /// PERMISSION_DENIED if it is not.
+    pub(super) fn authorize_reset(
+        &self,
+        metadata: &Metadata,
+        namespace: &Namespace,
+        reset: &Reset,
+    ) -> Result<(), Rejection> {
+        if !self.access.is_on() {
+            return Ok(());
+        }
+        // A batch operation does not keep the roles of its caller.
+        let is_batch = matches!(metadata.caller, Caller::Batch { .. });
+        let principal = if is_batch { &Principal::anonymous() } else { &metadata.principal };
+        let ids = reset.called_endpoints()?;
+        let mut endpoints = ids.iter().filter_map(|id| self.node.nexus.endpoints.get(id));
+        match endpoints.all(|endpoint| self.may_call(principal, namespace, &endpoint)) {
+            true => Ok(()),
+            false => Err(Rejection::PermissionDenied(
+                "The new run would repeat a Nexus operation whose endpoint this namespace may not call. Reset to a point before that operation."
+                    .to_owned(),
+            )),
+        }
     }
 
     /// Whether this server gave the token of a Nexus callback to this caller.

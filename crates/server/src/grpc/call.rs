@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use super::Frontend;
 use super::versions::{Range, Version};
-use crate::access::{Credential, Principal};
+use crate::access::{Credential, Principal, Revision};
 use crate::connections::ClientConnection;
 use crate::error::WireError;
 use crate::traces::{CallTrace, TraceParent};
@@ -87,6 +87,8 @@ pub(crate) struct Metadata {
     pub(crate) credential: Credential,
     /// Who has this credential, with the roles at the time of the call.
     pub(crate) principal: Arc<Principal>,
+    /// The accounts that those roles come from.
+    pub(crate) revision: Revision,
     /// The client's name. Empty if it sends none.
     pub(crate) client_name: String,
     /// The client's version. Empty if it sends none.
@@ -131,6 +133,7 @@ impl Metadata {
             caller,
             credential,
             principal,
+            revision: Revision::default(),
             client_name: String::new(),
             client_version: String::new(),
             supported_server_versions: String::new(),

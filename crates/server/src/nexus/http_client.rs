@@ -92,6 +92,16 @@ impl HttpClient {
         timeout: Duration,
         large: &mut LargePermit,
     ) -> NexusAnswer {
+        let names = match &request.variant {
+            Some(Variant::StartOperation(start)) => [&*start.service, &start.operation],
+            Some(Variant::CancelOperation(cancel)) => [&*cancel.service, &cancel.operation],
+            None => [""; 2],
+        };
+        // The receiver would resolve such a name, and leave the path of the endpoint.
+        if names.iter().any(|name| matches!(*name, "." | "..")) {
+            let text = "a service or an operation cannot be called \".\" or \"..\"";
+            return refused(handler_failure("BAD_REQUEST", text));
+        }
         let mut builder = http::Request::builder().method(Method::POST);
         builder = builder.header(USER_AGENT, AGENT);
         builder = builder.header("request-timeout", format!("{}ms", timeout.as_millis()));
@@ -110,12 +120,6 @@ impl HttpClient {
             Ok(built) => built,
             Err(error) => return call_failed(&error.to_string()),
         };
-        // The receiver would resolve such a name, and leave the path of the endpoint.
-        let path = built.uri().path().trim_end_matches("/cancel");
-        if path.rsplit('/').take(2).any(|name| matches!(name, "." | "..")) {
-            let text = "a service or an operation cannot be called \".\" or \"..\"";
-            return refused(handler_failure("BAD_REQUEST", text));
-        }
         match self.send(caller.id, built, timeout, large).await {
             Err(cause) => call_failed(&cause),
             Ok(answered) if start => answered.to_start(),

@@ -32,6 +32,7 @@ impl Shards {
         workflow_id: impl Into<Arc<str>>,
         run_id: Option<Uuid>,
         request: ResetWorkflowExecutionRequest,
+        authorize: impl Fn(&Reset) -> Result<(), Rejection>,
     ) -> Result<Uuid, CallError> {
         let workflow_id = workflow_id.into();
         let request = Box::new(request);
@@ -40,6 +41,7 @@ impl Shards {
             let base = self.look(run(run_id), |cell| JournalSeen::of(&cell.state)).await?;
             let mut reset = Reset::new(request.clone(), base.clone());
             self.read_journal(&run(None), &base, &mut reset).await?;
+            authorize(&reset).map_err(CallError::Rejected)?;
             while let Some(next) = reset.next_run() {
                 let next = self.look(run(Some(next)), |cell| JournalSeen::of(&cell.state)).await;
                 let next = match next {

@@ -4,6 +4,8 @@
 //! The new run's journal begins with the copied events, in the records of the old one; what the fold of them
 //! leaves pending is what the new run has to do again. Reading the old journal is the caller's: this is pure.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use prost::Message;
 use proto::temporal::api::enums::v1::{
@@ -12,6 +14,7 @@ use proto::temporal::api::enums::v1::{
 };
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::failure::v1::{Failure, ResetWorkflowFailureInfo};
+use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{
     History, HistoryEvent, WorkflowTaskFailedEventAttributes, WorkflowTaskStartedEventAttributes,
 };
@@ -151,6 +154,33 @@ pub(crate) fn taken_over(
     let mut events = decode(history)?;
     events.retain(|event| is_taken_over(event, &excluded));
     Ok(events)
+}
+
+/// The ids of the endpoints that the new run would ask to start a Nexus operation: those that had not answered at the point of the reset.
+///
+/// # Errors
+/// A record does not decode.
+pub(crate) fn called_endpoints(input: &ResetInput) -> Result<Vec<String>, Rejection> {
+    let mut unanswered = BTreeMap::new();
+    for record in &input.base {
+        let events = decode(&record.history)?.into_iter();
+        for event in events.filter(|it| it.event_id < input.request.workflow_task_finish_event_id) {
+            let answered = match event.attributes {
+                Some(Attributes::NexusOperationScheduledEventAttributes(a)) => {
+                    unanswered.insert(event.event_id, a.endpoint_id);
+                    continue;
+                }
+                Some(Attributes::NexusOperationStartedEventAttributes(a)) => a.scheduled_event_id,
+                Some(Attributes::NexusOperationCompletedEventAttributes(a)) => a.scheduled_event_id,
+                Some(Attributes::NexusOperationFailedEventAttributes(a)) => a.scheduled_event_id,
+                Some(Attributes::NexusOperationCanceledEventAttributes(a)) => a.scheduled_event_id,
+                Some(Attributes::NexusOperationTimedOutEventAttributes(a)) => a.scheduled_event_id,
+                _ => continue,
+            };
+            unanswered.remove(&answered);
+        }
+    }
+    Ok(unanswered.into_values().collect())
 }
 
 /// What a reset does to a run that was there.

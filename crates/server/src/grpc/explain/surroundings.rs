@@ -262,8 +262,11 @@ impl Around<'_> {
         let queue = (worker.namespace(), &*worker.task_queue);
         survey.include([(queue.0, queue.1.into())]).await;
         let presence = survey.presence(queue.0, queue.1, QueueKind::Nexus);
+        let handlers = &self.frontend.namespaces.by_id(queue.0)?.namespace;
+        let may_see = handlers.id == self.namespace.id
+            || self.metadata.principal.has(Role::Read, access::Target::Namespace(handlers));
         Some(Endpoint::Workers {
-            task_queue: worker.task_queue.clone(),
+            task_queue: may_see.then(|| worker.task_queue.clone()),
             count: presence.connected_count(),
         })
     }

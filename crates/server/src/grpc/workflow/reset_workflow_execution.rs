@@ -6,7 +6,7 @@ use super::update_workflow_execution_options;
 use crate::grpc::{Call, WireError, api, validate};
 
 pub(crate) async fn handle(
-    Call { frontend, mut request, namespace, .. }: Call<api::ResetWorkflowExecutionRequest>,
+    Call { frontend, mut request, namespace, metadata }: Call<api::ResetWorkflowExecutionRequest>,
 ) -> Result<api::ResetWorkflowExecutionResponse, WireError> {
     if request.request_id.is_empty() {
         return Err(WireError::invalid("RequestId is not set on request."));
@@ -22,6 +22,7 @@ pub(crate) async fn handle(
     }
     let shards = &frontend.node.shards;
     let (workflow_id, run_id) = (execution.workflow_id, execution.run_id);
-    let new_run = shards.reset(&namespace, workflow_id, run_id, request);
+    let authorize = |reset: &_| frontend.authorize_reset(&metadata, &namespace, reset);
+    let new_run = shards.reset(&namespace, workflow_id, run_id, request, authorize);
     Ok(api::ResetWorkflowExecutionResponse { run_id: new_run.await?.to_string() })
 }

@@ -25,6 +25,7 @@ use uuid::Uuid;
 
 use super::respond::{Refused, json_response, set, unsuccessful};
 use super::{SERVICE, admit, supports_nested_failures, traced};
+use crate::access;
 use crate::audit::{Detail, Event};
 use crate::error::WireError;
 use crate::grpc::{About, Caller, Claim, DISPATCH_NEXUS_TASK, Frontend, In, Metadata, validate};
@@ -80,10 +81,14 @@ pub(in crate::http) async fn by_endpoint(
 }
 
 fn endpoint_target(frontend: &Frontend, metadata: &Metadata, id: &str) -> Result<To, Refused> {
-    frontend
-        .refuse_unknown(metadata, DISPATCH_NEXUS_TASK)
-        .map_err(|refusal| super::unauthorized(frontend, DISPATCH_NEXUS_TASK, &refusal))?;
-    let Some(endpoint) = frontend.node.nexus.endpoints.get(id) else {
+    let endpoint = frontend.node.nexus.endpoints.get(id);
+    // A caller without a role must not learn whether the id exists.
+    if !endpoint.as_ref().is_some_and(|it| matches!(it.target, Some(Target::Worker(_)))) {
+        frontend
+            .authorize(metadata, DISPATCH_NEXUS_TASK, access::Target::Name(""), &About::Nothing)
+            .map_err(|refusal| super::unauthorized(frontend, DISPATCH_NEXUS_TASK, &refusal))?;
+    }
+    let Some(endpoint) = endpoint else {
         let mut refused = Refused::new("NOT_FOUND", "nexus endpoint not found");
         if let Some(FailureInfo::NexusHandlerFailureInfo(info)) = &mut refused.failure.failure_info
         {
