@@ -174,14 +174,29 @@ def test_a_reset_does_not_repeat_an_operation_after_its_namespace_has_left_the_l
     w.begin(nexus.schedule(endpoint.name))
     w.signal()
     w.complete(w.poll())
+    nexus.start(endpoint.handler, nexus.poll(endpoint.handler))
+    w.wait_for("NexusOperationStarted")
     before, during = [event.event_id for event in w.events() if event.HasField("workflow_task_completed_event_attributes")]
     execution = {"workflow_id": w.id, "run_id": w.run_id}
-    reset = lambda to: ours("ResetWorkflowExecution", workflow_execution=execution, workflow_task_finish_event_id=to, request_id=str(uuid.uuid4()))
-    reset(during)
+    without_answer = {"reset_reapply_exclude_types": ["RESET_REAPPLY_EXCLUDE_TYPE_NEXUS"]}
+
+    def reset(to, **more):
+        ours("ResetWorkflowExecution", workflow_execution=execution, workflow_task_finish_event_id=to, request_id=str(uuid.uuid4()), **more)
+
+    def resets_of_a_batch():
+        job, operation = uuid.uuid4().hex, {"options": {"workflow_task_id": during, **without_answer}}
+        ours("StartBatchOperation", job_id=job, reason="r", executions=[execution], reset_operation=operation)
+        eventually(lambda: ours("DescribeBatchOperation", job_id=job).HasField("close_time"))
+        return ours("DescribeBatchOperation", job_id=job).complete_operation_count
+
+    reset(during, **without_answer)
+    assert resets_of_a_batch() == 1
     endpoint.open_to()
     with refused("PERMISSION_DENIED", contains="would repeat a Nexus operation", detail="any"):
-        reset(during)
-    reset(before)
+        reset(during, **without_answer)
+    assert resets_of_a_batch() == 0
+    reset(during)
+    reset(before, **without_answer)
 
 
 def test_only_readers_of_the_handlers_namespace_see_the_task_queue_of_an_endpoint(secured, ours, endpoint):

@@ -119,6 +119,9 @@ def test_a_writer_cannot_hide_a_change_from_the_audit_log():
         send(server, "ChangeJobs", [*decoys, {"queue": "payments", "pause": {}}, {"queue": "payroll", "obliterate": {"force": True}}])
         for fact in ["obliterate payroll", "pause payments", *(f"obliterate {decoy['queue']}" for decoy in decoys)]:
             assert fact in log()
+        too_many = {"jobs": [{"queue": f"refused-{n}"} for n in range(101)]}
+        send(server, "ChangeJobs", [{"queue": "valid", "pause": {}}, {"queue": "valid", "add_many": too_many}])
+        assert "pause valid" in log() and "refused-" not in log()
 
 
 def test_each_rpc_only_takes_the_operations_of_its_role():

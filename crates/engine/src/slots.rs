@@ -178,7 +178,7 @@ impl<'s> Limited<'s> {
             }
         }
         let key =
-            rule.key.key(&variable, &mut Work::default()).chars().take(KEY_CHARS_MAX).collect();
+            rule.key.key(&variable, &mut Work::for_task()).chars().take(KEY_CHARS_MAX).collect();
         RuleKey { rule: rule.given.name.clone(), key }
     }
 }

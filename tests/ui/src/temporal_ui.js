@@ -57,7 +57,10 @@ export async function startTemporalUi(address, ca) {
   const uiAddress = `http://${HOST}:${uiPort}`;
   await until(() => {
     if (temporal.exitCode !== null || temporal.signalCode !== null) throw new Error(`${program} has ended: ${log}`);
-    return fetch(uiAddress, { method: 'HEAD' }).catch(() => false);
-  }, "an answer of Temporal's web UI");
+    return fetch(uiAddress, { method: 'HEAD', signal: AbortSignal.timeout(5000) }).catch(() => false);
+  }, "an answer of Temporal's web UI").catch((error) => {
+    stop();
+    throw error;
+  });
   return { address: uiAddress, stop };
 }

@@ -25,8 +25,8 @@ const PATHS_MAX: usize = 8;
 const PATHS_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// To compile and evaluate a condition takes as long as so many uses of rows.
 const CONDITION_USES: usize = 4;
-/// A transaction evaluates no further condition after so many uses of rows.
-const USES_MAX: usize = 16 * PAGE;
+/// A transaction evaluates no further condition of a wait after so many uses of rows.
+const WAIT_USES_MAX: usize = 16 * PAGE;
 
 /// The condition of a wait, with what it reads of the run's event.
 struct Condition(Option<(Expression, Known)>);
@@ -83,7 +83,7 @@ impl Transaction<'_> {
         let times =
             Vec::from_iter(filed.iter().map(|(key, _)| signed_at(key, keys::FILED_TIME_AT)));
         let events: Vec<Event> = self.get_all(times.iter().copied().map(keys::event))?;
-        let uses_max = self.rows.uses + USES_MAX;
+        let uses_max = self.rows.uses + WAIT_USES_MAX;
         for event in &events {
             if self.evaluate(|work| condition.accepts(|| event.parsed(), work)) {
                 self.satisfy(&stored, event);
@@ -167,7 +167,7 @@ impl Transaction<'_> {
     ) -> Decided<Option<Bytes>> {
         let all = Table::Waits.key().bytes(bucket).range();
         let found = self.rows.scan(all.start.max(after(served))..all.end, PAGE)?;
-        let (mut last, uses_max) = (None, self.rows.uses + USES_MAX);
+        let (mut last, uses_max) = (None, self.rows.uses + WAIT_USES_MAX);
         for (key, row) in found {
             if self.rows.uses >= uses_max {
                 break;

@@ -145,13 +145,16 @@ fn no_handler(operation: &Operation, around: &Surroundings) -> Option<Finding> {
         None => (sentence.text("."), say("Ask the endpoint's owners to start a worker.")),
     };
     let waits = say("The operation ").code(&operation.name).text(" has waited since ");
-    let place = task_queue.as_ref().unwrap_or(&operation.endpoint);
+    let lack = match task_queue {
+        Some(queue) => format!("no worker on {queue}"),
+        None => format!("no worker for the endpoint {}", operation.endpoint),
+    };
     Some(
         Finding::new(Condition::Stuck, Reason::NoWorker, sentence.strong())
             .know(Level::Info, waits.time(operation.scheduled).text("."))
             .todo(start.strong().text(" The workflow then continues by itself."))
             .since(operation.scheduled)
-            .step(&operation.name, format!("no worker on {place}")),
+            .step(&operation.name, lack),
     )
 }
 

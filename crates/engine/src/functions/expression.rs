@@ -45,6 +45,8 @@ pub struct Expression {
     reads: Vec<Read>,
     /// How often it names each of them.
     uses: Vec<usize>,
+    /// The number of items in its own lists and maps. A loop may run over those, too.
+    listed: usize,
     has_loop: bool,
 }
 
@@ -80,12 +82,13 @@ impl Expression {
             variables,
             reads: Vec::new(),
             uses: Vec::new(),
+            listed: 0,
             in_loop: None,
             has_loop: false,
         };
         rewriter.rewrite(&mut tree, 0).map_err(|why| format!("`{text}` {why}"))?;
-        let Rewriter { reads, uses, has_loop, .. } = rewriter;
-        Ok(Self { text: text.to_owned(), tree, reads, uses, has_loop })
+        let Rewriter { reads, uses, listed, has_loop, .. } = rewriter;
+        Ok(Self { text: text.to_owned(), tree, reads, uses, listed, has_loop })
     }
 
     /// As [`Self::compile`]. An empty text is no expression.
@@ -193,18 +196,22 @@ impl Expression {
         work: &mut Work,
         find: impl Fn(&Read) -> Option<&'v Value>,
     ) -> Result<cel::Value, String> {
-        // Each use of a value may copy it.
-        let sizes = self.reads.iter().zip(&self.uses).filter(|(read, _)| !read.is_test);
-        let sizes = sizes.filter_map(|(read, uses)| Some((add_size((0, 0), find(read)?), uses)));
-        let (items, bytes) =
-            sizes.fold((0, 0), |all, (one, uses)| (all.0 + one.0 * uses, all.1 + one.1 * uses));
-        // The text can have lists, too.
-        let passes = if self.has_loop { items + self.text.len() } else { 1 };
-        if self.has_loop && passes.saturating_mul(bytes) > LOOP_COST_MAX {
+        let too_much = || Err(format!("`{}` reads too much data", self.text));
+        let (mut items, mut bytes) = (0, 0);
+        for (read, uses) in self.reads.iter().zip(&self.uses).filter(|(read, _)| !read.is_test) {
+            let size = find(read).map_or((0, 0), |value| add_size((0, 0), value));
+            // Each use of a value may copy it.
+            (items, bytes) = (items + size.0 * uses, bytes + size.1 * uses);
+            if !work.try_add(size.1 * uses) {
+                return too_much();
+            }
+        }
+        if self.has_loop && (items + self.text.len()).saturating_mul(bytes) > LOOP_COST_MAX {
             return Err(format!("`{}` has a loop, and reads too much data for one", self.text));
         }
-        if !work.try_add(passes.saturating_mul(bytes + self.text.len())) {
-            return Err(format!("`{}` reads too much data", self.text));
+        let passes = if self.has_loop { items + self.listed } else { 0 };
+        if !work.try_add(passes.saturating_mul(bytes + self.text.len()) + self.text.len()) {
+            return too_much();
         }
         let variables = self.reads.iter().enumerate().map(|(index, read)| {
             let value = match find(read) {
@@ -240,6 +247,7 @@ struct Rewriter {
     variables: Variables,
     reads: Vec<Read>,
     uses: Vec<usize>,
+    listed: usize,
     /// The variables of the loop that is being rewritten.
     in_loop: Option<[String; 2]>,
     has_loop: bool,
@@ -297,8 +305,12 @@ impl Rewriter {
                     &mut it.result,
                 ]
             }
-            Expr::List(list) => list.elements.iter_mut().collect(),
+            Expr::List(list) => {
+                self.listed += list.elements.len();
+                list.elements.iter_mut().collect()
+            }
             Expr::Map(map) => {
+                self.listed += map.entries.len();
                 let entries = map.entries.iter_mut().filter_map(|entry| match &mut entry.expr {
                     EntryExpr::MapEntry(entry) => Some([&mut entry.key, &mut entry.value]),
                     EntryExpr::StructField(_) => None,

@@ -215,7 +215,7 @@ pub(super) fn certificate(
         ),
     };
     validity.ends_soon(time).then(|| Alert {
-        id: fingerprint(&[CERTIFICATE_EXPIRES, what]),
+        id: fingerprint(&[CERTIFICATE_EXPIRES, kind.label()]),
         severity: Severity::Error,
         summary: match left {
             Ok(left) => format!("{what} expires in {}.", span_text(left)),

@@ -6,8 +6,7 @@ use std::fmt::{Display, Write};
 const VALUE_MAX: usize = 1000;
 /// The most bytes of the detail of a change.
 pub(super) const DETAIL_MAX: usize = 2500;
-/// The bytes for the name of a value, its quotes and its separator.
-const NAME_ROOM: usize = 100;
+const SEPARATOR: &str = ", ";
 /// Most details have fewer bytes, and need only one allocation.
 const USUAL_MAX: usize = 128;
 
@@ -86,11 +85,13 @@ impl Detail {
         }
     }
 
-    /// Whether an entry might not have room for a further value.
-    pub(crate) fn is_full(&self) -> bool {
-        let escaped = self.0.chars().filter(|letter| is_harmful(*letter));
-        let more: usize = escaped.map(|letter| letter.escape_default().len()).sum();
-        self.0.len() + more + VALUE_MAX + NAME_ROOM > DETAIL_MAX
+    /// Adds the facts of another detail. Returns false, and adds nothing, if an entry has no room for both.
+    #[must_use]
+    pub(crate) fn try_append(&mut self, other: &Self) -> bool {
+        let facts = harmless(other.0.clone(), DETAIL_MAX);
+        let fits = self.0.is_empty() || self.0.len() + SEPARATOR.len() + facts.len() <= DETAIL_MAX;
+        self.flag(&facts, fits && !facts.is_empty());
+        fits || facts.is_empty()
     }
 
     /// Adds a value that the server has formatted, such as a number.
@@ -112,7 +113,7 @@ impl Detail {
     fn word(&mut self, word: &str) {
         match self.0.is_empty() {
             true => self.0.reserve(USUAL_MAX),
-            false => self.0.push_str(", "),
+            false => self.0.push_str(SEPARATOR),
         }
         self.0.push_str(word);
     }

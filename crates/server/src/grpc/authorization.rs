@@ -213,21 +213,28 @@ impl Frontend {
         name: &str,
     ) -> Option<Arc<Endpoint>> {
         let endpoint = self.node.nexus.endpoints.named(name)?;
-        self.may_call(&metadata.principal, from, &endpoint).then_some(endpoint)
+        self.may_call(&metadata.principal, from, &endpoint)?.then_some(endpoint)
     }
 
-    fn may_call(&self, principal: &Principal, from: &Namespace, endpoint: &Endpoint) -> bool {
-        let is_listed = endpoint.is_open_to(from.id);
-        let Some(endpoints::Target::Worker(worker)) = &endpoint.target else {
-            return is_listed || principal.has(Role::Write, Target::Server);
+    /// `None` if the namespace of its handlers is deleted.
+    fn may_call(
+        &self,
+        principal: &Principal,
+        from: &Namespace,
+        endpoint: &Endpoint,
+    ) -> Option<bool> {
+        let handlers = match &endpoint.target {
+            Some(endpoints::Target::Worker(worker)) => {
+                Some(self.namespaces.by_id(worker.namespace()).filter(|it| !it.is_deleted())?)
+            }
+            Some(endpoints::Target::External(_)) | None => None,
         };
-        let handlers = self.namespaces.by_id(worker.namespace()).filter(|it| !it.is_deleted());
-        handlers.is_some_and(|it| {
-            is_listed || principal.has(Role::Write, Target::Namespace(&it.namespace))
-        })
+        let target =
+            handlers.as_ref().map_or(Target::Server, |it| Target::Namespace(&it.namespace));
+        Some(endpoint.is_open_to(from.id) || principal.has(Role::Write, target))
     }
 
-    /// A reset repeats the Nexus operations that had no answer at its point, so its caller must still be allowed to call them.
+    /// A reset repeats the Nexus operations whose answers it leaves out, so its caller must still be allowed to call them.
     ///
     /// # Errors
     /// PERMISSION_DENIED if it is not.
@@ -245,7 +252,7 @@ impl Frontend {
         let principal = if is_batch { &Principal::anonymous() } else { &metadata.principal };
         let ids = reset.called_endpoints()?;
         let mut endpoints = ids.iter().filter_map(|id| self.node.nexus.endpoints.get(id));
-        match endpoints.all(|endpoint| self.may_call(principal, namespace, &endpoint)) {
+        match endpoints.all(|it| self.may_call(principal, namespace, &it) != Some(false)) {
             true => Ok(()),
             false => Err(Rejection::PermissionDenied(
                 "The new run would repeat a Nexus operation whose endpoint this namespace may not call. Reset to a point before that operation."

@@ -87,7 +87,7 @@ pub(crate) struct Metadata {
     pub(crate) credential: Credential,
     /// Who has this credential, with the roles at the time of the call.
     pub(crate) principal: Arc<Principal>,
-    /// The accounts that those roles come from.
+    /// The revision of the accounts when the server looked up `principal`.
     pub(crate) revision: Revision,
     /// The client's name. Empty if it sends none.
     pub(crate) client_name: String,

@@ -11,7 +11,7 @@ use crate::cluster_problems::{lag, missing_standbys};
 use crate::grpc::Frontend;
 use crate::metrics::{Exposition, Labels, names};
 use crate::node::Node;
-use crate::tls::{CertificateKind, Validity};
+use crate::tls::Validity;
 
 /// The text to serve.
 ///
@@ -50,8 +50,7 @@ pub(super) async fn scrape(frontend: Arc<Frontend>) -> Result<String, JoinError>
             expose_standbys(&replication.unwrap_or_default(), &mut out);
         }
         for (kind, Validity { from, until }) in validities {
-            let name = if kind == CertificateKind::Server { "server" } else { "client_ca" };
-            let labels = Labels::NONE.with("certificate", name);
+            let labels = Labels::NONE.with("certificate", kind.label());
             out.add(&names::CERTIFICATE_START, &labels, from.as_second() as f64);
             out.add(&names::CERTIFICATE_EXPIRY, &labels, until.as_second() as f64);
         }

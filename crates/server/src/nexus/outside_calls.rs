@@ -163,8 +163,8 @@ impl OutsideCalls {
     ) -> NexusAnswer {
         let by_id = self.endpoints.get(&call.endpoint_id);
         // Access control has allowed the call for the endpoint with that id. A new one with its name may lead elsewhere.
-        let may_call =
-            |new: &Arc<Endpoint>| self.callback_tokens.is_none() || new.is_open_to(caller.id);
+        let has_access_control = self.callback_tokens.is_some();
+        let may_call = |new: &Arc<Endpoint>| !has_access_control || new.is_open_to(caller.id);
         let endpoint = by_id.or_else(|| self.endpoints.named(&call.endpoint).filter(may_call));
         let target = endpoint.as_deref().and_then(|endpoint: &Endpoint| endpoint.target.as_ref());
         match target {

@@ -1,9 +1,8 @@
 //! Times, seeds and task ids, which the engine takes as arguments.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
-
 use engine::ids::Now;
 use engine::steady_time::SteadyTime;
+use siphasher::sip::SipHasher13;
 
 /// Bits of a task id that count the events of one epoch; the bits above are the epoch.
 const TASK_ID_BITS: u32 = 40;
@@ -26,13 +25,12 @@ impl Steps {
     pub(crate) fn next(&mut self, time: SteadyTime) -> Now {
         // Callers see the ids of their own steps. With SipHash, these tell nothing about the ids of other namespaces.
         self.count += 1;
-        let mut hasher = DefaultHasher::new();
-        (self.seed, self.count).hash(&mut hasher);
+        let seed = SipHasher13::new_with_keys(self.seed, 0).hash(&self.count.to_le_bytes());
         Now {
             time: time.time(),
             ahead: time.ahead(),
             set_back_to: time.set_back_to(),
-            seed: hasher.finish(),
+            seed,
             task_id: self.task_id,
         }
     }

@@ -165,7 +165,8 @@ impl Files {
         before: &Loaded,
     ) -> Result<Loaded, TlsError> {
         let loaded = self.load(options, now, SignedDuration::ZERO)?;
-        // The server starts with an expired issuer, because some clients know another path to the root. But it keeps a valid chain.
+        // The server starts with an expired issuer, because some clients know another path to the root. A running server does not
+        // replace a valid chain by such a one.
         let until = loaded.validity.until;
         if until < now && before.validity.until >= now {
             return Err(self.cert.error(format!("has an issuer that expired at {until}")));

@@ -40,6 +40,16 @@ pub(crate) enum CertificateKind {
     ClientCa,
 }
 
+impl CertificateKind {
+    /// Its name in metrics and in the ids of alerts.
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Server => "server",
+            Self::ClientCa => "client_ca",
+        }
+    }
+}
+
 pub(crate) struct Tls {
     options: TlsOptions,
     current: ArcSwap<(Files, Loaded)>,

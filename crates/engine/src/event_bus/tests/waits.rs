@@ -1,10 +1,13 @@
 //! docs/events.md#event-or-wait-first
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Running};
+use proto::steadfast::api::v1::ListEventsRequest;
 use serde_json::{Value, json};
 
 use super::world::{DAY, World, story};
 use crate::event_bus::Request;
+use crate::event_bus::read::Search;
+use crate::functions::{Expression, Variables};
 
 const SAME_KEY: &str = "async.data.key == event.data.key";
 
@@ -137,4 +140,37 @@ fn a_costly_condition_gets_a_round_of_its_own() {
     let mut world = World::new(&json!({"id": "f", "program": [wait(&costly("async"))]}), 0);
     (0..COUNT).for_each(|n| world.send("f", n, "x"));
     assert!(rounds_of(&mut world, "paid") >= COUNT.into());
+}
+
+#[test]
+fn a_costly_wait_finds_an_earlier_event_after_pauses() {
+    let program = json!([wait("async.data.key.matches('a{400}b') || async.data.n == 8")]);
+    story(&json!({"id": "f", "program": program}), |world| {
+        world.app_is_down_while(|world| {
+            world.send("f", 0, "");
+            (1..10).for_each(|n| world.send("paid", n, &"a".repeat(100)));
+        });
+        assert_eq!(got(world), 8);
+    });
+}
+
+#[test]
+fn a_costly_search_has_each_event_on_one_of_its_short_pages() {
+    let mut world = World::new(&json!([]), 0);
+    (0..20).for_each(|n| world.send("e", n, &"a".repeat(1000)));
+    for name in ["", "e"] {
+        let condition =
+            Expression::optional("!event.data.key.matches('a{400}b')", Variables::Event);
+        let request = ListEventsRequest { name: name.to_owned(), ..ListEventsRequest::default() };
+        let mut search = Search { request, condition: condition.unwrap(), count: 100 };
+        let mut found = Vec::new();
+        loop {
+            let (events, rest) = world.search(&search);
+            assert!(events.len() < 10);
+            found.extend(events.iter().map(|event| event.parsed()["data"]["n"].clone()));
+            let Some(rest) = rest else { break };
+            search.request.received_before = Some(rest.to_proto());
+        }
+        assert_eq!(found, Vec::from_iter((0..20).rev()));
+    }
 }

@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 use super::app::react;
 use crate::event_bus::keys::{TIMER_ROW_AT, Table};
+use crate::event_bus::read::{Found, Search};
 use crate::event_bus::{Request, Response, State, Surroundings};
 use crate::function_run::answer::Answer;
 use crate::function_run::{self, Input};
@@ -38,7 +39,7 @@ struct Run {
     records: Vec<Bytes>,
 }
 
-enum Work {
+enum Pending {
     /// From the run with this id, or from the bus.
     Deliver(Option<String>, Envelope),
     Claim(String, String),
@@ -61,13 +62,13 @@ pub(super) struct World {
     stored: Rows,
     pub(super) commits: u64,
     runs: BTreeMap<String, Run>,
-    work: Vec<Work>,
+    work: Vec<Pending>,
     responses: BTreeMap<u64, Response>,
     pub(super) calls: Vec<Call>,
     /// The ids of the workflows that want their slots. The log gets `id(ticket) at seconds` for the first grant of each ticket.
     pub(super) holders: BTreeSet<String>,
     /// While the app is down: the calls that wait for it.
-    outage: Option<Vec<Work>>,
+    outage: Option<Vec<Pending>>,
     pub(super) random: Random,
     /// With it, messages come twice and out of order, and whatever is at rest leaves memory.
     is_stormy: bool,
@@ -239,8 +240,8 @@ impl World {
         } else if !self.work.is_empty() {
             let index = if self.is_stormy { self.random.below(self.work.len()) } else { 0 };
             match self.work.remove(index) {
-                Work::Deliver(from, envelope) => self.deliver(from, envelope),
-                Work::Claim(run_id, step_id) => self.call(run_id, step_id),
+                Pending::Deliver(from, envelope) => self.deliver(from, envelope),
+                Pending::Claim(run_id, step_id) => self.call(run_id, step_id),
             }
         } else if let Some(index) = self.calls.iter().position(|call| call.ends <= time) {
             let Call { run_id, token, answer, .. } = self.calls.remove(index);
@@ -276,12 +277,12 @@ impl World {
         }
         self.responses
             .extend(advanced.answers.into_iter().map(|(ticket, it)| (ticket, it.unwrap())));
-        self.work.extend(advanced.messages.into_iter().map(|it| Work::Deliver(None, it)));
+        self.work.extend(advanced.messages.into_iter().map(|it| Pending::Deliver(None, it)));
     }
 
     fn deliver(&mut self, from: Option<String>, envelope: Envelope) {
         if self.is_stormy && self.random.percent(20) {
-            self.work.push(Work::Deliver(from.clone(), envelope.clone()));
+            self.work.push(Pending::Deliver(from.clone(), envelope.clone()));
         }
         let Envelope { seq, id, message, .. } = envelope;
         let answer = match message {
@@ -305,7 +306,7 @@ impl World {
             }
             Message::ToFunctionRun(_) if !self.runs.contains_key(&id) => {
                 // The bus sends it again after a pause, which the stories have no time for.
-                self.work.push(Work::Deliver(None, Envelope { seq, id, message, ..envelope }));
+                self.work.push(Pending::Deliver(None, Envelope { seq, id, message, ..envelope }));
                 return;
             }
             Message::ToFunctionRun(news) => {
@@ -331,7 +332,7 @@ impl World {
 
     fn call(&mut self, run_id: String, step_id: String) {
         if let Some(waiting) = &mut self.outage {
-            return waiting.push(Work::Claim(run_id, step_id));
+            return waiting.push(Pending::Claim(run_id, step_id));
         }
         let token = self.now().run_id();
         let Ok(Reply::FunctionCall(call)) = self.give(&run_id, Input::Claim(step_id, token)) else {
@@ -375,10 +376,20 @@ impl World {
 
     fn carry_out(&mut self, id: &str, effects: Vec<Effect>) {
         self.work.extend(effects.into_iter().map(|effect| match effect {
-            Effect::Send(envelope) => Work::Deliver(Some(id.to_owned()), envelope),
-            Effect::OfferFunctionCall(offer) => Work::Claim(id.to_owned(), offer.step_id),
+            Effect::Send(envelope) => Pending::Deliver(Some(id.to_owned()), envelope),
+            Effect::OfferFunctionCall(offer) => Pending::Claim(id.to_owned(), offer.step_id),
             other => panic!("{other:?}"),
         }));
+    }
+
+    pub(super) fn search(&self, search: &Search) -> (Vec<Event>, Option<Timestamp>) {
+        let mut results = Vec::new();
+        loop {
+            match search.page(&mut Found::new(&results)) {
+                Ok(page) => return page,
+                Err(query) => results.push(find(&self.stored, &query)),
+            }
+        }
     }
 
     /// The runs of a function, by the `n` of their first event.

@@ -47,7 +47,7 @@ const PATTERN_SIZES: [usize; 6] = [1 << 9, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1
 
 thread_local! {
     static LIBRARY: Context<'static, 'static> = library();
-    /// That of the present [`evaluate`]. The library cannot pass it to a function.
+    /// The work of the expression that is running. The library cannot pass it to a function.
     static WORK: Cell<Work> = Cell::default();
 }
 

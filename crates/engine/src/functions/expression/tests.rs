@@ -67,8 +67,17 @@ fn costly_expressions_fail_before_they_run() {
     let copies = format!("size([{}]) > 0", ["event"; 10].join(","));
     let costly = ["event.list.all(item, item in event.list)", "event.text.matches('(a*)*b')"];
     for text in costly.into_iter().chain(["size('' + ['' + [event.text]]) > 0", &copies]) {
-        assert!(compile(text).matches(&event, &mut Work::default()).is_err(), "{text}");
+        let mut work = Work::default();
+        assert!(compile(text).matches(&event, &mut work).is_err(), "{text}");
+        assert!(work.amount() >= 40_000, "{text} has looked at the event for free");
     }
+}
+
+#[test]
+fn a_loop_may_run_over_the_longest_list_of_ids() {
+    let ids = Vec::from_iter((0..280).map(|id| format!("'user-{id:06}'")));
+    let text = format!("[{}, 'Ada'].exists(id, id == event.data.user)", ids.join(","));
+    assert_eq!(compile(&text).matches(&event(), &mut Work::default()), Ok(true));
 }
 
 #[test]

@@ -156,17 +156,21 @@ pub(crate) fn taken_over(
     Ok(events)
 }
 
-/// The ids of the endpoints that the new run would ask to start a Nexus operation: those that had not answered at the point of the reset.
+/// The ids of the endpoints that the new run would ask to start a Nexus operation: those whose answers it neither copies nor takes over.
 ///
 /// # Errors
 /// A record does not decode.
 pub(crate) fn called_endpoints(input: &ResetInput) -> Result<Vec<String>, Rejection> {
+    let finish = input.request.workflow_task_finish_event_id;
+    let takes_over = !excluded(&input.request)?.nexus;
     let mut unanswered = BTreeMap::new();
     for record in &input.base {
-        let events = decode(&record.history)?.into_iter();
-        for event in events.filter(|it| it.event_id < input.request.workflow_task_finish_event_id) {
+        for event in decode(&record.history)? {
             let answered = match event.attributes {
-                Some(Attributes::NexusOperationScheduledEventAttributes(a)) => {
+                _ if event.event_id >= finish && !takes_over => continue,
+                Some(Attributes::NexusOperationScheduledEventAttributes(a))
+                    if event.event_id < finish =>
+                {
                     unanswered.insert(event.event_id, a.endpoint_id);
                     continue;
                 }

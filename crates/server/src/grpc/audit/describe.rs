@@ -137,7 +137,7 @@ describers! { |r, to, frontend|
     api::PatchScheduleRequest => patch(&mut to.detail, &r.patch);
     api::DeleteScheduleRequest => {};
 
-    own::ChangeJobsRequest => describe_jobs(to, r);
+    own::ChangeJobsRequest => describe_jobs(to, r, &frontend.limits);
 
     own::SendEventsRequest => to.of("Events", "").value("bytes", r.json.len()).text("function", &r.function_id);
     own::SetEventRuleRequest => to.of("EventRule", name!(r.rule)).text("event", r.rule.as_ref().map_or("", |rule| &rule.event));
@@ -198,12 +198,11 @@ const DEPLOYMENT: &str = "WorkerDeployment";
 const PRINCIPAL: &str = "Principal";
 
 impl Description {
-    /// The last detail, or a further one if that is full.
-    pub(super) fn with_room(&mut self) -> &mut Detail {
-        if self.further.last().unwrap_or(&self.detail).is_full() {
+    /// Adds facts to the last detail, or begins a further one if that has no room for them.
+    pub(super) fn add(&mut self, facts: &Detail) {
+        while !self.further.last_mut().unwrap_or(&mut self.detail).try_append(facts) {
             self.further.push(Detail::default());
         }
-        self.further.last_mut().unwrap_or(&mut self.detail)
     }
 
     fn of(&mut self, kind: &str, name: impl Display) -> &mut Detail {

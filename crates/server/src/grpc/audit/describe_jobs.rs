@@ -2,16 +2,22 @@
 
 use std::collections::BTreeMap;
 
+use engine::jobs;
 use engine::jobs::api::operation::Kind;
+use engine::limits::Limits;
 use proto::steadfast::api::v1::ChangeJobsRequest;
 
 use super::describe::Description;
+use crate::audit::Detail;
 
 /// Counts the operations by their names and queues. It names all of them, so that a caller cannot hide one behind others.
-pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest) {
+pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest, limits: &Limits) {
+    let operations = request.batch.as_ref().map_or(&[][..], |batch| &batch.operations);
+    let set = operations.first().map_or("", |first| jobs::set_of(&first.queue));
     let mut counts = BTreeMap::new();
     let mut ids = Vec::new();
-    for operation in request.batch.iter().flat_map(|batch| &batch.operations) {
+    // The server refuses the others one by one. They could name any number of queues.
+    for operation in operations.iter().filter(|it| jobs::validate(it, set, limits).is_ok()) {
         let Some(kind) = &operation.kind else { continue };
         let Some((name, id)) = name_and_id(kind) else { continue };
         let mut count = |queue| *counts.entry((name, queue)).or_insert(0) += 1;
@@ -27,12 +33,10 @@ pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest) {
         ids.extend(id);
     }
     for ((name, queue), count) in counts {
-        to.with_room().text(
-            name,
-            &if count == 1 { queue.clone() } else { format!("{queue} ({count} times)") },
-        );
+        let queue = if count == 1 { queue.clone() } else { format!("{queue} ({count} times)") };
+        to.add(Detail::default().text(name, &queue));
     }
-    to.with_room().texts("id", ids);
+    to.add(Detail::default().texts("id", ids));
 }
 
 /// `None` for the operations of workers.

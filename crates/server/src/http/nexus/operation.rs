@@ -82,7 +82,7 @@ pub(in crate::http) async fn by_endpoint(
 
 fn endpoint_target(frontend: &Frontend, metadata: &Metadata, id: &str) -> Result<To, Refused> {
     let endpoint = frontend.node.nexus.endpoints.get(id);
-    // A caller without a role must not learn whether the id exists.
+    // A caller without a role must not learn whether the id exists. Only a role in `*` counts for a namespace without a name.
     if !endpoint.as_ref().is_some_and(|it| matches!(it.target, Some(Target::Worker(_)))) {
         frontend
             .authorize(metadata, DISPATCH_NEXUS_TASK, access::Target::Name(""), &About::Nothing)
