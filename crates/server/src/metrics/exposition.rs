@@ -12,19 +12,13 @@ const VALUE_LENGTH_MAX: usize = 200;
 /// Appends a name as the value of a label. As in Temporal's server, ASCII characters other than letters and digits become
 /// `_`. So different names can have the same value, and no value needs escaping. Other scripts stay, or all their names of
 /// one length would be the same.
-pub(super) fn push_value(to: &mut Vec<u8>, name: &str) {
-    // Each step of a workflow comes here. The compiler handles many bytes at once, but not many characters.
-    if name.is_ascii() {
-        let bytes = &name.as_bytes()[..name.len().min(VALUE_LENGTH_MAX)];
-        return to
-            .extend(bytes.iter().map(|it| if it.is_ascii_alphanumeric() { *it } else { b'_' }));
-    }
+pub(super) fn push_value(to: &mut String, name: &str) {
     let stays = |letter: char| {
         letter.is_ascii_alphanumeric()
             || !(letter.is_ascii() || letter.is_control() || letter.is_whitespace())
     };
     let letters = name.chars().take(VALUE_LENGTH_MAX);
-    to.extend(String::from_iter(letters.map(|it| if stays(it) { it } else { '_' })).bytes());
+    to.extend(letters.map(|letter| if stays(letter) { letter } else { '_' }));
 }
 
 /// The labels of a series, as they stand between its braces.
@@ -45,9 +39,10 @@ impl Labels {
 
     #[must_use]
     pub(crate) fn with(&self, label: &'static str, value: &str) -> Self {
-        let mut bytes = Vec::new();
-        push_value(&mut bytes, value);
-        Self(format!("{}{label}=\"{}\"", self.before_more(), String::from_utf8_lossy(&bytes)))
+        let mut text = format!("{}{label}=\"", self.before_more());
+        push_value(&mut text, value);
+        text.push('"');
+        Self(text)
     }
 
     /// Adds the labels by which Temporal's dashboards select a part of that server.

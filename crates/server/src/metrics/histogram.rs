@@ -17,9 +17,9 @@ pub(crate) struct Histogram {
 
 impl Histogram {
     pub(crate) fn add(&mut self, took: Duration) {
-        let micros = u32::try_from(took.as_micros()).unwrap_or(u32::MAX);
-        // A count has no branch that the processor could mispredict.
-        self.buckets[BOUNDS_MS.iter().filter(|bound| micros > **bound * 1000).count()] += 1;
+        let micros = took.as_micros();
+        let bucket = BOUNDS_MS.iter().position(|bound| micros <= u128::from(*bound) * 1000);
+        self.buckets[bucket.unwrap_or(BOUNDS_MS.len())] += 1;
         self.sum = self.sum.saturating_add(took);
     }
 

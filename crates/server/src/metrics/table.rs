@@ -14,15 +14,15 @@ pub(crate) const OTHER: &str = "_other_";
 /// A full table drops rows that were idle for this long. The alert rules take a series for new after a shorter absence.
 const IDLE_MAX_IF_FULL: Duration = Duration::from_secs(3600);
 /// No value of a label has this character.
-const SEPARATOR: u8 = b' ';
+const SEPARATOR: char = ' ';
 
 #[derive(Clone, Default)]
 pub(super) struct Table<T> {
     /// By the values of the labels. Names with the same values share a row, so that a counter never falls when one of
     /// them is dropped.
-    rows: HashMap<Vec<u8>, Row<T>>,
+    rows: HashMap<String, Row<T>>,
     /// The key of the last search. It is kept so that a search does not allocate.
-    key: Vec<u8>,
+    key: String,
 }
 
 #[derive(Clone, Default)]
@@ -39,7 +39,7 @@ impl<T: Default> Table<T> {
         if self.rows.len() >= ROWS_MAX && !self.rows.contains_key(&self.key) {
             self.set_key(names.iter().map(|_| OTHER));
         }
-        let row = self.rows.entry_ref(self.key.as_slice()).or_default();
+        let row = self.rows.entry_ref(self.key.as_str()).or_default();
         row.idle_since = None;
         &mut row.counts
     }
@@ -67,13 +67,8 @@ impl<T: Default> Table<T> {
         labels: &[&'static str],
     ) -> impl Iterator<Item = (Labels, &T)> {
         self.rows.iter().map(move |(key, row)| {
-            let values = labels
-                .iter()
-                .zip(key.split(|byte| *byte == SEPARATOR).map(String::from_utf8_lossy));
-            (
-                values.fold(common.clone(), |all, (label, value)| all.with(label, &value)),
-                &row.counts,
-            )
+            let values = labels.iter().zip(key.split(SEPARATOR));
+            (values.fold(common.clone(), |all, (label, value)| all.with(label, value)), &row.counts)
         })
     }
 }
