@@ -4,11 +4,12 @@
 //! The shard holds an offer back until the bus grants the claim.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::enums::v1::ContinueAsNewInitiator;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::formats::activity::Status;
 use crate::formats::slots::RuleKey;
@@ -154,32 +155,79 @@ impl<'s> Limited<'s> {
             _ => None,
         }
     }
+}
 
-    fn key(self, rule: &LimitRule, task: &Task<'_>, priority: &Priority) -> RuleKey {
-        let mut variable = json!({
-            "taskQueue": task.task_queue,
-            "type": task.kind,
-            "activityId": task.activity_id,
-            "fairnessKey": &*priority.fairness_key,
-        });
-        if rule.key.reads("input") {
+/// Computes the keys of the tasks of one step.
+struct Keys<'s> {
+    run: Limited<'s>,
+    /// CEL's `task`. Payloads get into it when a rule first reads them, so that each is parsed once.
+    variable: Value,
+    /// The amount of [`Work`] so far.
+    spent: usize,
+}
+
+impl<'s> Keys<'s> {
+    /// About a tenth of a second. Further keys are empty, like all that fail: a step cannot pause, and its shard serves others, too.
+    const WORK_MAX: usize = 64 << 20;
+    /// What the simplest expression takes.
+    const WORK_MIN: usize = 2048;
+
+    fn new(run: Limited<'s>) -> Self {
+        Self { run, variable: Value::Null, spent: 0 }
+    }
+
+    fn of<'r>(
+        &mut self,
+        rules: impl Iterator<Item = &'r Arc<LimitRule>>,
+        task: &Task<'_>,
+        priority: &Priority,
+    ) -> Vec<RuleKey> {
+        let mut keys = Vec::new();
+        for rule in rules {
+            if keys.is_empty() {
+                self.begin(task, priority);
+            }
+            let key =
+                if self.spent < Self::WORK_MAX { self.key(rule, task) } else { String::new() };
+            keys.push(RuleKey { rule: rule.given.name.clone(), key });
+        }
+        keys
+    }
+
+    fn begin(&mut self, task: &Task<'_>, priority: &Priority) {
+        let variable = &mut self.variable;
+        variable["taskQueue"] = task.task_queue.into();
+        variable["type"] = task.kind.into();
+        variable["activityId"] = task.activity_id.into();
+        variable["fairnessKey"] = (*priority.fairness_key).into();
+        variable["input"] = Value::Null;
+        if let Limited::Workflow(state) = self.run {
+            variable["workflowId"] = state.id().as_ref().into();
+            variable["workflowType"] = state.core.start.workflow_type.as_ref().into();
+        }
+    }
+
+    fn key(&mut self, rule: &LimitRule, task: &Task<'_>) -> String {
+        let variable = &mut self.variable;
+        let lacks = |variable: &Value, name| rule.key.reads(name) && variable[name].is_null();
+        if lacks(variable, "input") {
             variable["input"] =
                 task.input.iter().flat_map(|input| &input.payloads).map(parsed).collect();
         }
-        if let Self::Workflow(state) = self {
-            variable["workflowId"] = state.id().as_ref().into();
-            variable["workflowType"] = state.core.start.workflow_type.as_ref().into();
+        if let Limited::Workflow(state) = self.run {
             let (memo, attributes) =
                 (&state.core.memo.fields, &state.core.search_attributes.indexed_fields);
             for (name, fields) in [("memo", memo), ("searchAttributes", attributes)] {
-                let fields = fields.iter().filter(|_| rule.key.reads(name));
-                variable[name] =
-                    Map::from_iter(fields.map(|(key, value)| (key.clone(), parsed(value)))).into();
+                if lacks(variable, name) {
+                    let fields = fields.iter().map(|(key, value)| (key.clone(), parsed(value)));
+                    variable[name] = Map::from_iter(fields).into();
+                }
             }
         }
-        let key =
-            rule.key.key(&variable, &mut Work::for_task()).chars().take(KEY_CHARS_MAX).collect();
-        RuleKey { rule: rule.given.name.clone(), key }
+        let mut work = Work::default();
+        let key = rule.key.key(variable, &mut work);
+        self.spent += work.amount().max(Self::WORK_MIN);
+        key.chars().take(KEY_CHARS_MAX).collect()
     }
 }
 
@@ -234,11 +282,12 @@ impl Slots {
             let ticket = if slot == WHOLE && held_back.is_none() { 0 } else { ticket };
             SlotRequest { holder: run.holder(slot), ticket, ..SlotRequest::default() }
         }));
+        let mut keys_of_tasks = Keys::new(run);
         for effect in effects {
             let Some((slot, priority, ready)) = run.slot_of(effect) else { continue };
             let Some(task) = run.task(slot) else { continue };
             let rules = catalog.limits_for(task.subject, task.task_queue, task.kind);
-            let keys = Vec::from_iter(rules.map(|rule| run.key(rule, &task, priority)));
+            let keys = keys_of_tasks.of(rules, &task, priority);
             if keys.is_empty() {
                 // It has left its rules. Its earlier offer must not follow this one.
                 if let Some(Use { ticket, .. }) = self.0.remove(&slot) {

@@ -6,7 +6,7 @@ use uuid::Uuid;
 use super::close::cancel_id;
 use super::input::settle;
 use super::state::{ChangeKind, DISCOVERY, State, Step};
-use super::steps::known;
+use super::steps::OwnEvent;
 use crate::Env;
 use crate::formats::function_run::{Call, Created, Stored};
 use crate::formats::functions::{Start, Wait, request};
@@ -36,9 +36,10 @@ pub(crate) fn start(
     let due = start.not_before().max(time);
     let namespace_id = Bytes::copy_from_slice(env.namespace.id.as_bytes());
     step.change(ChangeKind::Created(Box::new(Created { namespace_id, start, time })));
+    let mut own_event = OwnEvent::default();
     for (index, on) in cancel_on.into_iter().enumerate() {
         // The registration has checked the expression.
-        let Ok(known) = known(step.state, &on.condition) else { continue };
+        let Ok(known) = own_event.known(step.state, &on.condition) else { continue };
         step.change(request::Kind::Wait(Wait {
             step_id: cancel_id(index),
             name: on.event,

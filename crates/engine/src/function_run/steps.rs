@@ -14,7 +14,7 @@ use crate::formats::functions::{Event, Resume, StepOfRun, Wait};
 use crate::functions::event::Written;
 use crate::functions::json::{self, wrapped};
 use crate::functions::when::When;
-use crate::functions::{Expression, Variables, new_id};
+use crate::functions::{Expression, Variables, Work, new_id};
 use crate::machine::ExecutionState as _;
 use crate::time::Timestamp;
 
@@ -44,7 +44,7 @@ pub(super) fn carry_out(
     operations: Vec<Operation>,
     headers: &Failure,
 ) -> Done {
-    let mut done = Done::default();
+    let (mut done, mut own_event) = (Done::default(), OwnEvent::default());
     for Operation { id, name, races, kind } in operations {
         let known = step.state.stored.steps.get(&id);
         let (is_new, has_ended) = (known.is_none(), known.is_some_and(|step| step.ended.is_some()));
@@ -82,7 +82,7 @@ pub(super) fn carry_out(
             }
             OperationKind::Other => continue,
             _ if !is_new => continue,
-            kind => match begin(step, new.clone(), kind) {
+            kind => match begin(step, new.clone(), kind, &mut own_event) {
                 Ok(()) => {
                     done.has_begun = true;
                     if fail_if_too_large(step) { break } else { continue }
@@ -137,7 +137,12 @@ fn fail_if_too_large(step: &mut Step<'_>) -> bool {
 ///
 /// # Errors
 /// Why it is not valid. Nothing is recorded.
-fn begin(step: &mut Step<'_>, mut new: FunctionStep, kind: OperationKind) -> Result<(), String> {
+fn begin(
+    step: &mut Step<'_>,
+    mut new: FunctionStep,
+    kind: OperationKind,
+    own_event: &mut OwnEvent,
+) -> Result<(), String> {
     let now = step.time();
     // 0 would mean never.
     let due = |when: Option<When>| when.map_or(0, |when| when.from(now).0.max(1));
@@ -149,7 +154,7 @@ fn begin(step: &mut Step<'_>, mut new: FunctionStep, kind: OperationKind) -> Res
             (StepKind::Sleep, None)
         }
         OperationKind::WaitForEvent { event, condition, timeout } => {
-            let known = known(step.state, &condition)?;
+            let known = own_event.known(step.state, &condition)?;
             (new.target, new.condition, new.due) = (event.clone(), condition.clone(), due(timeout));
             (
                 StepKind::WaitForEvent,
@@ -199,20 +204,32 @@ fn begin(step: &mut Step<'_>, mut new: FunctionStep, kind: OperationKind) -> Res
     Ok(())
 }
 
-/// What a condition reads of the run's own event.
-///
-/// # Errors
-/// Why the condition is not valid.
-pub(super) fn known(state: &State, condition: &str) -> Result<Bytes, String> {
-    let Some(condition) = Expression::optional(condition, Variables::EventAndAsync)? else {
-        return Ok(Bytes::new());
-    };
-    let event = state.start().events.first().map(Event::parsed).unwrap_or_default();
-    let known = serde_json::Value::from(condition.known(&event)).to_string();
-    if known.len() > KNOWN_MAX {
-        return Err(format!("its condition reads more than {KNOWN_MAX} bytes of the event"));
+/// The run's own event, for the conditions of the waits that begin together. It is parsed once, and they share one limit.
+#[derive(Default)]
+pub(super) struct OwnEvent {
+    parsed: Option<serde_json::Value>,
+    work: Work,
+}
+
+impl OwnEvent {
+    /// What a condition reads of it.
+    ///
+    /// # Errors
+    /// Why the condition is not valid.
+    pub(super) fn known(&mut self, state: &State, condition: &str) -> Result<Bytes, String> {
+        let Some(condition) = Expression::optional(condition, Variables::EventAndAsync)? else {
+            return Ok(Bytes::new());
+        };
+        let parse = || state.start().events.first().map(Event::parsed).unwrap_or_default();
+        let known = condition.known(self.parsed.get_or_insert_with(parse), &mut self.work);
+        let known =
+            known.ok_or("the conditions of these steps read too much of the event together")?;
+        let known = serde_json::Value::from(known).to_string();
+        if known.len() > KNOWN_MAX {
+            return Err(format!("its condition reads more than {KNOWN_MAX} bytes of the event"));
+        }
+        Ok(known.into())
     }
-    Ok(known.into())
 }
 
 fn end(step: &mut Step<'_>, mut ended: StepEnded) {

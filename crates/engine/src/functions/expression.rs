@@ -24,6 +24,8 @@ const DEPTH_MAX: u16 = 40;
 const LOOP_COST_MAX: usize = 4 << 20;
 /// No name in an expression can begin like this. With `@`, the library would not list the variable among the references.
 const VARIABLE_PREFIX: &str = "#read";
+/// The variable in which the library's macros collect their result.
+const ACCUMULATOR: &str = "@result";
 /// CEL's names for types.
 const TYPES: [&str; 10] =
     ["bool", "bytes", "double", "int", "list", "map", "null_type", "string", "type", "uint"];
@@ -133,10 +135,18 @@ impl Expression {
         }
     }
 
-    pub(crate) fn known(&self, event: &Value) -> Known {
-        let own = self.reads.iter().filter(|read| !read.is_async);
-        own.filter_map(|read| Some((read.pointer.clone(), event.pointer(&read.pointer)?.clone())))
-            .collect()
+    /// `None` if it reads too much.
+    pub(crate) fn known(&self, event: &Value, work: &mut Work) -> Option<Known> {
+        let mut known = Known::new();
+        for read in self.reads.iter().filter(|read| !read.is_async) {
+            let Some(value) = event.pointer(&read.pointer) else { continue };
+            // The first fails at once if the limit is used up.
+            if !work.try_add(read.pointer.len() + 1) || !work.try_add(add_size((0, 0), value).1) {
+                return None;
+            }
+            known.insert(read.pointer.clone(), value.clone());
+        }
+        Some(known)
     }
 
     /// Whether an event ends a wait. One for which the expression fails does not.
@@ -197,6 +207,9 @@ impl Expression {
         find: impl Fn(&Read) -> Option<&'v Value>,
     ) -> Result<cel::Value, String> {
         let too_much = || Err(format!("`{}` reads too much data", self.text));
+        if !work.try_add(self.text.len()) {
+            return too_much();
+        }
         let (mut items, mut bytes) = (0, 0);
         for (read, uses) in self.reads.iter().zip(&self.uses).filter(|(read, _)| !read.is_test) {
             let size = find(read).map_or((0, 0), |value| add_size((0, 0), value));
@@ -210,7 +223,7 @@ impl Expression {
             return Err(format!("`{}` has a loop, and reads too much data for one", self.text));
         }
         let passes = if self.has_loop { items + self.listed } else { 0 };
-        if !work.try_add(passes.saturating_mul(bytes + self.text.len()) + self.text.len()) {
+        if !work.try_add(passes.saturating_mul(bytes + self.text.len())) {
             return too_much();
         }
         let variables = self.reads.iter().enumerate().map(|(index, read)| {
@@ -370,6 +383,8 @@ impl Rewriter {
 /// Makes an operator accept the values that JavaScript would.
 fn loosen(call: &mut CallExpr) {
     let is_read = |node: &IdedExpr| matches!(&node.expr, Expr::Ident(name) if name.starts_with(VARIABLE_PREFIX));
+    let is_accumulator =
+        |node: &IdedExpr| matches!(&node.expr, Expr::Ident(name) if name == ACCUMULATOR);
     let is_value = |node: &IdedExpr| match &node.expr {
         Expr::Literal(literal) => !matches!(literal, LiteralValue::Boolean(_)),
         Expr::Call(call) => call.func_name == EITHER,
@@ -391,6 +406,8 @@ fn loosen(call: &mut CallExpr) {
             call.args = vec![call_of(operators::EQUALS, std::mem::take(&mut call.args)), exists];
             return operators::LOGICAL_AND.clone_into(&mut call.func_name);
         }
+        // The library builds the result of `map` and `filter` in place, but only with its own operator.
+        operators::ADD if call.args.first().is_some_and(is_accumulator) => return,
         name => {
             if let Some(own) = library::arithmetic(name) {
                 own.clone_into(&mut call.func_name);

@@ -55,23 +55,26 @@ impl Realtime {
         Subscription { all: Arc::clone(&self.0), id, topics, receiver }
     }
 
-    /// `message` is a JSON object with at least one field.
-    pub(crate) fn publish(&self, topic: &Topic, message: &str) {
+    /// `message` is a JSON object with at least one field. Returns false if the topic has no subscriber that keeps up.
+    pub(crate) fn publish(&self, topic: &Topic, message: &str) -> bool {
         let all = lock(&self.0);
-        let Some(subscribers) = all.by_topic.get(topic) else { return };
+        let subscribers = all.by_topic.get(topic).into_iter().flat_map(BTreeMap::values);
+        let mut subscribers = subscribers.filter(|it| !it.room.is_closed()).peekable();
+        if subscribers.peek().is_none() {
+            return false;
+        }
         let fields = message.trim_end().strip_suffix('}').unwrap_or_default();
         let text: Arc<str> =
             format!(r#"{fields},"channel":{},"topic":{}}}"#, quoted(&topic.1), quoted(&topic.2))
                 .into();
         let size = u32::try_from(text.len() + MESSAGE_BYTES).unwrap_or(u32::MAX);
-        for Subscriber { sender, room } in
-            subscribers.values().filter(|subscriber| !subscriber.room.is_closed())
-        {
+        for Subscriber { sender, room } in subscribers {
             let permit =
                 Arc::clone(room).try_acquire_many_owned(size).inspect_err(|_| room.close());
             // The subscriber may have disconnected.
             let _ = sender.send(permit.ok().map(|permit| (Arc::clone(&text), permit)));
         }
+        true
     }
 }
 
@@ -94,5 +97,19 @@ impl Drop for Subscription {
                 all.by_topic.remove(topic);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_publisher_can_stop_when_no_subscriber_keeps_up() {
+        let (realtime, topic) =
+            (Realtime::default(), (Uuid::nil(), "c".repeat(1 << 20), "t".to_owned()));
+        assert!(!realtime.publish(&topic, r#"{"a":1}"#));
+        let _subscription = realtime.subscribe(vec![topic.clone()]);
+        assert_eq!((0..100).take_while(|_| realtime.publish(&topic, r#"{"a":1}"#)).count(), 8);
     }
 }

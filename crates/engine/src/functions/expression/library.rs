@@ -86,8 +86,12 @@ fn library() -> Context<'static, 'static> {
             EITHER,
             |one: Value, other: Value| if is_true(one.clone()) { one } else { other },
         ),
-        context.add_function("lowercase", |text: Arc<String>| text.to_lowercase()),
-        context.add_function("uppercase", |text: Arc<String>| text.to_uppercase()),
+        context.add_function("lowercase", |text: Arc<String>| {
+            count(text.len()).map(|()| Value::from(text.to_lowercase()))
+        }),
+        context.add_function("uppercase", |text: Arc<String>| {
+            count(text.len()).map(|()| Value::from(text.to_uppercase()))
+        }),
         context.add_function("matches", matches),
     ];
     for row in ARITHMETIC {
@@ -147,14 +151,16 @@ fn calculate((operator, _, apply): Arithmetic, one: Value, other: Value) -> Reso
     }
 }
 
+/// Counts the work of a function before it is done.
+fn count(more: usize) -> Result<(), ExecutionError> {
+    let mut work = WORK.get();
+    let fits = work.try_add(more);
+    WORK.set(work);
+    let error = || ExecutionError::function_error("a function", "its arguments are too long");
+    if fits { Ok(()) } else { Err(error()) }
+}
+
 fn matches(This(text): This<Arc<String>>, pattern: Arc<String>) -> ResolveResult {
-    let failed = |why: &dyn ToString| ExecutionError::function_error("matches", why.to_string());
-    let count = |more: usize| {
-        let mut work = WORK.get();
-        let fits = work.try_add(more);
-        WORK.set(work);
-        if fits { Ok(()) } else { Err(failed(&"the text or the pattern is too long")) }
-    };
     // A search takes the length of the text times the compiled size, which `a{400}` makes large. The library does not tell that
     // size. It only refuses a pattern that exceeds a limit.
     let mut refusal = String::new();
@@ -168,7 +174,7 @@ fn matches(This(text): This<Arc<String>>, pattern: Arc<String>) -> ResolveResult
             Err(error) => refusal = error.to_string(),
         }
     }
-    Err(failed(&refusal))
+    Err(ExecutionError::function_error("matches", refusal))
 }
 
 pub(super) fn from_json(json: &Json) -> Value {

@@ -66,7 +66,8 @@ fn costly_expressions_fail_before_they_run() {
     let event = json!({"list": vec![1; 5000], "text": "a".repeat(1 << 20)});
     let copies = format!("size([{}]) > 0", ["event"; 10].join(","));
     let costly = ["event.list.all(item, item in event.list)", "event.text.matches('(a*)*b')"];
-    for text in costly.into_iter().chain(["size('' + ['' + [event.text]]) > 0", &copies]) {
+    let cases = format!("{}event.text{}", "lowercase(".repeat(10), ")".repeat(10));
+    for text in costly.into_iter().chain(["size('' + ['' + [event.text]]) > 0", &copies, &cases]) {
         let mut work = Work::default();
         assert!(compile(text).matches(&event, &mut work).is_err(), "{text}");
         assert!(work.amount() >= 40_000, "{text} has looked at the event for free");
@@ -78,6 +79,24 @@ fn a_loop_may_run_over_the_longest_list_of_ids() {
     let ids = Vec::from_iter((0..280).map(|id| format!("'user-{id:06}'")));
     let text = format!("[{}, 'Ada'].exists(id, id == event.data.user)", ids.join(","));
     assert_eq!(compile(&text).matches(&event(), &mut Work::default()), Ok(true));
+}
+
+/// With our own `+`, each pass would copy the result so far.
+#[test]
+fn a_macro_collects_its_result_with_the_operator_of_the_library() {
+    for text in ["[1].map(x, x)", "[1].filter(x, x)", "[1].map(x, x > 0, x)"] {
+        assert!(!format!("{:?}", compile(text).tree).contains("@add"), "{text}");
+    }
+    let text = "[1, 2].map(x, x + 0.5) + [[1, 2].exists_one(x, x == 2)]";
+    assert_eq!(compile(text).value(&event(), &mut Work::default()), Ok(json!([1.5, 2.5, true])));
+}
+
+#[test]
+fn conditions_copy_only_so_much_of_an_event_together() {
+    let (event, mut work) = (json!({"text": "a".repeat(60_000)}), Work::default());
+    let condition = compile("async.text == event.text");
+    let copies = (0..1000).filter_map(|_| condition.known(&event, &mut work));
+    assert!((100..200).contains(&copies.count()));
 }
 
 #[test]
@@ -109,7 +128,10 @@ fn the_index_gets_a_term_that_all_accepted_events_have() {
     ] {
         let expression = compile(text);
         assert_eq!(
-            expression.equality(&expression.known(&event()), &mut Work::default()),
+            expression.equality(
+                &expression.known(&event(), &mut Work::default()).unwrap(),
+                &mut Work::default()
+            ),
             expected,
             "{text}"
         );

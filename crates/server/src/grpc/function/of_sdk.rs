@@ -75,9 +75,13 @@ pub(crate) async fn publish(
     }
     for topic in topics {
         let topic = (namespace.id, channel.clone(), topic);
-        messages
-            .iter()
-            .for_each(|message| frontend.node.functions.realtime.publish(&topic, message));
+        for message in &messages {
+            if !frontend.node.functions.realtime.publish(&topic, message) {
+                break;
+            }
+            // One request can have a million messages, and its thread serves other callers, too.
+            tokio::task::coop::consume_budget().await;
+        }
     }
     Ok(own::PublishRealtimeResponse {})
 }
