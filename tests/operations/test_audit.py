@@ -447,3 +447,25 @@ def test_a_flood_of_refusals_is_counted_in_a_few_entries_also_at_a_stop(tmp_path
         assert sum(counts()) == 1003 and len(counts()) < 40
     finally:
         server.kill()
+
+
+def test_padding_hides_nothing(server, w):
+    details = lambda subject: ", ".join(detail for _, detail in told(server, subject))
+    roles = grants(*["default:read"] * 300, "*:admin")
+    assert Caller(server, "").rpc("CreateApiKey", {"name": "padded", "grants": roles}).status == 200
+    assert details("key:padded") == "role admin in *, role read in default"
+    query = f"WorkflowId = 'harmless'{' ' * 3000}OR WorkflowId = 'payroll'"
+    w.call("StartBatchOperation", job_id="padded-query", visibility_query=query, reason="r", termination_operation={})
+    assert "OR WorkflowId = 'payroll'" in details("padded-query")
+    ids = [f"{n}-{'x' * 200}" for n in range(30)]
+    w.call("StartBatchOperation", job_id="padded-ids", executions=[{"workflow_id": id} for id in ids], reason="r", termination_operation={})
+    assert details("padded-ids").split(", workflow ")[1:] == ids
+    w.signal_with_start(workflow_id_conflict_policy="WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING")
+    assert "terminates an open run" in details(w.id)
+
+
+def test_the_log_of_a_namespace_has_the_end_of_a_key_with_roles_only_there(secured):
+    for roles, is_there in [(["default:read", "default:worker"], True), (["default:read", "*:read"], False)]:
+        key = secured.admin.create_key(*roles)
+        assert secured.admin.rpc("DeletePrincipal", principal=key.principal).status == 200
+        assert bool(entries(secured, "default", subject=key.principal, action="DeletePrincipal")) == is_there

@@ -119,6 +119,8 @@ def test_a_writer_cannot_hide_a_change_from_the_audit_log():
         send(server, "ChangeJobs", [*decoys, {"queue": "payments", "pause": {}}, {"queue": "payroll", "obliterate": {"force": True}}])
         for fact in ["obliterate payroll", "pause payments", *(f"obliterate {decoy['queue']}" for decoy in decoys)]:
             assert fact in log()
+        send(server, "ChangeJobs", [{"queue": "payroll", "pause": {}}, *({"queue": "payroll", "remove": {"id": f"job-{n}"}} for n in range(30))])
+        assert "id job-29" in log()
         too_many = {"jobs": [{"queue": f"refused-{n}"} for n in range(101)]}
         send(server, "ChangeJobs", [{"queue": "valid", "pause": {}}, {"queue": "valid", "add_many": too_many}])
         assert "pause valid" in log() and "refused-" not in log()

@@ -4,6 +4,7 @@
 //! an RPC that changes something has no row.
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use engine::time::duration;
@@ -11,14 +12,16 @@ use proto::Request;
 use proto::steadfast::api::v1 as own;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::deployment::v1::WorkerDeploymentVersion;
-use proto::temporal::api::enums::v1::{IndexedValueType, NamespaceState};
+use proto::temporal::api::enums::v1::{
+    IndexedValueType, NamespaceState, WorkflowIdConflictPolicy, WorkflowIdReusePolicy,
+};
 use proto::temporal::api::nexus::v1::{EndpointSpec, endpoint_target};
 use proto::temporal::api::operatorservice::v1 as operator;
 use proto::temporal::api::schedule::v1::{Schedule, SchedulePatch, schedule_action};
 use proto::temporal::api::workflowservice::v1 as api;
 
 use super::describe_jobs::describe_jobs;
-use crate::access::normal_name;
+use crate::access::{ALL, normal_name};
 use crate::audit::Detail;
 use crate::grpc::Frontend;
 
@@ -90,7 +93,8 @@ macro_rules! selected {
 describers! { |r, to, frontend|
     api::StartWorkflowExecutionRequest => start(&mut to.detail, r);
     api::SignalWithStartWorkflowExecutionRequest => to.detail.text("signal", &r.signal_name)
-        .text("type", name!(r.workflow_type)).text("task queue", name!(r.task_queue));
+        .text("type", name!(r.workflow_type)).text("task queue", name!(r.task_queue))
+        .flag(TERMINATES, terminates(r.workflow_id_conflict_policy(), r.workflow_id_reuse_policy()));
     api::ExecuteMultiOperationRequest => operations(&mut to.detail, r);
     api::SignalWorkflowExecutionRequest => to.run(&r.workflow_execution).text("signal", &r.signal_name);
     api::UpdateWorkflowExecutionRequest => update(to.run(&r.workflow_execution), r);
@@ -153,7 +157,7 @@ describers! { |r, to, frontend|
     own::CreateCancellationRequest => to.of("Function", r.cancellation.as_ref().map_or("", |it| &it.function_id));
     own::DeleteCancellationRequest => to.of("Cancellation", &r.id);
 
-    api::StartBatchOperationRequest => batch(&mut to.detail, r);
+    api::StartBatchOperationRequest => batch(to, r);
     api::StopBatchOperationRequest => to.detail.text("reason", &r.reason);
 
     api::CreateWorkerDeploymentRequest => to.of(DEPLOYMENT, &r.deployment_name);
@@ -187,15 +191,18 @@ describers! { |r, to, frontend|
     own::CreateApiKeyRequest => span(to.grants(format_args!("key:{}", r.name), &r.grants), "lifetime", &r.lifetime);
     own::GrantRoleRequest => to.grants(normal_name(&r.principal), r.grant.as_slice());
     own::RevokeRoleRequest => to.grants(normal_name(&r.principal), r.grant.as_slice());
-    own::DeletePrincipalRequest => to.of(PRINCIPAL, normal_name(&r.principal));
+    own::DeletePrincipalRequest => to.deleted_principal(frontend, &normal_name(&r.principal));
     own::EndSessionsRequest => to.of(PRINCIPAL, normal_name(&r.principal));
     own::SetEndpointCallersRequest => to.of("NexusEndpoint", &r.endpoint)
-        .texts("caller", &r.namespaces).flag("no callers", r.namespaces.is_empty());
+        .texts("caller", BTreeSet::from_iter(&r.namespaces)).flag("no callers", r.namespaces.is_empty());
     own::SetQuotaRequest => quota(to, r);
 }
 
 const DEPLOYMENT: &str = "WorkerDeployment";
 const PRINCIPAL: &str = "Principal";
+const TERMINATES: &str = "terminates an open run";
+/// So many bytes fit into an entry, however they are escaped.
+const QUERY_PART_MAX: usize = 400;
 
 impl Description {
     /// Adds facts to the last detail, or begins a further one if that has no room for them.
@@ -203,6 +210,24 @@ impl Description {
         while !self.further.last_mut().unwrap_or(&mut self.detail).try_append(facts) {
             self.further.push(Detail::default());
         }
+    }
+
+    /// Adds each of the values.
+    pub(super) fn add_all<'v>(&mut self, name: &str, values: impl IntoIterator<Item = &'v String>) {
+        values.into_iter().for_each(|value| self.add(Detail::default().text(name, value)));
+    }
+
+    /// The entry belongs to a namespace if all roles of the principal are in it.
+    fn deleted_principal(&mut self, frontend: &Frontend, name: &str) {
+        let accounts = frontend.access.accounts();
+        let grants = accounts.get(name).into_iter().flat_map(|it| &it.record.grants);
+        let places = BTreeSet::from_iter(grants.map(|grant| grant.namespace_id()));
+        if let [Some(id)] = Vec::from_iter(places)[..]
+            && let Some(entry) = frontend.namespaces.by_id(id)
+        {
+            self.within(&entry.namespace.name);
+        }
+        self.of(PRINCIPAL, name);
     }
 
     fn of(&mut self, kind: &str, name: impl Display) -> &mut Detail {
@@ -239,17 +264,25 @@ impl Description {
     }
 
     /// The admins of a namespace may read the entry only if it names no other namespace.
-    fn grants(&mut self, principal: impl Display, grants: &[own::Grant]) -> &mut Detail {
+    fn grants<'g>(&mut self, principal: impl Display, grants: &'g [own::Grant]) -> &mut Detail {
         if let Some(first) = grants.first()
-            && first.namespace != "*"
+            && first.namespace != ALL
             && grants.iter().all(|grant| grant.namespace == first.namespace)
         {
             self.within(&first.namespace);
         }
         let detail = self.of(PRINCIPAL, principal);
-        for grant in grants {
-            let role = word(grant.role().as_str_name());
-            detail.text(&format!("role {role} in"), &grant.namespace);
+        // A long detail is cut. So each role comes once, and the widest come first.
+        let rank = |grant: &'g own::Grant| {
+            (
+                grant.namespace != ALL,
+                grant.role() != own::Role::Admin,
+                &grant.namespace,
+                grant.role(),
+            )
+        };
+        for (_, _, namespace, role) in BTreeSet::from_iter(grants.iter().map(rank)) {
+            detail.text(&format!("role {} in", word(role.as_str_name())), namespace);
         }
         detail
     }
@@ -260,13 +293,16 @@ fn word(name: &str) -> String {
     name.rsplit('_').next().unwrap_or(name).to_lowercase()
 }
 
+fn terminates(conflict: WorkflowIdConflictPolicy, reuse: WorkflowIdReusePolicy) -> bool {
+    conflict == WorkflowIdConflictPolicy::TerminateExisting
+        || reuse == WorkflowIdReusePolicy::TerminateIfRunning
+}
+
 fn start(detail: &mut Detail, request: &api::StartWorkflowExecutionRequest) {
-    use proto::temporal::api::enums::v1::{WorkflowIdConflictPolicy, WorkflowIdReusePolicy};
-    let terminates = request.workflow_id_conflict_policy()
-        == WorkflowIdConflictPolicy::TerminateExisting
-        || request.workflow_id_reuse_policy() == WorkflowIdReusePolicy::TerminateIfRunning;
+    let terminates =
+        terminates(request.workflow_id_conflict_policy(), request.workflow_id_reuse_policy());
     detail.text("type", name!(request.workflow_type)).text("task queue", name!(request.task_queue));
-    detail.text("cron", &request.cron_schedule).flag("terminates an open run", terminates);
+    detail.text("cron", &request.cron_schedule).flag(TERMINATES, terminates);
 }
 
 fn update(detail: &mut Detail, request: &api::UpdateWorkflowExecutionRequest) {
@@ -328,8 +364,9 @@ fn patch(detail: &mut Detail, patch: &Option<SchedulePatch>) {
     }
 }
 
-fn batch(detail: &mut Detail, request: &api::StartBatchOperationRequest) {
+fn batch(to: &mut Description, request: &api::StartBatchOperationRequest) {
     use api::start_batch_operation_request::Operation;
+    let detail = &mut to.detail;
     let operation = match &request.operation {
         Some(Operation::SignalOperation(signal)) => {
             detail.text("signal", &signal.signal);
@@ -349,9 +386,16 @@ fn batch(detail: &mut Detail, request: &api::StartBatchOperationRequest) {
         None => "",
     };
     detail.flag(operation, !operation.is_empty());
-    detail.text("query", &request.visibility_query).text("reason", &request.reason);
-    detail.texts("workflow", request.executions.iter().map(|named| &named.workflow_id));
-    detail.texts("execution", request.target_executions.iter().map(|named| &named.business_id));
+    // Without the end of the query, or one of the ids, the entry would hide what the operation affects.
+    let mut query = &*request.visibility_query;
+    while !query.is_empty() {
+        let part;
+        (part, query) = query.split_at(query.floor_char_boundary(QUERY_PART_MAX));
+        to.add(Detail::default().text("query", part));
+    }
+    to.add(Detail::default().text("reason", &request.reason));
+    to.add_all("workflow", request.executions.iter().map(|named| &named.workflow_id));
+    to.add_all("execution", request.target_executions.iter().map(|named| &named.business_id));
 }
 
 fn build<'d>(detail: &'d mut Detail, build_id: &str, older: &str) -> &'d mut Detail {

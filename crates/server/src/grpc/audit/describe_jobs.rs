@@ -15,7 +15,7 @@ pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest, l
     let operations = request.batch.as_ref().map_or(&[][..], |batch| &batch.operations);
     let set = operations.first().map_or("", |first| jobs::set_of(&first.queue));
     let mut counts = BTreeMap::new();
-    let mut ids = Vec::new();
+    let (mut changed, mut added) = (Vec::new(), Vec::new());
     // The server refuses the others one by one. They could name any number of queues.
     for operation in operations.iter().filter(|it| jobs::validate(it, set, limits).is_ok()) {
         let Some(kind) = &operation.kind else { continue };
@@ -30,13 +30,14 @@ pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest, l
             }
         };
         jobs.iter().for_each(|job| count(job.queue.as_ref().unwrap_or(&operation.queue)));
-        ids.extend(id);
+        if name == "add" { added.extend(id) } else { changed.extend(id) }
     }
     for ((name, queue), count) in counts {
         let queue = if count == 1 { queue.clone() } else { format!("{queue} ({count} times)") };
         to.add(Detail::default().text(name, &queue));
     }
-    to.add(Detail::default().texts("id", ids));
+    to.add_all("id", changed);
+    to.add(Detail::default().texts("id", added));
 }
 
 /// `None` for the operations of workers.
