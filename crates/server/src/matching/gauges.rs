@@ -1,5 +1,6 @@
 //! What the metrics show about the queues of a namespace at the moment of a scrape.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use engine::Namespace;
@@ -30,7 +31,8 @@ impl Matching {
     }
 
     /// Adds the backlog, the pollers and the workers of each queue that is in use, for all versions of workers together.
-    /// If there are too many queues, those whose tasks wait longest keep their names.
+    /// If there are too many queues, half of the names go to those whose tasks wait longest, and half to the busiest. Abandoned
+    /// queues have the oldest tasks, and must not hide all others.
     pub(crate) fn expose(&self, namespace: &Namespace, survey: &Survey, out: &mut Exposition) {
         let now_ns = self.now_ns();
         let mut queues = self.shared.families.of_namespace(namespace.id);
@@ -43,6 +45,10 @@ impl Matching {
             queues.sort_by_cached_key(|(name, parts)| {
                 let oldest_ns = parts.iter().filter_map(|part| part.oldest_ns()).min();
                 (oldest_ns.unwrap_or(i64::MAX), Arc::clone(&name.name), name.kind)
+            });
+            queues[ROWS_MAX / 2..].sort_by_cached_key(|(_, parts)| {
+                let counts = parts.iter().map(|part| part.waiting_counts());
+                Reverse(counts.map(|(tasks, polls)| tasks + polls).sum::<usize>())
             });
         }
         let of_namespace = Labels::namespace(&namespace.name);
