@@ -5,11 +5,14 @@ import json
 import re
 import subprocess
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from queue import Queue
 
 import commands
+import nexus
 import pytest
+import updates
 from client import CALL_TIMEOUT, WORKFLOW_SERVICE, eventually, refused
 from own_server import Server, binary, free_port
 from scene import Scene
@@ -85,6 +88,26 @@ def test_a_role_that_is_lost_between_the_headers_and_the_message_does_not_count(
     messages.put(None)
     with unauthorized():
         call.result()
+
+
+def test_a_waiting_update_ends_with_its_key(ours):
+    key = ours.create_key(f"{ours.namespace}:write")
+    w = Scene(key)
+    w.begin()
+    update = updates.send(w, timeout=50)
+    assert w.poll().messages
+    delete(ours, key.principal)
+    with unauthorized():
+        update.result(timeout=10)
+
+
+def test_a_waiting_nexus_request_ends_with_its_key(ours):
+    key, w = ours.create_key(f"{ours.namespace}:write"), Scene(ours)
+    with ThreadPoolExecutor() as pool:
+        call = pool.submit(key.http, "POST", f"/namespaces/{ours.namespace}/task-queues/{w.queue}/nexus-services/s/o")
+        nexus.poll(w)
+        delete(ours, key.principal)
+        assert call.result().status == 403
 
 
 def test_a_waiting_poll_ends_when_its_key_expires(ours):

@@ -159,6 +159,16 @@ test('single sign-on gives the roles of the token, of the person and of the grou
   assert.equal((await mallory.request('/')).location, '/account');
 });
 
+test('the server reads the file of the client secret for each sign-in', async () => {
+  const ada = visitor();
+  const callback = await atProvider(ada, 'ada');
+  writeFileSync(`${folder}/secret`, 'wrong');
+  const answer = await ada.request(callback);
+  writeFileSync(`${folder}/secret`, CLIENT.secret);
+  assert.equal(answer.status, 401);
+  assert.equal(await (await withSso('ada')).whoAmI(), 'sso:ada@example.com');
+});
+
 test('an e-mail address names the same person in any case, and nobody can choose it as a subject', async () => {
   const [grace, about] = [await withSso('grace'), 'principals/sso:GRACE@example.com'];
   const opens = async (who) => (await who.request('/namespaces/billing')).status === 200;

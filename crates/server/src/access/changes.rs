@@ -145,7 +145,12 @@ pub(super) fn check_foreign(name: &str) -> Result<(), Rejection> {
 /// NOT_FOUND if the principal does not have this stored role, FAILED_PRECONDITION for the last admin.
 pub(crate) fn revoke(all: &Accounts, name: &str, grant: &StoredGrant) -> Result<Writes, Rejection> {
     let account = all.get(name).filter(|account| account.record.grants.contains(grant));
-    let text = "The principal does not have this role here. Only its issuer can remove a role from a token.";
+    let text = match name.starts_with(USER) || name.starts_with(KEY) {
+        true => "The principal does not have this role here.",
+        false => {
+            "The principal does not have this role here. Only its issuer can remove a role from a token."
+        }
+    };
     let account = account.ok_or_else(|| Rejection::NotFound(text.to_owned()))?;
     let mut record = account.record.clone();
     record.grants.retain(|other| other != grant);

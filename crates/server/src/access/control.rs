@@ -97,7 +97,11 @@ impl AccessControl {
         let mut control = Self { accounts, passwords: Passwords::default(), revisions, on: None };
         if let Some(options) = options {
             let tokens = match options.jwt.clone() {
-                Some(jwt) => Some(Tokens::open(jwt).await.map_err(OpenError::Setting)?),
+                Some(jwt) => Some(
+                    Tokens::open(jwt, Arc::clone(&control.revisions))
+                        .await
+                        .map_err(OpenError::Setting)?,
+                ),
                 None => None,
             };
             control.on =
@@ -261,6 +265,9 @@ impl AccessControl {
             Credential::Token(token) if token.expires.is_some_and(|end| end <= time) => {
                 Principal::rejected(Arc::clone(&token.name), Unknown::TokenExpired)
             }
+            Credential::Token(token) if token.is_withdrawn() => {
+                Principal::rejected(Arc::clone(&token.name), Unknown::TokenKey)
+            }
             Credential::Token(token) => {
                 let names = token.groups.iter().map(String::as_str).chain([&*token.name]);
                 let stored = names.filter_map(|name| accounts.get(name));
@@ -304,7 +311,7 @@ impl AccessControl {
         self.revisions.current()
     }
 
-    /// Waits for the next change of an account.
+    /// Waits for the next change of an account, or until a provider withdraws a key.
     pub(crate) fn revision_after(&self, seen: Revision) -> NextRevision<'_> {
         self.revisions.after(seen)
     }

@@ -9,8 +9,9 @@ use jsonwebtoken::{Validation, decode, decode_header};
 use regex_lite::Regex;
 use serde_json::Value;
 
-use super::key_set::KeySet;
+use super::key_set::{KeySet, Signer};
 use super::principal::{Grant, Place, Unknown, parse_role};
+use super::revision::Revisions;
 use super::signatures;
 use crate::digest::Digest;
 use crate::hash::HashMap;
@@ -71,6 +72,14 @@ pub(crate) struct Token {
     /// As names of principals, such as `group:ops`.
     pub(crate) groups: Vec<String>,
     pub(crate) expires: Option<Timestamp>,
+    /// `None` for a session of the web UI, which outlives the token that began it.
+    pub(crate) signer: Option<Arc<Signer>>,
+}
+
+impl Token {
+    pub(super) fn is_withdrawn(&self) -> bool {
+        self.signer.as_deref().is_some_and(Signer::is_withdrawn)
+    }
 }
 
 /// Checks the signature, the start, the audience and the issuer of a token, and returns its claims. The caller must
@@ -83,7 +92,7 @@ pub(crate) async fn verify(
     keys: &Arc<KeySet>,
     audiences: &[String],
     issuers: &[String],
-) -> Result<Value, Unknown> {
+) -> Result<(Value, Arc<Signer>), Unknown> {
     signatures::install();
     let header = decode_header(token).map_err(|_| Unknown::TokenMalformed)?;
     let mut validation = Validation::new(header.alg);
@@ -103,13 +112,14 @@ pub(crate) async fn verify(
     let found = keys.find(&header.kid.ok_or(Unknown::TokenMalformed)?).await;
     let mut refusal = if keys.is_complete() { Unknown::TokenKey } else { Unknown::KeysUnread };
     // Two providers may use the same id.
-    for key in found {
+    for signer in found {
+        let Some(key) = signer.key() else { continue };
         match decode::<Value>(token, &key, &validation) {
             // The library also accepts a list that contains the issuer.
             Ok(decoded) if !issuers.is_empty() && !decoded.claims["iss"].is_string() => {
                 return Err(Unknown::TokenIssuer);
             }
-            Ok(decoded) => return Ok(decoded.claims),
+            Ok(decoded) => return Ok((decoded.claims, signer)),
             Err(error) => refusal = why(error.kind()),
         }
         if refusal != Unknown::TokenSignature {
@@ -220,8 +230,7 @@ pub(super) struct Tokens {
     options: JwtOptions,
     keys: Arc<KeySet>,
     mapper: ClaimMapper,
-    /// With the revision of the keys that they were checked against.
-    remembered: RwLock<HashMap<Digest, (u64, Arc<Token>)>>,
+    remembered: RwLock<HashMap<Digest, Arc<Token>>>,
 }
 
 impl Tokens {
@@ -229,10 +238,13 @@ impl Tokens {
     ///
     /// # Errors
     /// In words, if a setting or a file is wrong.
-    pub(super) async fn open(options: JwtOptions) -> Result<Self, String> {
+    pub(super) async fn open(
+        options: JwtOptions,
+        revisions: Arc<Revisions>,
+    ) -> Result<Self, String> {
         let regex = options.permissions_regex.as_deref();
         let mapper = ClaimMapper::new(options.claims.clone(), regex)?;
-        let keys = KeySet::new(&options.keys);
+        let keys = KeySet::with_listener(&options.keys, move || revisions.advance());
         // Only a warning, because many providers within a cluster have no TLS.
         for host in keys.unprotected_hosts() {
             tracing::warn!(
@@ -265,16 +277,14 @@ impl Tokens {
     /// The token with this digest, if it has passed [`Self::check`] with the present keys.
     pub(super) fn remembered(&self, digest: &Digest) -> Option<Arc<Token>> {
         let all = self.remembered.read().unwrap_or_else(PoisonError::into_inner);
-        let (revision, token) = all.get(digest)?;
-        (*revision == self.keys.revision()).then(|| Arc::clone(token))
+        all.get(digest).filter(|token| !token.is_withdrawn()).cloned()
     }
 
     /// # Errors
     /// What is wrong with the token. That it has expired is found later, for each call.
     pub(super) async fn check(&self, text: &str, digest: Digest) -> Result<Arc<Token>, Unknown> {
-        let revision = self.keys.revision();
         let JwtOptions { audiences, issuers, .. } = &self.options;
-        let claims = verify(text, &self.keys, audiences, issuers).await?;
+        let (claims, signer) = verify(text, &self.keys, audiences, issuers).await?;
         let subject = claim(&claims, &self.options.subject_claim).and_then(Value::as_str);
         let subject = subject.filter(|subject| (1..=SUBJECT_MAX).contains(&subject.len()));
         let subject = subject.filter(|subject| !subject.contains(is_invisible));
@@ -283,12 +293,13 @@ impl Tokens {
             grants: self.mapper.grants(&claims),
             groups: self.mapper.groups(&claims),
             expires: expiry(&claims)?,
+            signer: Some(signer),
         });
         let mut all = self.remembered.write().unwrap_or_else(PoisonError::into_inner);
         if all.len() >= REMEMBERED_MAX {
             all.clear();
         }
-        all.insert(digest, (revision, Arc::clone(&token)));
+        all.insert(digest, Arc::clone(&token));
         Ok(token)
     }
 }

@@ -1,7 +1,7 @@
 //! The public keys that may sign tokens: JSON Web Key Sets from addresses or files.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
@@ -29,14 +29,38 @@ const READ_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct KeySet {
     sources: Vec<Source>,
     web: WebClient,
-    revision: AtomicU64,
+    /// Called when a provider has withdrawn keys.
+    on_withdrawal: Box<dyn Fn() + Send + Sync>,
+}
+
+/// A key that may sign tokens, as long as its provider lists it.
+#[derive(Debug)]
+pub(crate) struct Signer {
+    jwk: Jwk,
+    is_withdrawn: AtomicBool,
+}
+
+impl Signer {
+    pub(super) fn is_withdrawn(&self) -> bool {
+        self.is_withdrawn.load(Ordering::Acquire)
+    }
+
+    /// `None` if the server cannot use this kind of key.
+    pub(super) fn key(&self) -> Option<DecodingKey> {
+        DecodingKey::from_jwk(&self.jwk).ok()
+    }
+
+    /// A provider may change the other fields, such as the certificate.
+    fn is(&self, jwk: &Jwk) -> bool {
+        self.jwk.common.key_id == jwk.common.key_id && self.jwk.algorithm == jwk.algorithm
+    }
 }
 
 struct Source {
     /// A URL or a path.
     address: String,
     /// `None` until the server has read the source once.
-    keys: ArcSwapOption<Vec<Jwk>>,
+    keys: ArcSwapOption<Vec<Arc<Signer>>>,
     /// When the last reading ended. It is locked while the next one runs.
     read: tokio::sync::Mutex<Option<Instant>>,
 }
@@ -72,6 +96,14 @@ fn is_url(address: &str) -> bool {
 impl KeySet {
     /// Reads nothing yet.
     pub(crate) fn new(addresses: &[String]) -> Arc<Self> {
+        Self::with_listener(addresses, || {})
+    }
+
+    /// As [`Self::new`]. It calls `on_withdrawal` after it has marked keys as withdrawn.
+    pub(super) fn with_listener(
+        addresses: &[String],
+        on_withdrawal: impl Fn() + Send + Sync + 'static,
+    ) -> Arc<Self> {
         let source = |address: &String| Source {
             address: address.clone(),
             keys: ArcSwapOption::empty(),
@@ -80,7 +112,7 @@ impl KeySet {
         Arc::new(Self {
             sources: addresses.iter().map(source).collect(),
             web: WebClient::new(SIZE_MAX),
-            revision: AtomicU64::new(0),
+            on_withdrawal: Box::new(on_withdrawal),
         })
     }
 
@@ -91,18 +123,13 @@ impl KeySet {
         urls.filter(|url| !is_protected(url)).filter_map(|url| url.host().map(str::to_owned))
     }
 
-    /// A number that changes when the keys do.
-    pub(super) fn revision(&self) -> u64 {
-        self.revision.load(Ordering::Acquire)
-    }
-
     /// Whether the server has read each source at least once.
     pub(super) fn is_complete(&self) -> bool {
         self.sources.iter().all(|source| source.keys.load().is_some())
     }
 
     /// The keys with this id. If there is none, the provider may have added it, so this reads the sources first.
-    pub(super) async fn find(self: &Arc<Self>, id: &str) -> Vec<DecodingKey> {
+    pub(super) async fn find(self: &Arc<Self>, id: &str) -> Vec<Arc<Signer>> {
         let mut known = self.known(id);
         if !known.is_empty() {
             return known;
@@ -120,11 +147,11 @@ impl KeySet {
         known
     }
 
-    fn known(&self, id: &str) -> Vec<DecodingKey> {
+    fn known(&self, id: &str) -> Vec<Arc<Signer>> {
         let mut found = Vec::new();
         for keys in self.sources.iter().filter_map(|source| source.keys.load_full()) {
-            let keys = keys.iter().filter(|key| key.common.key_id.as_deref() == Some(id));
-            found.extend(keys.filter_map(|key| DecodingKey::from_jwk(key).ok()));
+            let keys = keys.iter().filter(|key| key.jwk.common.key_id.as_deref() == Some(id));
+            found.extend(keys.cloned());
         }
         found
     }
@@ -161,9 +188,18 @@ impl KeySet {
             cause,
             was_read_before: known.is_some(),
         })?;
-        if known.as_deref() != Some(&keys) {
-            source.keys.store(Some(Arc::new(keys)));
-            self.revision.fetch_add(1, Ordering::Release);
+        let known = known.unwrap_or_default();
+        let signer = |jwk: Jwk| match known.iter().find(|signer| signer.is(&jwk)) {
+            Some(signer) => Arc::clone(signer),
+            None => Arc::new(Signer { jwk, is_withdrawn: AtomicBool::new(false) }),
+        };
+        let keys = Arc::new(Vec::from_iter(keys.into_iter().map(signer)));
+        source.keys.store(Some(Arc::clone(&keys)));
+        let is_gone = |old: &&Arc<Signer>| !keys.iter().any(|key| Arc::ptr_eq(key, old));
+        let withdrawn = Vec::from_iter(known.iter().filter(is_gone));
+        if !withdrawn.is_empty() {
+            withdrawn.iter().for_each(|it| it.is_withdrawn.store(true, Ordering::Release));
+            (self.on_withdrawal)();
         }
         Ok(())
     }

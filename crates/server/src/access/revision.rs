@@ -1,6 +1,6 @@
 //! Counts the changes of accounts, and wakes the calls that wait for one.
 //!
-//! Each long poll waits here. With Tokio's `watch`, that took about 0.5 % of a workflow's CPU: its waiters form a linked list, so each
+//! Each long poll waits here. With Tokio's `watch`, that took about 0.4 % of a workflow's CPU, twice as much as this: its waiters form a linked list, so each
 //! one writes to the memory of two others.
 
 use std::pin::Pin;

@@ -193,6 +193,8 @@ fn principals(all: &[own::Principal], look: Look) -> String {
         text.unwrap_or_else(|| "-".to_owned())
     };
     let rows = all.iter().map(|it| {
+        // The admin of a namespace gets no times of the principals of others.
+        let time = |at| if it.create_time.is_some() { time(at) } else { "hidden".to_owned() };
         [it.name.clone(), grants(&it.grants), time(it.expire_time), time(it.last_use_time)]
     });
     table(["PRINCIPAL", "ROLES", "EXPIRES", "LAST USED"], rows, look)

@@ -111,6 +111,7 @@ impl SignInFlags {
             issuer,
             client_id,
             client_secret: client_secret.filter(|secret| !secret.expose().is_empty()),
+            client_secret_file: self.oidc_client_secret_file.clone(),
             scopes: match self.oidc_scopes.is_empty() {
                 true => vec!["email".to_owned(), "profile".to_owned()],
                 false => self.oidc_scopes.clone(),

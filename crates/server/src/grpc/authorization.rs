@@ -165,7 +165,7 @@ impl Frontend {
     /// still get a task, through a poll that began before.
     ///
     /// The connection remembers the caller of a poll, so that it can judge a refused poll later.
-    pub(super) async fn until_revoked(
+    pub(crate) async fn until_revoked(
         &self,
         metadata: &Metadata,
         rule: Rule,

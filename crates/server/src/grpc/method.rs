@@ -255,7 +255,7 @@ impl Method {
         counted: Option<&CountedCall<'_>>,
     ) -> Answer {
         let (size, is_own) = (message.len(), metadata.forwarded.is_none());
-        let may_wait = self.only_reads() || self.rule.access == Access::Worker;
+        let may_wait = self.waits || self.only_reads() || self.rule.access == Access::Worker;
         let is_watched =
             is_own && frontend.access.is_on() && may_wait && self.requests != Requests::Reports;
         let trace = metadata.trace.clone();

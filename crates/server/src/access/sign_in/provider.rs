@@ -2,6 +2,7 @@
 //! (docs/sign-in.md#single-sign-on).
 
 use std::collections::VecDeque;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,6 +55,8 @@ pub struct OidcOptions {
     pub client_id: String,
     /// A public client has none.
     pub client_secret: Option<Secret>,
+    /// Where the secret comes from. The server reads it for each sign-in, so that the operator can replace the secret.
+    pub client_secret_file: Option<PathBuf>,
     /// Besides `openid`.
     pub scopes: Vec<String>,
     /// The claim that names the visitor, or its path. Without one, it is the verified e-mail address, or else `sub`.
@@ -254,7 +257,7 @@ impl Provider {
         let tokens = self.exchange(description, attempt, code, callback).await?;
         let client = std::slice::from_ref(&self.options.client_id);
         let issuers = std::slice::from_ref(&description.issuer);
-        let mut claims = verify(&tokens.id_token, keys, client, issuers).await?;
+        let (mut claims, _) = verify(&tokens.id_token, keys, client, issuers).await?;
         check_id_token(&claims, &self.options.client_id, attempt.nonce().as_str(), wall_time())?;
         if let (Some(address), Some(token)) = (&description.userinfo_endpoint, &tokens.access_token)
         {
@@ -264,6 +267,7 @@ impl Provider {
         self.finish_once(state)?;
         self.warn_of_missing_claims(&claims, &name);
         let token = Token {
+            signer: None,
             name: normal_name(&format!("{SSO}{name}")).into(),
             grants: self.mapper.grants(&claims),
             groups: self.mapper.groups(&claims),
@@ -303,6 +307,14 @@ impl Provider {
         Ok(())
     }
 
+    /// `None` without a file, or while the file is missing or empty. The secret from the start is then the best guess.
+    async fn read_client_secret(&self) -> Option<Secret> {
+        let file = self.options.client_secret_file.clone()?;
+        let text =
+            tokio::task::spawn_blocking(|| std::fs::read_to_string(file)).await.ok()?.ok()?;
+        Some(text.trim().to_owned()).filter(|text| !text.is_empty()).map(Secret::from)
+    }
+
     async fn exchange(
         &self,
         description: &Description,
@@ -322,7 +334,8 @@ impl Provider {
         let methods = &description.token_endpoint_auth_methods_supported;
         let takes_header =
             methods.is_empty() || methods.iter().any(|it| it == "client_secret_basic");
-        match self.options.client_secret.as_ref().map(Secret::expose) {
+        let newest = self.read_client_secret().await;
+        match newest.as_ref().or(self.options.client_secret.as_ref()).map(Secret::expose) {
             Some(secret) if takes_header => {
                 let both = STANDARD.encode(format!("{}:{}", encode(id), encode(secret)));
                 request = request.header(AUTHORIZATION, format!("Basic {both}"));

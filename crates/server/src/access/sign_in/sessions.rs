@@ -136,7 +136,13 @@ impl Proof {
             Self::Key(digest) => Credential::Key(Digest::read(digest)?),
             Self::Sso(Claims { grants, groups, .. }) => {
                 let (grants, groups) = (grants.iter().map(grant).collect(), groups.clone());
-                Credential::Token(Arc::new(Token { name, grants, groups, expires: None }))
+                Credential::Token(Arc::new(Token {
+                    name,
+                    grants,
+                    groups,
+                    expires: None,
+                    signer: None,
+                }))
             }
         })
     }
@@ -431,7 +437,13 @@ mod tests {
             .await
             .unwrap()
         };
-        let claims = Token { name: "sso:a".into(), grants: vec![], groups: vec![], expires: None };
+        let claims = Token {
+            name: "sso:a".into(),
+            grants: vec![],
+            groups: vec![],
+            expires: None,
+            signer: None,
+        };
         let (credential, browser) = (&Credential::Token(Arc::new(claims)), Browser::of(b""));
         for (then, stays) in [(Some("one"), true), (Some("other"), false), (None, false)] {
             let sessions = open(Some("one")).await;

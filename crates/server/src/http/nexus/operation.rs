@@ -7,6 +7,7 @@ use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::response::Response;
+use engine::Namespace;
 use engine::nexus::answer::Answer;
 use engine::nexus::failure::{from_handler_error, from_nexus};
 use http::{HeaderMap, Method, StatusCode, Uri};
@@ -21,7 +22,6 @@ use proto::temporal::api::nexus::v1::{
 };
 use serde_json::json;
 use tokio::time::Instant;
-use uuid::Uuid;
 
 use super::respond::{Refused, json_response, set, unsuccessful};
 use super::{SERVICE, admit, supports_nested_failures, traced};
@@ -47,7 +47,7 @@ pub(super) const BY_TASK_QUEUE: &str =
 
 /// The destination of a request.
 struct To {
-    namespace: Uuid,
+    namespace: Arc<Namespace>,
     queue: String,
     endpoint: String,
     /// Who calls, for the audit log.
@@ -77,7 +77,11 @@ pub(in crate::http) async fn by_endpoint(
     let span = frontend.begin_span(&mut metadata, SERVICE, DISPATCH_NEXUS_TASK.method, "http");
     let to = endpoint_target(&frontend, &metadata, &endpoint);
     let (path, query) = (rest(&uri, BY_ENDPOINT), uri.query().unwrap_or_default().to_owned());
-    traced(span, serve(&frontend, to, HandlerRequest { method, path, query, headers, body })).await
+    traced(
+        span,
+        serve(&frontend, &metadata, to, HandlerRequest { method, path, query, headers, body }),
+    )
+    .await
 }
 
 fn endpoint_target(frontend: &Frontend, metadata: &Metadata, id: &str) -> Result<To, Refused> {
@@ -106,7 +110,7 @@ fn endpoint_target(frontend: &Frontend, metadata: &Metadata, id: &str) -> Result
     let event = event.about(Some(&entry.namespace), &about);
     let (queue, endpoint) = (worker.task_queue.clone(), endpoint.name.clone());
     let claim = frontend.claim_of_nexus(metadata, &entry);
-    Ok(To { namespace: entry.namespace.id, queue, endpoint, event, claim })
+    Ok(To { namespace: Arc::clone(&entry.namespace), queue, endpoint, event, claim })
 }
 
 pub(in crate::http) async fn by_task_queue(
@@ -122,7 +126,11 @@ pub(in crate::http) async fn by_task_queue(
     let span = frontend.begin_span(&mut metadata, SERVICE, DISPATCH_NEXUS_TASK.method, "http");
     let to = task_queue(&frontend, &metadata, &namespace, queue);
     let (path, query) = (rest(&uri, BY_TASK_QUEUE), uri.query().unwrap_or_default().to_owned());
-    traced(span, serve(&frontend, to, HandlerRequest { method, path, query, headers, body })).await
+    traced(
+        span,
+        serve(&frontend, &metadata, to, HandlerRequest { method, path, query, headers, body }),
+    )
+    .await
 }
 
 fn task_queue(
@@ -136,10 +144,10 @@ fn task_queue(
     let entry = admit(frontend, metadata, DISPATCH_NEXUS_TASK, named, &about, unknown)?;
     let event = metadata.audit_event(DISPATCH_NEXUS_TASK.method);
     let event = event.about(Some(&entry.namespace), &about);
-    let namespace = entry.namespace.id;
+    let namespace = Arc::clone(&entry.namespace);
     validate::task_queue_name(&queue, &frontend.limits)
         .map_err(|error| Refused::bad_request(error.message))?;
-    let room = frontend.node.matching.check_room(namespace, &queue, QueueKind::Nexus);
+    let room = frontend.node.matching.check_room(namespace.id, &queue, QueueKind::Nexus);
     room.map_err(WireError::from)?;
     let claim = frontend.claim_of_nexus(metadata, &entry);
     Ok(To { namespace, queue, endpoint: String::new(), event, claim })
@@ -152,7 +160,12 @@ fn rest(uri: &Uri, route: &str) -> Vec<String> {
     parts.map(|part| percent_decode_str(part).decode_utf8_lossy().into_owned()).collect()
 }
 
-async fn serve(frontend: &Frontend, to: Result<To, Refused>, received: HandlerRequest) -> Response {
+async fn serve(
+    frontend: &Frontend,
+    metadata: &Metadata,
+    to: Result<To, Refused>,
+    received: HandlerRequest,
+) -> Response {
     let supports_nested_failures = supports_nested_failures(&received.headers);
     let served = async {
         let mut to = to?;
@@ -169,10 +182,15 @@ async fn serve(frontend: &Frontend, to: Result<To, Refused>, received: HandlerRe
         recorded.map_err(|error| Refused::new("UNAVAILABLE", error.message))?;
         let deadline = Instant::now() + timeout - MARGIN.min(timeout / 2);
         let nexus = &frontend.node.nexus;
-        let answer = nexus
-            .tasks
-            .dispatch(&frontend.node.matching, to.namespace, &to.queue, request, deadline)
-            .await;
+        let matching = &frontend.node.matching;
+        let revoked = frontend.until_revoked(metadata, DISPATCH_NEXUS_TASK, &to.namespace);
+        let answer = tokio::select! {
+            biased;
+            Err(refusal) = revoked, if frontend.access.is_on() => {
+                return Err(super::unauthorized(frontend, DISPATCH_NEXUS_TASK, &refusal));
+            }
+            answer = nexus.tasks.dispatch(matching, to.namespace.id, &to.queue, request, deadline) => answer,
+        };
         answered(answer, start, supports_nested_failures)
     };
     served.await.unwrap_or_else(|refused| refused.respond(supports_nested_failures))
