@@ -337,7 +337,7 @@ def test_the_log_shows_who_got_which_role_and_no_secret(secured):
         (ci.principal, "StartWorkflowExecution", "Workflow order-1", "type T, task queue orders"),
     ]
     assert told(secured, "user:alice") == [
-        ("CreateUser", f"role read in {name}, role write in default")
+        ("CreateUser", f"role write in default, role read in {name}")
     ]
     everything = secured.admin.run("audit", "-o", "jsonl").stdout
     assert "order-1" in everything
@@ -454,9 +454,12 @@ def test_padding_hides_nothing(server, w):
     roles = grants(*["default:read"] * 300, "*:admin")
     assert Caller(server, "").rpc("CreateApiKey", {"name": "padded", "grants": roles}).status == 200
     assert details("key:padded") == "role admin in *, role read in default"
+    no_batch_runs = lambda: all(it.HasField("close_time") for it in w.call("ListBatchOperations").operation_info)
+    eventually(no_batch_runs)
     query = f"WorkflowId = 'harmless'{' ' * 3000}OR WorkflowId = 'payroll'"
     w.call("StartBatchOperation", job_id="padded-query", visibility_query=query, reason="r", termination_operation={})
     assert "OR WorkflowId = 'payroll'" in details("padded-query")
+    eventually(no_batch_runs)
     ids = [f"{n}-{'x' * 200}" for n in range(30)]
     w.call("StartBatchOperation", job_id="padded-ids", executions=[{"workflow_id": id} for id in ids], reason="r", termination_operation={})
     assert details("padded-ids").split(", workflow ")[1:] == ids
