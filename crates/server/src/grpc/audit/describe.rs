@@ -21,21 +21,10 @@ use proto::temporal::api::schedule::v1::{Schedule, SchedulePatch, schedule_actio
 use proto::temporal::api::workflowservice::v1 as api;
 
 use super::describe_jobs::describe_jobs;
+use super::description::Description;
 use crate::access::{ALL, normal_name};
 use crate::audit::Detail;
 use crate::grpc::Frontend;
-
-/// What a request says about its change.
-#[derive(Default)]
-pub(super) struct Description {
-    /// Replaces the subject from the table of the API. Without any, the namespace is the subject.
-    pub(super) subject: Option<String>,
-    pub(super) detail: Detail,
-    /// What one entry has no room for.
-    pub(super) further: Vec<Detail>,
-    /// The name of the namespace that a call concerns, if it was admitted without one.
-    pub(super) namespace: Option<String>,
-}
 
 /// Describes the requests of one RPC.
 #[derive(Clone, Copy)]
@@ -205,18 +194,6 @@ const TERMINATES: &str = "terminates an open run";
 const QUERY_PART_MAX: usize = 400;
 
 impl Description {
-    /// Adds facts to the last detail, or begins a further one if that has no room for them.
-    pub(super) fn add(&mut self, facts: &Detail) {
-        while !self.further.last_mut().unwrap_or(&mut self.detail).try_append(facts) {
-            self.further.push(Detail::default());
-        }
-    }
-
-    /// Adds each of the values.
-    pub(super) fn add_all<'v>(&mut self, name: &str, values: impl IntoIterator<Item = &'v String>) {
-        values.into_iter().for_each(|value| self.add(Detail::default().text(name, value)));
-    }
-
     /// The entry belongs to a namespace if all roles of the principal are in it.
     fn deleted_principal(&mut self, frontend: &Frontend, name: &str) {
         let accounts = frontend.access.accounts();

@@ -7,7 +7,7 @@ use engine::jobs::api::operation::Kind;
 use engine::limits::Limits;
 use proto::steadfast::api::v1::ChangeJobsRequest;
 
-use super::describe::Description;
+use super::description::Description;
 use crate::audit::Detail;
 
 /// Counts the operations by their names and queues. It names all of them, so that a caller cannot hide one behind others.

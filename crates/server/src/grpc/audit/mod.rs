@@ -5,6 +5,7 @@
 
 mod describe;
 mod describe_jobs;
+mod description;
 pub(super) mod list_audit_entries;
 mod record;
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use engine::Namespace;
 
-use super::describe::{Describer, Description};
+use super::describe::Describer;
+use super::description::Description;
 use crate::access::changes::KEY;
 use crate::audit::{AuditLog, Event, PendingEntry};
 use crate::call_context::CallContext;
