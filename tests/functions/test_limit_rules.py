@@ -6,8 +6,9 @@ import signal
 import time
 from datetime import timedelta
 
+import commands
 import pytest
-from client import eventually
+from client import eventually, payload
 from members import RepeatingClient
 from shop import PATIENCE, Shop
 from temporalio import activity, workflow
@@ -195,3 +196,16 @@ def test_an_activity_keeps_its_slot_when_it_is_reset_and_leaves_its_line_when_it
     client("UpdateActivityOptions", execution=execution, id="moved", activity_options={"task_queue": {"name": "free"}}, update_mask={"paths": ["task_queue.name"]})
     eventually(lambda: waiting() is None)
     assert take("free").activity_id == "moved"
+
+
+def test_the_keys_of_one_workflow_task_share_a_limit_of_work(shop):
+    key = 'task.memo.text.matches("a{200}b") ? "" : task.activityId'
+    shop.api("limit-rules/q", {"rule": {"subject": "SUBJECT_ACTIVITIES", "key": key, "concurrency": 1}})
+    client, count = shop.server.client, 100
+    memo = {"fields": {"text": payload("a" * 1900)}}
+    client("StartWorkflowExecution", workflow_id="w", workflow_type={"name": "W"}, task_queue={"name": "q"}, memo=memo)
+    task = client("PollWorkflowTaskQueue", task_queue={"name": "q"})
+    client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=[commands.activity(str(n), "q") for n in range(count)])
+    # The first ones have keys of their own. The others share the empty key, and wait for each other.
+    waiting = eventually(lambda: shop.api("limit-rules")["rules"][0].get("waiting"))
+    assert 0 < int(waiting) < count - 2

@@ -102,6 +102,12 @@ def test_runs_are_canceled_by_an_event_by_their_id_and_in_bulk(shop):
     shop.why(events[3], "SLEEPS")
 
 
+def test_a_run_that_no_event_could_cancel_fails_before_its_first_call(shop):
+    shop.open()
+    run = shop.run_of(shop.send("reminder", order="7" * 70_000), "Failed")
+    assert "cancelOn cannot wait for paid: its condition reads more than" in run["output"]["message"]
+
+
 def test_a_signal_resumes_its_run(shop):
     shop.open()
     event = shop.send("signal", signal="approve-7")

@@ -1,15 +1,17 @@
 //! The start of a run, by a message of the event bus.
 
 use bytes::Bytes;
+use proto::steadfast::api::v1::FunctionRunStatus as Status;
 use uuid::Uuid;
 
-use super::close::cancel_id;
+use super::answer::Failure;
+use super::close::{cancel_id, close};
 use super::input::settle;
 use super::state::{ChangeKind, DISCOVERY, State, Step};
 use super::steps::OwnEvent;
 use crate::Env;
 use crate::formats::function_run::{Call, Created, Stored};
-use crate::formats::functions::{Start, Wait, request};
+use crate::formats::functions::{CancelOn, Start, Wait, request};
 use crate::functions::id_bits;
 use crate::ids::Now;
 use crate::machine::{OpenedRun, StartOutcome, StartedRun};
@@ -36,10 +38,30 @@ pub(crate) fn start(
     let due = start.not_before().max(time);
     let namespace_id = Bytes::copy_from_slice(env.namespace.id.as_bytes());
     step.change(ChangeKind::Created(Box::new(Created { namespace_id, start, time })));
+    match wait_for_cancellations(&mut step, cancel_on) {
+        Ok(()) => {
+            let first = Call { step_id: DISCOVERY.to_owned(), due, ..Call::default() };
+            step.change(ChangeKind::Call(first));
+        }
+        // A run that its event cannot cancel could do what the user wants to prevent.
+        Err(why) => close(&mut step, Status::Failed, Failure::of_server(&why).error),
+    }
+    settle(&mut step);
+    let (record, effects) = step.into_record();
+    Ok(StartOutcome {
+        current: None,
+        new_run: Some(OpenedRun { state, record, effects }),
+        reply: StartedRun { run_id, started: true },
+    })
+}
+
+/// # Errors
+/// Why a condition cannot be kept with this run's event.
+fn wait_for_cancellations(step: &mut Step<'_>, cancel_on: Vec<CancelOn>) -> Result<(), String> {
     let mut own_event = OwnEvent::default();
     for (index, on) in cancel_on.into_iter().enumerate() {
-        // The registration has checked the expression.
-        let Ok(known) = own_event.known(step.state, &on.condition) else { continue };
+        let known = own_event.known(step.state, &on.condition);
+        let known = known.map_err(|why| format!("cancelOn cannot wait for {}: {why}", on.event))?;
         step.change(request::Kind::Wait(Wait {
             step_id: cancel_id(index),
             name: on.event,
@@ -51,12 +73,5 @@ pub(crate) fn start(
             ..Wait::default()
         }));
     }
-    step.change(ChangeKind::Call(Call { step_id: DISCOVERY.to_owned(), due, ..Call::default() }));
-    settle(&mut step);
-    let (record, effects) = step.into_record();
-    Ok(StartOutcome {
-        current: None,
-        new_run: Some(OpenedRun { state, record, effects }),
-        reply: StartedRun { run_id, started: true },
-    })
+    Ok(())
 }
