@@ -282,13 +282,25 @@ def test_a_ca_is_not_trusted_after_its_end(pki, tmp_path, has_another):
         assert bool(is_served(pki.worker)) == has_another
 
 
+@pytest.mark.parametrize("days, counts", [(-1, True), (-8, False)])
+def test_an_expired_client_ca_counts_for_a_week(pki, tmp_path, days, counts):
+    expired = pki.strangers.issue("expired", days=(-90, days), is_ca=True)
+    flags = mount(tmp_path, pki.server, [pki.clients, expired])
+    with serving(tmp_path, pki.ca, *flags) as server:
+        assert (end_of_client_ca(server, pki) == expired.expires.timestamp()) == counts
+    assert ("A client CA expired" in run(binary(), "doctor", "--in-memory", *flags)[1]) == counts
+
+
+def end_of_client_ca(server, pki):
+    metrics = server.get("http", "/metrics", pki.worker)[1]
+    return float(re.search(r'(?m)^tls_certificate_expiry_timestamp_seconds\S*"client_ca"\S* (.*)', metrics)[1])
+
+
 def test_metrics_and_doctor_show_the_end_of_a_client_ca(pki, tmp_path):
     ending = pki.strangers.issue("ending", days=(-90, 3.5), is_ca=True)
     flags = mount(tmp_path, pki.server, [pki.clients, ending])
     with serving(tmp_path, pki.ca, *flags) as server:
-        metrics = server.get("http", "/metrics", pki.worker)[1]
-    expiry = re.search(r'(?m)^tls_certificate_expiry_timestamp_seconds\S*"client_ca"\S* (.*)', metrics)
-    assert float(expiry[1]) == ending.expires.timestamp()
+        assert end_of_client_ca(server, pki) == ending.expires.timestamp()
     code, text = run(binary(), "doctor", "--in-memory", *flags)
     assert code != 0 and "The client CA that ends first is valid for 3 days more" in text, text
 

@@ -98,14 +98,19 @@ pub(super) struct Loaded {
     pub(super) certificate: CertificateDer<'static>,
     /// Of the certificate in the server's chain that ends first.
     pub(super) validity: Validity,
-    /// Of the client CA that ends first, among those that the server trusts.
+    /// Of the client CA that ends first, unless it had expired long before.
     pub(super) client_ca_validity: Option<Validity>,
+    /// When the first of the trusted client CAs expires.
+    pub(super) trust_changes: Option<Timestamp>,
     pub(super) grpc: Arc<ServerConfig>,
     pub(super) http: Arc<ServerConfig>,
     pub(super) client_cas: Arc<[CertificateDer<'static>]>,
 }
 
-/// Among the certificates that have not expired.
+/// The alert about a client CA must not end when its clients begin to fail. But bundles of CAs often have some that expired long ago.
+const EXPIRED_CA_COUNTS_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
+
+/// Among the certificates that have not expired before `now`.
 pub(crate) fn first_to_end(all: &[CertificateDer<'_>], now: Timestamp) -> Option<Validity> {
     let all = all.iter().filter_map(|certificate| Validity::of(certificate));
     all.filter(|it| it.until >= now).min_by_key(|it| it.until)
@@ -153,8 +158,18 @@ impl Files {
         let http = self.config(&key, b"http/1.1", self.verifier(false)?)?;
         let client_cas = self.client_ca.as_ref().map(File::certificates).transpose()?;
         let client_cas: Arc<[_]> = client_cas.unwrap_or_default().into();
-        let client_ca_validity = first_to_end(&client_cas, now);
-        Ok(Loaded { certificate, validity, client_ca_validity, grpc, http, client_cas })
+        let recently = now.saturating_sub(EXPIRED_CA_COUNTS_FOR).unwrap_or(now);
+        let client_ca_validity = first_to_end(&client_cas, recently);
+        let trust_changes = first_to_end(&client_cas, now).map(|validity| validity.until);
+        Ok(Loaded {
+            certificate,
+            validity,
+            client_ca_validity,
+            trust_changes,
+            grpc,
+            http,
+            client_cas,
+        })
     }
 
     /// As [`Self::load`], for files that are to replace those of `before`.

@@ -112,19 +112,19 @@ impl Tls {
         let (mut last_error, mut warned, mut warned_of_ca) = (None, None, None);
         loop {
             let current = self.current.load_full();
-            let (files, Loaded { validity, client_ca_validity, .. }) = &*current;
+            let (files, Loaded { validity, client_ca_validity, trust_changes, .. }) = &*current;
             warn_of_the_end("the TLS certificate", *validity, &self.options.cert_file, &mut warned);
             if let Some((validity, path)) =
                 client_ca_validity.zip(self.options.client_ca_file.as_ref())
             {
                 warn_of_the_end("a client CA", validity, path, &mut warned_of_ca);
-                // This leaves the CA out. If it was the last one, loading fails, and the handshakes refuse its clients.
-                let now = Timestamp::now();
-                if validity.until < now
-                    && let Ok(loaded) = files.load(&self.options, now, CLOCKS_DIFFER)
-                {
-                    self.current.store(Arc::new((files.clone(), loaded)));
-                }
+            }
+            // This leaves the CA out. If it was the last one, loading fails, and the handshakes refuse its clients.
+            let now = Timestamp::now();
+            if trust_changes.is_some_and(|time| time < now)
+                && let Ok(loaded) = files.load(&self.options, now, CLOCKS_DIFFER)
+            {
+                self.current.store(Arc::new((files.clone(), loaded)));
             }
             let is_asked = timeout(LOOK_EVERY, self.reload.notified()).await.is_ok();
             let error = self.renew(is_asked).await.err();

@@ -301,6 +301,9 @@ fn certificate(kind: CertificateKind, validity: Validity, facts: &Facts) -> Opti
     let now = jiff::Timestamp::from_nanosecond(facts.now.0.into()).ok()?;
     let distance = span(validity.until.duration_since(now).unsigned_abs());
     let text = match kind {
+        CertificateKind::ClientCa if validity.until < now => {
+            format!("A client CA expired {distance} ago.")
+        }
         CertificateKind::ClientCa => {
             format!("The client CA that ends first is valid for {distance} more.")
         }
