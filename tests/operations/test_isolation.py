@@ -347,6 +347,8 @@ def test_a_retry_does_not_reach_a_new_endpoint_that_is_closed_to_its_namespace(s
     secured.admin.rpc("SetEndpointCallers", {"namespaces": [ours.namespace]}, endpoint=name)
     w.begin(nexus.schedule(name))
     [old] = [it for it in secured.admin("ListNexusEndpoints").endpoints if it.spec.name == name]
+    # An attempt between the next two calls would find no endpoint, too. So they come right after an attempt.
+    eventually(lambda: nexus.pending(w).HasField("last_attempt_failure") or None)
     secured.admin("DeleteNexusEndpoint", id=old.id, version=old.version)
     secured.admin("CreateNexusEndpoint", spec={"name": name, "target": target})
     assert "endpoint not registered" in str(w.wait_for("NexusOperationFailed"))

@@ -120,13 +120,15 @@ fn check_url(url: &str, allowed: &[AllowedAddress]) -> Result<(), Rejection> {
 }
 
 /// Whether only a port follows the name or the address. An HTTP client ignores other text there, but a pattern could match it.
+/// Some clients and proxies also end a name at a backslash or a space.
 fn is_unambiguous(host: &str) -> bool {
     let rest = match host.strip_prefix('[') {
         Some(address) => address.split_once(']').map(|(_, rest)| rest),
         None => Some(host.find([':', '[', ']']).map_or("", |at| &host[at..])),
     };
     let is_number = |port: &str| port.bytes().all(|byte| byte.is_ascii_digit());
-    rest.is_some_and(|rest| rest.is_empty() || rest.strip_prefix(':').is_some_and(is_number))
+    !host.contains(|letter: char| letter == '\\' || letter.is_whitespace() || letter.is_control())
+        && rest.is_some_and(|rest| rest.is_empty() || rest.strip_prefix(':').is_some_and(is_number))
 }
 
 /// The completion for the receiver that a callback names. The caller adds when and where the work ran.
@@ -233,7 +235,17 @@ mod tests {
     fn only_known_addresses_are_called() {
         let long = format!("http://{}", "x".repeat(1000));
         type Case<'a> = (&'a str, &'a [(&'a str, bool)], &'a str);
-        let table: [Case<'_>; 15] = [
+        let table: [Case<'_>; 17] = [
+            (
+                "http://db\\.a.com",
+                &[("*.a.com", true)],
+                "invalid url: malformed host: http://db\\.a.com",
+            ),
+            (
+                "http://db .a.com",
+                &[("*.a.com", true)],
+                "invalid url: malformed host: http://db .a.com",
+            ),
             ("http://[::1]:80/x", &[("*", true)], ""),
             (
                 "http://[::1].a.com",
