@@ -72,6 +72,7 @@ def test_a_waiting_poll_ends_with_its_role(ours, lost):
     why = ours.rpc("ExplainExecution", namespace=ours.namespace, workflow_id=w.id)
     assert why.json["explanation"]["reason"] == "REASON_NO_WORKER"
     assert "access control refuses it" in why.text
+    eventually(lambda: "access control began to refuse" in ours.rpc("ListProblems", namespace=ours.namespace).text or None, timeout=30)
     assert w.poll().attempt == 1
 
 

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::around::{Surroundings, ready_count};
 use super::words::{Target, Words, counted, job_queue_link, say};
 use crate::deployment::Version;
-use crate::matching::Presence;
+use crate::matching::{Departure, Presence, PresentWorker};
 use crate::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, PROBLEM_QUEUE};
 use crate::spelling::camel;
 use crate::time::Timestamp;
@@ -351,6 +351,9 @@ pub fn unserved(
     let since = presence.abandoned_ns().map_or(oldest, |left| Timestamp(left).max(oldest));
     let detail = say("Since ").time(since);
     let detail = match &presence.last_worker {
+        Some(PresentWorker { identity, left: Some((_, Departure::Refused)), .. }) => {
+            detail.text(", when access control began to refuse ").code(identity).text(".")
+        }
         Some(last) => detail.text(", when ").code(&last.identity).text(" left."),
         None => detail.text("."),
     };
