@@ -24,7 +24,7 @@ use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use uuid::Uuid;
 
 use super::activity_selection::offer_if_ready;
-use super::reset_reapply::{Excluded, is_taken_over, reapply};
+use super::reset_reapply::{Excluded, answered_operation, is_taken_over, reapply};
 use super::{terminate, update_workflow_options};
 use crate::Env;
 use crate::ids::{EventId, Now};
@@ -166,22 +166,19 @@ pub(crate) fn called_endpoints(input: &ResetInput) -> Result<Vec<String>, Reject
     let mut unanswered = BTreeMap::new();
     for record in &input.base {
         for event in decode(&record.history)? {
-            let answered = match event.attributes {
-                _ if event.event_id >= finish && !takes_over => continue,
+            match event.attributes {
+                _ if event.event_id >= finish && !takes_over => {}
                 Some(Attributes::NexusOperationScheduledEventAttributes(a))
                     if event.event_id < finish =>
                 {
                     unanswered.insert(event.event_id, a.endpoint_id);
-                    continue;
                 }
-                Some(Attributes::NexusOperationStartedEventAttributes(a)) => a.scheduled_event_id,
-                Some(Attributes::NexusOperationCompletedEventAttributes(a)) => a.scheduled_event_id,
-                Some(Attributes::NexusOperationFailedEventAttributes(a)) => a.scheduled_event_id,
-                Some(Attributes::NexusOperationCanceledEventAttributes(a)) => a.scheduled_event_id,
-                Some(Attributes::NexusOperationTimedOutEventAttributes(a)) => a.scheduled_event_id,
-                _ => continue,
-            };
-            unanswered.remove(&answered);
+                other => {
+                    if let Some(answered) = other.as_ref().and_then(answered_operation) {
+                        unanswered.remove(&answered);
+                    }
+                }
+            }
         }
     }
     Ok(unanswered.into_values().collect())

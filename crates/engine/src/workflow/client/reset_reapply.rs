@@ -83,18 +83,21 @@ pub(super) fn reapply(
 /// Of an event about a Nexus operation's start or its end: whether the new run waits for it, too. What the workflow
 /// said of an operation it says again, and what became of that is not taken over.
 fn of_operation(step: &Step<'_>, attributes: &A) -> Option<bool> {
-    let id = match attributes {
-        A::NexusOperationStartedEventAttributes(a) => {
-            let operation = step.state.nexus_operations.get(&a.scheduled_event_id);
-            return Some(operation.is_some_and(|operation| operation.started.is_none()));
-        }
+    let operation = step.state.nexus_operations.get(&answered_operation(attributes)?);
+    let is_start = matches!(attributes, A::NexusOperationStartedEventAttributes(_));
+    Some(operation.is_some_and(|operation| !is_start || operation.started.is_none()))
+}
+
+/// Of an event about a Nexus operation's start or its end: the event that has scheduled the operation.
+pub(super) fn answered_operation(attributes: &A) -> Option<EventId> {
+    Some(match attributes {
+        A::NexusOperationStartedEventAttributes(a) => a.scheduled_event_id,
         A::NexusOperationCompletedEventAttributes(a) => a.scheduled_event_id,
         A::NexusOperationFailedEventAttributes(a) => a.scheduled_event_id,
         A::NexusOperationCanceledEventAttributes(a) => a.scheduled_event_id,
         A::NexusOperationTimedOutEventAttributes(a) => a.scheduled_event_id,
         _ => return None,
-    };
-    Some(step.state.nexus_operations.contains(&id))
+    })
 }
 
 /// What is heard of a child that is pending in the new run, too.
