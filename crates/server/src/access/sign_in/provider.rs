@@ -310,8 +310,11 @@ impl Provider {
     /// `None` without a file, or while the file is missing or empty. The secret from the start is then the best guess.
     async fn read_client_secret(&self) -> Option<Secret> {
         let file = self.options.client_secret_file.clone()?;
-        let text =
-            tokio::task::spawn_blocking(|| std::fs::read_to_string(file)).await.ok()?.ok()?;
+        let read = tokio::task::spawn_blocking(|| std::fs::read_to_string(file)).await.ok()?;
+        let warn = |error: &std::io::Error| {
+            tracing::warn!(%error, "cannot read --oidc-client-secret-file; using the secret from the start");
+        };
+        let text = read.inspect_err(warn).ok()?;
         Some(text.trim().to_owned()).filter(|text| !text.is_empty()).map(Secret::from)
     }
 
