@@ -14,7 +14,6 @@ use super::exposition::{Exposition, Labels};
 use super::histogram::Histogram;
 use super::{Counts, Metrics, names};
 use crate::error::WireError;
-use crate::hash::HashMap;
 use crate::sync::lock;
 
 /// The calls that count as actions when they succeed.
@@ -34,16 +33,17 @@ const ACTIONS: [&str; 12] = [
 ];
 
 /// What a call does. Its label is the prefix and the name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Operation {
-    pub prefix: &'static str,
     pub name: &'static str,
+    pub prefix: &'static str,
     /// Whether it may wait for a task, an event or a worker. Then its duration says nothing about the server.
     pub waits: bool,
 }
 
+/// In the order of their first calls. Clients use few operations, so a search is faster than a hash.
 #[derive(Clone, Default)]
-pub(super) struct Calls(HashMap<Operation, Box<OfOperation>>);
+pub(super) struct Calls(Vec<(Operation, Box<OfOperation>)>);
 
 #[derive(Clone, Default)]
 struct OfOperation {
@@ -64,7 +64,8 @@ pub(crate) struct CountedCall<'m> {
     metrics: &'m Metrics,
     operation: Operation,
     started: Instant,
-    counts: OnceLock<Arc<Counts>>,
+    /// Those of its namespace, and the index of its operation there.
+    counts: OnceLock<(Arc<Counts>, usize)>,
     is_answered: bool,
 }
 
@@ -82,18 +83,18 @@ impl<'m> CountedCall<'m> {
         self.end(took, error);
     }
 
-    fn counts(&self, namespace: Option<Uuid>) -> &Counts {
+    fn counts(&self, namespace: Option<Uuid>) -> &(Arc<Counts>, usize) {
         self.counts.get_or_init(|| {
-            let counts = self.metrics.of(namespace);
-            lock(&counts.calls).0.entry(self.operation).or_default().begun += 1;
-            counts
+            let counts = self.metrics.count_in(namespace, Arc::clone);
+            let index = lock(&counts.calls).begin(self.operation);
+            (counts, index)
         })
     }
 
     fn end(&mut self, took: Duration, error: Option<&WireError>) {
         self.is_answered = true;
-        let mut calls = lock(&self.counts(None).calls);
-        let counts = calls.0.entry(self.operation).or_default();
+        let (counts, index) = self.counts(None);
+        let counts = &mut lock(&counts.calls).0[*index].1;
         counts.took.add(took);
         match error {
             None => counts.succeeded += 1,
@@ -118,6 +119,7 @@ impl Drop for CountedCall<'_> {
 }
 
 impl OfOperation {
+    #[cold]
     fn failed(&mut self, error: &WireError) {
         *self.errors.entry(error_type(error)).or_default() += 1;
         if let Some(detail) = error.exhaustion() {
@@ -144,9 +146,19 @@ fn error_type(error: &WireError) -> String {
 }
 
 impl Calls {
+    /// Counts a new call. Returns the index of its operation, which never changes.
+    fn begin(&mut self, operation: Operation) -> usize {
+        let index = self.0.iter().position(|(known, _)| *known == operation).unwrap_or_else(|| {
+            self.0.push((operation, Box::default()));
+            self.0.len() - 1
+        });
+        self.0[index].1.begun += 1;
+        index
+    }
+
     /// For each operation: how many calls have ended, and how many of them the server has failed.
     pub(super) fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.0.values().map(|counts| (counts.took.count(), counts.failures))
+        self.0.iter().map(|(_, counts)| (counts.took.count(), counts.failures))
     }
 
     pub(super) fn expose(&self, namespace: &Labels, out: &mut Exposition) {

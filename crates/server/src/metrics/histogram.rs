@@ -17,9 +17,9 @@ pub(crate) struct Histogram {
 
 impl Histogram {
     pub(crate) fn add(&mut self, took: Duration) {
-        let micros = took.as_micros();
-        let bucket = BOUNDS_MS.iter().position(|bound| micros <= u128::from(*bound) * 1000);
-        self.buckets[bucket.unwrap_or(BOUNDS_MS.len())] += 1;
+        let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
+        let bucket = BOUNDS_MS.partition_point(|bound| u64::from(*bound) * 1_000_000 < nanos);
+        self.buckets[bucket] += 1;
         self.sum = self.sum.saturating_add(took);
     }
 

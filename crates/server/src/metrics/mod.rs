@@ -72,12 +72,12 @@ impl Metrics {
 
     /// Counts what a step has done. The step must be durable.
     pub(crate) fn observe(&self, namespace: Uuid, observation: &Observation) {
-        lock(&self.of(Some(namespace)).executions).observe(observation);
+        self.count_in(Some(namespace), |counts| lock(&counts.executions).observe(observation));
     }
 
     /// A task has come to a queue.
     pub(crate) fn task_added(&self, namespace: Uuid, queue: (TaskQueueType, &str), polled: bool) {
-        lock(&self.of(Some(namespace)).queues).task_added(queue, polled);
+        self.count_in(Some(namespace), |counts| lock(&counts.queues).task_added(queue, polled));
     }
 
     /// A poll has got a task. `waited` is the time since the task was ready, if it belongs to an execution.
@@ -87,17 +87,17 @@ impl Metrics {
         queue: (TaskQueueType, &str),
         waited: Option<Duration>,
     ) {
-        lock(&self.of(Some(namespace)).queues).poll_succeeded(queue, waited);
+        self.count_in(Some(namespace), |counts| lock(&counts.queues).poll_succeeded(queue, waited));
     }
 
     /// A poll has ended without a task.
     pub(crate) fn poll_timed_out(&self, namespace: Uuid, queue: (TaskQueueType, &str)) {
-        lock(&self.of(Some(namespace)).queues).poll_timed_out(queue);
+        self.count_in(Some(namespace), |counts| lock(&counts.queues).poll_timed_out(queue));
     }
 
     /// The JSON API has called this service and method.
     pub(crate) fn http_call(&self, namespace: Option<Uuid>, names: (&'static str, &'static str)) {
-        *lock(&self.of(namespace).http_calls).entry(names).or_default() += 1;
+        self.count_in(namespace, |counts| *lock(&counts.http_calls).entry(names).or_default() += 1);
     }
 
     /// How many calls have ended in all namespaces, and how many of them the server has failed.
@@ -135,12 +135,20 @@ impl Metrics {
         self.namespaces.read().unwrap_or_else(PoisonError::into_inner).get(&namespace).cloned()
     }
 
-    fn of(&self, namespace: Option<Uuid>) -> Arc<Counts> {
-        let Some(namespace) = namespace else { return Arc::clone(&self.unknown) };
-        self.find(namespace).unwrap_or_else(|| {
-            let mut all = self.namespaces.write().unwrap_or_else(PoisonError::into_inner);
-            Arc::clone(all.entry(namespace).or_default())
-        })
+    fn count_in<R>(&self, namespace: Option<Uuid>, count: impl FnOnce(&Arc<Counts>) -> R) -> R {
+        let Some(namespace) = namespace else { return count(&self.unknown) };
+        let all = self.namespaces.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(counts) = all.get(&namespace) {
+            return count(counts);
+        }
+        drop(all);
+        count(&self.add_namespace(namespace))
+    }
+
+    #[cold]
+    fn add_namespace(&self, namespace: Uuid) -> Arc<Counts> {
+        let mut all = self.namespaces.write().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(all.entry(namespace).or_default())
     }
 }
 

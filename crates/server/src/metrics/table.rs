@@ -5,7 +5,6 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::exposition::{Labels, push_value};
-use crate::hash::HashMap;
 
 /// How many combinations of names have series of their own.
 pub(crate) const ROWS_MAX: usize = 200;
@@ -18,15 +17,20 @@ const SEPARATOR: char = ' ';
 
 #[derive(Clone, Default)]
 pub(super) struct Table<T> {
-    /// By the values of the labels. Names with the same values share a row, so that a counter never falls when one of
-    /// them is dropped.
-    rows: HashMap<String, Row<T>>,
+    /// Sorted by their keys.
+    rows: Vec<Row<T>>,
+    /// The names of the last count, and the index of their row. Most counts have the names of the one before.
+    last_names: Vec<String>,
+    last_row: Option<usize>,
     /// The key of the last search. It is kept so that a search does not allocate.
     key: String,
 }
 
 #[derive(Clone, Default)]
 struct Row<T> {
+    /// The values of the labels. Names with the same values share a row, so that a counter never falls when one of them is
+    /// dropped.
+    key: String,
     counts: T,
     /// The first sweep after the last count. Counting does not read the clock.
     idle_since: Option<Instant>,
@@ -35,21 +39,36 @@ struct Row<T> {
 impl<T: Default> Table<T> {
     /// The counts of these names.
     pub(super) fn row(&mut self, names: &[&str]) -> &mut T {
-        self.set_key(names.iter().copied());
-        if self.rows.len() >= ROWS_MAX && !self.rows.contains_key(&self.key) {
-            self.set_key(names.iter().map(|_| OTHER));
-        }
-        let row = self.rows.entry_ref(self.key.as_str()).or_default();
+        let index = self.last_row.filter(|_| self.last_names == names);
+        let index = index.unwrap_or_else(|| self.find_or_add(names));
+        let row = &mut self.rows[index];
         row.idle_since = None;
         &mut row.counts
     }
 
-    fn set_key<'n>(&mut self, names: impl Iterator<Item = &'n str>) {
+    #[inline(never)]
+    fn find_or_add(&mut self, names: &[&str]) -> usize {
+        let mut found = self.search(names.iter().copied());
+        if found.is_err() && self.rows.len() >= ROWS_MAX {
+            found = self.search(names.iter().map(|_| OTHER));
+        }
+        let index = found.unwrap_or_else(|index| {
+            self.rows.insert(index, Row { key: self.key.clone(), ..Row::default() });
+            index
+        });
+        self.last_names.resize_with(names.len(), String::new);
+        self.last_names.iter_mut().zip(names).for_each(|(last, name)| (*name).clone_into(last));
+        *self.last_row.insert(index)
+    }
+
+    /// The index of the row of these names, or that of its place.
+    fn search<'n>(&mut self, names: impl Iterator<Item = &'n str>) -> Result<usize, usize> {
         self.key.clear();
         for name in names {
             push_value(&mut self.key, name);
             self.key.push(SEPARATOR);
         }
+        self.rows.binary_search_by(|row| row.key.cmp(&self.key))
     }
 
     /// Drops idle rows. Each scrape does this, so a scrape has shown the last value of a row before it is dropped.
@@ -57,7 +76,8 @@ impl<T: Default> Table<T> {
         if self.rows.len() >= ROWS_MAX {
             idle_max = idle_max.min(IDLE_MAX_IF_FULL);
         }
-        self.rows.retain(|_, row| now - *row.idle_since.get_or_insert(now) < idle_max);
+        self.rows.retain_mut(|row| now - *row.idle_since.get_or_insert(now) < idle_max);
+        self.last_row = None;
     }
 
     /// All rows, each with `common` and a label for each of its names.
@@ -66,8 +86,8 @@ impl<T: Default> Table<T> {
         common: &Labels,
         labels: &[&'static str],
     ) -> impl Iterator<Item = (Labels, &T)> {
-        self.rows.iter().map(move |(key, row)| {
-            let values = labels.iter().zip(key.split(SEPARATOR));
+        self.rows.iter().map(move |row| {
+            let values = labels.iter().zip(row.key.split(SEPARATOR));
             (values.fold(common.clone(), |all, (label, value)| all.with(label, value)), &row.counts)
         })
     }
@@ -96,6 +116,22 @@ mod tests {
             assert_eq!(count(&table, "idle"), (sweep < 2).then_some(1));
         }
         assert_eq!(count(&table, "busy"), Some(3));
+    }
+
+    #[test]
+    fn a_count_finds_its_row_after_other_rows_have_come_and_gone() {
+        let (mut table, now) = (Table::<u64>::default(), Instant::now());
+        for name in ["m", "m", "a", "a", "m"] {
+            *table.row(&[name]) += 1;
+        }
+        assert_eq!((count(&table, "a"), count(&table, "m")), (Some(2), Some(3)));
+        table.sweep(DAY, now);
+        for name in ["z", "m"] {
+            *table.row(&[name]) += 1;
+        }
+        table.sweep(DAY, now + DAY);
+        *table.row(&["m"]) += 1;
+        assert_eq!(["a", "m", "z"].map(|name| count(&table, name)), [None, Some(5), Some(1)]);
     }
 
     #[test]
