@@ -359,7 +359,7 @@ impl<V: Entry> Shared<V> {
         let written = self.store.registry_write(V::PREFIX, known.revision, stored.collect(), audit);
         match written.await {
             Ok(revision) => {
-                drop(pending.map(|pending| pending.take()));
+                pending.inspect(|pending| pending.written());
                 self.show(revision, &writes, []);
                 Ok(true)
             }

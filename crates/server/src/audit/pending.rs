@@ -15,19 +15,31 @@ use crate::clock::Clock;
 use crate::sync::{Mutex, lock};
 
 pub(crate) struct PendingEntry {
-    /// Empty once a write has taken them. Only a detail that is too long for one entry makes several.
-    entries: Mutex<Vec<AuditEntry>>,
+    /// Empty once a write has taken them.
+    entries: Mutex<Entries>,
     /// Whether a shard or the registry has got the call, and so decides whether the entry is written.
     is_delivered: AtomicBool,
     clock: Arc<dyn Clock>,
 }
 
+/// Only a detail that is too long for one entry makes further ones.
+#[derive(Default)]
+struct Entries {
+    first: Option<AuditEntry>,
+    further: Vec<AuditEntry>,
+}
+
+impl Entries {
+    fn iter_mut(&mut self) -> impl Iterator<Item = &mut AuditEntry> {
+        self.first.iter_mut().chain(&mut self.further)
+    }
+}
+
 impl PendingEntry {
     pub(super) fn new(event: Event, further: Vec<Detail>, clock: Arc<dyn Clock>) -> Self {
-        let mut entries = Vec::with_capacity(1 + further.len());
         let continued = |detail: Detail| Event { detail: detail.into(), ..event.clone() }.done();
-        entries.extend(further.into_iter().map(continued));
-        entries.insert(0, event.done());
+        let further = further.into_iter().map(continued).collect();
+        let entries = Entries { first: Some(event.done()), further };
         Self { entries: Mutex::new(entries), is_delivered: AtomicBool::new(false), clock }
     }
 
@@ -36,17 +48,26 @@ impl PendingEntry {
         self.is_delivered.store(true, Ordering::Relaxed);
     }
 
-    /// The entries, for the write that makes the change. Only the first write gets them.
-    pub(crate) fn take(&self) -> Vec<AuditEntry> {
-        let mut entries = std::mem::take(&mut *lock(&self.entries));
-        entries.iter_mut().for_each(|entry| entry.time = self.clock.now().0);
-        entries
+    /// Adds the entries to those of the write that makes the change. Only the first write gets them.
+    pub(crate) fn move_to(&self, batch: &mut Vec<AuditEntry>) {
+        let Entries { first: Some(first), further } = std::mem::take(&mut *lock(&self.entries))
+        else {
+            return;
+        };
+        let time = self.clock.now().0;
+        batch.push(AuditEntry { time, ..first });
+        batch.extend(further.into_iter().map(|entry| AuditEntry { time, ..entry }));
     }
 
-    /// The entry, for a write to the registry, which may have to be decided again. The writer calls [`Self::take`] when it has
+    /// Says that a write to the registry has succeeded with a [`Self::copy`].
+    pub(crate) fn written(&self) {
+        *lock(&self.entries) = Entries::default();
+    }
+
+    /// The entry, for a write to the registry, which may have to be decided again. The writer calls [`Self::written`] when it has
     /// succeeded. No call that changes the registry has further entries.
     pub(crate) fn copy(&self) -> Option<AuditEntry> {
-        let entry = lock(&self.entries).first()?.clone();
+        let entry = lock(&self.entries).first.clone()?;
         Some(AuditEntry { time: self.clock.now().0, ..entry })
     }
 
@@ -63,6 +84,10 @@ impl PendingEntry {
 
     /// The entries of a call that has reached neither a shard nor the registry.
     pub(super) fn take_undelivered(&self) -> Vec<AuditEntry> {
-        if self.is_delivered.load(Ordering::Relaxed) { Vec::new() } else { self.take() }
+        let mut entries = Vec::new();
+        if !self.is_delivered.load(Ordering::Relaxed) {
+            self.move_to(&mut entries);
+        }
+        entries
     }
 }

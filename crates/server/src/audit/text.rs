@@ -15,9 +15,11 @@ const USUAL_MAX: usize = 128;
 pub(super) fn harmless(text: String, bytes_max: usize) -> String {
     // Without an early exit, the compiler checks many bytes at once.
     let is_printable = text.bytes().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'));
-    if text.len() <= bytes_max && (is_printable || !text.contains(is_harmful)) {
-        return text;
-    }
+    if text.len() <= bytes_max && is_printable { text } else { escaped(&text, bytes_max) }
+}
+
+#[cold]
+fn escaped(text: &str, bytes_max: usize) -> String {
     let mut safe = String::new();
     for letter in text.chars() {
         if safe.len() >= bytes_max {

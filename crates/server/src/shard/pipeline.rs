@@ -198,7 +198,7 @@ impl Pipeline {
 
     /// Puts an audit entry into the next batch, which has the write that the entry is about.
     pub(super) fn audit(&mut self, entry: &PendingEntry) {
-        self.audit.extend(entry.take());
+        entry.move_to(&mut self.audit);
     }
 
     /// Holds something back until a commit is durable, or returns it if the commit is durable.

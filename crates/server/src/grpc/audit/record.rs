@@ -4,6 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use engine::Namespace;
+use engine::execution::Kind;
 
 use super::describe::Describer;
 use super::description::Description;
@@ -34,6 +35,8 @@ impl Event {
             (self.namespace_id, self.namespace) = (namespace.id, (*namespace.name).to_owned());
         }
         self.subject = match about {
+            // Each start has this subject, and the formatter would take a fifth of the time for its entry.
+            About::Execution(Kind::Workflow, id) => ["Workflow ", id].concat(),
             About::TaskQueue(name) => format!("TaskQueue {name}"),
             About::Principal { .. } => format!("Principal {about}"),
             About::Endpoint(name) => format!("NexusEndpoint {name}"),
