@@ -29,7 +29,6 @@ mod drainage;
 pub mod dynamic_config;
 mod error;
 mod fair_semaphore;
-mod first_key;
 mod functions;
 mod grpc;
 mod hash;

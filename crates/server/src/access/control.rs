@@ -1,6 +1,6 @@
 //! Finds out who a caller is, in two steps. [`AccessControl::credential`] checks what the caller presents, which may take
-//! a while. [`AccessControl::principal`] looks up its roles, which is cheap and is repeated for each call. So a changed role
-//! or a revoked key takes effect at once.
+//! a while. [`AccessControl::principal`] looks up its roles, which is cheap and is repeated after each change of an
+//! account. So a changed role or a revoked key takes effect at once.
 
 use std::sync::Arc;
 
@@ -22,7 +22,6 @@ use super::revision::{NextRevision, Revision, Revisions};
 use crate::clock::wall_time;
 use crate::digest::Digest;
 use crate::error::WireError;
-use crate::first_key::FirstKey;
 use crate::registry::{Registries, Registry};
 
 const BEARER: &str = "Bearer ";
@@ -165,20 +164,13 @@ impl AccessControl {
         &self,
         headers: &HeaderMap,
         certificate_name: Option<&Arc<str>>,
-        first_key: &FirstKey,
     ) -> Credential {
         let Some(on) = &self.on else { return Credential::NONE };
         let Some(header) = headers.get(AUTHORIZATION) else {
             let principal = certificate_name.map(|name| format!("cert:{name}").into());
             return principal.map_or(Credential::NONE, Credential::Certificate);
         };
-        if let Some(digest) = first_key.digest(header.as_bytes()) {
-            return Credential::Key(digest);
-        }
-        // Each call with a token comes here, and `HeaderValue::to_str` would check one byte after the other.
-        let parts = str::from_utf8(header.as_bytes())
-            .ok()
-            .and_then(|text| text.split_at_checked(BEARER.len()));
+        let parts = header.to_str().ok().and_then(|text| text.split_at_checked(BEARER.len()));
         let Some((_, secret)) = parts.filter(|(scheme, _)| scheme.eq_ignore_ascii_case(BEARER))
         else {
             return Credential::Invalid(Unknown::Scheme);
@@ -187,7 +179,6 @@ impl AccessControl {
         let digest = Digest::of(secret);
         // A JWT has three parts, and an API key has no dots.
         if !secret.contains('.') {
-            first_key.remember(header.as_bytes(), digest);
             return Credential::Key(digest);
         }
         let Some(tokens) = &on.tokens else { return Credential::Invalid(Unknown::NoJwtKeys) };

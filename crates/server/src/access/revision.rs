@@ -1,7 +1,7 @@
-//! Counts the changes of accounts, and wakes the calls that wait for one.
+//! Counts the changes that can take a role away: a changed account, or a key that a provider has withdrawn. Wakes the calls
+//! that wait for one.
 //!
-//! Each long poll waits here. With Tokio's `watch`, that took about 0.4 % of a workflow's CPU, twice as much as this: its waiters form a linked list, so each
-//! one writes to the memory of two others.
+//! Each long poll waits here. Tokio's `watch` needs twice as much CPU for that, because its waiters form a linked list.
 
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -14,7 +14,6 @@ use jiff::Timestamp;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
-use crate::first_key::FirstKey;
 use crate::sync::{Mutex, lock};
 
 /// How many pollers a connection remembers. Those that polled last stay.
@@ -38,7 +37,6 @@ struct Shared {
     retired: AtomicBool,
     retires: Notify,
     encryption: OnceLock<Encryption>,
-    first_key: FirstKey,
 }
 
 /// A principal that access control has allowed to poll in a namespace.
@@ -82,10 +80,6 @@ impl ClientConnection {
     /// The name in the client's certificate, which a client CA has signed (docs/tls.md#the-name-of-a-client).
     pub(crate) fn certificate_name(&self) -> Option<&Arc<str>> {
         self.0.encryption.get()?.certificate_name.as_ref()
-    }
-
-    pub(crate) fn first_key(&self) -> &FirstKey {
-        &self.0.first_key
     }
 
     /// Whether the client has shown a certificate, with or without a name.

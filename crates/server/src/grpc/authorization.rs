@@ -8,6 +8,7 @@ use engine::execution::Reset;
 use engine::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
 use engine::rejection::Rejection;
 use http::HeaderMap;
+use http::header::AUTHORIZATION;
 use proto::temporal::api::common::v1::Callback;
 use proto::temporal::api::common::v1::callback::Variant;
 use tokio::time::{Instant, timeout_at};
@@ -17,7 +18,7 @@ use super::Frontend;
 use super::about::About;
 use super::call::{Caller, Metadata};
 use super::rule::{ATTACH_CALLBACK, Access, Rule, Scope};
-use crate::access::{Principal, Role, Target, TokenHolder, Unknown, role_name};
+use crate::access::{LastCaller, Principal, Role, Target, TokenHolder, Unknown, role_name};
 use crate::clock::wall_time;
 use crate::connections::MayPoll;
 use crate::error::WireError;
@@ -61,7 +62,10 @@ fn refusal(principal: &Principal, rule: Rule, target: Target<'_>) -> Option<Stri
         (_, none) if none.is_empty() => "no role in this namespace".to_owned(),
         (_, roles) => format!("the role {roles} in {}", target.name()),
     };
-    let needs = role_name(rule.access.role());
+    let needs = match rule.access {
+        Access::ReadOrWork => "read or worker",
+        access => role_name(access.role()),
+    };
     Some(format!("{} has {has}; {}{NEEDS}{needs}", principal.name, rule.method))
 }
 
@@ -78,16 +82,50 @@ impl Frontend {
         headers: &HeaderMap,
         now: Instant,
     ) -> Metadata {
+        let mut metadata = self.read_head(caller, headers, now);
+        self.check_caller(&mut metadata, headers).await;
+        metadata
+    }
+
+    /// As [`Self::identify`], for a connection that remembers its last caller.
+    pub(super) async fn identify_after(
+        &self,
+        last: &LastCaller,
+        caller: Caller,
+        headers: &HeaderMap,
+        now: Instant,
+    ) -> Metadata {
+        let mut metadata = self.read_head(caller, headers, now);
+        if !self.access.is_on() {
+            self.update_principal(&mut metadata);
+            return metadata;
+        }
+        // A request has few headers, so this is faster than a search by hash.
+        let header = headers.iter().find(|(name, _)| **name == AUTHORIZATION).map(|(_, it)| it);
+        metadata.revision = self.access.revision();
+        if let Some(known) = last.recognise(header, metadata.revision, now) {
+            (metadata.credential, metadata.principal) = known;
+        } else {
+            // Boxed, because few calls need it, and all calls would carry its future.
+            Box::pin(self.check_caller(&mut metadata, headers)).await;
+            let checked = (&metadata.credential, &metadata.principal);
+            last.remember(header, checked, metadata.revision, now);
+        }
+        metadata
+    }
+
+    fn read_head(&self, caller: Caller, headers: &HeaderMap, now: Instant) -> Metadata {
         let mut metadata = Metadata::read(caller, headers, now);
         metadata.trace_parent = self.trace_parent(headers);
-        if let Caller::Client(_, connection) = &metadata.caller {
-            metadata.credential = self
-                .access
-                .credential(headers, connection.certificate_name(), connection.first_key())
-                .await;
-        }
-        self.update_principal(&mut metadata);
         metadata
+    }
+
+    async fn check_caller(&self, metadata: &mut Metadata, headers: &HeaderMap) {
+        if let Caller::Client(_, connection) = &metadata.caller {
+            metadata.credential =
+                self.access.credential(headers, connection.certificate_name()).await;
+        }
+        self.update_principal(metadata);
     }
 
     /// Looks up the caller's present roles. A call must do this after each wait before its admission, because they may have changed.
@@ -178,6 +216,19 @@ impl Frontend {
                 self.may_poll(metadata, namespace)
             });
         }
+        // Most calls end during this wait, and never need the larger future below.
+        if metadata.principal.expires.is_none() {
+            self.access.revision_after(metadata.revision).await;
+        }
+        Box::pin(self.check_after_each_change(metadata, rule, namespace)).await
+    }
+
+    async fn check_after_each_change(
+        &self,
+        metadata: &Metadata,
+        rule: Rule,
+        namespace: &Namespace,
+    ) -> Result<Infallible, WireError> {
         let (mut seen, mut expires) = (metadata.revision, metadata.principal.expires);
         loop {
             let end = expires.and_then(|end| Instant::now().checked_add(end.since(wall_time())));

@@ -20,6 +20,7 @@ use super::reply::{ReplyBody, failure, success};
 use super::rule::REFLECTION;
 use super::test_service::{self, TEST_SERVICE};
 use super::{Frontend, health};
+use crate::access::LastCaller;
 use crate::connections::{Connection, take_answer_until};
 use crate::error::WireError;
 use crate::metrics::CountedCall;
@@ -30,10 +31,12 @@ const HEALTH_SERVICE: &str = "grpc.health.v1.Health";
 
 /// The time limit of a handler if the client sets none. It is longer than any poll.
 const HANDLER_TIME: Duration = Duration::from_secs(5 * 60);
+
 /// Answers one request. All errors are in the answer.
 pub(super) async fn serve(
     frontend: Arc<Frontend>,
     caller: Caller,
+    last_caller: Arc<LastCaller>,
     connection: Arc<Connection>,
     request: Request<Incoming>,
 ) -> Response<ReplyBody> {
@@ -44,7 +47,8 @@ pub(super) async fn serve(
         return failure(&WireError::unimplemented(text));
     };
     let started = Instant::now();
-    let mut metadata = frontend.identify(caller, request.headers(), started).await;
+    let mut metadata =
+        frontend.identify_after(&last_caller, caller, request.headers(), started).await;
     if super::reflection::is_reflection(service) {
         return match frontend.admit_to_service(&metadata, REFLECTION) {
             Ok(()) => Box::pin(frontend.reflection.serve(connection, request)).await,
