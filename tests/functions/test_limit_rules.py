@@ -198,14 +198,26 @@ def test_an_activity_keeps_its_slot_when_it_is_reset_and_leaves_its_line_when_it
     assert take("free").activity_id == "moved"
 
 
-def test_the_keys_of_one_workflow_task_share_a_limit_of_work(shop):
-    key = 'task.memo.text.matches("a{200}b") ? "" : task.activityId'
-    shop.api("limit-rules/q", {"rule": {"subject": "SUBJECT_ACTIVITIES", "key": key, "concurrency": 1}})
-    client, count = shop.server.client, 100
-    memo = {"fields": {"text": payload("a" * 1900)}}
+def waiting_of_a_hundred_activities(shop, **rules):
+    """One workflow task schedules them. Returns a function that tells how many of them wait for a rule."""
+    for name, (key, concurrency) in rules.items():
+        shop.api(f"limit-rules/{name}", {"rule": {"subject": "SUBJECT_ACTIVITIES", "key": key, "concurrency": concurrency}})
+    client, memo = shop.server.client, {"fields": {"text": payload("a" * 1900)}}
     client("StartWorkflowExecution", workflow_id="w", workflow_type={"name": "W"}, task_queue={"name": "q"}, memo=memo)
     task = client("PollWorkflowTaskQueue", task_queue={"name": "q"})
-    client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=[commands.activity(str(n), "q") for n in range(count)])
-    # The first ones have keys of their own. The others share the empty key, and wait for each other.
-    waiting = eventually(lambda: shop.api("limit-rules")["rules"][0].get("waiting"))
-    assert 0 < int(waiting) < count - 2
+    client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=[commands.activity(str(n), "q") for n in range(100)])
+    return lambda: sum(int(rule.get("waiting", 0)) for rule in shop.api("limit-rules")["rules"])
+
+
+COSTLY_KEY = 'task.memo.text.matches("a{200}b") ? "" : task.activityId'
+
+
+def test_the_keys_of_one_workflow_task_share_a_limit_of_work(shop):
+    waiting = waiting_of_a_hundred_activities(shop, costly=(COSTLY_KEY, 1))
+    # The first ones have keys of their own. The others share the empty key.
+    assert 0 < eventually(lambda: waiting() or None) < 98
+
+
+def test_a_costly_rule_does_not_break_a_simple_one(shop):
+    waiting = waiting_of_a_hundred_activities(shop, costly=(COSTLY_KEY, 100), simple=("'all'", 1))
+    eventually(lambda: waiting() == 99)

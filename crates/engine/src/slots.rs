@@ -167,9 +167,10 @@ struct Keys<'s> {
 }
 
 impl<'s> Keys<'s> {
-    /// About a tenth of a second. Further keys are empty, like all that fail: a step cannot pause, and its shard serves others, too.
+    /// About a tenth of a second. A step cannot pause, and its shard serves others, too. Beyond this, only simple keys succeed, so
+    /// that a costly rule does not break the other ones. Beyond twice as much, all keys are empty.
     const WORK_MAX: usize = 64 << 20;
-    /// What the simplest expression takes.
+    /// What a simple expression takes.
     const WORK_MIN: usize = 2048;
 
     fn new(run: Limited<'s>) -> Self {
@@ -188,7 +189,7 @@ impl<'s> Keys<'s> {
                 self.begin(task, priority);
             }
             let key =
-                if self.spent < Self::WORK_MAX { self.key(rule, task) } else { String::new() };
+                if self.spent < 2 * Self::WORK_MAX { self.key(rule, task) } else { String::new() };
             keys.push(RuleKey { rule: rule.given.name.clone(), key });
         }
         keys
@@ -224,9 +225,11 @@ impl<'s> Keys<'s> {
                 }
             }
         }
-        let mut work = Work::default();
+        let has_room = self.spent < Self::WORK_MAX;
+        let mut work = if has_room { Work::default() } else { Work::with_room(Self::WORK_MIN) };
+        let before = work.amount();
         let key = rule.key.key(variable, &mut work);
-        self.spent += work.amount().max(Self::WORK_MIN);
+        self.spent += (work.amount() - before).max(Self::WORK_MIN);
         key.chars().take(KEY_CHARS_MAX).collect()
     }
 }

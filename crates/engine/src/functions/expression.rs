@@ -140,7 +140,7 @@ impl Expression {
         let mut known = Known::new();
         for read in self.reads.iter().filter(|read| !read.is_async) {
             let Some(value) = event.pointer(&read.pointer) else { continue };
-            // The first fails at once if the limit is used up.
+            // The cheap check comes first: with the limit used up, the size does not matter.
             if !work.try_add(read.pointer.len() + 1) || !work.try_add(add_size((0, 0), value).1) {
                 return None;
             }

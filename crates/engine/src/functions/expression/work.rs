@@ -10,6 +10,11 @@ const MAX: usize = 8 << 20;
 pub(crate) struct Work(usize);
 
 impl Work {
+    /// For an expression that may only cost this much.
+    pub(crate) fn with_room(room: usize) -> Self {
+        Self(MAX.saturating_sub(room))
+    }
+
     /// Counts work before it is done. Returns false if it exceeds the limit, which is then used up.
     #[must_use]
     pub(super) fn try_add(&mut self, more: usize) -> bool {
