@@ -43,7 +43,7 @@ pub(crate) fn start(
             let first = Call { step_id: DISCOVERY.to_owned(), due, ..Call::default() };
             step.change(ChangeKind::Call(first));
         }
-        // A run that its event cannot cancel could do what the user wants to prevent.
+        // Without its `cancelOn`, the run could do what the user wants to prevent.
         Err(why) => close(&mut step, Status::Failed, Failure::of_server(&why).error),
     }
     settle(&mut step);
@@ -56,12 +56,15 @@ pub(crate) fn start(
 }
 
 /// # Errors
-/// Why a condition cannot be kept with this run's event.
+/// Why a condition cannot be kept with this run's event. Nothing is recorded.
 fn wait_for_cancellations(step: &mut Step<'_>, cancel_on: Vec<CancelOn>) -> Result<(), String> {
     let mut own_event = OwnEvent::default();
-    for (index, on) in cancel_on.into_iter().enumerate() {
+    let known = cancel_on.iter().map(|on| {
         let known = own_event.known(step.state, &on.condition);
-        let known = known.map_err(|why| format!("cancelOn cannot wait for {}: {why}", on.event))?;
+        known.map_err(|why| format!("cancelOn cannot wait for {}: {why}", on.event))
+    });
+    let known = known.collect::<Result<Vec<_>, _>>()?;
+    for (index, (on, known)) in cancel_on.into_iter().zip(known).enumerate() {
         step.change(request::Kind::Wait(Wait {
             step_id: cancel_id(index),
             name: on.event,

@@ -222,8 +222,7 @@ impl OwnEvent {
         };
         let parse = || state.start().events.first().map(Event::parsed).unwrap_or_default();
         let known = condition.known(self.parsed.get_or_insert_with(parse), &mut self.work);
-        let known =
-            known.ok_or("its condition and those before it read too much of the event together")?;
+        let known = known.ok_or("the conditions read more than 8 MiB of the event in total")?;
         let known = serde_json::Value::from(known).to_string();
         if known.len() > KNOWN_MAX {
             return Err(format!("its condition reads more than {KNOWN_MAX} bytes of the event"));

@@ -209,7 +209,11 @@ impl Shard {
         let commit = self.pipeline.write(write);
         cell.last_commit = commit;
         let key = (!effects.is_empty()).then(|| cell.key.clone());
+        let is_open = cell.was_open;
         self.cache.insert(cell);
+        if !is_open {
+            self.cache.closed(run_id);
+        }
         self.follow_slots(run_id, &mut effects, true, now);
         if let Some(key) = key {
             self.hold(commit, Release::Effects(key, effects, self.pipeline.span()));
