@@ -460,6 +460,11 @@ def test_padding_hides_nothing(server, w):
     w.call("StartBatchOperation", job_id="padded-query", visibility_query=query, reason="r", termination_operation={})
     assert "OR WorkflowId = 'payroll'" in details("padded-query")
     eventually(no_batch_runs)
+    w.call("StartBatchOperation", job_id="padded-signal", visibility_query="WorkflowId = 'payroll'", reason="r", signal_operation={"signal": "\x1b" * 500})
+    assert "WorkflowId = 'payroll'" in details("padded-signal")
+    eventually(no_batch_runs)
+    with refused("INVALID_ARGUMENT", contains="at most 524288 bytes"):
+        w.call("StartBatchOperation", job_id="too-long", visibility_query=" " * 600_000, reason="r", cancel_activities_operation={})
     ids = [f"{n}-{'x' * 200}" for n in range(30)]
     w.call("StartBatchOperation", job_id="padded-ids", executions=[{"workflow_id": id} for id in ids], reason="r", termination_operation={})
     assert details("padded-ids").split(", workflow ")[1:] == ids

@@ -28,4 +28,4 @@ pub use reset_point::{ResetPoint, reset_point};
 pub use reset_target::{names_later_run, replaced};
 pub(crate) use start::start;
 pub use state::{Input, State};
-pub use validate::validate;
+pub use validate::{check_size, validate};

@@ -6,7 +6,9 @@ use proto::temporal::api::workflowservice::v1::StartBatchOperationRequest;
 use proto::temporal::api::workflowservice::v1::start_batch_operation_request::Operation;
 
 use super::operation::is_about_activities;
+use crate::limits::Limits;
 use crate::rejection::Rejection;
+use crate::visibility::QUERY_BYTES_MAX;
 
 const NO_ACTIVITY: &str = "Either activity type must be set, or match all should be set to true";
 
@@ -14,6 +16,23 @@ const NO_ACTIVITY: &str = "Either activity type must be set, or match all should
 /// INVALID_ARGUMENT with the documented texts.
 pub fn validate(request: &StartBatchOperationRequest) -> Result<(), Rejection> {
     check(request).map_err(Rejection::InvalidArgument)
+}
+
+/// # Errors
+/// INVALID_ARGUMENT if the query is too long, or the request names too many executions.
+pub fn check_size(request: &StartBatchOperationRequest, limits: &Limits) -> Result<(), Rejection> {
+    let limit = limits.batch_executions_max;
+    if request.executions.len().max(request.target_executions.len()) > limit {
+        return Err(Rejection::invalid(format!(
+            "a batch operation takes at most {limit} executions; use a query for more"
+        )));
+    }
+    if request.visibility_query.len() > QUERY_BYTES_MAX {
+        return Err(Rejection::invalid(format!(
+            "invalid visibility query: it may have at most {QUERY_BYTES_MAX} bytes"
+        )));
+    }
+    Ok(())
 }
 
 fn check(request: &StartBatchOperationRequest) -> Result<(), String> {

@@ -21,6 +21,7 @@ use std::collections::BTreeSet;
 use filter::{Column, Filter, OrderBy, SearchAttributeType};
 
 pub use self::fields::{attribute_name, attribute_type};
+pub(crate) use self::tokens::QUERY_BYTES_MAX;
 
 /// What is listed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

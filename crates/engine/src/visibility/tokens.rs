@@ -10,7 +10,7 @@ const PREFIX: &str = "select * from table1 ";
 const PREFIX_WHERE: &str = "select * from table1 where ";
 
 /// The length limit of a query in bytes. It has room for the longest list of values.
-const QUERY_BYTES_MAX: usize = 512 * 1024;
+pub(crate) const QUERY_BYTES_MAX: usize = 512 * 1024;
 
 /// The tokens of a query from a certain position on.
 #[derive(Debug)]

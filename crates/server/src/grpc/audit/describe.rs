@@ -7,6 +7,8 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
+use engine::batch;
+use engine::limits::Limits;
 use engine::time::duration;
 use proto::Request;
 use proto::steadfast::api::v1 as own;
@@ -146,7 +148,7 @@ describers! { |r, to, frontend|
     own::CreateCancellationRequest => to.of("Function", r.cancellation.as_ref().map_or("", |it| &it.function_id));
     own::DeleteCancellationRequest => to.of("Cancellation", &r.id);
 
-    api::StartBatchOperationRequest => batch(to, r);
+    api::StartBatchOperationRequest => batch(to, r, &frontend.limits);
     api::StopBatchOperationRequest => to.detail.text("reason", &r.reason);
 
     api::CreateWorkerDeploymentRequest => to.of(DEPLOYMENT, &r.deployment_name);
@@ -341,12 +343,15 @@ fn patch(detail: &mut Detail, patch: &Option<SchedulePatch>) {
     }
 }
 
-fn batch(to: &mut Description, request: &api::StartBatchOperationRequest) {
+fn batch(to: &mut Description, request: &api::StartBatchOperationRequest, limits: &Limits) {
     use api::start_batch_operation_request::Operation;
-    let detail = &mut to.detail;
+    // The server refuses a larger request, whose entries would take much memory.
+    if batch::check_size(request, limits).is_err() {
+        return;
+    }
     let operation = match &request.operation {
         Some(Operation::SignalOperation(signal)) => {
-            detail.text("signal", &signal.signal);
+            to.add(Detail::default().text("signal", &signal.signal));
             ""
         }
         Some(Operation::TerminationOperation(_)) => "terminate",
@@ -362,7 +367,7 @@ fn batch(to: &mut Description, request: &api::StartBatchOperationRequest) {
         Some(Operation::DeleteActivitiesOperation(_)) => "delete activities",
         None => "",
     };
-    detail.flag(operation, !operation.is_empty());
+    to.detail.flag(operation, !operation.is_empty());
     // Without the end of the query, or one of the ids, the entry would hide what the operation affects.
     let mut query = &*request.visibility_query;
     while !query.is_empty() {

@@ -70,11 +70,5 @@ fn check(
             return Err(WireError::invalid(text));
         }
     }
-    let limit = frontend.limits.batch_executions_max;
-    if request.executions.len().max(request.target_executions.len()) > limit {
-        return Err(WireError::invalid(format!(
-            "a batch operation takes at most {limit} executions; use a query for more"
-        )));
-    }
-    Ok(())
+    Ok(batch::check_size(request, &frontend.limits)?)
 }
