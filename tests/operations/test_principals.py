@@ -8,6 +8,8 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from queue import Queue
+from urllib.error import HTTPError
+from urllib.request import ProxyHandler, Request, build_opener
 
 import commands
 import nexus
@@ -111,9 +113,13 @@ def test_a_waiting_nexus_request_ends_with_its_key(ours):
         assert call.result().status == 403
 
 
-def test_a_waiting_poll_ends_when_its_key_expires(ours):
+def test_waiting_calls_end_when_their_key_expires(ours):
     key = ours.create_key(f"{ours.namespace}:write", lifetime=f"{CALL_TIMEOUT}s")
     poll = Scene(key).waiting_poll(timeout=50)
+    path = f"/namespaces/{ours.namespace}/task-queues/unserved/nexus-services/s/o"
+    request = Request(f"http://{key.server.http_address}{path}", b"", {**key.headers, "request-timeout": "50s"})
+    with pytest.raises(HTTPError, match="503"):
+        build_opener(ProxyHandler({})).open(request)
     with refused("UNAVAILABLE", contains="has expired during the call"):
         poll.result()
     assert reason(key.rpc("DescribeCaller")) == "the API key has expired"

@@ -75,7 +75,11 @@ async fn refuse_unread(
 fn unauthorized(frontend: &Frontend, rule: Rule, refusal: &WireError) -> Refused {
     let operation = Operation { prefix: "", name: rule.method, waits: true };
     frontend.node.metrics.refused(operation, refusal);
-    Refused::unauthorized()
+    match refusal.code {
+        // The caller may succeed with its next token, or when the server has read the keys.
+        Code::Unavailable => Refused::new("UNAVAILABLE", refusal.message.clone()),
+        _ => Refused::unauthorized(),
+    }
 }
 
 fn supports_nested_failures(headers: &HeaderMap) -> bool {
