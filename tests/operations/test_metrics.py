@@ -393,8 +393,11 @@ def test_callers_cannot_make_series_without_limit(server):
         assert len(scrape.select(name, namespace="default")) == NAMES_MAX + 1, name
         assert (scrape(name), scrape(name, **{label: "_other_"})) == (count, 10), name
     for _ in range(3):
-        scene(server.client, "newest-and-busiest").start()
-    reaches(server, 3, "approximate_backlog_count", taskqueue="newest_and_busiest")
+        scene(server.client, "newest-and-longest").start()
+    reaches(server, 3, "approximate_backlog_count", taskqueue="newest_and_longest")
+    # Its worker keeps up, so it has neither tasks nor polls at the moment.
+    scene(server.client, "served").begin()
+    reaches(server, 1, "steadfast_task_queue_workers", taskqueue="served")
 
 
 def test_names_with_the_same_label_share_a_series_until_their_namespace_is_deleted(server):

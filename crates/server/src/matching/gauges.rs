@@ -31,8 +31,8 @@ impl Matching {
     }
 
     /// Adds the backlog, the pollers and the workers of each queue that is in use, for all versions of workers together.
-    /// If there are too many queues, half of the names go to those whose tasks wait longest, and half to the busiest. Abandoned
-    /// queues have the oldest tasks, and must not hide all others.
+    /// If there are too many queues, half of the names go to those whose tasks wait longest, and half to those with workers.
+    /// Abandoned queues have the oldest tasks and large backlogs, and must not hide all others.
     pub(crate) fn expose(&self, namespace: &Namespace, survey: &Survey, out: &mut Exposition) {
         let now_ns = self.now_ns();
         let mut queues = self.shared.families.of_namespace(namespace.id);
@@ -46,9 +46,10 @@ impl Matching {
                 let oldest_ns = parts.iter().filter_map(|part| part.oldest_ns()).min();
                 (oldest_ns.unwrap_or(i64::MAX), Arc::clone(&name.name), name.kind)
             });
-            queues[ROWS_MAX / 2..].sort_by_cached_key(|(_, parts)| {
-                let counts = parts.iter().map(|part| part.waiting_counts());
-                Reverse(counts.map(|(tasks, polls)| tasks + polls).sum::<usize>())
+            queues[ROWS_MAX / 2..].sort_by_cached_key(|(queue, parts)| {
+                let has_worker = self.presence(namespace.id, &queue.name, queue.kind).has_worker();
+                let backlog: usize = parts.iter().map(|part| part.waiting_counts().0).sum();
+                Reverse((has_worker, backlog))
             });
         }
         let of_namespace = Labels::namespace(&namespace.name);

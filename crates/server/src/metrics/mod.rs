@@ -135,6 +135,8 @@ impl Metrics {
         self.namespaces.read().unwrap_or_else(PoisonError::into_inner).get(&namespace).cloned()
     }
 
+    /// `count` runs under the lock of all namespaces, which saves a copy of the `Arc`. So nobody may take that lock while it
+    /// holds one of [`Counts`].
     fn count_in<R>(&self, namespace: Option<Uuid>, count: impl FnOnce(&Arc<Counts>) -> R) -> R {
         let Some(namespace) = namespace else { return count(&self.unknown) };
         let all = self.namespaces.read().unwrap_or_else(PoisonError::into_inner);
