@@ -280,6 +280,8 @@ def test_a_ca_is_not_trusted_after_its_end(pki, tmp_path, has_another):
         eventually(lambda: not is_served(worker))
         assert "a client CA expires at" in server.log()
         assert bool(is_served(pki.worker)) == has_another
+        if has_another:
+            assert end_of_client_ca(server, pki) == short.expires.timestamp()
 
 
 @pytest.mark.parametrize("days, counts", [(-1, True), (-8, False)])

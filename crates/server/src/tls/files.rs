@@ -98,17 +98,23 @@ pub(super) struct Loaded {
     pub(super) certificate: CertificateDer<'static>,
     /// Of the certificate in the server's chain that ends first.
     pub(super) validity: Validity,
-    /// Of the client CA that ends first, unless it had expired long before.
-    pub(super) client_ca_validity: Option<Validity>,
+    /// Of all client CAs in the file, sorted by their ends.
+    client_ca_validities: Vec<Validity>,
     /// When the first of the trusted client CAs expires.
-    pub(super) trust_changes: Option<Timestamp>,
+    pub(super) next_ca_expiry: Option<Timestamp>,
     pub(super) grpc: Arc<ServerConfig>,
     pub(super) http: Arc<ServerConfig>,
     pub(super) client_cas: Arc<[CertificateDer<'static>]>,
 }
 
-/// The alert about a client CA must not end when its clients begin to fail. But bundles of CAs often have some that expired long ago.
-const EXPIRED_CA_COUNTS_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
+impl Loaded {
+    /// Of the client CA that ends first. An expired one counts for a week, so that the alert does not end when its clients begin
+    /// to fail. Bundles of CAs often have some that expired long ago.
+    pub(super) fn client_ca_validity(&self, now: Timestamp) -> Option<Validity> {
+        const WEEK: SignedDuration = SignedDuration::from_hours(7 * 24);
+        self.client_ca_validities.iter().copied().find(|it| now.duration_since(it.until) < WEEK)
+    }
+}
 
 /// Among the certificates that have not expired before `now`.
 pub(crate) fn first_to_end(all: &[CertificateDer<'_>], now: Timestamp) -> Option<Validity> {
@@ -158,14 +164,15 @@ impl Files {
         let http = self.config(&key, b"http/1.1", self.verifier(false)?)?;
         let client_cas = self.client_ca.as_ref().map(File::certificates).transpose()?;
         let client_cas: Arc<[_]> = client_cas.unwrap_or_default().into();
-        let recently = now.saturating_sub(EXPIRED_CA_COUNTS_FOR).unwrap_or(now);
-        let client_ca_validity = first_to_end(&client_cas, recently);
-        let trust_changes = first_to_end(&client_cas, now).map(|validity| validity.until);
+        let mut client_ca_validities =
+            Vec::from_iter(client_cas.iter().filter_map(|ca| Validity::of(ca)));
+        client_ca_validities.sort_by_key(|validity| validity.until);
+        let next_ca_expiry = first_to_end(&client_cas, now).map(|validity| validity.until);
         Ok(Loaded {
             certificate,
             validity,
-            client_ca_validity,
-            trust_changes,
+            client_ca_validities,
+            next_ca_expiry,
             grpc,
             http,
             client_cas,

@@ -89,8 +89,9 @@ impl Tls {
 
     pub(crate) fn validities(&self) -> Vec<(CertificateKind, Validity)> {
         let (_, loaded) = &**self.current.load();
-        let client_ca =
-            loaded.client_ca_validity.map(|validity| (CertificateKind::ClientCa, validity));
+        let client_ca = loaded
+            .client_ca_validity(Timestamp::now())
+            .map(|validity| (CertificateKind::ClientCa, validity));
         [(CertificateKind::Server, loaded.validity)].into_iter().chain(client_ca).collect()
     }
 
@@ -112,16 +113,20 @@ impl Tls {
         let (mut last_error, mut warned, mut warned_of_ca) = (None, None, None);
         loop {
             let current = self.current.load_full();
-            let (files, Loaded { validity, client_ca_validity, trust_changes, .. }) = &*current;
-            warn_of_the_end("the TLS certificate", *validity, &self.options.cert_file, &mut warned);
+            let ((files, loaded), now) = (&*current, Timestamp::now());
+            warn_of_the_end(
+                "the TLS certificate",
+                loaded.validity,
+                &self.options.cert_file,
+                &mut warned,
+            );
             if let Some((validity, path)) =
-                client_ca_validity.zip(self.options.client_ca_file.as_ref())
+                loaded.client_ca_validity(now).zip(self.options.client_ca_file.as_ref())
             {
                 warn_of_the_end("a client CA", validity, path, &mut warned_of_ca);
             }
             // This leaves the CA out. If it was the last one, loading fails, and the handshakes refuse its clients.
-            let now = Timestamp::now();
-            if trust_changes.is_some_and(|time| time < now)
+            if loaded.next_ca_expiry.is_some_and(|time| time < now)
                 && let Ok(loaded) = files.load(&self.options, now, CLOCKS_DIFFER)
             {
                 self.current.store(Arc::new((files.clone(), loaded)));
