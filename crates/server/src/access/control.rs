@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use engine::rejection::Rejection;
 use engine::time::Timestamp;
-use http::HeaderMap;
-use http::header::AUTHORIZATION;
+use http::HeaderValue;
 use store::StoreError;
 use uuid::Uuid;
 
@@ -162,11 +161,11 @@ impl AccessControl {
     /// callers can share a certificate.
     pub(crate) async fn credential(
         &self,
-        headers: &HeaderMap,
+        authorization: Option<&HeaderValue>,
         certificate_name: Option<&Arc<str>>,
     ) -> Credential {
         let Some(on) = &self.on else { return Credential::NONE };
-        let Some(header) = headers.get(AUTHORIZATION) else {
+        let Some(header) = authorization else {
             let principal = certificate_name.map(|name| format!("cert:{name}").into());
             return principal.map_or(Credential::NONE, Credential::Certificate);
         };

@@ -50,8 +50,8 @@ impl Signer {
         DecodingKey::from_jwk(&self.jwk).ok()
     }
 
-    /// A provider may change the other fields, such as the certificate.
-    fn is(&self, jwk: &Jwk) -> bool {
+    /// The field `algorithm` holds the key itself. A provider may change the others, such as the certificate.
+    fn has_same_key(&self, jwk: &Jwk) -> bool {
         self.jwk.common.key_id == jwk.common.key_id && self.jwk.algorithm == jwk.algorithm
     }
 }
@@ -189,7 +189,7 @@ impl KeySet {
             was_read_before: known.is_some(),
         })?;
         let known = known.unwrap_or_default();
-        let signer = |jwk: Jwk| match known.iter().find(|signer| signer.is(&jwk)) {
+        let signer = |jwk: Jwk| match known.iter().find(|signer| signer.has_same_key(&jwk)) {
             Some(signer) => Arc::clone(signer),
             None => Arc::new(Signer { jwk, is_withdrawn: AtomicBool::new(false) }),
         };

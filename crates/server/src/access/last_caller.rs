@@ -16,7 +16,7 @@ use crate::sync::{Mutex, lock};
 
 /// Only a lookup counts as a use of an API key, so the time of its last use may be early by this much.
 const AGE_MAX: Duration = Duration::from_millis(100);
-/// The connection keeps no longer header, because nothing counts that memory.
+/// The connection does not keep a longer header, because nothing counts that memory.
 const HEADER_MAX: usize = 4096;
 
 #[derive(Default)]

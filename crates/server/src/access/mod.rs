@@ -4,7 +4,7 @@
 //! - [`control`]: turns what a caller presents into a [`Credential`], and that into a [`Principal`].
 //! - [`principal`]: a caller and its roles.
 //! - [`accounts`]: users, API keys and stored roles, in the registry. [`changes`]: the rules for changing them.
-//! - [`revision`]: tells waiting calls that an account has changed. [`last_caller`]: spares a connection the same checks again.
+//! - [`revision`]: tells waiting calls that an account has changed. [`last_caller`]: caches the last check of a connection.
 //! - [`first_admin`]: the user and the key of the first start. [`last_uses`]: when keys were used, on any node.
 //! - [`passwords`], [`secret`]: how passwords and keys are made and stored.
 //! - [`jwt`]: checks tokens. [`key_set`]: the keys that sign them. [`signatures`]: the cryptography.

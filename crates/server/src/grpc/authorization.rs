@@ -7,8 +7,8 @@ use engine::Namespace;
 use engine::execution::Reset;
 use engine::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
 use engine::rejection::Rejection;
-use http::HeaderMap;
 use http::header::AUTHORIZATION;
+use http::{HeaderMap, HeaderValue};
 use proto::temporal::api::common::v1::Callback;
 use proto::temporal::api::common::v1::callback::Variant;
 use tokio::time::{Instant, timeout_at};
@@ -83,12 +83,12 @@ impl Frontend {
         now: Instant,
     ) -> Metadata {
         let mut metadata = self.read_head(caller, headers, now);
-        self.check_caller(&mut metadata, headers).await;
+        self.check_caller(&mut metadata, headers.get(AUTHORIZATION)).await;
         metadata
     }
 
     /// As [`Self::identify`], for a connection that remembers its last caller.
-    pub(super) async fn identify_after(
+    pub(super) async fn identify_cached(
         &self,
         last: &LastCaller,
         caller: Caller,
@@ -107,7 +107,7 @@ impl Frontend {
             (metadata.credential, metadata.principal) = known;
         } else {
             // Boxed, because few calls need it, and all calls would carry its future.
-            Box::pin(self.check_caller(&mut metadata, headers)).await;
+            Box::pin(self.check_caller(&mut metadata, header)).await;
             let checked = (&metadata.credential, &metadata.principal);
             last.remember(header, checked, metadata.revision, now);
         }
@@ -120,10 +120,10 @@ impl Frontend {
         metadata
     }
 
-    async fn check_caller(&self, metadata: &mut Metadata, headers: &HeaderMap) {
+    async fn check_caller(&self, metadata: &mut Metadata, header: Option<&HeaderValue>) {
         if let Caller::Client(_, connection) = &metadata.caller {
             metadata.credential =
-                self.access.credential(headers, connection.certificate_name()).await;
+                self.access.credential(header, connection.certificate_name()).await;
         }
         self.update_principal(metadata);
     }

@@ -48,7 +48,7 @@ pub(super) async fn serve(
     };
     let started = Instant::now();
     let mut metadata =
-        frontend.identify_after(&last_caller, caller, request.headers(), started).await;
+        frontend.identify_cached(&last_caller, caller, request.headers(), started).await;
     if super::reflection::is_reflection(service) {
         return match frontend.admit_to_service(&metadata, REFLECTION) {
             Ok(()) => Box::pin(frontend.reflection.serve(connection, request)).await,

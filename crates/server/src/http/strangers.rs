@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use engine::nexus::callback::TOKEN_HEADER;
 
@@ -25,7 +26,9 @@ impl Strangers {
     pub(super) async fn is_from_stranger(&self, head: &Parts) -> bool {
         let access = &self.frontend.access;
         let certificate_name = head.extensions.get().and_then(Caller::certificate_name);
-        let credential = access.credential(&api::forwarded(&head.headers), certificate_name).await;
+        let credential = access
+            .credential(api::forwarded(&head.headers).get(AUTHORIZATION), certificate_name)
+            .await;
         let has_session = |options| pages::has_session(&self.frontend, options, &head.headers);
         access.principal(&credential).unknown.is_some()
             && !self.pages.as_ref().is_some_and(has_session)
