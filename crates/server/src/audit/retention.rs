@@ -43,13 +43,15 @@ async fn delete_some(
     let time = clock.read();
     let now = time.time();
     let oldest = oldest.map_or(now, |entry| Timestamp(entry.time).min(now));
+    // Without a delay, a steady stream of entries would cause a commit after each pause.
+    let delay = DELAY_MAX.min(retention / 10);
     // A deletion cannot be undone, so it waits while the clock is in doubt.
-    let due = time.certain_at(oldest, retention, Duration::ZERO);
+    let due = time.certain_at(oldest, retention, Duration::ZERO).after(delay);
     if due > now {
-        return Ok(due.since(now) + DELAY_MAX.min(retention / 10));
+        return Ok(due.since(now));
     }
     // The time by which the server is ahead of the wall clock may not have passed.
-    let last = now.before(retention).before(time.ahead()).max(oldest);
+    let last = now.before(retention).before(time.ahead()).max(oldest.after(delay));
     store.audit_trim(last.0 + 1, COUNT_MAX).await?;
     Ok(PAUSE)
 }
@@ -89,7 +91,8 @@ mod tests {
         assert_eq!(step(SteadyTime::first(day(13))).await.1, 3);
         assert_eq!(step(SteadyTime::of(day(13))).await, (PAUSE, 1));
         assert_eq!(step(SteadyTime::of(day(13))).await, (2 * DAY + DELAY_MAX, 1));
-        assert_eq!(step(SteadyTime::of(day(15))).await, (PAUSE, 0));
-        assert_eq!(step(SteadyTime::of(day(15))).await, (10 * DAY + DELAY_MAX, 0));
+        assert_eq!(step(SteadyTime::of(day(15))).await, (DELAY_MAX, 1));
+        assert_eq!(step(SteadyTime::of(day(16))).await, (PAUSE, 0));
+        assert_eq!(step(SteadyTime::of(day(16))).await, (10 * DAY + DELAY_MAX, 0));
     }
 }
