@@ -8,6 +8,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+/// A store may keep entries together that are at most so many nanoseconds apart. It deletes them when the last one is due.
+pub(crate) const TRIM_DELAY_MAX: i64 = 1_000_000_000;
+
 /// An entry of the audit log: what lists filter by, and bytes that the store does not read.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEntry {

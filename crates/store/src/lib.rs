@@ -175,7 +175,7 @@ pub trait Store: Send + Sync {
     fn audit_list(&self, query: AuditQuery) -> StoreFuture<AuditPage>;
 
     /// Deletes the oldest entries of the audit log: at most `count_max`, and only those before a time (nanoseconds since
-    /// the epoch).
+    /// the epoch). A store may keep entries of the same second together. They then count as one, and go with the last of them.
     fn audit_trim(&self, before: i64, count_max: u32) -> StoreFuture<()>;
 
     /// The value of a note. Each note has only one writer, which may overwrite it in any case.

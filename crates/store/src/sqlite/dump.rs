@@ -68,22 +68,19 @@ impl From<rusqlite::Error> for Stop<rusqlite::Error> {
 
 fn parts(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>> {
     type Read = fn(&rusqlite::Row<'_>) -> rusqlite::Result<Part>;
-    let tables: [(&str, Read); 4] = [
+    let tables: [(&str, Read); 3] = [
         ("SELECT key, value FROM meta", |row| Ok(Part::Note(row.get(0)?, blob(row, 1)?))),
         ("SELECT shard, epoch FROM shards", |row| Ok(Part::Epoch(row.get(0)?, unsigned(row, 1)?))),
         ("SELECT key, value FROM registry WHERE value IS NOT NULL", |row| {
             Ok(Part::Entry(row.get(0)?, blob(row, 1)?))
         }),
-        (
-            "SELECT time, namespace, refusal, principal, action, subject, rest FROM audit ORDER BY time",
-            audit,
-        ),
     ];
     for (query, read) in tables {
         for part in conn.prepare(query)?.query_map((), read)? {
             Stop::give(sink, part?)?;
         }
     }
+    audit_entries(conn, sink)?;
     let mut journal =
         conn.prepare("SELECT seq, bytes FROM journal WHERE execution = ?1 ORDER BY seq")?;
     let mut owned_rows =
@@ -111,14 +108,26 @@ fn parts(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>>
     Ok(())
 }
 
-fn audit(row: &rusqlite::Row<'_>) -> rusqlite::Result<Part> {
-    Ok(Part::Audit(AuditEntry {
-        time: row.get(0)?,
-        namespace: uuid(row, 1)?,
-        is_refusal: row.get(2)?,
-        principal: row.get(3)?,
-        action: row.get(4)?,
-        subject: row.get(5)?,
-        rest: blob(row, 6)?,
-    }))
+fn audit_entries(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>> {
+    let mut rows = conn.prepare(
+        "SELECT time, namespace, refusal, principal, action, subject, rest, earlier FROM audit ORDER BY time",
+    )?;
+    let mut rows = rows.query(())?;
+    while let Some(row) = rows.next()? {
+        let last = AuditEntry {
+            time: row.get(0)?,
+            namespace: uuid(row, 1)?,
+            is_refusal: row.get(2)?,
+            principal: row.get(3)?,
+            action: row.get(4)?,
+            subject: row.get(5)?,
+            rest: blob(row, 6)?,
+        };
+        for (time, subject) in super::audit::earlier(row)? {
+            let subject = subject.into_owned();
+            Stop::give(sink, Part::Audit(AuditEntry { time, subject, ..last.clone() }))?;
+        }
+        Stop::give(sink, Part::Audit(last))?;
+    }
+    Ok(())
 }

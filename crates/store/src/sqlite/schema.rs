@@ -24,7 +24,7 @@ pub(super) const APPLICATION_ID: i32 = 0x5354_4446;
 
 /// Each entry upgrades a file from the version of its index to the next (`PRAGMA user_version`). They run one after the
 /// other, so an upgrade may skip any number of releases. Never change an entry that was released.
-const MIGRATIONS: &[&str] = &[V1, V2, V3, V4, V5, V6, V7, V8];
+const MIGRATIONS: &[&str] = &[V1, V2, V3, V4, V5, V6, V7, V8, V9];
 
 /// The newest version that this program knows.
 pub(super) const VERSION: u32 = MIGRATIONS.len() as u32;
@@ -211,6 +211,9 @@ INSERT INTO redo VALUES (random());
 
 // Whether there must be a redo log. With it, a start can report that the file is missing.
 const V8: &str = "ALTER TABLE redo ADD COLUMN is_in_use INTEGER NOT NULL DEFAULT 0;";
+
+// The entries of the audit log that share a row.
+const V9: &str = "ALTER TABLE audit ADD COLUMN earlier BLOB NOT NULL DEFAULT x'';";
 
 /// Upgrades the tables from version `found` to the newest. Each step has its own transaction.
 pub(super) fn migrate(conn: &mut Connection, found: u32) -> rusqlite::Result<()> {

@@ -95,10 +95,53 @@ pub(crate) fn filters_and_pages_find_every_entry_once(store: &dyn Store) {
 }
 
 pub(crate) fn only_old_entries_are_deleted(store: &dyn Store) {
-    let entries = (1..=5).map(|time| entry(time, &time.to_string()));
+    let entries = (1..=5).map(|hour| entry(hour * HOUR, &hour.to_string()));
     wait(store.audit_append(entries.collect())).unwrap();
-    wait(store.audit_trim(4, 2)).unwrap();
+    wait(store.audit_trim(4 * HOUR, 2)).unwrap();
     assert_eq!(subjects(store, oldest_first()), "3 4 5");
-    wait(store.audit_trim(4, 2)).unwrap();
+    wait(store.audit_trim(4 * HOUR, 2)).unwrap();
     assert_eq!(subjects(store, oldest_first()), "4 5");
+}
+
+/// A store may keep such entries together.
+pub(crate) fn entries_that_differ_only_in_their_subjects_stay_apart(store: &dyn Store) {
+    let namespace = Uuid::from_u128(1);
+    let similar =
+        |number: i64| AuditEntry { namespace, ..entry(10 * number, &format!("w{number}")) };
+    let mut entries = Vec::from_iter((1..=90).map(similar));
+    entries[40].namespace = Uuid::nil();
+    entries[43].is_refusal = true;
+    entries[46].principal = "key:other".into();
+    entries[49].action = "Other".into();
+    entries[52].rest = "other".into();
+    wait(store.audit_append(entries.clone())).unwrap();
+    for times in [0..1000, 15..16, 20..21, 55..105, 300..700] {
+        for (oldest_first, count_max, namespace) in
+            [(true, 7, None), (false, 1, None), (false, 50, Some(namespace))]
+        {
+            let wanted = |it: &&AuditEntry| {
+                times.contains(&it.time) && namespace.is_none_or(|id| id == it.namespace)
+            };
+            let mut expected = Vec::from_iter(entries.iter().filter(wanted).cloned());
+            if !oldest_first {
+                expected.reverse();
+            }
+            let query = AuditQuery {
+                times: times.clone(),
+                namespace,
+                oldest_first,
+                count_max,
+                ..AuditQuery::default()
+            };
+            assert_eq!(read(store, query.clone()), expected, "{query:?}");
+        }
+    }
+    // A wrong clock is corrected, and comes back to times that have entries.
+    wait(store.audit_append(vec![entry(9 * HOUR, "ahead"), entry(20, "a"), entry(45, "b")]))
+        .unwrap();
+    let times = Vec::from_iter(read(store, oldest_first()).iter().map(|entry| entry.time));
+    assert!(times.len() == 93 && times.is_sorted_by(|one, next| one < next), "{times:?}");
+    wait(store.audit_trim(105, 100)).unwrap();
+    let young = AuditQuery { times: 105..1000, namespace: Some(namespace), ..oldest_first() };
+    assert_eq!(read(store, young).len(), 79);
 }

@@ -70,7 +70,8 @@ suite! {
         an_entry_is_written_only_with_its_change,
         entries_keep_their_order_and_get_times_of_their_own,
         filters_and_pages_find_every_entry_once,
-        only_old_entries_are_deleted;
+        only_old_entries_are_deleted,
+        entries_that_differ_only_in_their_subjects_stay_apart;
     epochs:
         epochs_grow,
         an_older_epoch_is_fenced,

@@ -612,3 +612,22 @@ fn the_default_list_reads_off_an_index() {
         assert!(plan.contains("executions_list") && !plan.contains("TEMP"), "{plan}");
     }
 }
+
+#[test]
+fn a_series_of_audit_entries_has_few_rows_and_is_dumped_whole() {
+    let folder = Folder::new();
+    let entry = |time: i64| AuditEntry { time, subject: time.to_string(), ..AuditEntry::default() };
+    let entries = Vec::from_iter((1..=40).map(entry));
+    wait(folder.open().audit_append(entries.clone())).unwrap();
+    let conn = Connection::open(folder.file()).unwrap();
+    assert_eq!(conn.query_row("SELECT count(*) FROM audit", (), |row| row.get(0)), Ok(2));
+    let mut dumped = Vec::new();
+    let mut keep = |part| {
+        if let steadfast_store::Part::Audit(entry) = part {
+            dumped.push(entry);
+        }
+        std::ops::ControlFlow::Continue(())
+    };
+    assert_eq!(SqliteStore::dump(&folder.file(), false, &mut keep), Ok(true));
+    assert_eq!(dumped, entries);
+}
