@@ -252,7 +252,7 @@ impl Method {
         frontend: &Arc<Frontend>,
         metadata: &Arc<Metadata>,
         message: Bytes,
-        counted: Option<&CountedCall<'_>>,
+        counted: Option<&mut CountedCall<'_>>,
     ) -> Answer {
         let (size, is_own) = (message.len(), metadata.forwarded.is_none());
         let may_wait = self.waits || self.only_reads() || self.rule.access == Access::Worker;

@@ -83,18 +83,13 @@ pub(super) async fn serve(
         Err(refusal) => Err(refusal),
     };
     let request = read.as_ref().map_or(&[][..], |(message, _)| message);
-    let counted = CountedCall::new(&frontend.node.metrics, operation(found, request), started);
+    let mut counted = CountedCall::new(&frontend.node.metrics, operation(found, request), started);
     let answer = match read {
         // The message counts as used memory until its call is answered.
         Ok((message, _held)) => {
-            let call = Received {
-                frontend: &frontend,
-                method: found,
-                connection: &connection,
-                counted: &counted,
-                gzip,
-            };
-            call.answer_within_room(Arc::new(metadata), message).await
+            let call =
+                Received { frontend: &frontend, method: found, connection: &connection, gzip };
+            call.answer_within_room(Arc::new(metadata), message, &mut counted).await
         }
         Err(error) => Answer::from(error),
     };
@@ -118,7 +113,6 @@ struct Received<'c> {
     frontend: &'c Arc<Frontend>,
     method: &'c Method,
     connection: &'c Arc<Connection>,
-    counted: &'c CountedCall<'c>,
     gzip: bool,
 }
 
@@ -127,9 +121,14 @@ impl Received<'_> {
     ///
     /// If there is no memory for the answer to a call that only reads, the answer is dropped, and the call is repeated
     /// when there is. All other answers are sent in any case: a task that was given to a worker is in no other place.
-    async fn answer_within_room(&self, mut metadata: Arc<Metadata>, message: Bytes) -> Answer {
+    async fn answer_within_room(
+        &self,
+        mut metadata: Arc<Metadata>,
+        message: Bytes,
+        counted: &mut CountedCall<'_>,
+    ) -> Answer {
         let again = self.method.is_repeatable().then(|| message.clone());
-        let mut answer = self.call_and_compress(&metadata, message).await;
+        let mut answer = self.call_and_compress(&metadata, message, counted).await;
         let framed = match answer.result {
             Ok(framed) => framed,
             Err(_) => return answer,
@@ -148,7 +147,7 @@ impl Received<'_> {
                     Err(_) => return Answer::from(WireError::deadline_exceeded()),
                 };
                 self.frontend.update_principal(Arc::make_mut(&mut metadata));
-                let mut answer = self.call_and_compress(&metadata, message).await;
+                let mut answer = self.call_and_compress(&metadata, message, counted).await;
                 answer.result = answer.result.map(|framed| room.keep(framed));
                 return answer;
             }
@@ -157,9 +156,13 @@ impl Received<'_> {
         answer
     }
 
-    async fn call_and_compress(&self, metadata: &Arc<Metadata>, message: Bytes) -> Answer {
-        let mut answer =
-            call_handler(self.frontend, self.method, metadata, message, self.counted).await;
+    async fn call_and_compress(
+        &self,
+        metadata: &Arc<Metadata>,
+        message: Bytes,
+        counted: &mut CountedCall<'_>,
+    ) -> Answer {
+        let mut answer = call_handler(self.frontend, self.method, metadata, message, counted).await;
         if self.gzip
             && let Ok(framed) = answer.result
         {
@@ -200,9 +203,9 @@ impl Frontend {
         };
         let started = Instant::now();
         let span = self.begin_span(&mut metadata, service, method, "http");
-        let counted = CountedCall::new(&self.node.metrics, operation(found, &message), started);
+        let mut counted = CountedCall::new(&self.node.metrics, operation(found, &message), started);
         self.update_principal(&mut metadata);
-        let answer = call_handler(self, found, &Arc::new(metadata), message, &counted).await;
+        let answer = call_handler(self, found, &Arc::new(metadata), message, &mut counted).await;
         let (namespace, result) = end_call(counted, span, found, started.elapsed(), answer);
         (namespace, result.map(wire::unframe))
     }
@@ -259,7 +262,7 @@ async fn call_handler(
     method: &Method,
     metadata: &Arc<Metadata>,
     message: Bytes,
-    counted: &CountedCall<'_>,
+    counted: &mut CountedCall<'_>,
 ) -> Answer {
     if let Some(call) = &metadata.trace {
         // The pages of the web UI have no principal before this.
@@ -329,8 +332,8 @@ mod tests {
             method(while_it_runs()).runs_to_end(),
         ] {
             let metadata = Arc::new(Metadata::of(Caller::Program));
-            let counted = crate::grpc::tests::counted(&env.frontend, &method);
-            let call = call_handler(&env.frontend, &method, &metadata, Bytes::new(), &counted);
+            let mut counted = crate::grpc::tests::counted(&env.frontend, &method);
+            let call = call_handler(&env.frontend, &method, &metadata, Bytes::new(), &mut counted);
             assert_eq!(call.await.result.unwrap_err().code, Code::Unknown);
         }
     }

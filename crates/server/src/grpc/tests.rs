@@ -105,9 +105,9 @@ impl TestEnv {
     ) -> Result<R::Response, Refusal> {
         let method = self.frontend.table.find(R::SERVICE, R::METHOD).unwrap();
         let message = Bytes::from(request.encode_to_vec());
-        let counted = counted(&self.frontend, method);
+        let mut counted = counted(&self.frontend, method);
         let answer =
-            method.call(&self.frontend, &Arc::new(metadata), message, Some(&counted)).await;
+            method.call(&self.frontend, &Arc::new(metadata), message, Some(&mut counted)).await;
         match answer.result {
             Ok(framed) => Ok(R::Response::decode(wire::unframe(framed)).unwrap()),
             Err(error) => Err((error.code, error.message)),
@@ -165,9 +165,9 @@ async fn what_is_not_served_says_its_name() {
     let env = env().await;
     for method in super::table::not_served() {
         let name = method.rule.method;
-        let (metadata, counted) =
+        let (metadata, mut counted) =
             (Arc::new(Metadata::of(Caller::Program)), counted(&env.frontend, &method));
-        let answering = method.call(&env.frontend, &metadata, Bytes::new(), Some(&counted));
+        let answering = method.call(&env.frontend, &metadata, Bytes::new(), Some(&mut counted));
         let error = answering.await.result.unwrap_err();
         // Methods that are switched off in Temporal's server have the texts of that server.
         let known = [Code::PermissionDenied, Code::InvalidArgument].contains(&error.code)

@@ -1,7 +1,7 @@
 //! The calls of the API in a namespace: how many, how long, and with which errors.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use engine::spelling::camel;
@@ -65,17 +65,17 @@ pub(crate) struct CountedCall<'m> {
     operation: Operation,
     started: Instant,
     /// Those of its namespace, and the index of its operation there.
-    counts: OnceLock<(Arc<Counts>, usize)>,
+    counts: Option<(Arc<Counts>, usize)>,
     is_answered: bool,
 }
 
 impl<'m> CountedCall<'m> {
     pub(crate) fn new(metrics: &'m Metrics, operation: Operation, started: Instant) -> Self {
-        Self { metrics, operation, started, counts: OnceLock::new(), is_answered: false }
+        Self { metrics, operation, started, counts: None, is_answered: false }
     }
 
     /// The server knows the call's namespace, or that it has none. From now on, the call is pending.
-    pub(crate) fn belongs_to(&self, namespace: Option<Uuid>) {
+    pub(crate) fn belongs_to(&mut self, namespace: Option<Uuid>) {
         self.counts(namespace);
     }
 
@@ -83,8 +83,8 @@ impl<'m> CountedCall<'m> {
         self.end(took, error);
     }
 
-    fn counts(&self, namespace: Option<Uuid>) -> &(Arc<Counts>, usize) {
-        self.counts.get_or_init(|| {
+    fn counts(&mut self, namespace: Option<Uuid>) -> &(Arc<Counts>, usize) {
+        self.counts.get_or_insert_with(|| {
             let counts = self.metrics.count_in(namespace, Arc::clone);
             let index = lock(&counts.calls).begin(self.operation);
             (counts, index)
