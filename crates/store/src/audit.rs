@@ -3,13 +3,14 @@
 //! Entries are stored in the order of their times. So a range of times needs no index, and a cursor is a time.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// A store may keep entries together that are at most so many nanoseconds apart. It deletes them when the last one is due.
-pub(crate) const TRIM_DELAY_MAX: i64 = 1_000_000_000;
+/// A store may keep similar entries together, as a series. This is the longest time between the first and the last of them.
+pub const SERIES_SPAN_MAX: Duration = Duration::from_secs(1);
 
 /// An entry of the audit log: what lists filter by, and bytes that the store does not read.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -27,7 +27,7 @@ mod replication;
 mod sql;
 mod sqlite;
 
-pub use audit::{AuditEntry, AuditPage, AuditQuery};
+pub use audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX};
 pub use bytes::Bytes;
 pub use dump::{Dumped, Part, Sink};
 pub use error::StoreError;
@@ -175,7 +175,7 @@ pub trait Store: Send + Sync {
     fn audit_list(&self, query: AuditQuery) -> StoreFuture<AuditPage>;
 
     /// Deletes the oldest entries of the audit log: at most `count_max`, and only those before a time (nanoseconds since
-    /// the epoch). A store may keep entries of the same second together. They then count as one, and go with the last of them.
+    /// the epoch). A [series](SERIES_SPAN_MAX) counts as one entry, and is deleted when its last entry is old enough.
     fn audit_trim(&self, before: i64, count_max: u32) -> StoreFuture<()>;
 
     /// The value of a note. Each note has only one writer, which may overwrite it in any case.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::time::Timestamp;
-use store::{AuditQuery, Store, StoreError};
+use store::{AuditQuery, SERIES_SPAN_MAX, Store, StoreError};
 
 use crate::clock::Clock;
 
-/// How many entries one commit deletes. Callers of all shards wait for that commit.
+/// How many entries, or series of them, one commit deletes. Callers of all shards wait for that commit.
 const COUNT_MAX: u32 = 256;
 /// The pause after such a commit.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -44,7 +44,7 @@ async fn delete_some(
     let now = time.time();
     let oldest = oldest.map_or(now, |entry| Timestamp(entry.time).min(now));
     // Without a delay, a steady stream of entries would cause a commit after each pause.
-    let delay = DELAY_MAX.min(retention / 10);
+    let delay = (retention / 10).clamp(SERIES_SPAN_MAX, DELAY_MAX);
     // A deletion cannot be undone, so it waits while the clock is in doubt.
     let due = time.certain_at(oldest, retention, Duration::ZERO).after(delay);
     if due > now {

@@ -1,20 +1,19 @@
-//! The table of the audit log.
+//! The tables of the audit log.
 //!
-//! A client that starts many workflows makes a *series* of entries that differ only in their times and subjects. A series has one
-//! row, which saves most of its CPU and disk. The row is that of its last entry, and the column `earlier` has the others. The
-//! times of two rows never overlap, so the order of the rows is that of their entries.
-
-use std::borrow::Cow;
+//! A client that starts many workflows makes a *series* of entries that differ only in their times and subjects. Only the last
+//! one gets a row in `audit`. The others share one row in `audit_series`, which has the same key. That saves most of their CPU
+//! and disk. The times of two series never overlap, so the order of the rows is that of their entries.
 
 use bytes::Bytes;
 use rusqlite::types::{Type, ValueRef};
-use rusqlite::{Connection, Error, OptionalExtension, Row, params};
+use rusqlite::{Connection, Error, OptionalExtension, params};
 use uuid::Uuid;
 
-use crate::audit::{AuditEntry, AuditPage, AuditQuery, TRIM_DELAY_MAX, next_time};
+use crate::audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX, next_time};
 
-/// The most entries of a row.
+/// The most entries of a series, and the most bytes of a subject in one. They bound the work to delete a row.
 const SERIES_MAX: usize = 32;
+const SERIES_SUBJECT_MAX: usize = 128;
 
 /// The time of the newest entry.
 pub(super) fn last_time(conn: &Connection) -> rusqlite::Result<i64> {
@@ -31,19 +30,21 @@ pub(super) fn append<'e>(
     if entries.peek().is_none() {
         return Ok(());
     }
+    // A backup applies the redo log to a file of an older version, and must keep that version.
+    let has_series = conn.table_exists(None, "audit_series")?;
     let (mut series, mut newest) = (Series::default(), last_time(conn)?);
     for entry in entries {
         *last = next_time(*last, entry.time);
-        // After a correction of the clock, the entry belongs between two rows.
-        let is_between = *last <= newest;
-        if is_between || !series.goes_on_with(*last, entry) {
-            series.write(conn)?;
-        }
-        if is_between {
-            *last = free_time(conn, *last)?;
-            Series(vec![(*last, entry)]).write(conn)?;
-        } else {
+        // After a correction of the clock, entries belong between older rows, and form no series.
+        if has_series && *last > newest && entry.subject.len() <= SERIES_SUBJECT_MAX {
+            if !series.goes_on_with(*last, entry) {
+                series.write(conn)?;
+            }
             series.0.push((*last, entry));
+        } else {
+            series.write(conn)?;
+            *last = free_time(conn, *last, has_series)?;
+            Series(vec![(*last, entry)]).write(conn)?;
         }
         newest = newest.max(*last);
     }
@@ -60,62 +61,70 @@ impl Series<'_> {
         let AuditEntry { time: _, subject: _, namespace, is_refusal, principal, action, rest } =
             first;
         self.0.len() < SERIES_MAX
-            && time.saturating_sub(*began) <= TRIM_DELAY_MAX
-            && (namespace, is_refusal, principal, action, rest)
-                == (
-                    &entry.namespace,
-                    &entry.is_refusal,
-                    &entry.principal,
-                    &entry.action,
-                    &entry.rest,
-                )
+            && u128::from(time.abs_diff(*began)) <= SERIES_SPAN_MAX.as_nanos()
+            && (*namespace, *is_refusal) == (entry.namespace, entry.is_refusal)
+            && (principal, action, rest) == (&entry.principal, &entry.action, &entry.rest)
     }
 
     /// Leaves the series empty.
     fn write(&mut self, conn: &Connection) -> rusqlite::Result<()> {
         let Some((time, last)) = self.0.pop() else { return Ok(()) };
+        let AuditEntry { time: _, namespace, is_refusal, principal, action, subject, rest } = last;
+        let (namespace, rest) = (namespace.as_bytes(), &rest[..]);
+        conn.prepare_cached(
+            "INSERT INTO audit (time, namespace, refusal, principal, action, subject, rest) \
+             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+        )?
+        .execute(params![time, namespace, is_refusal, principal, action, subject, rest])?;
         let mut earlier = Vec::new();
         for (its_time, entry) in self.0.drain(..) {
             earlier = postcard::to_extend(&(time - its_time, &entry.subject), earlier)
                 .map_err(|cause| Error::ToSqlConversionFailure(cause.to_string().into()))?;
         }
-        let AuditEntry { time: _, namespace, is_refusal, principal, action, subject, rest } = last;
-        let (namespace, rest) = (namespace.as_bytes(), &rest[..]);
-        conn.prepare_cached(
-            "INSERT INTO audit (time, namespace, refusal, principal, action, subject, rest, earlier) \
-             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
-        )?
-        .execute(params![time, namespace, is_refusal, principal, action, subject, rest, earlier])
-        .map(drop)
+        if !earlier.is_empty() {
+            conn.prepare_cached("INSERT INTO audit_series (time, earlier) VALUES (?1, ?2)")?
+                .execute(params![time, earlier])?;
+        }
+        Ok(())
     }
 }
 
-/// The times and subjects of the entries in the column `earlier`, the oldest first. The row begins with `time`, and ends with
-/// that column.
-///
-/// # Errors
-/// The column is damaged.
-pub(super) fn earlier<'r>(row: &'r Row<'_>) -> rusqlite::Result<Vec<(i64, Cow<'r, str>)>> {
-    let column = row.as_ref().column_count() - 1;
-    let (time, mut left): (i64, _) = (row.get(0)?, bytes(row.get_ref(column)?));
-    let mut entries = Vec::new();
-    while !left.is_empty() {
-        let (before, subject): (i64, &str);
-        ((before, subject), left) = postcard::take_from_bytes(left).map_err(|cause| {
-            Error::FromSqlConversionFailure(column, Type::Blob, cause.to_string().into())
-        })?;
-        entries.push((time.saturating_sub(before), subject.into()));
-    }
-    Ok(entries)
+/// The times and subjects in the column `earlier` of the series that ends at `time`, the oldest first. If the column is damaged,
+/// the last item is an error.
+pub(super) fn earlier(
+    time: i64,
+    column: ValueRef<'_>,
+) -> impl Iterator<Item = rusqlite::Result<(i64, &str)>> {
+    let mut left = bytes(column);
+    std::iter::from_fn(move || {
+        let encoded = Some(std::mem::take(&mut left)).filter(|bytes| !bytes.is_empty())?;
+        Some(match postcard::take_from_bytes::<(i64, &str)>(encoded) {
+            Ok(((before, subject), rest)) => {
+                left = rest;
+                Ok((time.saturating_sub(before), subject))
+            }
+            Err(cause) => {
+                let text =
+                    format!("the audit entries just before the time {time} are damaged: {cause}");
+                Err(Error::FromSqlConversionFailure(0, Type::Blob, text.into()))
+            }
+        })
+    })
 }
 
-/// The first time from `wanted` on that is outside all rows.
-fn free_time(conn: &Connection, mut wanted: i64) -> rusqlite::Result<i64> {
-    let mut next = conn
-        .prepare_cached("SELECT time, earlier FROM audit WHERE time >= ?1 ORDER BY time LIMIT 1")?;
-    let span = |row: &Row<'_>| {
+/// The first time from `wanted` on that no entry has, and that is outside all series.
+fn free_time(conn: &Connection, mut wanted: i64, has_series: bool) -> rusqlite::Result<i64> {
+    let mut next = conn.prepare_cached(match has_series {
+        true => {
+            "SELECT time, earlier FROM audit LEFT JOIN audit_series USING (time) \
+                 WHERE time >= ?1 ORDER BY time LIMIT 1"
+        }
+        false => "SELECT time, NULL FROM audit WHERE time = ?1",
+    })?;
+    let span = |row: &rusqlite::Row<'_>| {
         let last: i64 = row.get(0)?;
-        Ok(earlier(row).unwrap_or_default().first().map_or(last, |(time, _)| *time)..=last)
+        let first = earlier(last, row.get_ref(1)?).flatten().next();
+        Ok(first.map_or(last, |(time, _)| time)..=last)
     };
     while let Some(taken) = next.query_row([wanted], span).optional()?
         && taken.contains(&wanted)
@@ -131,7 +140,11 @@ pub(super) fn trim(conn: &Connection, before: i64, count_max: u32) -> rusqlite::
         "DELETE FROM audit WHERE time IN \
          (SELECT time FROM audit WHERE time < ?1 ORDER BY time LIMIT ?2)",
     )?
-    .execute(params![before, count_max])
+    .execute(params![before, count_max])?;
+    conn.prepare_cached(
+        "DELETE FROM audit_series WHERE time < ifnull((SELECT min(time) FROM audit), ?1)",
+    )?
+    .execute([before])
     .map(drop)
 }
 
@@ -143,9 +156,10 @@ pub(super) fn list(conn: &Connection, query: &AuditQuery) -> rusqlite::Result<Au
         (_, None) => ("NOT INDEXED", "?3 IS NULL"),
     };
     let order = if query.oldest_first { "ASC" } else { "DESC" };
-    // The first row beyond the times may begin within them.
+    // A row has the time of its last entry, so the first row after the range may have entries in the range.
     let mut statement = conn.prepare_cached(&format!(
-        "SELECT time, namespace, refusal, principal, action, subject, rest, earlier FROM audit {index} \
+        "SELECT time, namespace, refusal, principal, action, subject, rest, earlier \
+         FROM audit {index} LEFT JOIN audit_series USING (time) \
          WHERE time >= ?1 AND time <= ifnull((SELECT min(time) FROM audit WHERE time >= ?2), ?2) \
          AND {condition} ORDER BY time {order}"
     ))?;
@@ -157,8 +171,11 @@ pub(super) fn list(conn: &Connection, query: &AuditQuery) -> rusqlite::Result<Au
         let is_refusal = row.get(2)?;
         let text = |index| row.get_ref(index).map(|value| String::from_utf8_lossy(bytes(value)));
         let (principal, action) = (text(3)?, text(4)?);
-        let mut series = earlier(row).unwrap_or_default();
-        series.push((row.get(0)?, text(5)?));
+        let (time, subject) = (row.get(0)?, text(5)?);
+        let report =
+            |error: &Error| tracing::error!(%error, "a list of the audit log lacks entries");
+        let earlier = earlier(time, row.get_ref(7)?).filter_map(|it| it.inspect_err(report).ok());
+        let mut series = Vec::from_iter(earlier.chain([(time, &*subject)]));
         if !query.oldest_first {
             series.reverse();
         }
@@ -169,7 +186,7 @@ pub(super) fn list(conn: &Connection, query: &AuditQuery) -> rusqlite::Result<Au
             examined += 1;
             if query.namespace.is_none_or(|wanted| wanted == namespace)
                 && query.is_refusal.is_none_or(|wanted| wanted == is_refusal)
-                && query.matches(&principal, &action, &subject)
+                && query.matches(&principal, &action, subject)
             {
                 page.entries.push(AuditEntry {
                     time,
@@ -177,7 +194,7 @@ pub(super) fn list(conn: &Connection, query: &AuditQuery) -> rusqlite::Result<Au
                     is_refusal,
                     principal: principal.to_string(),
                     action: action.to_string(),
-                    subject: subject.into_owned(),
+                    subject: subject.to_owned(),
                     rest: Bytes::copy_from_slice(bytes(row.get_ref(6)?)),
                 });
             }

@@ -48,7 +48,7 @@ impl SqliteStore {
     pub fn clear(path: &Path, kept: &str) -> Result<(), StoreError> {
         let (mut conn, _lock) = open::open(path)?;
         let cleared = conn.transaction().and_then(|transaction| {
-            for table in TABLES {
+            for table in TABLES.into_iter().chain(["audit_series"]) {
                 transaction.execute(&format!("DELETE FROM {table}"), ())?;
             }
             transaction.execute("DELETE FROM meta WHERE key <> ?1", [kept])?;
@@ -110,7 +110,8 @@ fn parts(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>>
 
 fn audit_entries(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite::Error>> {
     let mut rows = conn.prepare(
-        "SELECT time, namespace, refusal, principal, action, subject, rest, earlier FROM audit ORDER BY time",
+        "SELECT time, namespace, refusal, principal, action, subject, rest, earlier \
+         FROM audit LEFT JOIN audit_series USING (time) ORDER BY time",
     )?;
     let mut rows = rows.query(())?;
     while let Some(row) = rows.next()? {
@@ -123,8 +124,8 @@ fn audit_entries(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite:
             subject: row.get(5)?,
             rest: blob(row, 6)?,
         };
-        for (time, subject) in super::audit::earlier(row)? {
-            let subject = subject.into_owned();
+        for earlier in super::audit::earlier(last.time, row.get_ref(7)?) {
+            let (time, subject) = earlier.map(|(time, subject)| (time, subject.to_owned()))?;
             Stop::give(sink, Part::Audit(AuditEntry { time, subject, ..last.clone() }))?;
         }
         Stop::give(sink, Part::Audit(last))?;

@@ -212,8 +212,10 @@ INSERT INTO redo VALUES (random());
 // Whether there must be a redo log. With it, a start can report that the file is missing.
 const V8: &str = "ALTER TABLE redo ADD COLUMN is_in_use INTEGER NOT NULL DEFAULT 0;";
 
-// The entries of the audit log that share a row.
-const V9: &str = "ALTER TABLE audit ADD COLUMN earlier BLOB NOT NULL DEFAULT x'';";
+// The entries of the audit log that have no row of their own. Not a column of `audit`: to add one, SQLite reads the whole
+// table, and fails if a page is damaged.
+const V9: &str =
+    "CREATE TABLE audit_series (time INTEGER PRIMARY KEY, earlier BLOB NOT NULL) STRICT;";
 
 /// Upgrades the tables from version `found` to the newest. Each step has its own transaction.
 pub(super) fn migrate(conn: &mut Connection, found: u32) -> rusqlite::Result<()> {

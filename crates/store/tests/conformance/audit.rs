@@ -136,6 +136,9 @@ pub(crate) fn entries_that_differ_only_in_their_subjects_stay_apart(store: &dyn 
             assert_eq!(read(store, query.clone()), expected, "{query:?}");
         }
     }
+    let searched =
+        AuditQuery { subject: "w7".into(), times: 0..730, examined_max: 5, ..oldest_first() };
+    assert_eq!(subjects(store, searched), "w7 w70 w71 w72");
     // A wrong clock is corrected, and comes back to times that have entries.
     wait(store.audit_append(vec![entry(9 * HOUR, "ahead"), entry(20, "a"), entry(45, "b")]))
         .unwrap();
@@ -144,4 +147,6 @@ pub(crate) fn entries_that_differ_only_in_their_subjects_stay_apart(store: &dyn 
     wait(store.audit_trim(105, 100)).unwrap();
     let young = AuditQuery { times: 105..1000, namespace: Some(namespace), ..oldest_first() };
     assert_eq!(read(store, young).len(), 79);
+    wait(store.audit_trim(1000, 100)).unwrap();
+    assert_eq!(subjects(store, oldest_first()), "ahead");
 }

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use rusqlite::Connection;
 use steadfast_store::{
-    ExecutionKey, Filter, NewRecord, Part, RedoPolicy, RowQuery, SqliteStore, Store, StoreError,
-    Write,
+    AuditEntry, AuditQuery, Batch, ExecutionKey, Filter, NewRecord, Part, RedoPolicy, RowQuery,
+    SqliteStore, Store, StoreError, Write,
 };
 
 use crate::support::*;
@@ -420,4 +420,25 @@ fn no_batch_is_given_up_without_a_copy_of_the_log() {
     fs::remove_dir(obstacle).unwrap();
     assert_eq!(records_of(&store, &a), 1);
     assert!(has_copy_of_log(&folder));
+}
+
+#[test]
+fn a_backup_and_an_upgrade_keep_the_audit_entries_that_an_older_server_has_left_in_the_log() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let entry = |time: i64| AuditEntry { time, subject: time.to_string(), ..AuditEntry::default() };
+    wait(store.audit_append(vec![entry(1)])).unwrap();
+    let (shard, a) = write_run(&store, 1);
+    let audit = vec![entry(2), entry(3)];
+    wait(store.commit(Batch { audit, ..shard.batch(vec![append(&a, 2)]) })).unwrap();
+    let (old, backup) = (folder.crashed(), Folder::new());
+    let conn = Connection::open(old.file()).unwrap();
+    assert_eq!(conn.query_row("SELECT count(*) FROM audit", (), |row| row.get(0)), Ok(1));
+    conn.execute_batch("DROP TABLE audit_series; PRAGMA user_version = 8").unwrap();
+    drop(conn);
+    SqliteStore::copy(&old.file(), &backup.file()).unwrap();
+    for folder in [old, backup] {
+        let query = AuditQuery { oldest_first: true, ..AuditQuery::default() };
+        assert_eq!(wait(folder.open().audit_list(query)).unwrap().entries, [1, 2, 3].map(entry));
+    }
 }

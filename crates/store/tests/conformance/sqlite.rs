@@ -177,9 +177,9 @@ fn a_damaged_database_is_an_error_and_no_panic() {
                 let epoch = wait(store.open_epoch(1, None)).unwrap_or(0);
                 let shard = Shard { store: &store, number: 1, epoch };
                 let begun = shard.try_commit(vec![begin(&key("b", 2), row(&key("b", 2)))]);
-                let refusal = AuditEntry { is_refusal: true, ..AuditEntry::default() };
+                let refusal = AuditEntry { time: 1, is_refusal: true, ..AuditEntry::default() };
                 let found = [
-                    wait(store.audit_append(vec![refusal])).is_err(),
+                    wait(store.audit_append(vec![refusal; 2])).is_err(),
                     begun.is_err(),
                     wait(store.load(&a)).is_err(),
                     wait(store.current(7, NAMESPACE, 0, "a")).is_err(),
@@ -410,7 +410,7 @@ fn epochs_go_on_above_all_those_of_earlier_versions() {
     // The first version had a shard per core. Here, four cores were followed by one.
     conn.execute_batch(
         "DELETE FROM shards; INSERT INTO shards VALUES (0, 7), (3, 2); DROP TABLE registry; \
-         CREATE TABLE attribute_names (id, namespace, name, type); DROP TABLE audit; DROP TABLE owned_rows; DROP TABLE redo; PRAGMA user_version = 1",
+         CREATE TABLE attribute_names (id, namespace, name, type); DROP TABLE audit; DROP TABLE audit_series; DROP TABLE owned_rows; DROP TABLE redo; PRAGMA user_version = 1",
     )
     .unwrap();
     drop(conn);
@@ -427,7 +427,7 @@ fn the_registry_of_earlier_versions_has_a_revision() {
     let conn = Connection::open(folder.file()).unwrap();
     conn.execute_batch(
         "DROP TABLE registry; CREATE TABLE attribute_names (id, namespace, name, type); \
-         DROP TABLE audit; DROP TABLE owned_rows; DROP TABLE redo; PRAGMA user_version = 2; INSERT INTO meta VALUES \
+         DROP TABLE audit; DROP TABLE audit_series; DROP TABLE owned_rows; DROP TABLE redo; PRAGMA user_version = 2; INSERT INTO meta VALUES \
          ('cluster/id', x'01'), ('namespace/n', x'02'), ('task-queue/q', x'03'), \
          ('task-queue-limit/q', x'04'), ('clock', x'05')",
     )
@@ -630,4 +630,6 @@ fn a_series_of_audit_entries_has_few_rows_and_is_dumped_whole() {
     };
     assert_eq!(SqliteStore::dump(&folder.file(), false, &mut keep), Ok(true));
     assert_eq!(dumped, entries);
+    wait(folder.open().audit_trim(35, 10)).unwrap();
+    assert_eq!(conn.query_row("SELECT count(*) FROM audit_series", (), |row| row.get(0)), Ok(1));
 }
