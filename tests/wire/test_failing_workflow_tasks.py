@@ -18,10 +18,12 @@ def leave(w, identity, **fields):
 @pytest.mark.parametrize("named", [True, False], ids=["queue", "no-queue"])
 def test_the_task_of_a_worker_that_leaves_goes_to_another(w, named):
     w.start(workflow_task_timeout=seconds(60))
-    w.fail_task(w.poll(identity="broken"))
-    silent = w.poll(identity="broken")
+    # Without a queue, the worker leaves all queues. Other tests must not have its identity.
+    broken = f"broken-{w.id}"
+    w.fail_task(w.poll(identity=broken))
+    silent = w.poll(identity=broken)
     waiting = w.waiting_poll()
-    leave(w, "broken", **({} if named else {"task_queue": ""}))
+    leave(w, broken, **({} if named else {"task_queue": ""}))
     task = waiting.result()
     assert (task.attempt, task.started_event_id) == (silent.attempt, silent.started_event_id)
     with refused("NOT_FOUND", "Workflow task not found.", "NotFoundFailure"):

@@ -186,8 +186,9 @@ def test_return_new_workflow_task_on_a_sticky_queue(w):
 
 def test_shutdown_of_a_worker_frees_its_tasks(w):
     name = stick(w, schedule_to_start=60)
-    w.poll_once(w.sticky(name), timeout=3)
-    w.call("ShutdownWorker", sticky_task_queue=name, identity="worker", reason="done")
+    # The request names no task queue, so the worker leaves all queues. Other tests must not have its identity.
+    w.poll_once(w.sticky(name), timeout=3, identity=w.id)
+    w.call("ShutdownWorker", sticky_task_queue=name, identity=w.id, reason="done")
     w.signal("s")
     assert w.poll().history.events[0].event_id == 1
 
