@@ -157,8 +157,11 @@ impl Tables {
         if !self.in_place {
             self.files.check()?;
         }
+        let audit_time = self.audit_time;
         let verdicts = self.transact(items, shards).map_err(|cause| {
             self.runs.forget();
+            // Lists may have shown the backlog's entries already. The next attempt must give them the same times.
+            self.audit_time = audit_time;
             self.roll_back();
             let path = self.files.path().display();
             match cause.sqlite_error_code() {

@@ -313,6 +313,26 @@ fn on_a_full_disk_reads_see_what_the_tables_cannot_take() {
 }
 
 #[test]
+fn audit_entries_keep_their_times_while_the_tables_cannot_take_them() {
+    let folder = Folder::new();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 1);
+    let audit = Vec::from([100, 200].map(|time| AuditEntry { time, ..AuditEntry::default() }));
+    let large = NewRecord { seq: 2, bytes: vec![7; 50_000].into() };
+    let batch = shard.batch(vec![Write { record: Some(large), ..append(&a, 2) }]);
+    wait(store.commit(Batch { audit: audit.clone(), ..batch })).unwrap();
+    let query = AuditQuery { oldest_first: true, ..AuditQuery::default() };
+    for size_max in [Some(0), None] {
+        wait(store.set_size_max(size_max)).unwrap();
+        assert_eq!(wait(store.audit_append(Vec::new())).is_ok(), size_max.is_none());
+        assert_eq!(wait(store.audit_list(query.clone())).unwrap().entries, audit);
+    }
+    let conn = Connection::open(folder.file()).unwrap();
+    let rows = conn.query_row("SELECT count(*) FROM audit", (), |row| row.get(0));
+    assert_eq!(rows, Ok(1), "entries from the log form a series, too");
+}
+
+#[test]
 fn a_store_that_closes_on_a_full_disk_keeps_its_log() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
@@ -437,6 +457,7 @@ fn a_backup_and_an_upgrade_keep_the_audit_entries_that_an_older_server_has_left_
     conn.execute_batch("DROP TABLE audit_series; PRAGMA user_version = 8").unwrap();
     drop(conn);
     SqliteStore::copy(&old.file(), &backup.file()).unwrap();
+    assert!(SqliteStore::examine(&backup.file()).unwrap().unwrap().needs_upgrade());
     for folder in [old, backup] {
         let query = AuditQuery { oldest_first: true, ..AuditQuery::default() };
         assert_eq!(wait(folder.open().audit_list(query)).unwrap().entries, [1, 2, 3].map(entry));
