@@ -5,15 +5,17 @@
 //! and disk. The times of two series never overlap, so the order of the rows is that of their entries.
 
 use bytes::Bytes;
-use rusqlite::types::{Type, ValueRef};
+use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Error, OptionalExtension, params};
 use uuid::Uuid;
 
 use crate::audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX, next_time};
 
-/// The most entries of a series, and the most bytes of a subject in one. They bound the work to delete a row.
+/// The most entries of a series, and the most bytes of a subject before its last one. They bound the work to delete a row.
 const SERIES_MAX: usize = 32;
 const SERIES_SUBJECT_MAX: usize = 128;
+/// The subject of the entry that stands for the lost part of a damaged series (docs/audit-log.md#export).
+const LOST: &str = "(lost: the database is damaged)";
 
 /// The time of the newest entry.
 pub(super) fn last_time(conn: &Connection) -> rusqlite::Result<i64> {
@@ -36,7 +38,7 @@ pub(super) fn append<'e>(
     for entry in entries {
         *last = next_time(*last, entry.time);
         // After a correction of the clock, entries belong between older rows, and form no series.
-        if has_series && *last > newest && entry.subject.len() <= SERIES_SUBJECT_MAX {
+        if has_series && *last > newest {
             if !series.goes_on_with(*last, entry) {
                 series.write(conn)?;
             }
@@ -61,6 +63,7 @@ impl Series<'_> {
         let AuditEntry { time: _, subject: _, namespace, is_refusal, principal, action, rest } =
             first;
         self.0.len() < SERIES_MAX
+            && self.0.last().is_some_and(|(_, last)| last.subject.len() <= SERIES_SUBJECT_MAX)
             && u128::from(time.abs_diff(*began)) <= SERIES_SPAN_MAX.as_nanos()
             && (*namespace, *is_refusal) == (entry.namespace, entry.is_refusal)
             && (principal, action, rest) == (&entry.principal, &entry.action, &entry.rest)
@@ -90,26 +93,36 @@ impl Series<'_> {
 }
 
 /// The times and subjects in the column `earlier` of the series that ends at `time`, the oldest first. If the column is damaged,
-/// the last item is an error.
-pub(super) fn earlier(
-    time: i64,
-    column: ValueRef<'_>,
-) -> impl Iterator<Item = rusqlite::Result<(i64, &str)>> {
-    let mut left = bytes(column);
-    std::iter::from_fn(move || {
-        let encoded = Some(std::mem::take(&mut left)).filter(|bytes| !bytes.is_empty())?;
-        Some(match postcard::take_from_bytes::<(i64, &str)>(encoded) {
-            Ok(((before, subject), rest)) => {
-                left = rest;
-                Ok((time.saturating_sub(before), subject))
-            }
-            Err(cause) => {
-                let text =
-                    format!("the audit entries just before the time {time} are damaged: {cause}");
-                Err(Error::FromSqlConversionFailure(0, Type::Blob, text.into()))
-            }
-        })
+/// one entry says so. An error would also hide the entries around it, and stop the retention.
+pub(super) fn earlier(time: i64, column: ValueRef<'_>) -> Vec<(i64, &str)> {
+    decode(time, column).unwrap_or_else(|| {
+        tracing::error!(time, "the audit entries just before this time are damaged");
+        vec![(time.saturating_sub(1), LOST)]
     })
+}
+
+/// `None` if the column is damaged.
+fn decode(time: i64, column: ValueRef<'_>) -> Option<Vec<(i64, &str)>> {
+    let (mut entries, mut left) = (Vec::new(), column.as_blob_or_null().ok()?.unwrap_or_default());
+    // With times that are out of order, a list could return the same page for ever.
+    let mut offset_max = i64::try_from(SERIES_SPAN_MAX.as_nanos()).ok()?;
+    while !left.is_empty() {
+        let ((offset, subject), rest) = postcard::take_from_bytes::<(i64, &str)>(left).ok()?;
+        if !(1..=offset_max).contains(&offset) {
+            return None;
+        }
+        entries.push((time.checked_sub(offset)?, subject));
+        (left, offset_max) = (rest, offset - 1);
+    }
+    Some(entries)
+}
+
+/// Describes the damaged series, if there are any.
+pub(super) fn damage(conn: &Connection) -> rusqlite::Result<Option<String>> {
+    let mut series = conn.prepare("SELECT time, earlier FROM audit_series")?;
+    let damaged = series.query_map((), |row| Ok(decode(row.get(0)?, row.get_ref(1)?).is_none()))?;
+    let count = damaged.map(|it| it.map(u64::from)).sum::<rusqlite::Result<u64>>()?;
+    Ok((count > 0).then(|| format!("{count} rows of the audit log that cannot be read")))
 }
 
 /// The first time from `wanted` on that no entry has, and that is outside all series.
@@ -123,8 +136,7 @@ fn free_time(conn: &Connection, mut wanted: i64, has_series: bool) -> rusqlite::
     })?;
     let span = |row: &rusqlite::Row<'_>| {
         let last: i64 = row.get(0)?;
-        let first = earlier(last, row.get_ref(1)?).flatten().next();
-        Ok(first.map_or(last, |(time, _)| time)..=last)
+        Ok(earlier(last, row.get_ref(1)?).first().map_or(last, |(time, _)| *time)..=last)
     };
     while let Some(taken) = next.query_row([wanted], span).optional()?
         && taken.contains(&wanted)
@@ -172,10 +184,8 @@ pub(super) fn list(conn: &Connection, query: &AuditQuery) -> rusqlite::Result<Au
         let text = |index| row.get_ref(index).map(|value| String::from_utf8_lossy(bytes(value)));
         let (principal, action) = (text(3)?, text(4)?);
         let (time, subject) = (row.get(0)?, text(5)?);
-        let report =
-            |error: &Error| tracing::error!(%error, "a list of the audit log lacks entries");
-        let earlier = earlier(time, row.get_ref(7)?).filter_map(|it| it.inspect_err(report).ok());
-        let mut series = Vec::from_iter(earlier.chain([(time, &*subject)]));
+        let mut series = earlier(time, row.get_ref(7)?);
+        series.push((time, &subject));
         if !query.oldest_first {
             series.reverse();
         }

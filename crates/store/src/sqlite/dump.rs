@@ -124,8 +124,8 @@ fn audit_entries(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite:
             subject: row.get(5)?,
             rest: blob(row, 6)?,
         };
-        for earlier in super::audit::earlier(last.time, row.get_ref(7)?) {
-            let (time, subject) = earlier.map(|(time, subject)| (time, subject.to_owned()))?;
+        for (time, subject) in super::audit::earlier(last.time, row.get_ref(7)?) {
+            let subject = subject.to_owned();
             Stop::give(sink, Part::Audit(AuditEntry { time, subject, ..last.clone() }))?;
         }
         Stop::give(sink, Part::Audit(last))?;

@@ -9,7 +9,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
 
 use super::open::{beside, check_place, check_unused, known_version, open_error};
-use super::{point, redo, schema};
+use super::{audit, point, redo, schema};
 use crate::error::StoreError;
 
 /// How many kinds of damage are listed. They usually have one cause.
@@ -59,6 +59,7 @@ impl Examination {
         let found = self.pages().and_then(|mut found| {
             if found.is_empty() && !self.needs_upgrade() {
                 found.extend(point::check(&self.conn)?.damage());
+                found.extend(audit::damage(&self.conn)?);
                 let absence = redo::absence(&self.path, &self.conn);
                 found.extend(absence.map(|text| {
                     text + "; if you have that file, put it back before the next start"

@@ -7,8 +7,8 @@ use std::path::Path;
 
 use rusqlite::Connection;
 use steadfast_store::{
-    AttributeValue, AuditEntry, Bytes, Column, Comparison, ExecutionKey, Filter, NewRecord, Row,
-    SearchAttributeType, SqliteStore, Store, StoreError, Value, Write,
+    AttributeValue, AuditEntry, AuditQuery, Bytes, Column, Comparison, ExecutionKey, Filter,
+    NewRecord, Row, SearchAttributeType, SqliteStore, Store, StoreError, Value, Write,
 };
 
 use crate::support::*;
@@ -632,4 +632,41 @@ fn a_series_of_audit_entries_has_few_rows_and_is_dumped_whole() {
     assert_eq!(dumped, entries);
     wait(folder.open().audit_trim(35, 10)).unwrap();
     assert_eq!(conn.query_row("SELECT count(*) FROM audit_series", (), |row| row.get(0)), Ok(1));
+}
+
+#[test]
+fn a_long_subject_ends_its_series() {
+    let folder = Folder::new();
+    let entry =
+        |(time, length)| AuditEntry { time, subject: "s".repeat(length), ..Default::default() };
+    let entries = [(1, 128), (2, 129), (3, 1), (4, 1)].map(entry);
+    let store = folder.open();
+    wait(store.audit_append(entries.to_vec())).unwrap();
+    let query = AuditQuery { oldest_first: true, ..AuditQuery::default() };
+    assert_eq!(wait(store.audit_list(query)).unwrap().entries, entries);
+    let conn = Connection::open(folder.file()).unwrap();
+    let times = conn.query_row("SELECT group_concat(time) FROM audit", (), |row| row.get(0));
+    assert_eq!(times, Ok("2,4".to_owned()));
+}
+
+#[test]
+fn lists_and_examinations_show_a_damaged_series() {
+    // Cut off, with times out of order, and with the time of the last entry.
+    for damaged in ["x'0405'", "x'02000400'", "x'0000'"] {
+        let folder = Folder::new();
+        let entry = |time, subject: &str| AuditEntry {
+            time,
+            subject: subject.into(),
+            ..Default::default()
+        };
+        wait(folder.open().audit_append(vec![entry(10, "a"), entry(20, "b"), entry(30, "c")]))
+            .unwrap();
+        let damage = || SqliteStore::examine(&folder.file()).unwrap().unwrap().damage().unwrap();
+        assert!(damage().is_empty());
+        let update = format!("UPDATE audit_series SET earlier = {damaged}");
+        Connection::open(folder.file()).unwrap().execute(&update, ()).unwrap();
+        assert_eq!(damage(), ["1 rows of the audit log that cannot be read"], "{damaged}");
+        let listed = wait(folder.open().audit_list(AuditQuery::default())).unwrap().entries;
+        assert_eq!(listed, [entry(30, "c"), entry(29, "(lost: the database is damaged)")]);
+    }
 }
