@@ -167,7 +167,7 @@ impl Files {
         let mut client_ca_validities =
             Vec::from_iter(client_cas.iter().filter_map(|ca| Validity::of(ca)));
         client_ca_validities.sort_by_key(|validity| validity.until);
-        let next_ca_expiry = first_to_end(&client_cas, now).map(|validity| validity.until);
+        let next_ca_expiry = client_ca_validities.iter().map(|it| it.until).find(|it| *it >= now);
         Ok(Loaded {
             certificate,
             validity,
