@@ -315,7 +315,13 @@ impl Provider {
             tracing::warn!(%error, "cannot read --oidc-client-secret-file; using the secret from the start");
         };
         let text = read.inspect_err(warn).ok()?;
-        Some(text.trim().to_owned()).filter(|text| !text.is_empty()).map(Secret::from)
+        if text.trim().is_empty() {
+            tracing::warn!(
+                "--oidc-client-secret-file is empty; using the secret from the start, if any"
+            );
+            return None;
+        }
+        Some(Secret::from(text.trim().to_owned()))
     }
 
     async fn exchange(
