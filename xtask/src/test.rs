@@ -11,70 +11,51 @@ use crate::tidy;
 pub(crate) fn all() -> Result<(), String> {
     format_and_tidy()?;
     let installing = Background::start("install packages", &Command::new("tests/prepare"))?;
-    let compiling = compile_samples()?;
     step::run("unit, machine and store tests", tests(&[]))?;
     // The tests have built the same program already.
     step::run("build the server", cargo(&["build", "--workspace", "--bin", "steadfast"]))?;
-    // Not earlier: cargo locks the folder of its build.
-    let linting = Background::start("lints", &lints())?;
     installing.finish()?;
-    let with_own_servers = vec![
+    // Not earlier: cargo locks the folder of its build, and the lints would delay the packages that all further steps need.
+    let linting = Background::start("lints", &lints())?;
+    let server = Server::start()?;
+    let mut failures = end_to_end(&server, "not quirk and not pending");
+    failures.extend(failures_of([
         ("access control, monitoring and the runbooks", Command::new("tests/operations/run")),
         ("the configuration file, the chart and the unit", Command::new("tests/deploy/run")),
         ("a rolling restart and bad starts of a cluster", Command::new("tests/cluster/run")),
-    ];
-    let server = Server::start()?;
-    let mut failures =
-        end_to_end(&server, "not quirk and not pending", with_own_servers, compiling);
+    ]));
     failures.extend(linting.finish().err());
     conclude(server, &failures)
 }
 
-/// The suites that need a server, with each request to another node of a cluster, and the sample that embeds the server.
+/// The suites that need a server, with each request to another node of a cluster, and the programs with the official Rust SDK.
+/// Those are not in [`all`]: they compile the SDK and a second copy of the server, which would take it beyond half an hour.
 pub(crate) fn cluster() -> Result<(), String> {
-    let compiling = compile_samples()?;
+    let name = "compile the programs with the Rust SDK";
+    let compiling = Background::start(name, Command::new("samples/run").arg("compile"))?;
     let programs =
         ["build", "--workspace", "--bin", "steadfast", "--bin", "steadfast-test-postgres"];
     step::run("build the server", cargo(&programs))?;
     let cluster = Server::start_cluster()?;
     let wire_marks = "not quirk and not pending and not own_server and not direct";
-    let mut failures = end_to_end(&cluster, wire_marks, Vec::new(), compiling);
-    // Not in `all`: it compiles the server a second time, which would take a tenth of that run.
-    let mut embedded = Command::new("samples/run");
-    embedded.arg("embedded");
-    failures.extend(step::run_suite("a program that embeds the server", embedded).err());
+    let mut failures = end_to_end(&cluster, wire_marks);
+    failures.extend(compiling.finish().err());
+    let rust_samples = samples(&cluster, &["--quiet", "--language", "rust"]);
+    failures.extend(failures_of([
+        ("end to end, with the official Rust SDK", suite(&cluster, "tests/sdk/rust/run", &[])),
+        ("the samples, with the official Rust SDK", rust_samples),
+        ("a program that embeds the server", suite(&cluster, "samples/run", &["embedded"])),
+    ]));
     conclude(cluster, &failures)
 }
 
-fn compile_samples() -> Result<Background, String> {
-    let name = "compile the programs with the Rust SDK";
-    Background::start(name, Command::new("samples/run").arg("compile"))
-}
-
-/// Runs the suites that need a server and the `others`, and returns their failures. `wire_marks` selects among the tests of the
-/// API's behaviour.
-fn end_to_end(
-    server: &Server,
-    wire_marks: &str,
-    others: Vec<(&str, Command)>,
-    compiling: Background,
-) -> Vec<String> {
-    let suite = |path: &str, arguments: &[&str]| {
-        let mut suite = Command::new(path);
-        suite.env("STEADFAST_ADDRESS", server.address());
-        suite.env("STEADFAST_HTTP_ADDRESS", server.http_address());
-        suite.env("STEADFAST_UI", server.ui());
-        suite.args(arguments);
-        suite
-    };
-    let samples = |arguments: &[&str]| {
-        let mut samples = Command::new("samples/run");
-        samples.args(arguments).args(["--address", &server.address()]);
-        samples
-    };
+/// Runs the suites that need a server, and returns their failures. `wire_marks` selects among the tests of the API's behaviour.
+fn end_to_end(server: &Server, wire_marks: &str) -> Vec<String> {
+    let suite = |path: &str, arguments: &[&str]| suite(server, path, arguments);
+    let samples = |arguments: &[&str]| samples(server, arguments);
     // Slow tests mostly wait. Idle processes take over tests of others, so that the run does not end with the longest.
     let wire = ["-n", "4", "--dist", "worksteal", "-q", "-m", wire_marks];
-    let suites = [
+    failures_of([
         ("the API's behaviour, on the wire", suite("tests/wire/run", &wire)),
         (
             "end to end, with the official Python SDK",
@@ -101,17 +82,27 @@ fn end_to_end(
             "the samples, with the official Python SDK",
             samples(&["--quiet", "--language", "python"]),
         ),
-    ];
-    let in_rust = [
-        ("end to end, with the official Rust SDK", suite("tests/sdk/rust/run", &[])),
-        ("the samples, with the official Rust SDK", samples(&["--quiet", "--language", "rust"])),
-    ];
-    // One run shows all suites that fail.
-    let failure = |(name, suite)| step::run_suite(name, suite).err();
-    let mut failures: Vec<String> = suites.into_iter().chain(others).filter_map(failure).collect();
-    failures.extend(compiling.finish().err());
-    failures.extend(in_rust.into_iter().filter_map(failure));
-    failures
+    ])
+}
+
+fn suite(server: &Server, path: &str, arguments: &[&str]) -> Command {
+    let mut suite = Command::new(path);
+    suite.env("STEADFAST_ADDRESS", server.address());
+    suite.env("STEADFAST_HTTP_ADDRESS", server.http_address());
+    suite.env("STEADFAST_UI", server.ui());
+    suite.args(arguments);
+    suite
+}
+
+fn samples(server: &Server, arguments: &[&str]) -> Command {
+    let mut samples = Command::new("samples/run");
+    samples.args(arguments).args(["--address", &server.address()]);
+    samples
+}
+
+/// Runs all `suites`, so that one run shows all that fail.
+fn failures_of<const N: usize>(suites: [(&str, Command); N]) -> Vec<String> {
+    suites.into_iter().filter_map(|(name, suite)| step::run_suite(name, suite).err()).collect()
 }
 
 fn conclude(server: Server, failures: &[String]) -> Result<(), String> {
