@@ -169,6 +169,14 @@ test('the server reads the file of the client secret for each sign-in', async ()
   assert.equal(await (await withSso('ada')).whoAmI(), 'sso:ada@example.com');
 });
 
+test('while the file of the client secret is empty or missing, the server uses the secret from its start', async (t) => {
+  t.after(() => writeFileSync(`${folder}/secret`, CLIENT.secret));
+  for (const damage of [(file) => writeFileSync(file, '\n'), rmSync]) {
+    damage(`${folder}/secret`);
+    assert.equal(await (await withSso('ada')).whoAmI(), 'sso:ada@example.com');
+  }
+});
+
 test('an e-mail address names the same person in any case, and nobody can choose it as a subject', async () => {
   const [grace, about] = [await withSso('grace'), 'principals/sso:GRACE@example.com'];
   const opens = async (who) => (await who.request('/namespaces/billing')).status === 200;
