@@ -7,6 +7,7 @@
 //! - [`api`]: functions that build requests for the raw client.
 //! - [`kill_loop`]: kills the server many times under load. `steadfast-crash` is its command line.
 //! - [`power`]: turns a kill into a power failure, which loses writes that were not synced.
+//! - [`preload`]: compiles the libraries that watch or disturb the system calls of a server.
 //! - [`check`]: checks histories and database files.
 //! - `tests/`: a short crash run, which every change must pass, and tests of failures: used ports, locked and damaged
 //!   files, a full disk, malformed requests, workflows that always fail.
@@ -22,6 +23,7 @@ pub mod check;
 pub mod error;
 pub mod kill_loop;
 pub mod power;
+pub mod preload;
 pub mod process;
 pub mod random;
 

@@ -14,9 +14,9 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::{DirEntryExt, FileExt};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use crate::error::Error;
+use crate::preload::compile;
 use crate::process::{Start, beside};
 use crate::random::Random;
 
@@ -66,7 +66,8 @@ impl Disk {
         let folder = database.with_file_name(".").canonicalize();
         let folder = folder.map_err(Error::io("find the folder of the database"))?;
         let library = folder.join("recorder.so");
-        compile(&library).map_err(Error::io("compile the recorder of writes with rustc"))?;
+        compile(RECORDER, &library)
+            .map_err(Error::io("compile the recorder of writes with rustc"))?;
         let journal = folder.join("recorder.journal");
         remove(&journal).map_err(Error::io("remove an old journal of writes"))?;
         Ok(Self {
@@ -117,19 +118,6 @@ impl Disk {
         // A log is read up to its first gap, so small shares matter as much as large ones.
         let percent = [1, 10, 50][self.random.below(3) as usize];
         [Loss::All, Loss::Changes(percent), Loss::Sectors(percent)][self.random.below(3) as usize]
-    }
-}
-
-fn compile(library: &Path) -> io::Result<()> {
-    let source = library.with_extension("rs");
-    fs::write(&source, RECORDER)?;
-    let mut rustc = Command::new("rustc");
-    rustc.args(["--edition=2024", "--crate-type=cdylib", "-Copt-level=1", "-Cstrip=debuginfo"]);
-    let output = rustc.arg(source).arg("-o").arg(library).output()?;
-    if output.status.success() {
-        Ok(())
-    } else {
-        Err(io::Error::other(String::from_utf8_lossy(&output.stderr)))
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod damaged;
 mod disk_full;
+mod failed_sync;
 mod log;
 mod malformed;
 mod poisoned;

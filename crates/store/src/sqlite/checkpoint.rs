@@ -9,6 +9,7 @@
 //! While a read is running, no part of the WAL that is newer than its start can be removed. Lists that overlap could
 //! let the WAL grow forever, so they pause when it has become too long.
 
+use std::io::{Write as _, stderr};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -16,6 +17,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 
 use rusqlite::Connection;
+use rusqlite::ffi::SQLITE_IOERR_FSYNC;
 
 use super::open::{PAGE_SIZE, Purpose, connect};
 use super::queue::ApplierRequest;
@@ -125,6 +127,9 @@ impl Copier {
                 self.lists.long.pause();
             }
             checkpoint(&self.conn);
+            // SQLite leaves out the sync if a commit came while it copied. The second pass is short, so it nearly always has the
+            // sync, and the applier does not wait for the disk.
+            checkpoint(&self.conn);
             if is_long {
                 // Done last, so that short lists pause only for a moment.
                 self.lists.short.pause();
@@ -137,11 +142,32 @@ impl Copier {
     }
 }
 
-/// A checkpoint that does not wait for readers. If it fails (a full disk), the WAL stays as it is, and the next
+/// A checkpoint that does not wait for readers. If it cannot write (a full disk), the WAL stays as it is, and the next
 /// checkpoint does the work.
 fn checkpoint(conn: &Connection) {
-    let done = conn.query_row("PRAGMA wal_checkpoint(PASSIVE)", (), |_| Ok(()));
-    if let Err(cause) = done {
+    if let Err(cause) = run_checkpoint(conn, "PASSIVE") {
         tracing::warn!(%cause, "a checkpoint failed");
     }
+}
+
+/// Runs a checkpoint in one of SQLite's modes, and ends the process if its sync fails.
+///
+/// An earlier checkpoint may have left its pages to this sync. After a failure, Linux no longer tries to write them, and SQLite
+/// never copies them again, so the next sync would succeed without them. Only a new start copies the whole WAL. A panic is not
+/// enough: SQLite deletes the WAL when its last connection closes.
+pub(super) fn run_checkpoint(conn: &Connection, mode: &str) -> rusqlite::Result<()> {
+    let done = conn.query_row(&format!("PRAGMA wal_checkpoint({mode})"), (), |_| Ok(()));
+    if done
+        .as_ref()
+        .is_err_and(|cause| cause.sqlite_extended_error_code() == Some(SQLITE_IOERR_FSYNC))
+    {
+        // Not through the log, whose thread would end before it writes.
+        let _ = writeln!(
+            stderr(),
+            "error: the disk has failed to sync {}. The server ends, so that nothing is lost. Check the disk, and start it again.",
+            conn.path().unwrap_or("the database")
+        );
+        std::process::exit(1);
+    }
+    done
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rusqlite::{Connection, ErrorCode, params};
 
-use super::checkpoint::Checkpointer;
+use super::checkpoint::{Checkpointer, run_checkpoint};
 use super::files::Files;
 use super::open::{Purpose, file_error};
 use super::reader::Job;
@@ -123,9 +123,7 @@ impl Tables {
     pub(super) fn close(self) {
         self.checkpointer.stop();
         // Everything is durable in the WAL. This only copies it into the file.
-        let moved = self
-            .conn
-            .query_row("PRAGMA wal_checkpoint(TRUNCATE)", (), |_| Ok(()))
+        let moved = run_checkpoint(&self.conn, "TRUNCATE")
             .and_then(|()| self.conn.close().map_err(|(_, cause)| cause));
         if let Err(cause) = moved {
             let path = self.files.path().display();
