@@ -207,7 +207,11 @@ impl Tables {
         let conn = &self.conn;
         let numbered = match item {
             Item::Commit { batch, .. } => {
-                group.add(batch, shards, &mut self.runs).map(|()| Verdict::Done)
+                let follows = self.backlog.lost().check(batch);
+                follows
+                    .inspect_err(|refusal| shards.fail(batch, refusal))
+                    .and_then(|()| group.add(batch, shards, &mut self.runs))
+                    .map(|()| Verdict::Done)
             }
             Item::OpenEpoch { shard, last, .. } => match shards.open_epoch(*shard, *last) {
                 Ok(epoch) => {

@@ -412,6 +412,25 @@ fn a_batch_that_needs_a_damaged_page_does_not_block_the_others_for_long() {
     }
 }
 
+#[test]
+fn a_write_without_a_record_does_not_build_on_a_lost_batch() {
+    let folder = with_damaged_rows();
+    let policy = RedoPolicy { give_up_after: Duration::ZERO, ..ALWAYS_REDO };
+    let store = SqliteStore::open_with(&folder.file(), policy).unwrap();
+    let ((shard, a), b) = (write_run(&store, 1), key("b", 2));
+    let wake = |run: &ExecutionKey| Write { wake_at: Some(Some(1)), ..Write::new(run.clone()) };
+    let wakes = || wait(store.wakes(0..16384, i64::MAX, None, 10)).unwrap().len();
+    shard.begin(&b, row(&b));
+    shard.commit(vec![with_row(Write::new(a.clone()))]);
+    shard.commit(vec![wake(&a), append(&b, 2)]);
+    shard.commit(vec![wake(&b)]);
+    assert_eq!(wakes(), 0);
+    let refused = shard.try_commit(vec![wake(&a)]);
+    assert!(matches!(refused, Err(StoreError::Conflict { .. })), "{refused:?}");
+    Shard::open(&store).commit(vec![wake(&a)]);
+    assert_eq!(wakes(), 1);
+}
+
 /// SQLite reports a failed read as damage. A trigger causes an error of the same kind, and can end by itself.
 #[test]
 fn no_batch_is_given_up_if_the_tables_refuse_it_only_for_a_moment() {

@@ -10,6 +10,7 @@ use rusqlite::{Connection, ErrorCode};
 use super::super::{apply, audit};
 use super::Unapplied;
 use super::damaged_copy::DamagedCopy;
+use super::lost::Lost;
 use crate::group::Runs;
 use crate::model::Batch;
 
@@ -21,6 +22,7 @@ pub(in crate::sqlite) struct Backlog {
     /// Whether the file of the log gets further entries. If not, the writer may replace it.
     is_in_use: bool,
     has_lost_batches: bool,
+    lost: Lost,
     /// [`RedoPolicy::give_up_after`](super::RedoPolicy::give_up_after).
     give_up_after: Duration,
     /// When the backlog first met a page that seems damaged.
@@ -35,6 +37,7 @@ impl Backlog {
             next_generation: None,
             is_in_use: false,
             has_lost_batches: false,
+            lost: Lost::default(),
             give_up_after,
             damaged_since: None,
             unapplied,
@@ -43,6 +46,10 @@ impl Backlog {
 
     pub(super) fn has_lost_batches(&self) -> bool {
         self.has_lost_batches
+    }
+
+    pub(in crate::sqlite) fn lost(&self) -> &Lost {
+        &self.lost
     }
 
     pub(in crate::sqlite) fn is_empty(&self) -> bool {
@@ -57,9 +64,25 @@ impl Backlog {
 
     /// Takes the batches of a log that gets no further entries.
     pub(super) fn take_over(&mut self, batches: Vec<Batch>, next_generation: i64) {
-        self.batches.extend(batches);
+        self.add(batches);
         self.next_generation = Some(next_generation);
         self.unapplied.seal();
+    }
+
+    /// Gives up those that build on a lost one.
+    fn add(&mut self, batches: Vec<Batch>) {
+        for batch in batches {
+            match self.lost.check(&batch) {
+                Ok(()) => self.batches.push(batch),
+                Err(cause) => self.give_up(&batch, &cause),
+            }
+        }
+    }
+
+    fn give_up(&mut self, batch: &Batch, cause: &dyn std::error::Error) {
+        self.has_lost_batches = true;
+        self.lost.add(batch);
+        report_loss(batch, cause);
     }
 
     /// Writes the backlog inside the caller's transaction. `audit_time` is as in [`audit::append`].
@@ -116,8 +139,10 @@ impl Backlog {
             return Ok(false);
         };
         copy.keep()?;
-        self.has_lost_batches = true;
-        report_loss(&self.batches.remove(index), &cause);
+        let later = self.batches.split_off(index + 1);
+        let unwritable = self.batches.remove(index);
+        self.give_up(&unwritable, &cause);
+        self.add(later);
         Ok(true)
     }
 
@@ -160,7 +185,7 @@ fn write(
     for batch in batches {
         match group.add_admitted(batch, runs) {
             Ok(()) => entries.extend(&batch.audit),
-            // It follows a batch that was lost.
+            // It follows a batch that was lost before a crash.
             Err(cause) => report_loss(batch, &cause),
         }
     }

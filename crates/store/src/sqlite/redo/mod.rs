@@ -21,6 +21,7 @@ mod backlog;
 mod damaged_copy;
 mod file;
 mod log_copy;
+mod lost;
 mod unapplied;
 
 use std::io;
