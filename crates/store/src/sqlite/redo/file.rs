@@ -67,8 +67,13 @@ impl RedoFile {
 
     /// Encodes the next entry. Returns whether the segment has room for it.
     pub(super) fn prepare<'a>(&mut self, batches: impl Iterator<Item = &'a Batch>) -> bool {
-        encode(batches, self.generation, &mut self.entry).is_ok()
-            && self.end + self.entry.len() <= SEGMENT
+        let fits = encode(batches, self.generation, &mut self.entry).is_ok()
+            && self.end + self.entry.len() <= SEGMENT;
+        if !fits {
+            // With large memos, it can be far larger than a segment.
+            self.entry = Vec::new();
+        }
+        fits
     }
 
     /// Makes the prepared entry durable.
