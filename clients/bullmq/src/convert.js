@@ -89,7 +89,7 @@ function withSchedule(options, { id, schedulerId, addedAt }) {
   if (schedulerId === undefined) return options;
   const at = Number(id.slice(id.lastIndexOf(':') + 1));
   // The worker computes the next time of a pattern from `prevMillis`.
-  return { ...options, jobId: id, delay: whole(at - addedAt), ...(options.prevMillis > at && { prevMillis: at }) };
+  return { ...options, jobId: id, delay: whole(at - addedAt), ...(options.prevMillis && { prevMillis: at }) };
 }
 
 /** BullMQ's `JobJson`. The protocol leaves out a value that is `null`. */

@@ -126,6 +126,14 @@ test('a scheduler adds one job after the other, up to its limit', async (t) => {
   assert.deepEqual([others, await queue.removeJobScheduler('yearly'), await queue.count()], [[], true, 0]);
 });
 
+test("a worker computes the next time of a pattern from its job's time, also after a late upsert", async (t) => {
+  const { queue } = scene(t);
+  const nextAt = Date.now() + 1e7;
+  const scheduler = { id: 's', pattern: '0 0 1 1 *', job: {}, nextAt, nextOptions: { prevMillis: nextAt - 1e7 } };
+  await queue.getBackend().call('upsertScheduler', scheduler);
+  assert.deepEqual((await queue.getDelayed()).map((job) => job.opts.prevMillis), [nextAt]);
+});
+
 test('operations on all jobs go through all pages', async (t) => {
   const { queue, worker } = scene(t);
   const counts = async () => Object.values(await queue.getJobCounts('waiting', 'delayed', 'failed'));

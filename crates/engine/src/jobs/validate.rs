@@ -67,7 +67,7 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
         Kind::List(list) => holds(list.state() != JobState::Unspecified, "`state` is missing"),
         Kind::Configure(configure) => configure.set.iter().try_for_each(|settings| {
             rate_limit(settings.rate_limit)?;
-            rate_limit(settings.group_limits.and_then(|limits| limits.rate_limit))
+            group_limits(settings.group_limits)
         }),
         Kind::ConfigureGroup(group) => {
             name("id", &group.id).and(rate_limit(group.limits.and_then(|it| it.rate_limit)))
@@ -168,6 +168,11 @@ impl Check<'_> {
                 job.parent.is_none() || !changes_jobs,
                 "a child cannot have `replace` or `keepLastIfActive`",
             )?;
+            // The server would add it later without its children, and it would wait for ever.
+            holds(
+                !(job.waits_for_children && deduplication.keep_last_if_active),
+                "a parent cannot have `keepLastIfActive`",
+            )?;
         }
         job.queue
             .iter()
@@ -225,8 +230,13 @@ fn take(take: &Take) -> Checked {
     millis("lockMs", take.lock_ms)
         .and(millis("graceMs", take.grace_ms))
         .and(millis("gatherMs", take.gather_ms))?;
-    rate_limit(take.rate_limit)
-        .and(rate_limit(take.group_limits.and_then(|limits| limits.rate_limit)))
+    rate_limit(take.rate_limit).and(group_limits(take.group_limits))
+}
+
+/// A group at its limit comes back when one of its jobs ends. With a limit of 0, that would be never.
+fn group_limits(limits: Option<api::Limits>) -> Checked {
+    let api::Limits { concurrency, rate_limit: rate } = limits.unwrap_or_default();
+    holds(concurrency != Some(0), "`groupLimits.concurrency` must be above 0").and(rate_limit(rate))
 }
 
 fn end(metrics_minutes: u32, next: Option<&Take>) -> Checked {

@@ -35,18 +35,16 @@ impl Transaction<'_> {
                 true => Added::Deduplicated(job.id.clone().unwrap_or_default()),
                 false => this.add(queue, job)?,
             };
+            parents.extend(parent);
             Ok(match added {
-                Added::As(id) => {
-                    parents.extend(parent);
-                    id
-                }
+                Added::As(id) => id,
                 Added::Deduplicated(id) => {
                     left_out.extend(job.id.as_ref().map(|id| (queue, id)));
                     id
                 }
             })
         })?;
-        // All children of a parent may have completed before.
+        // All children of a parent may have completed before, or were deduplicated.
         for (queue, id) in parents {
             if let Some(mut parent) = self.find_in(queue, id)? {
                 self.wake_if_childless(&mut parent)?;

@@ -32,6 +32,7 @@ impl Transaction<'_> {
             Some((JobState::Delayed, mut job)) if rule.replace => {
                 self.take_out(&mut job)?;
                 self.delete(&job)?;
+                self.leave_parent(&mut job)?;
                 self.emit(queue, &job.event("removed", JobState::Delayed));
                 self.emit(queue, &deduplicated(id, &job.id));
                 let expires_at = own

@@ -10,7 +10,7 @@ use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Queue, Transaction, job_event, later, until};
 
-/// How many times of an interval are tried if their jobs exist already.
+/// How many further times are tried if their jobs exist already.
 const TIMES_TRIED: usize = 32;
 
 /// The pattern of a scheduler, if the server must read it.
@@ -47,13 +47,15 @@ fn next_time(scheduler: &Scheduler, last: Option<i64>, now: i64) -> Result<Optio
         return Ok(next.map(|next| next / 1_000_000));
     };
     let offset = scheduler.offset_ms.unwrap_or(0);
-    let in_this_interval = later(now - now.rem_euclid(every.cast_signed()), offset);
-    let aligned =
-        if in_this_interval <= now { later(in_this_interval, every) } else { in_this_interval };
+    let aligned = |offset| {
+        let in_this_interval = later(now - now.rem_euclid(every.cast_signed()), offset);
+        if in_this_interval <= now { later(in_this_interval, every) } else { in_this_interval }
+    };
     Ok(Some(match last.map(|last| later(last, every)) {
         Some(next) if next >= now => next,
-        Some(_) => aligned,
-        None => start.unwrap_or(if offset > 0 { aligned } else { now }),
+        // The offset may be from a time when the interval was longer.
+        Some(_) => aligned(offset % every),
+        None => start.unwrap_or(if offset > 0 { aligned(offset) } else { now }),
     }))
 }
 
@@ -92,9 +94,13 @@ impl Transaction<'_> {
             && let Some(running) =
                 self.find(queue, &job_id(&scheduler, at))?.filter(|job| job.lock.is_some())
         {
-            // Its worker is about to add the next job.
-            self.put_scheduler(queue, scheduler, at);
-            return Ok(Scheduled { id: Some(running.stored.job.id), delay_ms: 0 });
+            if options.is_some() && wanted.next_at <= Some(at) {
+                // The caller has asked for the time of this job. Its worker is about to add the next one.
+                self.put_scheduler(queue, scheduler, at);
+                return Ok(Scheduled { id: Some(running.stored.job.id), delay_ms: 0 });
+            }
+            // This may be the last job before a limit, and then its worker adds none.
+            scheduler.previous_at = Some(at);
         }
         let at = match (wanted.every_ms, last) {
             _ if has_removed && kept.is_some() => kept,
@@ -104,25 +110,37 @@ impl Transaction<'_> {
             (None, _) if options.is_some() => wanted.next_at,
             (None, _) => next_time(wanted, None, now)?,
         };
-        let mut at = at.ok_or_else(|| Refusal::invalid("the scheduler has no next time"))?;
+        let at = at.ok_or_else(|| Refusal::invalid("the scheduler has no next time"))?;
         if let Some(every) = wanted.every_ms.filter(|_| wanted.offset_ms.unwrap_or(0) == 0) {
             let own = at.rem_euclid(every.cast_signed()).cast_unsigned();
             scheduler.offset_ms =
                 before.filter(|_| has_removed).map_or(Some(own), |before| before.offset_ms);
         }
-        let due = at;
-        for tried in 0.. {
-            match (self.find(queue, &job_id(&scheduler, at))?, wanted.every_ms) {
-                (None, _) => break,
-                (Some(_), None) if !has_removed => return Err(Refusal::SchedulerCollision.into()),
-                (Some(_), _) if tried == TIMES_TRIED => return Err(Refusal::SchedulerBusy.into()),
-                // The job of this time was promoted. The new one is due at the same time, and only needs another id.
-                (Some(_), None) => at += 1,
-                (Some(_), Some(every)) => at = later(at, every),
-            }
+        let is_taken = self.find(queue, &job_id(&scheduler, at))?.is_some();
+        if is_taken && wanted.every_ms.is_none() && !has_removed {
+            return Err(Refusal::SchedulerCollision.into());
         }
-        let due = if wanted.every_ms.is_some() { at } else { due };
-        self.schedule(queue, scheduler, (at, due), options)
+        let free = self.free_time(queue, &scheduler, at)?.ok_or(Refusal::SchedulerBusy)?;
+        self.schedule(queue, scheduler, free, options)
+    }
+
+    /// The time in the id of the next job, and the time at which it is due. They are later than `wanted` if a job with that id
+    /// exists, because it was promoted.
+    fn free_time(
+        &mut self,
+        queue: Queue,
+        scheduler: &Scheduler,
+        wanted: i64,
+    ) -> Decided<Option<(i64, i64)>> {
+        let mut at = wanted;
+        for _ in 0..=TIMES_TRIED {
+            if self.find(queue, &job_id(scheduler, at))?.is_none() {
+                // The job of a pattern is due at the same time, and only needs another id.
+                return Ok(Some((at, if scheduler.every_ms.is_some() { at } else { wanted })));
+            }
+            at = later(at, scheduler.every_ms.unwrap_or(1));
+        }
+        Ok(None)
     }
 
     pub(super) fn advance_scheduler(&mut self, advance: &AdvanceScheduler) -> Decided<Scheduled> {
@@ -169,14 +187,17 @@ impl Transaction<'_> {
         at: i64,
         options: Option<Json>,
     ) -> Decided<Scheduled> {
-        let id = job_id(&scheduler, at);
-        if self.find(queue, &id)?.is_some() {
-            self.emit(queue, &job_event("duplicated", &id));
+        // BullMQ stops a scheduler whenever the id is taken, and its own suite demands that of a new one.
+        let is_new = scheduler.next_options.is_some() && scheduler.previous_at.is_none();
+        let may_move = !is_new && scheduler.next_at != Some(at);
+        let free = self.free_time(queue, &scheduler, at)?;
+        let Some(free) = free.filter(|(in_id, _)| *in_id == at || may_move) else {
+            self.emit(queue, &job_event("duplicated", &job_id(&scheduler, at)));
             return Ok(Scheduled::default());
-        }
+        };
         self.take_scheduler(queue, &scheduler.id)?;
         (scheduler.count, scheduler.previous_at) = (scheduler.count + 1, scheduler.next_at);
-        self.schedule(queue, scheduler, (at, at), options)
+        self.schedule(queue, scheduler, free, options)
     }
 
     pub(super) fn remove_scheduler(&mut self, id: &str) -> Decided<bool> {

@@ -1,9 +1,12 @@
 //! What BullMQ's API cannot reach, or does not have.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::world::World;
+use super::world::{World, validated};
 
+/// In milliseconds.
+const HOUR: i64 = 3_600_000;
+const TAKE: &str = r#"q take {"token": "t", "lockMs": 100000000}"#;
 const WAIT: &str = r#"q take {"token": "t", "waitMs": 60000}"#;
 
 fn ids(outcome: &Value) -> String {
@@ -153,6 +156,86 @@ fn an_upsert_near_a_tick_neither_repeats_it_nor_skips_it() {
         outcomes.extend([world.call(&take), world.call(&take)]);
         let ran = Vec::from_iter(outcomes.iter().filter(|it| it["jobs"][0].is_object()).map(ids));
         assert_eq!(ran, [first, second].map(|at| format!("repeat:s:{at}")), "{calls:?}");
+    }
+}
+
+#[test]
+fn an_upsert_during_the_last_job_of_a_scheduler_starts_it_again() {
+    for by_worker in [false, true] {
+        let mut world = World::new();
+        let start = world.now_ms();
+        let upsert = |limit, hours| {
+            let mut scheduler =
+                json!({"id": "s", "pattern": "0 * * * *", "limit": limit, "job": {}});
+            if by_worker {
+                (scheduler["nextAt"], scheduler["nextOptions"]) =
+                    (json!(start + hours * HOUR), json!({}));
+            }
+            format!("q upsertScheduler {scheduler}")
+        };
+        for (limit, hours) in [(1, 1), (5, 2)] {
+            world.call(&upsert(limit, hours));
+            world.pass(HOUR.cast_unsigned());
+            assert_eq!(ids(&world.call(TAKE)), format!("repeat:s:{}", start + hours * HOUR));
+        }
+    }
+}
+
+#[test]
+fn a_missed_time_costs_one_interval_also_after_it_was_shortened() {
+    let mut world = World::new();
+    world.pass(13 * HOUR.cast_unsigned());
+    for every in [24 * HOUR, 60_000] {
+        world.call(&format!(r#"q upsertScheduler {{"id": "s", "everyMs": {every}, "job": {{}}}}"#));
+    }
+    for passing in [150_000, 60_000] {
+        world.pass(passing);
+        assert_ne!(ids(&world.call(TAKE)), "");
+    }
+}
+
+#[test]
+fn a_scheduler_goes_on_when_a_promoted_job_has_the_id_of_its_next_one() {
+    let mut world = World::new();
+    let upsert = |pattern| {
+        format!(r#"q upsertScheduler {{"id": "s", "pattern": "{pattern}", "job": {{}}}}"#)
+    };
+    let at_three = world.call(&upsert("0 3 * * *"))["id"].take();
+    world.call(&format!(r#"q promote {{"id": {at_three}}}"#));
+    assert_eq!(ids(&world.call(TAKE)), at_three);
+    world.call(&upsert("0 * * * *"));
+    for hour in 1..=5 {
+        world.pass(HOUR.cast_unsigned() - 1);
+        assert_eq!(ids(&world.call(TAKE)), "", "before {hour}:00");
+        world.pass(1);
+        assert_ne!(ids(&world.call(TAKE)), "", "at {hour}:00");
+    }
+}
+
+#[test]
+fn deduplication_leaves_no_parent_waiting_for_ever() {
+    let parent = json!({"id": "p", "waitsForChildren": true});
+    let child =
+        json!({"parent": {"queue": "q", "id": "p"}, "delayMs": 1000, "deduplication": {"id": "d"}});
+    let flow = format!("q addMany {}", json!({"jobs": [parent, child]}));
+    let other = r#"q add {"delayMs": 1000, "deduplication": {"id": "d", "replace": true}}"#;
+    for calls in [[other, &flow], [&flow, other]] {
+        let mut world = World::new();
+        calls.iter().for_each(|call| drop(world.call(call)));
+        assert_eq!(ids(&world.call(TAKE)), "p", "{calls:?}");
+    }
+}
+
+#[test]
+fn settings_that_would_hold_jobs_back_for_ever_are_refused() {
+    for call in [
+        r#"q add {"waitsForChildren": true, "deduplication": {"id": "d", "keepLastIfActive": true}}"#,
+        r#"q configure {"set": {"groupLimits": {"concurrency": 0}}}"#,
+        r#"q take {"token": "t", "groupLimits": {"concurrency": 0}}"#,
+    ] {
+        assert!(validated(call).is_err(), "{call}");
+        let allowed = call.replace(": 0", ": 1").replace(r#"Active": true"#, r#"Active": false"#);
+        assert!(validated(&allowed).is_ok(), "{allowed}");
     }
 }
 

@@ -10,6 +10,7 @@ use uuid::Uuid;
 use crate::ids::Now;
 use crate::jobs::api::{Batch, Operation, Outcome};
 use crate::jobs::read::read;
+use crate::jobs::refusal::Refusal;
 use crate::jobs::{Class, State, validate};
 use crate::limits::Limits;
 use crate::machine::Envelope;
@@ -44,13 +45,16 @@ pub(super) struct World {
 
 /// `text` has the queue, the operation and its arguments: `emails add {"name": "a"}`.
 pub(super) fn operation(text: &str) -> Operation {
+    validated(text).unwrap()
+}
+
+pub(super) fn validated(text: &str) -> Result<Operation, Refusal> {
     let mut words = text.splitn(3, ' ');
     let (queue, name, arguments) =
         (words.next().unwrap(), words.next().unwrap(), words.next().unwrap_or("{}"));
     let kind = serde_json::from_str(&format!(r#"{{"{name}":{arguments}}}"#)).unwrap();
     let operation = Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
-    validate(&operation, "{}", &Limits::default()).unwrap();
-    operation
+    validate(&operation, "{}", &Limits::default()).map(|()| operation)
 }
 
 fn new_set() -> State {
