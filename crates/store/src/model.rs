@@ -217,6 +217,12 @@ impl RowQuery {
     pub(crate) fn is_short(&self) -> bool {
         self.skip == 0 && self.ranges.len().saturating_mul(self.count_max) <= 512
     }
+
+    /// Whether these rows of a range reach a limit.
+    pub(crate) fn is_cut(&self, rows: &[(Bytes, Bytes)]) -> bool {
+        rows.len() >= self.count_max
+            || rows.iter().map(|(_, value)| value.len()).sum::<usize>() >= self.bytes_max
+    }
 }
 
 /// A position in the list of wakes.

@@ -218,6 +218,23 @@ impl SqliteStore {
         })
     }
 
+    /// Answers a query from the `unchanged` beginnings of its ranges, if they have enough rows. A queue is read at its beginning
+    /// and written at its end, so it rarely has to wait for the redo log.
+    fn rows_before_changes(
+        &self,
+        key: &ExecutionKey,
+        query: &RowQuery,
+        unchanged: Vec<Range<Bytes>>,
+    ) -> Option<FoundRows> {
+        if query.reverse || !query.is_short() {
+            return None;
+        }
+        let part = RowQuery { ranges: unchanged, ..*query };
+        let found = self.readers.point(|conn| point::owned_rows(conn, key, &part)).ok()?;
+        let mut ranges = query.ranges.iter().zip(&part.ranges).zip(&found);
+        ranges.all(|((wanted, read), rows)| wanted == read || query.is_cut(rows)).then_some(found)
+    }
+
     /// A scan of a namespace, which any commit may change.
     fn scan_namespace<T: Send + 'static>(
         &self,
@@ -273,7 +290,11 @@ impl Store for SqliteStore {
     }
 
     fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows> {
-        let (needs_redo, key) = (self.unapplied.has_rows(key, &query), key.clone());
+        let unchanged = self.unapplied.unchanged_rows(key, &query.ranges);
+        let (needs_redo, key) = (unchanged != query.ranges, key.clone());
+        if needs_redo && let Some(found) = self.rows_before_changes(&key, &query, unchanged) {
+            return ready(Ok(found));
+        }
         if query.is_short() {
             return self.point(needs_redo, move |conn| point::owned_rows(conn, &key, &query));
         }

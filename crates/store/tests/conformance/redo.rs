@@ -225,6 +225,34 @@ fn neither_notes_nor_reads_of_other_things_apply_the_log() {
 }
 
 #[test]
+fn a_scan_that_ends_before_the_first_changed_row_does_not_need_the_log() {
+    let scan = |changed: (&'static str, Option<&'static str>), reverse, count_max, bytes_max| {
+        let folder = Folder::new();
+        let store = folder.open_with_redo();
+        let (shard, a) = write_run(&store, 1);
+        let owned_rows = ["a", "b", "d"].map(|key| (key.into(), Some("v".into()))).into();
+        shard.commit(vec![Write { owned_rows, ..Write::new(a.clone()) }]);
+        // After fewer entries, a read would make the next commit bypass the log.
+        (2..=4).for_each(|seq| shard.commit(vec![append(&a, seq)]));
+        assert_eq!(records_of(&store, &a), 4);
+        let owned_rows = vec![(changed.0.into(), changed.1.map(Into::into))];
+        shard.commit(vec![Write { owned_rows, ..append(&a, 5) }]);
+        let ranges = vec!["a".into().."z".into(), "y".into().."z".into()];
+        let query = RowQuery { ranges, reverse, skip: 0, count_max, bytes_max };
+        let rows = wait(store.owned_rows(&a, query)).unwrap().concat();
+        let keys = String::from_iter(rows.iter().map(|(key, _)| char::from(key[0])));
+        (keys, records_in_tables(&folder) == 5)
+    };
+    let added = ("c", Some("v"));
+    assert_eq!(scan(added, false, 2, 99), ("ab".into(), false));
+    assert_eq!(scan(added, false, 9, 2), ("ab".into(), false));
+    assert_eq!(scan(added, false, 3, 99), ("abc".into(), true));
+    assert_eq!(scan(added, true, 2, 99), ("dc".into(), true));
+    assert_eq!(scan(("b", None), false, 2, 99), ("ad".into(), true));
+    assert_eq!(scan(("y", Some("v")), false, 2, 99), ("aby".into(), true));
+}
+
+#[test]
 fn an_idle_store_applies_its_log_and_an_export_waits_for_that() {
     let folder = Folder::new();
     let policy = RedoPolicy { apply_after: Duration::from_secs(1), ..ALWAYS_REDO };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::hash::BuildHasher as _;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,7 +10,7 @@ use bytes::Bytes;
 use hashbrown::{DefaultHashBuilder, HashSet};
 use uuid::Uuid;
 
-use crate::model::{Batch, ExecutionKey, RowQuery};
+use crate::model::{Batch, ExecutionKey};
 
 /// What the batches in the redo log change. A batch is added before its caller gets the answer, and removed after it is in the tables.
 #[derive(Debug, Default)]
@@ -40,14 +41,20 @@ impl Unapplied {
         self.generations().iter().any(|changed| changed.ids.contains(&hash))
     }
 
-    /// Whether a row in the ranges of this query has changed.
-    pub(in crate::sqlite) fn has_rows(&self, owner: &ExecutionKey, query: &RowQuery) -> bool {
-        self.generations().iter().any(|changed| {
-            query.ranges.iter().any(|range| {
-                let first = changed.owned_rows.range((owner.run_id, range.start.clone())..).next();
-                first.is_some_and(|(run_id, key)| *run_id == owner.run_id && *key < range.end)
-            })
-        })
+    /// The part of each range before its first changed row.
+    pub(in crate::sqlite) fn unchanged_rows(
+        &self,
+        owner: &ExecutionKey,
+        ranges: &[Range<Bytes>],
+    ) -> Vec<Range<Bytes>> {
+        let generations = self.generations();
+        let unchanged = |range: &Range<Bytes>| {
+            let from = (owner.run_id, range.start.clone());
+            let firsts = generations.iter().filter_map(|it| it.owned_rows.range(&from..).next());
+            let keys = firsts.filter(|(run_id, _)| *run_id == owner.run_id).map(|(_, key)| key);
+            range.start.clone()..keys.fold(&range.end, Ord::min).clone()
+        };
+        ranges.iter().map(unchanged).collect()
     }
 
     pub(super) fn add<'a>(&self, batches: impl Iterator<Item = &'a Batch>) {
