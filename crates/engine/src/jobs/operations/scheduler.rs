@@ -34,7 +34,7 @@ fn job_id(scheduler: &Scheduler, at: i64) -> String {
 }
 
 fn last_job_id(scheduler: &Scheduler) -> Option<String> {
-    scheduler.next_at.map(|at| job_id(scheduler, at))
+    scheduler.next_at.map(|at| job_id(scheduler, later(at, scheduler.id_shift_ms)))
 }
 
 /// The time after `last`, or the first one. Times that have passed are left out.
@@ -80,6 +80,7 @@ impl Transaction<'_> {
             Scheduler { count: before.as_ref().map_or(1, |before| before.count), ..wanted.clone() };
         let options = scheduler.next_options.as_mut().map(std::mem::take);
         scheduler.previous_at = before.as_ref().and_then(|before| before.previous_at);
+        scheduler.id_shift_ms = before.as_ref().map_or(0, |before| before.id_shift_ms);
         let same_pattern = |before: &&Scheduler| {
             wanted.pattern.is_some()
                 && (&before.pattern, &before.time_zone) == (&wanted.pattern, &wanted.time_zone)
@@ -91,8 +92,8 @@ impl Transaction<'_> {
             before.next_at.filter(|at| is_late || *at <= now)
         });
         if let Some(at) = kept.filter(|_| !has_removed)
-            && let Some(running) =
-                self.find(queue, &job_id(&scheduler, at))?.filter(|job| job.lock.is_some())
+            && let Some(id) = before.as_ref().and_then(last_job_id)
+            && let Some(running) = self.find(queue, &id)?.filter(|job| job.lock.is_some())
         {
             if options.is_some() && wanted.next_at <= Some(at) {
                 // The caller has asked for the time of this job. Its worker is about to add the next one.
@@ -215,7 +216,7 @@ impl Transaction<'_> {
     fn schedule(
         &mut self,
         queue: Queue,
-        scheduler: Scheduler,
+        mut scheduler: Scheduler,
         (at, due): (i64, i64),
         options: Option<Json>,
     ) -> Decided<Scheduled> {
@@ -226,7 +227,8 @@ impl Transaction<'_> {
         let mut job = self.new_job(queue, (number, id.clone()), &new);
         job.scheduler_id = Some(scheduler.id.clone());
         self.insert(job, &new)?;
-        self.put_scheduler(queue, scheduler, at);
+        scheduler.id_shift_ms = until(at, due);
+        self.put_scheduler(queue, scheduler, due);
         Ok(Scheduled { id: Some(id), delay_ms })
     }
 

@@ -205,6 +205,8 @@ fn a_scheduler_goes_on_when_a_promoted_job_has_the_id_of_its_next_one() {
     assert_eq!(ids(&world.call(TAKE)), at_three);
     world.call(&upsert("0 * * * *"));
     for hour in 1..=5 {
+        let next_at = world.call("q schedulers")["schedulers"][0]["nextAt"].take();
+        assert_eq!(next_at, world.now_ms() + HOUR);
         world.pass(HOUR.cast_unsigned() - 1);
         assert_eq!(ids(&world.call(TAKE)), "", "before {hour}:00");
         world.pass(1);
