@@ -204,6 +204,7 @@ impl<'c> Session<'c> {
     }
 
     async fn receive(&mut self, text: Utf8Bytes) -> Result<(), serde_json::Error> {
+        // Also after a pause. Otherwise a thousand sockets with one frame each would stop the workflows of others.
         self.connection.turn().await;
         let (confirmed, calls) = offload::JSON.run(text.len(), move || read_frame(&text)).await?;
         self.confirmed = self.confirmed.max(confirmed);
