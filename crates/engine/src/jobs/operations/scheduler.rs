@@ -59,6 +59,18 @@ fn next_time(scheduler: &Scheduler, last: Option<i64>, now: i64) -> Result<Optio
     }))
 }
 
+/// As [`next_time`], but `None` if the scheduler has reached its limit or its end.
+fn time_within_limits(
+    scheduler: &Scheduler,
+    last: Option<i64>,
+    now: i64,
+) -> Result<Option<i64>, Refusal> {
+    if scheduler.limit.is_some_and(|limit| scheduler.count >= limit) {
+        return Ok(None);
+    }
+    Ok(next_time(scheduler, last, now)?.filter(|at| scheduler.end_at.is_none_or(|end| *at <= end)))
+}
+
 impl Transaction<'_> {
     pub(super) fn upsert_scheduler(&mut self, wanted: &Scheduler) -> Decided<Scheduled> {
         let (queue, now) = (self.queue_or_new(&self.operation.queue)?, self.time.of_jobs);
@@ -95,13 +107,19 @@ impl Transaction<'_> {
             && let Some(id) = before.as_ref().and_then(last_job_id)
             && let Some(running) = self.find(queue, &id)?.filter(|job| job.lock.is_some())
         {
-            if options.is_some() && wanted.next_at <= Some(at) {
-                // The caller has asked for the time of this job. Its worker is about to add the next one.
+            let next = match options {
+                // If the caller has asked for the time of this job, only its worker can compute the next one.
+                Some(_) => wanted.next_at.filter(|next| *next > at),
+                None => time_within_limits(&scheduler, Some(at), now)?,
+            };
+            let Some(next) = next else {
                 self.put_scheduler(queue, scheduler, at);
                 return Ok(Scheduled { id: Some(running.stored.job.id), delay_ms: 0 });
-            }
-            // This may be the last job before a limit, and then its worker adds none.
-            scheduler.previous_at = Some(at);
+            };
+            // This may be the last job before the old limit, and then nobody else adds the next one.
+            (scheduler.count, scheduler.previous_at) = (scheduler.count + 1, Some(at));
+            let free = self.free_time(queue, &scheduler, next)?.ok_or(Refusal::SchedulerBusy)?;
+            return self.schedule(queue, scheduler, free, options);
         }
         let at = match (wanted.every_ms, last) {
             _ if has_removed && kept.is_some() => kept,
@@ -167,17 +185,12 @@ impl Transaction<'_> {
 
     /// Adds the job after this one, if it is of a scheduler that the server advances.
     pub(super) fn follow_up(&mut self, job: &OpenJob) -> Decided<()> {
-        let is_due = |it: &Scheduler| {
-            it.next_options.is_none()
-                && last_job_id(it).as_ref() == Some(&job.id)
-                && it.limit.is_none_or(|limit| it.count < limit)
-        };
+        let is_due =
+            |it: &Scheduler| it.next_options.is_none() && last_job_id(it).as_ref() == Some(&job.id);
         let Some(scheduler) = self.scheduler_of(job)?.filter(is_due) else { return Ok(()) };
-        match next_time(&scheduler, scheduler.next_at, self.time.of_jobs)? {
-            Some(at) if scheduler.end_at.is_none_or(|end| at <= end) => {
-                self.advance_to(job.queue, scheduler, at, None).map(drop)
-            }
-            _ => Ok(()),
+        match time_within_limits(&scheduler, scheduler.next_at, self.time.of_jobs)? {
+            Some(at) => self.advance_to(job.queue, scheduler, at, None).map(drop),
+            None => Ok(()),
         }
     }
 

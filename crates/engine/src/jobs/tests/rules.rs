@@ -182,6 +182,19 @@ fn an_upsert_during_the_last_job_of_a_scheduler_starts_it_again() {
 }
 
 #[test]
+fn an_upsert_during_the_last_job_of_a_scheduler_keeps_to_its_limit() {
+    let mut world = World::new();
+    let mut ran = Vec::new();
+    for limit in [1, 1, 3, 3, 3, 3] {
+        let scheduler = json!({"id": "s", "pattern": "0 * * * *", "limit": limit, "job": {}});
+        world.call(&format!("q upsertScheduler {scheduler}"));
+        world.pass(HOUR.cast_unsigned());
+        ran.push(!ids(&world.call(TAKE)).is_empty());
+    }
+    assert_eq!(ran, [true, false, true, true, false, false]);
+}
+
+#[test]
 fn a_missed_time_costs_one_interval_also_after_it_was_shortened() {
     let mut world = World::new();
     world.pass(13 * HOUR.cast_unsigned());
