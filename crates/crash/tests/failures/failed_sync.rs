@@ -6,11 +6,11 @@ use std::fs;
 use client::payload;
 use steadfast_crash::{api, preload};
 
+use crate::log::full_pipe;
 use crate::scene::{QUEUE, Scene};
 
 /// A server whose next sync of the database fails.
-async fn before_a_failed_sync() -> Scene {
-    let mut scene = Scene::new().await;
+async fn before_a_failed_sync(mut scene: Scene) -> Scene {
     let folder = scene.folder.path().canonicalize().unwrap();
     let (library, trigger) = (folder.join("failing_sync.so"), folder.join("trigger"));
     preload::compile(include_str!("../../preload/failing_sync.rs"), &library).unwrap();
@@ -33,9 +33,8 @@ async fn assert_ends_and_keeps(mut scene: Scene, id: &str) {
     scene.stop().await;
 }
 
-#[tokio::test]
-async fn a_failed_sync_under_load_ends_the_server() {
-    let scene = before_a_failed_sync().await;
+/// Returns the id of the last workflow whose start was acknowledged.
+async fn write_until_it_ends(scene: &Scene) -> String {
     let mut last = String::new();
     // Enough for several checkpoints.
     for id in (0..60).map(|number| format!("w{number}")) {
@@ -45,12 +44,29 @@ async fn a_failed_sync_under_load_ends_the_server() {
         }
         last = id;
     }
+    last
+}
+
+#[tokio::test]
+async fn a_failed_sync_under_load_ends_the_server() {
+    let scene = before_a_failed_sync(Scene::new().await).await;
+    let last = write_until_it_ends(&scene).await;
     assert_ends_and_keeps(scene, &last).await;
 }
 
 #[tokio::test]
+async fn a_failed_sync_ends_the_server_also_if_nobody_reads_its_log() {
+    let (_reader, log) = full_pipe();
+    let mut scene = Scene::new().await;
+    scene.start = scene.start.log_to(log);
+    let mut scene = before_a_failed_sync(scene).await;
+    write_until_it_ends(&scene).await;
+    assert_eq!(scene.server.ended().await.unwrap().0.code(), Some(1));
+}
+
+#[tokio::test]
 async fn a_failed_sync_during_a_stop_keeps_the_wal() {
-    let scene = before_a_failed_sync().await;
+    let scene = before_a_failed_sync(Scene::new().await).await;
     scene.server.terminate().unwrap();
     assert_ends_and_keeps(scene, "first").await;
 }

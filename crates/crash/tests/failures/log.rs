@@ -1,7 +1,7 @@
 //! A log that cannot be written. The server must work and stop as usual.
 
 use std::fs::File;
-use std::io::{ErrorKind, Write, pipe};
+use std::io::{ErrorKind, PipeReader, Write, pipe};
 use std::os::fd::OwnedFd;
 
 use rustix::fs::{OFlags, fcntl_setfl};
@@ -39,8 +39,8 @@ async fn a_pipe_without_a_reader() {
     assert_serves(writer.into()).await;
 }
 
-#[tokio::test]
-async fn a_pipe_whose_reader_has_stopped() {
+/// Each write blocks while the reader is open.
+pub(crate) fn full_pipe() -> (PipeReader, OwnedFd) {
     let (reader, mut writer) = pipe().unwrap();
     fcntl_setfl(&writer, OFlags::NONBLOCK).unwrap();
     let full = loop {
@@ -50,6 +50,11 @@ async fn a_pipe_whose_reader_has_stopped() {
     };
     assert_eq!(full.kind(), ErrorKind::WouldBlock);
     fcntl_setfl(&writer, OFlags::empty()).unwrap();
-    assert_serves(writer.into()).await;
-    drop(reader);
+    (reader, writer.into())
+}
+
+#[tokio::test]
+async fn a_pipe_whose_reader_has_stopped() {
+    let (_reader, writer) = full_pipe();
+    assert_serves(writer).await;
 }

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use rusqlite::Connection;
 use rusqlite::ffi::SQLITE_IOERR_FSYNC;
@@ -31,6 +32,9 @@ const WAL_PAGES: u32 = WAL_BYTES / PAGE_SIZE;
 
 /// The length of the WAL at which lists must pause for a checkpoint.
 const LONG_WAL_PAGES: u32 = 4 * WAL_PAGES;
+
+/// How long the process waits for stderr before it ends without its message.
+const MESSAGE_WAIT: Duration = Duration::from_secs(1);
 
 /// The side of the connection that writes.
 pub(super) struct Checkpointer {
@@ -161,13 +165,19 @@ pub(super) fn run_checkpoint(conn: &Connection, mode: &str) -> rusqlite::Result<
         .as_ref()
         .is_err_and(|cause| cause.sqlite_extended_error_code() == Some(SQLITE_IOERR_FSYNC))
     {
-        // Not through the log, whose thread would end before it writes.
-        let _ = writeln!(
-            stderr(),
-            "error: the disk has failed to sync {}. The server ends, so that nothing is lost. Check the disk, and start it again.",
-            conn.path().unwrap_or("the database")
-        );
-        std::process::exit(1);
+        exit_after_failed_sync(conn.path().unwrap_or("the database"));
     }
     done
+}
+
+fn exit_after_failed_sync(path: &str) -> ! {
+    let message = format!(
+        "error: the disk has failed to sync {path}. The server ends, so that nothing is lost. Check the disk, and start it again.\n"
+    );
+    // Not through the log, whose thread would end before it writes. And not on this thread, because stderr may be a full pipe.
+    let (written, is_written) = channel();
+    let _ = std::thread::Builder::new()
+        .spawn(move || written.send(stderr().write_all(message.as_bytes())));
+    let _ = is_written.recv_timeout(MESSAGE_WAIT);
+    std::process::exit(1)
 }
