@@ -21,7 +21,6 @@ pub(in crate::sqlite) struct Backlog {
     next_generation: Option<i64>,
     /// Whether the file of the log gets further entries. If not, the writer may replace it.
     is_in_use: bool,
-    has_lost_batches: bool,
     lost: Lost,
     /// [`RedoPolicy::give_up_after`](super::RedoPolicy::give_up_after).
     give_up_after: Duration,
@@ -36,16 +35,11 @@ impl Backlog {
             batches: Vec::new(),
             next_generation: None,
             is_in_use: false,
-            has_lost_batches: false,
             lost: Lost::default(),
             give_up_after,
             damaged_since: None,
             unapplied,
         }
-    }
-
-    pub(super) fn has_lost_batches(&self) -> bool {
-        self.has_lost_batches
     }
 
     pub(in crate::sqlite) fn lost(&self) -> &Lost {
@@ -80,7 +74,6 @@ impl Backlog {
     }
 
     fn give_up(&mut self, batch: &Batch, cause: &dyn std::error::Error) {
-        self.has_lost_batches = true;
         self.lost.add(batch);
         report_loss(batch, cause);
     }
@@ -114,7 +107,7 @@ impl Backlog {
     /// Called when a page seems damaged. Returns whether it is too early to [give a batch up](Self::drop_unwritable).
     pub(in crate::sqlite) fn may_recover(&mut self) -> bool {
         let since = self.damaged_since.get_or_insert_with(Instant::now);
-        !self.has_lost_batches && since.elapsed() < self.give_up_after
+        self.lost.is_empty() && since.elapsed() < self.give_up_after
     }
 
     /// Lets `conn` see the batches, in a transaction that the caller must not commit.

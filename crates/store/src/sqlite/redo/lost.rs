@@ -14,6 +14,10 @@ use crate::model::Batch;
 pub(in crate::sqlite) struct Lost(HashSet<(u32, u64, Uuid)>);
 
 impl Lost {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn add(&mut self, batch: &Batch) {
         self.0.extend(runs(batch));
     }

@@ -195,7 +195,7 @@ impl Redo {
 
     /// Ends the present generation, and puts its batches into the backlog.
     pub(super) fn seal(&mut self, backlog: &mut Backlog) {
-        if backlog.has_lost_batches() {
+        if !backlog.lost().is_empty() {
             self.bypass_for = u32::MAX;
         }
         let (Some(_), Some((file, _))) = (self.present.due, &mut self.open) else { return };
