@@ -6,7 +6,9 @@ The process prepares the attack, prints "ready", and begins when it reads a line
 of the test suites.
 """
 
+import json
 import resource
+import selectors
 import socket
 import struct
 import sys
@@ -218,6 +220,38 @@ def pipelined_http_requests(target: Target) -> Callable[[], None]:
     return attack
 
 
+def job_sockets(target: Target) -> Callable[[], None]:
+    """1,000 WebSockets that each add 100 jobs in a frame, and wait for the answer before the next."""
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    host, port = target.http_address.rsplit(":", 1)
+    upgrade = (
+        f"GET /jobs/v1/default/connect HTTP/1.1\r\nHost: {target.http_address}\r\n"
+        "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+        "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
+    )
+    calls = [{"id": number, "queue": "flooded", "op": "add"} for number in range(1, 101)]
+    text = json.dumps({"calls": calls}).encode()
+    # A text frame with a length of 16 bits, and a mask of zeros.
+    frame = struct.pack(">BBHI", 0x81, 0xFE, len(text), 0) + text
+    sockets = selectors.DefaultSelector()
+    for _ in range(1_000):
+        connection = socket.create_connection((host, int(port)), timeout=5)
+        connection.sendall(upgrade.encode())
+        sockets.register(connection, selectors.EVENT_READ)
+
+    def attack() -> None:
+        while target.goes_on():
+            for key, _ in sockets.select(0.1):
+                try:
+                    key.fileobj.recv(1 << 16)
+                    key.fileobj.sendall(frame)
+                except OSError:
+                    sockets.unregister(key.fileobj)
+
+    return attack
+
+
 def retries_without_a_worker(target: Target) -> Callable[[], None]:
     """Starts 100 workflows that time out after a millisecond and are retried after another."""
 
@@ -326,6 +360,7 @@ ATTACKS = {
         worker_heartbeats,
         slow_http_headers,
         pipelined_http_requests,
+        job_sockets,
         retries_without_a_worker,
         gzip_answers,
         costly_lists,
