@@ -16,7 +16,7 @@ mod tidy;
 use std::process::ExitCode;
 
 const USAGE: &str = "\
-cargo xtask test         what CI runs: format, lints, tidy, unit tests, crash tests, the API's behaviour, the SDKs, samples
+cargo xtask test         what CI runs: format, lints, tidy, unit tests, crash tests, the API's behaviour, two SDKs, samples
 cargo xtask test quick   for daily work, under three minutes: format, lints, tidy, unit tests
 cargo xtask test cluster the suites that need a server, and the Rust SDK, with each request to another of three nodes on PostgreSQL
 cargo xtask sim          a cluster under faults: --seeds N runs many seeds, --seed S shows one
