@@ -59,16 +59,20 @@ fn next_time(scheduler: &Scheduler, last: Option<i64>, now: i64) -> Result<Optio
     }))
 }
 
-/// As [`next_time`], but `None` if the scheduler has reached its limit or its end.
-fn time_within_limits(
-    scheduler: &Scheduler,
-    last: Option<i64>,
-    now: i64,
-) -> Result<Option<i64>, Refusal> {
-    if scheduler.limit.is_some_and(|limit| scheduler.count >= limit) {
-        return Ok(None);
-    }
-    Ok(next_time(scheduler, last, now)?.filter(|at| scheduler.end_at.is_none_or(|end| *at <= end)))
+/// Whether its limit and its end allow one more job, at this time.
+fn allows_job(scheduler: &Scheduler, at: i64) -> bool {
+    scheduler.limit.is_none_or(|limit| scheduler.count < limit)
+        && scheduler.end_at.is_none_or(|end| at <= end)
+}
+
+/// The time of the last job, if an upsert must keep it.
+///
+/// A program upserts at each start. Near a time of the pattern, that must neither repeat the time nor skip it.
+fn kept_time(before: &Scheduler, wanted: &Scheduler, now: i64) -> Option<i64> {
+    let has_same_pattern = wanted.pattern.is_some()
+        && (&before.pattern, &before.time_zone) == (&wanted.pattern, &wanted.time_zone);
+    let is_late = wanted.next_at.is_some_and(|at| at <= now && Some(at) == before.previous_at);
+    before.next_at.filter(|at| has_same_pattern && (is_late || *at <= now))
 }
 
 impl Transaction<'_> {
@@ -93,28 +97,15 @@ impl Transaction<'_> {
         let options = scheduler.next_options.as_mut().map(std::mem::take);
         scheduler.previous_at = before.as_ref().and_then(|before| before.previous_at);
         scheduler.id_shift_ms = before.as_ref().map_or(0, |before| before.id_shift_ms);
-        let same_pattern = |before: &&Scheduler| {
-            wanted.pattern.is_some()
-                && (&before.pattern, &before.time_zone) == (&wanted.pattern, &wanted.time_zone)
-        };
-        // A program upserts at each start. Near a time of the pattern, that must neither repeat the time nor skip it.
-        let kept = before.as_ref().filter(same_pattern).and_then(|before| {
-            let is_late =
-                wanted.next_at.is_some_and(|at| at <= now && Some(at) == before.previous_at);
-            before.next_at.filter(|at| is_late || *at <= now)
-        });
-        if let Some(at) = kept.filter(|_| !has_removed)
+        let kept = before.as_ref().and_then(|before| kept_time(before, wanted, now));
+        if let Some(at) = kept.filter(|_| options.is_some() && !has_removed)
             && let Some(id) = before.as_ref().and_then(last_job_id)
-            && let Some(running) = self.find(queue, &id)?.filter(|job| job.lock.is_some())
+            && self.find(queue, &id)?.is_some_and(|job| job.lock.is_some())
         {
-            let next = match options {
-                // If the caller has asked for the time of this job, only its worker can compute the next one.
-                Some(_) => wanted.next_at.filter(|next| *next > at),
-                None => time_within_limits(&scheduler, Some(at), now)?,
-            };
-            let Some(next) = next else {
+            // If the caller has asked for the time of the running job, only its worker can compute the next one.
+            let Some(next) = wanted.next_at.filter(|next| *next > at) else {
                 self.put_scheduler(queue, scheduler, at);
-                return Ok(Scheduled { id: Some(running.stored.job.id), delay_ms: 0 });
+                return Ok(Scheduled { id: Some(id), delay_ms: 0 });
             };
             // This may be the last job before the old limit, and then nobody else adds the next one.
             (scheduler.count, scheduler.previous_at) = (scheduler.count + 1, Some(at));
@@ -130,17 +121,32 @@ impl Transaction<'_> {
             (None, _) => next_time(wanted, None, now)?,
         };
         let at = at.ok_or_else(|| Refusal::invalid("the scheduler has no next time"))?;
+        // BullMQ checks the limits of its schedulers itself.
+        if options.is_none() {
+            (scheduler.count, scheduler.previous_at) = match &before {
+                Some(before) if has_removed => (before.count.saturating_sub(1), before.previous_at),
+                Some(before) => (before.count, before.next_at),
+                None => (0, None),
+            };
+            if !allows_job(&scheduler, at) {
+                // Without its count, the next upsert would begin again.
+                if let Some(previous) = scheduler.previous_at {
+                    self.put_scheduler(queue, scheduler, previous);
+                }
+                return Ok(Scheduled::default());
+            }
+            scheduler.count += 1;
+        }
         if let Some(every) = wanted.every_ms.filter(|_| wanted.offset_ms.unwrap_or(0) == 0) {
             let own = at.rem_euclid(every.cast_signed()).cast_unsigned();
             scheduler.offset_ms =
                 before.filter(|_| has_removed).map_or(Some(own), |before| before.offset_ms);
         }
-        let is_taken = self.find(queue, &job_id(&scheduler, at))?.is_some();
-        if is_taken && wanted.every_ms.is_none() && !has_removed {
+        let free = self.free_time(queue, &scheduler, at)?;
+        if free.is_none_or(|(in_id, _)| in_id != at) && wanted.every_ms.is_none() && !has_removed {
             return Err(Refusal::SchedulerCollision.into());
         }
-        let free = self.free_time(queue, &scheduler, at)?.ok_or(Refusal::SchedulerBusy)?;
-        self.schedule(queue, scheduler, free, options)
+        self.schedule(queue, scheduler, free.ok_or(Refusal::SchedulerBusy)?, options)
     }
 
     /// The time in the id of the next job, and the time at which it is due. They are later than `wanted` if a job with that id
@@ -188,7 +194,8 @@ impl Transaction<'_> {
         let is_due =
             |it: &Scheduler| it.next_options.is_none() && last_job_id(it).as_ref() == Some(&job.id);
         let Some(scheduler) = self.scheduler_of(job)?.filter(is_due) else { return Ok(()) };
-        match time_within_limits(&scheduler, scheduler.next_at, self.time.of_jobs)? {
+        let next = next_time(&scheduler, scheduler.next_at, self.time.of_jobs)?;
+        match next.filter(|at| allows_job(&scheduler, *at)) {
             Some(at) => self.advance_to(job.queue, scheduler, at, None).map(drop),
             None => Ok(()),
         }

@@ -181,29 +181,46 @@ fn an_upsert_during_the_last_job_of_a_scheduler_starts_it_again() {
     }
 }
 
+/// A program upserts its schedulers at each start.
 #[test]
-fn an_upsert_during_the_last_job_of_a_scheduler_keeps_to_its_limit() {
-    let mut world = World::new();
-    let mut ran = Vec::new();
-    for limit in [1, 1, 3, 3, 3, 3] {
-        let scheduler = json!({"id": "s", "pattern": "0 * * * *", "limit": limit, "job": {}});
-        world.call(&format!("q upsertScheduler {scheduler}"));
-        world.pass(HOUR.cast_unsigned());
-        ran.push(!ids(&world.call(TAKE)).is_empty());
+fn upserts_keep_to_the_limit_and_the_end_of_a_scheduler() {
+    let rhythms = [json!({"pattern": "0 * * * *"}), json!({"everyMs": HOUR, "offsetMs": HOUR})];
+    for (rhythm, ends_by_time, completes) in
+        rhythms.iter().flat_map(|it| [(it, false, false), (it, false, true), (it, true, true)])
+    {
+        let mut world = World::new();
+        let (start, mut scheduler, mut ran) = (world.now_ms(), rhythm.clone(), Vec::new());
+        (scheduler["id"], scheduler["job"]) = (json!("s"), json!({}));
+        // The last job is that of the first hour, then that of the fifth, and then that of the fourth.
+        for (limit, end) in [(1, 1), (1, 1), (4, 5), (4, 5), (3, 4), (3, 4)] {
+            match ends_by_time {
+                true => scheduler["endAt"] = json!(start + end * HOUR),
+                false => scheduler["limit"] = json!(limit),
+            }
+            let outcome = world.call(&format!("q upsertScheduler {scheduler}"));
+            assert_eq!(outcome.get("code"), None);
+            world.pass(HOUR.cast_unsigned() + 1);
+            let id = ids(&world.call(TAKE));
+            if completes && !id.is_empty() {
+                world.call(&format!("q complete {}", json!({"id": id})));
+            }
+            ran.push(!id.is_empty());
+        }
+        assert_eq!(ran, [true, false, true, true, false, false], "{scheduler}, {completes}");
     }
-    assert_eq!(ran, [true, false, true, true, false, false]);
 }
 
 #[test]
 fn a_missed_time_costs_one_interval_also_after_it_was_shortened() {
     let mut world = World::new();
     world.pass(13 * HOUR.cast_unsigned());
+    let start = world.now_ms();
     for every in [24 * HOUR, 60_000] {
         world.call(&format!(r#"q upsertScheduler {{"id": "s", "everyMs": {every}, "job": {{}}}}"#));
     }
-    for passing in [150_000, 60_000] {
+    for (passing, due) in [(150_000, start), (60_000, start + 180_000)] {
         world.pass(passing);
-        assert_ne!(ids(&world.call(TAKE)), "");
+        assert_eq!(ids(&world.call(TAKE)), format!("repeat:s:{due}"));
     }
 }
 
