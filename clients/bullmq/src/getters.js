@@ -4,6 +4,7 @@ const { Base } = require('./base');
 const { eventFields, jobJson, keyOf, schedulerFields, text, whole } = require('./convert');
 
 const PAGE = 1000;
+const SCHEDULERS_PAGE = 100;
 const WAIT_MAX_MS = 60_000;
 const STATES = ['waiting', 'prioritized', 'delayed', 'waiting-children', 'active', 'completed', 'failed'];
 const CHILD_STATES = { processed: 'completed', unprocessed: 'pending', ignored: 'ignored', failed: 'failed' };
@@ -141,16 +142,29 @@ class Getters extends Base {
     return byKey(await this.#children(id, 'ignored'), errorOf);
   }
 
+  /** Some children, and the cursor for the next ones, or 0. New ones before the cursor only cause repeats, which Redis has, too. */
+  async #page(id, type, skip, count) {
+    // One more says whether there is a next page.
+    const children = await this.#children(id, type, { skip, count: count + 1 });
+    return [children.slice(0, count), children.length > count ? skip + count : 0];
+  }
+
+  /** As `#page`. This list shrinks while the caller reads it. So the cursor counts from its end, and no child is left out. */
+  async #pendingPage(id, cursor, count) {
+    const left = cursor || (await this.getDependencyCounts(id, ['unprocessed']))[0];
+    const skip = Math.max(0, left - count);
+    const children = await this.#list('children', 'children', { id: text(id), state: 'pending', reverse: true }, { skip, count: left - skip });
+    return [children.reverse(), skip];
+  }
+
   async getDependencies(id, options = {}) {
     const named = Object.keys(CHILD_STATES).filter((type) => options[type]);
     const answer = {};
     const read = async (type) => {
-      const { cursor: skip = 0, count = 20 } = options[type] ?? { count: Infinity };
-      // One more says whether there is a next page.
-      const children = await this.#children(id, type, { skip, count: count + 1 });
-      const page = children.slice(0, count);
+      const { cursor = 0, count = 20 } = options[type] ?? { count: Infinity };
+      const [page, next] = await (type === 'unprocessed' && options[type] ? this.#pendingPage(id, cursor, count) : this.#page(id, type, cursor, count));
       answer[type] = type === 'processed' ? byKey(page, resultOf) : type === 'ignored' ? byKey(page, errorOf) : page.map(keyOf);
-      if (options[type]) answer[`next${type[0].toUpperCase()}${type.slice(1)}Cursor`] = children.length > count ? skip + count : 0;
+      if (options[type]) answer[`next${type[0].toUpperCase()}${type.slice(1)}Cursor`] = next;
     };
     await Promise.all((named.length > 0 ? named : Object.keys(CHILD_STATES)).map(read));
     return answer;
@@ -232,8 +246,16 @@ class Getters extends Base {
 
   async getJobSchedulersRange(start, end, asc) {
     const wanted = await span(start, end, () => this.getJobSchedulersCount());
-    const schedulers = await this.#list('schedulers', 'schedulers', { reverse: !asc }, wanted);
+    const schedulers = await this.#schedulers(wanted, asc);
     return schedulers.flatMap(({ id, nextAt }) => [id, String(nextAt)]);
+  }
+
+  /** A span of them, in the order of their next times. */
+  async #schedulers({ skip, count }, asc) {
+    if (count <= SCHEDULERS_PAGE) return this.#list('schedulers', 'schedulers', { reverse: !asc }, { skip, count });
+    // Between two pages, the times may change. The ids stay.
+    const all = (await this.#list('schedulers', 'schedulers', { byId: true })).sort((one, other) => one.nextAt - other.nextAt);
+    return (asc ? all : all.reverse()).slice(skip, skip + count);
   }
 
   async getJobSchedulersCount() {

@@ -128,9 +128,13 @@ impl Keys {
         self.of(8)
     }
 
-    /// A `Scheduler`.
+    /// By id: a `Scheduler`.
+    pub(super) fn schedulers(self) -> Key {
+        self.of(9)
+    }
+
     pub(super) fn scheduler(self, id: &str) -> Bytes {
-        self.of(9).text(id).done()
+        self.schedulers().text(id).done()
     }
 
     /// By its next time and its id: the id of a scheduler.

@@ -14,13 +14,20 @@ use crate::formats::queue_set::StoredJob;
 /// A value with more bytes is large.
 const SMALL_MAX: usize = if cfg!(test) { 200 } else { 8 << 10 };
 
+const VALUES: u8 = 4;
+
 /// Keys have the indexes, so the order never changes.
-fn values(job: &mut Job) -> [&mut Option<Json>; 4] {
+fn values(job: &mut Job) -> [&mut Option<Json>; VALUES as usize] {
     [&mut job.data, &mut job.options, &mut job.progress, &mut job.result]
 }
 
 fn is_elsewhere(value: &Option<Json>) -> bool {
     value.as_ref().is_some_and(|json| json.text.is_empty())
+}
+
+/// The keys of all large values that the job with this number may have.
+pub(super) fn possible_large_keys(keys: Keys, number: u64) -> impl Iterator<Item = Bytes> {
+    (0..VALUES).map(move |index| keys.large(number, index))
 }
 
 impl StoredJob {
@@ -35,7 +42,7 @@ impl StoredJob {
         large.map(move |(index, _)| keys.large(number, index))
     }
 
-    /// Puts its large values into the job. `get` reads a row. A reader may find that the row has gone meanwhile.
+    /// Puts its large values into the job. `get` reads a row.
     pub(super) fn fill_in<E>(
         &mut self,
         (keys, number): (Keys, u64),
@@ -62,7 +69,7 @@ impl Transaction<'_> {
     pub(super) fn save(&mut self, job: &mut OpenJob) {
         let (keys, StoredJob { job: fields, large_sizes, .. }) =
             (self.keys(job.queue), &mut job.stored);
-        let mut taken = [const { None }; 4];
+        let mut taken = [const { None }; VALUES as usize];
         for (index, value) in (0..).zip(values(fields)).filter(|(_, value)| !is_elsewhere(value)) {
             let at = usize::from(index);
             if let Some(json) = value.as_mut().filter(|json| json.text.len() > SMALL_MAX) {

@@ -14,6 +14,7 @@ use proto::steadfast::jobs::v1::{
 
 use super::job::{may_be_active, show_lock};
 use super::keys::{self, Keys};
+use super::large::possible_large_keys;
 use super::refusal::Refusal;
 use super::transaction::{decode, until};
 use crate::formats::queue_set::{
@@ -24,9 +25,12 @@ use crate::time::Timestamp;
 
 /// The length of a page: the default, and the most. A page of ids may be ten times as long.
 const LIMIT: (usize, usize) = (100, 1000);
-/// Jobs are read so many at a time, until they have so many bytes.
-const CHUNK: usize = 50;
-const JOBS_BYTES: usize = 4 << 20;
+/// A page ends when its jobs or schedulers have so many bytes.
+const PAGE_BYTES: usize = 4 << 20;
+/// How many jobs are read at a time.
+const JOBS_CHUNK: usize = 50;
+/// The same for schedulers. Their rows have the data of their jobs, however large that is.
+const SCHEDULERS_CHUNK: usize = 5;
 /// How many jobs one call searches.
 const SEARCHED: usize = 1000;
 /// How many entries one call counts.
@@ -264,12 +268,12 @@ impl<'r> Reader<'r> {
     fn jobs(&mut self, keys: Keys, numbers: &[u64]) -> Read<Vec<Option<Job>>> {
         let (mut chunks, mut size) = (Vec::new(), 0);
         // Nothing is decoded before all is read, because each read begins the operation again.
-        for chunk in numbers.chunks(CHUNK) {
+        for chunk in numbers.chunks(JOBS_CHUNK) {
             let values = self
                 .values(chunk.iter().flat_map(|number| [keys.job(*number), keys.lock(*number)]))?;
             size += values.values().map(|value| value.len()).sum::<usize>();
             chunks.push((chunk, values));
-            if size >= JOBS_BYTES {
+            if size >= PAGE_BYTES {
                 break;
             }
         }
@@ -284,6 +288,7 @@ impl<'r> Reader<'r> {
             let entry =
                 values.get(&keys.lock(number)).map(|&value| decode::<LineEntry>(value.clone()));
             if let (Some(job), Some(lock)) = (job, entry.transpose()?.and_then(|entry| entry.lock))
+                && may_be_active(job)
             {
                 show_lock(job, &lock);
             }
@@ -302,19 +307,27 @@ impl<'r> Reader<'r> {
             let stored = row.cloned().map(decode::<StoredJob>).transpose()?;
             size += row.map_or(0, Bytes::len) + stored.as_ref().map_or(0, StoredJob::large_size);
             all.push(stored.map(|stored| (number, stored)));
-            if size >= JOBS_BYTES {
+            if size >= PAGE_BYTES {
                 break;
             }
         }
-        let large = self.values(
-            all.iter().flatten().flat_map(|(number, stored)| stored.large_keys(keys, *number)),
-        )?;
-        let fill_in = |(number, mut stored): (u64, StoredJob)| {
-            let Ok(()) = stored
-                .fill_in::<Infallible>((keys, number), |key| Ok(large.get(&key).copied().cloned()));
-            stored.job
+        // The job may have changed meanwhile. So its row is read again, at the same moment as its values.
+        let with_large = all.iter().flatten().filter(|(_, stored)| stored.large_size() > 0);
+        let large = self.values(with_large.flat_map(|(number, _)| {
+            possible_large_keys(keys, *number).chain([keys.job(*number)])
+        }))?;
+        let fill_in = |found: Option<(u64, StoredJob)>| {
+            let Some((number, stored)) = found else { return Ok(None) };
+            if stored.large_size() == 0 {
+                return Ok(Some(stored.job));
+            }
+            let get = |key: Bytes| large.get(&key).copied().cloned();
+            let Some(row) = get(keys.job(number)) else { return Ok(None) };
+            let mut stored: StoredJob = decode(row)?;
+            let Ok(()) = stored.fill_in::<Infallible>((keys, number), |key| Ok(get(key)));
+            Ok(Some(stored.job))
         };
-        Ok(all.into_iter().map(|found| found.map(fill_in)).collect())
+        all.into_iter().map(fill_in).collect()
     }
 
     fn get(&mut self, keys: Keys, ids: &[String]) -> Read<Jobs> {
@@ -374,7 +387,8 @@ impl<'r> Reader<'r> {
             cursor = rows[..jobs.len()].last().map(|(key, _)| cursor_at(key));
         }
         let mut found = Vec::new();
-        for ((key, _), job) in rows.iter().zip(jobs.into_iter().flatten()) {
+        for ((key, _), job) in rows.iter().zip(jobs) {
+            let Some(job) = job else { continue };
             let texts =
                 [&*job.id, &job.name, job.data.as_ref().map_or("", |data| &data.text), job.error()];
             let may_have_state = [0, job.state].contains(&search.state)
@@ -453,7 +467,7 @@ impl<'r> Reader<'r> {
             ChildState::Failed => counts.failed,
         };
         let paging = Paging {
-            reverse: false,
+            reverse: list.reverse,
             skip: list.skip,
             limit: limit(list.limit, LIMIT.1),
             cursor: list.cursor.as_deref(),
@@ -465,25 +479,45 @@ impl<'r> Reader<'r> {
     }
 
     fn schedulers(&mut self, keys: Keys, list: &api::ListSchedulers) -> Read<api::Schedulers> {
-        let (ids, cursor) = match &list.id {
-            Some(id) => (vec![id.clone()], None),
-            None => {
-                let paging = Paging {
-                    reverse: list.reverse,
-                    skip: list.skip,
-                    limit: limit(list.limit, LIMIT.0),
-                    cursor: list.cursor.as_deref(),
-                };
-                let page = self.page(keys.scheduler_times().range(), paging)?;
-                (page.rows.iter().map(|(_, id)| text(id)).collect(), page.cursor)
-            }
+        let paging = Paging {
+            reverse: list.reverse,
+            skip: list.skip,
+            limit: limit(list.limit, LIMIT.0),
+            cursor: list.cursor.as_deref(),
         };
-        let values = self.values(ids.iter().map(|id| keys.scheduler(id)))?;
-        let found = ids.iter().filter_map(|id| values.get(&keys.scheduler(id)));
+        let (rows, cursor) = match &list.id {
+            Some(id) => (Vec::from_iter(self.values([keys.scheduler(id)])?.into_values()), None),
+            None if list.by_id => {
+                let Page { rows, cursor } = self.page(keys.schedulers().range(), paging)?;
+                (rows.iter().map(|(_, row)| row).collect(), cursor)
+            }
+            None => self.schedulers_by_time(keys, paging)?,
+        };
         // The empty `next_options` of a stored scheduler only says who advances it.
-        let shown =
-            |&value: &&Bytes| Ok(api::Scheduler { next_options: None, ..decode(value.clone())? });
-        Ok(api::Schedulers { schedulers: found.map(shown).collect::<Read<_>>()?, cursor })
+        let shown = |row: &Bytes| Ok(api::Scheduler { next_options: None, ..decode(row.clone())? });
+        Ok(api::Schedulers {
+            schedulers: rows.into_iter().map(shown).collect::<Read<_>>()?,
+            cursor,
+        })
+    }
+
+    /// Their rows, which are fewer if they are large, and the cursor.
+    fn schedulers_by_time(
+        &mut self,
+        keys: Keys,
+        paging: Paging<'_>,
+    ) -> Read<(Vec<&'r Bytes>, Option<String>)> {
+        let page = self.page(keys.scheduler_times().range(), paging)?;
+        let mut rows = Vec::new();
+        for chunk in page.rows.chunks(SCHEDULERS_CHUNK) {
+            let wanted = Vec::from_iter(chunk.iter().map(|(_, id)| keys.scheduler(&text(id))));
+            let values = self.values(wanted.clone())?;
+            rows.extend(wanted.iter().filter_map(|key| values.get(key).copied()));
+            if rows.iter().map(|row: &&Bytes| row.len()).sum::<usize>() >= PAGE_BYTES {
+                return Ok((rows, chunk.last().map(|(key, _)| cursor_at(key))));
+            }
+        }
+        Ok((rows, page.cursor))
     }
 }
 

@@ -39,6 +39,8 @@ pub enum Refusal {
     ActiveJobs,
     #[error("the session has confirmed this operation, so its outcome is gone")]
     Confirmed,
+    #[error("the answer to this batch is full; repeat the operation")]
+    AnswerFull,
     #[error("a row of the queue is damaged; restore a backup, or obliterate the queue")]
     Damaged,
     #[error("the operation has failed in the server; its log says why")]
@@ -68,6 +70,7 @@ impl Refusal {
             Self::SchedulerBusy => "scheduler-busy",
             Self::GroupFull(_) => "group-full",
             Self::ActiveJobs => "active-jobs",
+            Self::AnswerFull => "unavailable",
             Self::Damaged | Self::Panicked => "internal",
         }
     }

@@ -70,6 +70,9 @@ impl Transaction<'_> {
         else {
             return Ok(None);
         };
+        if self.is_answer_full {
+            return Err(Refusal::AnswerFull.into());
+        }
         let mut outcome = decode::<Outcome>(receipt.outcome.clone())?.kind;
         if let Some(outcome::Kind::Ended(ended)) = &mut outcome {
             let next = match &self.operation.kind {

@@ -31,6 +31,8 @@ use crate::time::Timestamp;
 const ROUND_USES: usize = if cfg!(test) { 64 } else { 1_000 };
 /// While so many changes wait for the disk, the set makes no further ones.
 const PENDING_MAX: usize = 1_500;
+/// A batch takes no further job when its outcomes have so many bytes. Without this, a small batch could ask for gigabytes.
+const ANSWER_BYTES: usize = 16 << 20;
 const WAIT_MAX_MS: u64 = 60_000;
 /// How long a client counts after `attend`, and how many clients a set remembers.
 const ATTENDANCE_MS: i64 = 30_000;
@@ -282,7 +284,9 @@ impl State {
         while let Some(operation) = batch.operations.get(outcomes.len()) {
             let session = session.as_mut().filter(|_| uses_session(operation));
             let mut again_at = None;
-            let decided = self.decide(batch, operation, session.as_deref(), round, &mut again_at);
+            let is_full = task.outcome_bytes >= ANSWER_BYTES;
+            let decided =
+                self.decide(batch, operation, session.as_deref(), is_full, round, &mut again_at);
             let outcome = match decided {
                 Ok((outcome, writes)) => {
                     has_written |= writes == Writes::Some;
@@ -308,6 +312,7 @@ impl State {
                     again_at.unwrap_or(task.until).min(task.until).max(round.now.time.millis() + 1),
                 );
             }
+            task.outcome_bytes += outcome.encoded_len();
             outcomes.push(outcome);
             if self.rows.uses >= ROUND_USES {
                 break;
@@ -327,6 +332,7 @@ impl State {
         batch: &Batch,
         operation: &Operation,
         session: Option<&Session>,
+        is_answer_full: bool,
         round: &mut Round<'_>,
         again_at: &mut Option<i64>,
     ) -> Decided<(outcome::Kind, Writes)> {
@@ -365,6 +371,7 @@ impl State {
         }
         let mut is_repeat = false;
         let decided = self.transact(batch, operation, round, |transaction| {
+            transaction.is_answer_full = is_answer_full;
             let recalled =
                 session.map(|session| transaction.recall(session)).transpose()?.flatten();
             is_repeat = recalled.is_some();

@@ -71,6 +71,8 @@ pub(super) struct Transaction<'t> {
     pub(super) chance: &'t mut Now,
     pub(super) batch: &'t Batch,
     pub(super) operation: &'t Operation,
+    /// The outcomes before it in the batch are so large that it may return no job, and no outcome of an earlier batch.
+    pub(super) is_answer_full: bool,
     /// When an operation that has found nothing may find something, although nobody changes its queue.
     pub(super) again_at: Option<i64>,
     /// Set if the next expiry of the set may have changed.
@@ -94,6 +96,7 @@ impl<'t> Transaction<'t> {
             chance,
             batch,
             operation,
+            is_answer_full: false,
             again_at: None,
             next_expiry: None,
             has_posted: false,

@@ -14,6 +14,8 @@ pub(super) struct Task {
     pub(super) batch: Batch,
     /// Of the operations that are done.
     pub(super) outcomes: Vec<Outcome>,
+    /// Their encoded size.
+    pub(super) outcome_bytes: usize,
     /// Until when it may wait, in milliseconds since the epoch.
     pub(super) until: i64,
     /// It goes on when so many reads have ended. 0 unless its present operation has missed a row.

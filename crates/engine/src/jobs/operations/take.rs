@@ -9,6 +9,7 @@ use super::report::End;
 use crate::formats::queue_set::{LineEntry, Lock, Window};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
+use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, at_latest, later, until};
 use crate::machine::JobNewsKind;
 
@@ -50,6 +51,9 @@ impl Transaction<'_> {
             if !taken.jobs.is_empty() {
                 return Ok(taken);
             }
+        }
+        if self.is_answer_full {
+            return Ok(taken);
         }
         self.catch_up(queue)?;
         let (now, rate_limit) =
@@ -108,6 +112,9 @@ impl Transaction<'_> {
         };
         let mut own = self.active(queue)?;
         own.retain(|entry| !session.is_empty() && is_own(entry));
+        if self.is_answer_full && !own.is_empty() {
+            return Err(Refusal::AnswerFull.into());
+        }
         own.sort_by_key(|entry| entry.lock.as_ref().map(|lock| lock.position));
         self.each(own, |this, entry| {
             this.load_entry(queue, &entry).and_then(|job| this.for_worker(job))

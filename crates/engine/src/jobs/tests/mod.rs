@@ -3,4 +3,5 @@
 mod cache;
 mod messages;
 mod rules;
+mod sizes;
 mod world;

@@ -102,12 +102,18 @@ impl World {
     }
 
     pub(super) fn call(&mut self, text: &str) -> Value {
+        self.call_while(text, |_| {})
+    }
+
+    /// A read needs several queries. `meanwhile` runs after each.
+    pub(super) fn call_while(&mut self, text: &str, mut meanwhile: impl FnMut(&mut Self)) -> Value {
         let (operation, mut found) = (operation(text), Vec::new());
         while operation.kind.as_ref().map(Class::of) == Some(Class::Read) {
             match read(&operation, &found, self.time) {
                 Ok(outcome) => return json(&outcome),
                 Err(query) => found.push(find(&self.stored, &query)),
             }
+            meanwhile(self);
         }
         let ticket = self.begin(text);
         self.answer(ticket).unwrap().remove(0)

@@ -38,6 +38,8 @@ const WAITS_MAX: usize = 10_000;
 const WAIT_BYTES_MAX: usize = 8 << 10;
 /// How many calls read the events of one queue at a time. Each gets its own copy of them. Further calls wait for a place.
 const LISTENERS_MAX: usize = 32;
+/// A frame takes no further answer beyond so many bytes. Clients close the connection if a frame is too large for them.
+const ANSWER_FRAME_BYTES: usize = 1 << 20;
 /// What a call takes in memory besides its arguments.
 const CALL_BYTES: usize = 64;
 
@@ -266,21 +268,39 @@ impl<'c> Session<'c> {
     }
 
     async fn send(&mut self, socket: &mut Socket) -> Option<()> {
-        let outcomes = std::mem::take(&mut self.outcomes);
-        let answers = outcomes.iter().map(|&(id, ref outcome)| match outcome {
+        let mut outcomes = std::mem::take(&mut self.outcomes).into_iter();
+        let mut frames = Vec::new();
+        while outcomes.len() > 0 {
+            let text = write_frame(&mut outcomes).inspect_err(
+                |error| tracing::error!(%error, "the outcomes of job operations are no JSON"),
+            );
+            let text = text.ok()?;
+            frames.push((self.connection.hold(None, text.len()), text));
+        }
+        for (_held, text) in frames {
+            socket.send(Message::text(text)).await.ok()?;
+        }
+        Some(())
+    }
+}
+
+/// Takes outcomes until the frame is full. There must be at least one.
+fn write_frame(
+    outcomes: &mut impl Iterator<Item = (u64, outcome::Kind)>,
+) -> Result<String, Box<dyn std::error::Error>> {
+    let mut text = Vec::new();
+    while text.len() < ANSWER_FRAME_BYTES
+        && let Some((id, outcome)) = outcomes.next()
+    {
+        let answer = match &outcome {
             outcome::Kind::Refusal(error) => Answer::Error { id, error },
             result => Answer::Result { id, result },
-        });
-        let text = serde_json::to_string(&Vec::from_iter(answers));
-        let text = text
-            .inspect_err(
-                |error| tracing::error!(%error, "the outcomes of job operations are no JSON"),
-            )
-            .ok()?;
-        drop(outcomes);
-        let _held = self.connection.hold(None, text.len());
-        socket.send(Message::text(text)).await.ok()
+        };
+        text.push(if text.is_empty() { b'[' } else { b',' });
+        serde_json::to_writer(&mut text, &answer)?;
     }
+    text.push(b']');
+    Ok(String::from_utf8(text)?)
 }
 
 /// What the client has confirmed, and the calls by their ids.
@@ -298,4 +318,20 @@ fn read_frame(text: &str) -> Result<Calls, serde_json::Error> {
         (id, kind_of(&op, args).map(call))
     };
     Ok((confirmed, calls.into_iter().map(read).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_answers_go_into_several_frames() {
+        let large = outcome::Kind::Refusal(invalid("x".repeat(ANSWER_FRAME_BYTES / 2)));
+        let mut outcomes = (1..=3).map(|id| (id, large.clone()));
+        for expected in [&[1, 2][..], &[3]] {
+            let frame: Vec<serde_json::Value> =
+                serde_json::from_str(&write_frame(&mut outcomes).unwrap()).unwrap();
+            assert_eq!(Vec::from_iter(frame.iter().map(|answer| answer["id"].clone())), expected);
+        }
+    }
 }

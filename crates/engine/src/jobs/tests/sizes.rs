@@ -1,0 +1,91 @@
+//! Large values: answers stay small, and readers see whole jobs.
+
+use serde_json::{Value, json};
+
+use super::world::{World, operation};
+use crate::jobs::api::{Batch, Operation};
+
+const MIB: usize = 1 << 20;
+const TAKE: &str = r#"q take {"token": "t"}"#;
+
+/// The outcomes of a batch that has the same operation with each of these numbers.
+fn send(world: &mut World, text: &str, numbers: &[u64], is_repeat: bool) -> Vec<Value> {
+    let with = |number: &u64| Operation { number: *number, is_repeat, ..operation(text) };
+    let operations = numbers.iter().map(with).collect();
+    let ticket = world.submit(Batch { operations, session: "s".into(), ..Batch::default() });
+    world.settle();
+    world.answer(ticket).unwrap()
+}
+
+fn count(outcomes: &[Value], is_counted: impl Fn(&Value) -> bool) -> usize {
+    outcomes.iter().filter(|outcome| is_counted(outcome)).count()
+}
+
+#[test]
+fn a_batch_takes_no_further_job_when_its_answer_is_full() {
+    let mut world = World::new();
+    let numbers = Vec::from_iter(1..=10);
+    let add = format!("q add {}", json!({"data": "x".repeat(2 * MIB - 2)}));
+    send(&mut world, &add, &Vec::from_iter(11..=20), false);
+    let has_job = |outcome: &Value| outcome["jobs"][0].is_object();
+    assert_eq!(count(&send(&mut world, TAKE, &numbers, false), has_job), 8);
+    assert_eq!(count(&send(&mut world, TAKE, &numbers[8..], false), has_job), 2);
+
+    // An empty answer would leave the jobs locked, without a worker.
+    let repeated = send(&mut world, TAKE, &numbers, true);
+    assert_eq!(count(&repeated[..8], has_job), 8);
+    assert_eq!(count(&repeated[8..], |outcome| outcome["code"] == "unavailable"), 2);
+    assert_eq!(count(&send(&mut world, TAKE, &numbers[8..], true), has_job), 2);
+}
+
+#[test]
+fn repeats_cannot_multiply_a_large_outcome() {
+    let mut world = World::new();
+    let jobs = Vec::from_iter((0..1100).map(|number| json!({"id": format!("{number:x>1000}")})));
+    send(&mut world, &format!("q addMany {}", json!({"jobs": jobs})), &[1], false);
+    let outcomes = send(&mut world, "q pause", &[1; 30], true);
+    assert_eq!(count(&outcomes, |outcome| outcome["ids"].is_array()), 16);
+    assert_eq!(count(&outcomes, |outcome| outcome["code"] == "unavailable"), 14);
+}
+
+#[test]
+fn pages_of_large_schedulers_are_short() {
+    let mut world = World::new();
+    for id in 0..12 {
+        let scheduler =
+            json!({"id": format!("{id:02}"), "everyMs": 1, "job": {"data": "x".repeat(MIB)}});
+        world.call(&format!("q upsertScheduler {scheduler}"));
+    }
+    let (mut lengths, mut cursor) = (Vec::new(), Value::Null);
+    while lengths.is_empty() || !cursor.is_null() {
+        let mut page = world.call(&format!("q schedulers {}", json!({"cursor": cursor})));
+        lengths.push(page["schedulers"].as_array().unwrap().len());
+        cursor = page["cursor"].take();
+    }
+    assert_eq!(lengths, [5, 5, 2]);
+}
+
+#[test]
+fn a_read_sees_a_job_as_it_was_before_a_change_or_after_it() {
+    let large = json!("x".repeat(1000));
+    let changes = [
+        (r#"q changeData {"id": "1", "data": 7}"#, Some(json!(7))),
+        (r#"q remove {"id": "1"}"#, None),
+    ];
+    for read in [r#"q get {"ids": ["1"]}"#, r#"q list {"state": "waiting"}"#, "q search"] {
+        for ((change, after), step) in
+            changes.iter().flat_map(|it| (1..5).map(move |step| (it, step)))
+        {
+            let (mut world, mut queries) = (World::new(), 0);
+            world.call(&format!("q add {}", json!({"data": large})));
+            let outcome = world.call_while(read, |world| {
+                queries += 1;
+                if queries == step {
+                    world.call(change);
+                }
+            });
+            let data = outcome["jobs"].get(0).map(|job| &job["data"]);
+            assert!([Some(&large), after.as_ref()].contains(&data), "{read}, {change}: {data:?}");
+        }
+    }
+}
