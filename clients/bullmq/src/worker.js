@@ -14,6 +14,8 @@ const ALIAS_MS = 100;
 const WAIT_MAX_MS = 60_000;
 /** The server cannot know when a fake clock moves. */
 const FAKE_WAIT_MS = 10;
+/** One call recovers no more stalled jobs. */
+const RECOVERED_MAX = 200;
 /** With this token, BullMQ skips the check of the lock. */
 const ANY_TOKEN = '0';
 const NOTHING = { jobs: [], limitedMs: 0 };
@@ -181,7 +183,8 @@ class WorkerBackend extends Getters {
   }
 
   async moveStalledJobsToWait() {
-    return (await this.call('recoverStalled', { stalledMax: wholeIfSet(this.options.maxStalledCount, COUNT_MAX) })).ids;
+    const { ids } = await this.call('recoverStalled', { stalledMax: wholeIfSet(this.options.maxStalledCount, COUNT_MAX) });
+    return ids.length < RECOVERED_MAX ? ids : [...ids, ...(await this.moveStalledJobsToWait())];
   }
 }
 

@@ -240,3 +240,37 @@ test('a worker closes although it has never reached the server', async (t) => {
   await next(lonely, 'error');
   await lonely.close();
 });
+
+test('pages of pending children leave none out while others complete', async (t) => {
+  const { name, flows, worker } = scene(t);
+  const children = Array.from({ length: 9 }, (_, index) => ({ name: String(index), queueName: name }));
+  const flow = await flows().add({ name: 'parent', queueName: name, children });
+  const first = await flow.job.getDependencies({ unprocessed: { count: 5 } });
+  const working = worker(null);
+  for (const _ of [1, 2]) await (await working.getNextJob('token')).moveToCompleted(null, 'token', false);
+  const second = await flow.job.getDependencies({ unprocessed: { cursor: first.nextUnprocessedCursor, count: 5 } });
+  const ids = [...first.unprocessed, ...second.unprocessed].map((key) => key.split(':').at(-1));
+  assert.deepEqual([ids, second.nextUnprocessedCursor], [flow.children.map(({ job }) => job.id), 0]);
+});
+
+test('a long list of schedulers has each of them once, also while they add jobs', async (t) => {
+  const { queue, worker } = scene(t);
+  const ids = Array.from({ length: 250 }, (_, index) => `s${index}`).sort();
+  await Promise.all(ids.map((id) => queue.upsertJobScheduler(id, { every: 10 })));
+  const working = worker(async () => {}, { concurrency: 20 });
+  await next(working, 'completed');
+  for (let round = 0; round < 6; round++) {
+    assert.deepEqual((await queue.getJobSchedulers(0, -1, round % 2 === 0)).map(({ key }) => key).sort(), ids);
+  }
+  await working.close();
+});
+
+test('one check recovers all stalled jobs, however many they are', async (t) => {
+  const { queue, worker } = scene(t);
+  await queue.addBulk(Array.from({ length: 450 }, () => job('stalls')));
+  const { jobs } = await queue.getBackend().call('take', { token: 'dead', count: 450, lockMs: 1, graceMs: 1e9 });
+  const backend = worker(null).getBackend();
+  let recovered;
+  await eventually(async () => (recovered = await backend.moveStalledJobsToWait()).length > 0);
+  assert.equal(recovered.length, jobs.length);
+});

@@ -112,12 +112,23 @@ impl Transaction<'_> {
     }
 
     pub(super) fn find(&mut self, queue: Queue, id: &str) -> Decided<Option<OpenJob>> {
-        let number = match keys::number_in(id) {
-            Some(number) => Some(number),
-            None => self.get::<JobNumber>(&self.keys(queue).id(id))?.map(|named| named.number),
-        };
-        let Some(number) = number else { return Ok(None) };
+        let Some(number) = self.number_of(queue, id)? else { return Ok(None) };
         Ok(self.load(queue, number)?.filter(|job| job.id == id))
+    }
+
+    /// The entry of an active job, with its lock. This does not read the job's row, which may be large.
+    pub(super) fn find_active(&mut self, queue: Queue, id: &str) -> Decided<Option<LineEntry>> {
+        let Some(number) = self.number_of(queue, id)? else { return Ok(None) };
+        let entry = self.get::<LineEntry>(&self.keys(queue).lock(number))?;
+        Ok(entry.filter(|entry| entry.job_id() == id))
+    }
+
+    /// The job with this number may have another id, or may not exist.
+    fn number_of(&mut self, queue: Queue, id: &str) -> Decided<Option<u64>> {
+        match keys::number_in(id) {
+            Some(number) => Ok(Some(number)),
+            None => Ok(self.get::<JobNumber>(&self.keys(queue).id(id))?.map(|named| named.number)),
+        }
     }
 
     pub(super) fn load(&mut self, queue: Queue, number: u64) -> Decided<Option<OpenJob>> {
@@ -223,6 +234,7 @@ impl Transaction<'_> {
         job.set_state(state);
         if job.stored.is_withdrawn && job.finished_at.is_none() {
             self.emit(job.queue, &job.event("removed", state));
+            self.leave_parent(job)?;
             return self.delete(job);
         }
         let position = self.next_position(job.queue);
@@ -287,15 +299,18 @@ impl Transaction<'_> {
             let number = JobNumber { number: job.number }.encode_to_vec().into();
             self.rows.know(self.keys(job.queue).id(&job.id), Some(number));
         }
-        self.set_lock(job, lock);
+        show_lock(job, &lock);
+        job.lock = Some(lock);
+        self.put_active(job.queue, &job.entry());
         self.count(job, JobState::Active, 1)
     }
 
-    pub(super) fn set_lock(&mut self, job: &mut OpenJob, lock: Lock) {
-        show_lock(job, &lock);
-        at_latest(&mut self[job.queue].next_stall, later(lock.end, lock.grace_ms));
-        job.lock = Some(lock);
-        self.put(self.keys(job.queue).lock(job.number), &job.entry());
+    /// Writes the entry of an active job.
+    pub(super) fn put_active(&mut self, queue: Queue, entry: &LineEntry) {
+        if let Some(lock) = &entry.lock {
+            at_latest(&mut self[queue].next_stall, later(lock.end, lock.grace_ms));
+        }
+        self.put(self.keys(queue).lock(entry.job), entry);
     }
 
     /// When a lock ends. After a restart it has its full time again, so that a restart stalls no job.

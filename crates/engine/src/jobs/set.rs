@@ -246,7 +246,10 @@ impl State {
             Pause::Missing => {
                 self.tasks.insert(index, Task { needs_reads: self.reads_begun + 1, ..task })
             }
-            Pause::Waits(again_at) => self.waits.add(task, again_at),
+            Pause::Waits(again_at) => {
+                self.tasks.extend(self.waits.pop_with_other_limits(&task));
+                self.waits.add(task, again_at);
+            }
             Pause::None if !is_gone && task.outcomes.len() < task.batch.operations.len() => {
                 self.tasks.push_back(task)
             }

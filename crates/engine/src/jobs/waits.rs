@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Batch, Outcome};
+use proto::steadfast::jobs::v1::{Batch, Outcome, RateLimit};
 
 use crate::owned_rows::Ticket;
+
+/// Each change of a queue may compare so many of its workers. Usually all have the same limits.
+const TAKERS_COMPARED: usize = 200;
 
 /// A batch that has not been answered.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +38,16 @@ impl Task {
 
     pub(super) fn takes_with(&self, token: &str) -> bool {
         matches!(self.first(), (_, Some(Kind::Take(take))) if take.token == token)
+    }
+
+    /// The options by which its `take` may leave a job that another one would get.
+    fn own_limits(&self) -> Option<(u32, u64, Option<RateLimit>)> {
+        let (_, Some(Kind::Take(take))) = self.first() else { return None };
+        (take.count_min > 1 || take.rate_limit.is_some()).then_some((
+            take.count_min,
+            take.gather_ms,
+            take.rate_limit,
+        ))
     }
 
     fn awaited(&self) -> Awaited {
@@ -89,6 +102,15 @@ impl Waits {
         let mut takers = self.by_queue.get(queue)?[Awaited::Job as usize].iter();
         self.remove(*takers.find(|ticket| {
             self.tasks.get(ticket).is_some_and(|(_, task)| task.takes_with(token))
+        })?)
+    }
+
+    /// Takes out the next worker that may get a job which `task` has left because of its own limits.
+    pub(super) fn pop_with_other_limits(&mut self, task: &Task) -> Option<Task> {
+        let limits = task.own_limits()?;
+        let later = self.by_queue.get(task.first().0)?[Awaited::Job as usize].range(task.ticket..);
+        self.remove(*later.take(TAKERS_COMPARED).find(|ticket| {
+            self.tasks.get(ticket).is_some_and(|(_, other)| other.own_limits() != Some(limits))
         })?)
     }
 

@@ -61,6 +61,7 @@ impl Transaction<'_> {
             job.attempts_started = 0;
         }
         let side = Side::of_lifo(job.lifo && job.priority == 0);
+        self.await_again(&mut job)?;
         self.run_again(&mut job, side)
     }
 
@@ -72,7 +73,6 @@ impl Transaction<'_> {
             JobState::Completed => job.result = None,
             _ => job.error = None,
         }
-        self.await_again(job)?;
         self.move_to_wait(job, side)
     }
 }

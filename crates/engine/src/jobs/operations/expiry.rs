@@ -10,25 +10,25 @@ const SESSIONS_STAY_MS: i64 = 10 * 60 * 1000;
 impl Transaction<'_> {
     pub(super) fn remove_expired(&mut self) -> Decided<()> {
         let (now, all) = (self.time.now, keys::expiries().range());
-        let (time_at, mut removed) = (all.start.len(), 0);
+        let time_at = all.start.len();
         if self.set_head()?.next_expiry.is_some_and(|at| at <= now) {
             let due =
                 self.rows.scan(all.start.clone()..keys::expiries().signed(now + 1).done(), PAGE)?;
+            // All prefixes are read at once. The cache would forget the rows that this round does not remove.
+            let prefixes = due.iter().filter(|(_, is_prefix)| !is_prefix.is_empty()).count();
+            let share = 2 * PAGE / prefixes.max(2);
             self.each(due, |this, (entry, is_prefix)| {
                 let key = entry.slice((time_at + 8).min(entry.len())..);
                 if is_prefix.is_empty() {
                     this.remove(entry);
                     return this.remove_if_expired(key);
                 }
-                if removed < 2 * PAGE {
-                    let rows = this.rows.scan(keys::with_prefix(key), PAGE)?;
-                    removed += rows.len();
-                    // The next round finds out whether these were all.
-                    if rows.is_empty() {
-                        this.remove(entry);
-                    }
-                    rows.into_iter().for_each(|(key, _)| this.remove(key));
+                let rows = this.rows.scan(keys::with_prefix(key), share)?;
+                // The next round finds out whether these were all.
+                if rows.is_empty() {
+                    this.remove(entry);
                 }
+                rows.into_iter().for_each(|(key, _)| this.remove(key));
                 Ok(())
             })?;
             let next =

@@ -109,7 +109,7 @@ impl Transaction<'_> {
     }
 
     /// As [`Self::disown`]. A parent without other children can then run. Returns whether it has waited for this child.
-    pub(super) fn leave_parent(&mut self, child: &mut OpenJob) -> Decided<bool> {
+    pub(in crate::jobs) fn leave_parent(&mut self, child: &mut OpenJob) -> Decided<bool> {
         let Some(mut parent) = self.disown(child)? else { return Ok(false) };
         self.wake_if_childless(&mut parent).map(|()| true)
     }

@@ -73,7 +73,14 @@ impl Transaction<'_> {
         let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(Changed::default()) };
         let range =
             self.line_until(queue, finished_state(all.state()), all.before.unwrap_or(i64::MAX));
-        let retry = |this: &mut Self, mut job| this.run_again(&mut job, Side::Back).map(|()| true);
+        let retry = |this: &mut Self, mut job| {
+            // A parent that has gone on without this child could no longer complete.
+            let parent = this.parent_of(&job)?.map(|parent| parent.state());
+            if matches!(parent, Some(JobState::WaitingChildren | JobState::Failed)) {
+                this.await_again(&mut job)?;
+            }
+            this.run_again(&mut job, Side::Back).map(|()| true)
+        };
         self.walk(Walk::new(queue, range, &all.cursor), retry).map(|(changed, _)| changed)
     }
 

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use bytes::Bytes;
-use proto::steadfast::jobs::v1::{Child, ChildState, JobState, Remove};
+use proto::steadfast::jobs::v1::{ChildState, JobState, Remove};
 
+use crate::formats::queue_set::ChildQueue;
 use crate::jobs::job::OpenJob;
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
@@ -13,7 +14,7 @@ use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, decode};
 
 /// A job by its queue and its number. Its removal may change others, so each is loaded when its turn comes.
 type Member = (Queue, u64);
-type Descendant = ((u32, u64), u64, Child);
+type Descendant = ((u32, u64), u64, ChildQueue);
 
 impl Transaction<'_> {
     /// Returns whether the job has existed.
@@ -41,11 +42,15 @@ impl Transaction<'_> {
         let is_its =
             |job: &OpenJob| job.requester == self.batch.requester && job.finished_at.is_none();
         let Some(mut job) = job.filter(is_its) else { return Ok(()) };
+        if self.valid_lock(&job).is_some() {
+            job.stored.is_withdrawn = true;
+            self.save(&mut job);
+            return Ok(());
+        }
         match self.remove_job(remove) {
+            // A worker has one of its descendants. The requester must not wait for that.
             Err(Stop::Refused(Refusal::Locked(_))) => {
-                job.stored.is_withdrawn = true;
-                self.save(&mut job);
-                Ok(())
+                self.remove_job(&Remove { keep_children: true, ..remove.clone() }).map(drop)
             }
             removed => removed.map(drop),
         }

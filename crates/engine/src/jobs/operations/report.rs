@@ -18,6 +18,8 @@ use crate::time::wire;
 const ERROR_BYTES: usize = 64 << 10;
 /// Older stack traces are dropped beyond this size.
 const TRACES_BYTES: usize = 256 << 10;
+/// Each use of the job decodes them one by one.
+const TRACES_MAX: usize = 100;
 const MINUTE_MS: i64 = 60_000;
 
 /// How a job ends.
@@ -276,6 +278,6 @@ fn latest(traces: &[String]) -> Vec<String> {
         size += cut(trace).len() + 2;
         size <= TRACES_BYTES
     };
-    let count = traces.iter().rev().take_while(fits).count();
+    let count = traces.iter().rev().take(TRACES_MAX).take_while(fits).count();
     traces[traces.len() - count..].iter().map(|trace| cut(trace).to_owned()).collect()
 }

@@ -1,6 +1,6 @@
 //! Locks: workers extend them, and a job whose lock has ended waits for another worker.
 
-use proto::steadfast::jobs::v1::{Extend, JobState, RecoverStalled};
+use proto::steadfast::jobs::v1::{self as api, Extend, JobState, RecoverStalled};
 
 use crate::formats::queue_set::{LineEntry, Lock};
 use crate::jobs::job::Side;
@@ -15,21 +15,27 @@ const STALLED_TOO_OFTEN: &str = "job stalled more than allowable limit";
 impl Transaction<'_> {
     /// Returns the ids of the jobs whose locks are lost.
     pub(super) fn extend(&mut self, extend: &Extend) -> Decided<Vec<String>> {
-        let queue = &self.operation.queue;
         let lost = self.each(&extend.locks, |this, wanted| {
-            let job = this.find_in(queue, &wanted.id)?;
-            let token = wanted.new_token.as_ref().unwrap_or(&wanted.token);
-            // The lock has the new token already if this is a repeat.
-            let is_own = |lock: &&Lock| lock.token == wanted.token || lock.token == *token;
-            let lock = job.as_ref().and_then(|job| this.valid_lock(job)).filter(is_own).cloned();
-            let Some((mut job, lock)) = job.zip(lock) else { return Ok(Some(wanted.id.clone())) };
-            let lock_ms = if extend.lock_ms == 0 { lock.lock_ms } else { extend.lock_ms };
-            let only_renames = extend.lock_ms == 0 && wanted.new_token.is_some();
-            let end = if only_renames { lock.end } else { later(this.time.now, lock_ms) };
-            this.set_lock(&mut job, Lock { token: token.clone(), end, lock_ms, ..lock });
-            Ok(None)
+            Ok((!this.extend_lock(wanted, extend.lock_ms)?).then(|| wanted.id.clone()))
         })?;
         Ok(lost.into_iter().flatten().collect())
+    }
+
+    /// Returns false if the lock is lost. If `lock_ms` is 0, the lock keeps its duration.
+    fn extend_lock(&mut self, wanted: &api::Lock, lock_ms: u64) -> Decided<bool> {
+        let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(false) };
+        let Some(mut entry) = self.find_active(queue, &wanted.id)? else { return Ok(false) };
+        let (now, token) = (self.time.now, wanted.new_token.as_ref().unwrap_or(&wanted.token));
+        // The lock has the new token already if this is a repeat.
+        let is_held =
+            |lock: &Lock| now < self.end_of(lock) && [&wanted.token, token].contains(&&lock.token);
+        let Some(lock) = entry.lock.take().filter(is_held) else { return Ok(false) };
+        let only_renames = lock_ms == 0 && wanted.new_token.is_some();
+        let lock_ms = if lock_ms == 0 { lock.lock_ms } else { lock_ms };
+        let end = if only_renames { lock.end } else { later(now, lock_ms) };
+        entry.lock = Some(Lock { token: token.clone(), end, lock_ms, ..lock });
+        self.put_active(queue, &entry);
+        Ok(true)
     }
 
     pub(super) fn recover_stalled(&mut self, recover: &RecoverStalled) -> Decided<Vec<String>> {

@@ -106,6 +106,32 @@ fn a_withdrawn_job_ends_its_attempt_and_gets_no_further_one() {
 }
 
 #[test]
+fn a_withdrawn_job_does_not_wait_for_a_child_that_runs() {
+    let mut world = World::new();
+    world.request(asked("a", &[]));
+    world.call(TAKE);
+    world.call(r#"q add {"parent": {"queue": "q", "id": "a"}}"#);
+    world.call(r#"q awaitChildren {"id": "a", "token": "t"}"#);
+    world.call(TAKE);
+    world.request(withdrawal("a"));
+    assert_eq!(world.hear(), ["a started", "a removed"]);
+    assert_eq!(["waitingChildren", "active"].map(|state| world.count(state)), [0, 1]);
+}
+
+#[test]
+fn a_parent_does_not_wait_for_a_withdrawn_child() {
+    let mut world = World::new();
+    world.request(asked("a", &[]));
+    world.call(TAKE);
+    world.call(r#"q add {"id": "p", "waitsForChildren": true}"#);
+    world.call(r#"q add {"id": "a", "parent": {"queue": "q", "id": "p"}}"#);
+    world.request(withdrawal("a"));
+    assert_eq!(world.count("waitingChildren"), 1);
+    world.call(r#"q release {"id": "a"}"#);
+    assert_eq!(["waitingChildren", "waiting"].map(|state| world.count(state)), [0, 1]);
+}
+
+#[test]
 fn a_requester_hears_of_progress_once_a_second() {
     let mut world = World::new();
     world.request(asked("a", &[]));

@@ -50,6 +50,47 @@ fn a_waiting_worker_gets_a_delayed_job_and_a_stalled_one_in_time() {
 }
 
 #[test]
+fn the_limits_of_one_waiting_worker_keep_no_job_from_another() {
+    let limit = json!({"max": 1, "durationMs": 50_000});
+    for mut limited in
+        [json!({"count": 9, "countMin": 9, "gatherMs": 50_000}), json!({"rateLimit": limit})]
+    {
+        let mut world = World::new();
+        world.call("q add");
+        world.call(&format!("q take {}", json!({"token": "t", "rateLimit": limit})));
+        (limited["token"], limited["waitMs"]) = (json!("t"), json!(60_000));
+        for _ in 0..2 {
+            world.begin(&format!("q take {limited}"));
+        }
+        let free = world.begin(WAIT);
+        world.call("q add");
+        assert_eq!(
+            world.answer(free).map(|taken| ids(&taken[0])).as_deref(),
+            Some("2"),
+            "{limited}"
+        );
+    }
+}
+
+#[test]
+fn a_parent_only_waits_for_children_of_retry_all_if_it_has_not_gone_on() {
+    for (siblings, pending) in [(0, 0), (1, 2)] {
+        let mut world = World::new();
+        let child = json!({"parent": {"queue": "q", "id": "p", "onFailure": "ignore"}});
+        let mut jobs = vec![json!({"id": "p", "waitsForChildren": true})];
+        jobs.extend(vec![child; 1 + siblings]);
+        world.call(&format!("q addMany {}", json!({"jobs": jobs})));
+        let id = ids(&world.call(TAKE));
+        world.call(&format!("q fail {}", json!({"id": id})));
+        assert_eq!(world.call("q retryAll")["count"], 1);
+        assert_eq!(
+            world.call(r#"q get {"ids": ["p"]}"#)["jobs"][0]["children"]["pending"],
+            pending
+        );
+    }
+}
+
+#[test]
 fn groups_take_turns_within_their_limits() {
     let mut world = World::new();
     add_to_groups(&mut world, "a1 a2 a3 b1 b2 b3 c1 c2 c3");

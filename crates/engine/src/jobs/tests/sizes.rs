@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::world::{World, operation};
 use crate::jobs::api::{Batch, Operation};
+use crate::jobs::keys::Keys;
 
 const MIB: usize = 1 << 20;
 const TAKE: &str = r#"q take {"token": "t"}"#;
@@ -88,4 +89,33 @@ fn a_read_sees_a_job_as_it_was_before_a_change_or_after_it() {
             assert!([Some(&large), after.as_ref()].contains(&data), "{read}, {change}: {data:?}");
         }
     }
+}
+
+#[test]
+fn the_logs_of_removed_jobs_are_read_about_once() {
+    let (mut world, lines) = (World::new(), 8 * 40);
+    world.call(&format!("q addMany {}", json!({"jobs": vec![json!({}); 8]})));
+    for line in 0..lines {
+        let log = json!({"id": (1 + line % 8).to_string(), "line": "x".repeat(500)});
+        world.call(&format!("q log {log}"));
+    }
+    world.call("q drain");
+    let (stored, read) = (world.stored.len(), world.rows_read);
+    // Each wake-up removes some.
+    (0..100).for_each(|_| world.pass(1));
+    assert!(world.stored.len() <= stored - lines);
+    assert!(world.rows_read - read < 2 * lines, "{}", world.rows_read - read);
+}
+
+#[test]
+fn a_worker_cannot_make_the_server_decode_countless_stack_traces() {
+    let mut world = World::new();
+    world.call(r#"q add {"attempts": 2}"#);
+    world.call(TAKE);
+    world.call(&format!("q fail {}", json!({"id": "1", "stackTraces": vec![""; 1000]})));
+    assert_eq!(world.call(TAKE)["jobs"][0]["stackTraces"].as_array().unwrap().len(), 100);
+    // The lock is enough to extend it.
+    world.stored.insert(Keys(1).job(1), "damaged".into());
+    world.crash();
+    assert_eq!(world.call(r#"q extend {"locks": [{"id": "1", "token": "t"}]}"#)["ids"], json!([]));
 }

@@ -38,6 +38,8 @@ pub(super) struct World {
     pub(super) sent: Vec<Envelope>,
     /// How often the set has waited for rows.
     pub(super) reads: usize,
+    /// How many rows the store has read for it.
+    pub(super) rows_read: usize,
     pub(super) gone: BTreeSet<Ticket>,
     /// With it, the store is late at random.
     pub(super) delays: Option<Random>,
@@ -77,6 +79,7 @@ impl World {
             answers: BTreeMap::new(),
             sent: Vec::new(),
             reads: 0,
+            rows_read: 0,
             gone: BTreeSet::new(),
             delays: None,
         }
@@ -202,6 +205,7 @@ impl World {
         if self.is_in_time()
             && let Some(found) = self.found.take()
         {
+            self.rows_read += found.iter().flatten().map(Vec::len).sum::<usize>();
             self.set.rows_read(found);
         }
     }
