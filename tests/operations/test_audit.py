@@ -472,6 +472,23 @@ def test_padding_hides_nothing(server, w):
     assert "terminates an open run" in details(w.id)
 
 
+def test_the_log_has_each_of_many_roles_and_callers(secured):
+    admin, long = secured.admin, "n" * 200
+    names = [f"{long}{number}" for number in range(100, 130)]
+    for name in names:
+        admin("RegisterNamespace", namespace=name, workflow_execution_retention_period=seconds(86400))
+    admin.create_key(*(f"{name}:write" for name in names), name="wide", lifetime="3600s")
+    admin("CreateNexusEndpoint", spec={"name": "shared", "target": {"worker": {"namespace": "default", "task_queue": "q"}}})
+    assert admin.rpc("SetEndpointCallers", {"namespaces": names}, endpoint="shared").status == 200
+
+    def facts(action, subject):
+        entries = json.loads(admin.run("audit", "--action", action, "--subject", subject, "--output", "json").stdout)
+        return sorted(fact for entry in entries for fact in entry["detail"].split(", "))
+
+    assert facts("CreateApiKey", "key:wide") == ["lifetime 1h", *(f"role write in {name}" for name in names)]
+    assert facts("SetEndpointCallers", "shared") == [f"caller {name}" for name in names]
+
+
 def test_the_log_of_a_namespace_has_the_end_of_a_key_with_roles_only_there(secured):
     for roles, is_there in [(["default:read", "default:worker"], True), (["default:read", "*:read"], False)]:
         key = secured.admin.create_key(*roles)

@@ -264,7 +264,7 @@ async fn cluster_id(store: &dyn Store) -> Result<String, StoreError> {
         }
         let id = Uuid::new_v4().to_string();
         let write = vec![(CLUSTER_ID.to_owned(), Some(id.clone().into()))];
-        match store.registry_write(CLUSTER_ID, found.revision, write, None).await {
+        match store.registry_write(CLUSTER_ID, found.revision, write, Vec::new()).await {
             Err(StoreError::Behind { .. }) => {}
             written => return written.map(|_| id),
         }
@@ -366,8 +366,9 @@ mod tests {
         };
         let namespace = open().await.by_name("default").unwrap();
         let key = format!("namespace/{}", namespace.namespace.id);
-        let write =
-            |value| store.registry_write("", u64::MAX, vec![(key.clone(), Some(value))], None);
+        let write = |value| {
+            store.registry_write("", u64::MAX, vec![(key.clone(), Some(value))], Vec::new())
+        };
         write("nonsense".into()).await.unwrap();
         let damaged = open().await;
         assert!(damaged.by_name("default").is_none());

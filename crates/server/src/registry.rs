@@ -355,7 +355,7 @@ impl<V: Entry> Shared<V> {
             let bytes = entry.as_ref().map(|entry| record(entry).encode_to_vec().into());
             (format!("{}{key}", V::PREFIX), bytes)
         });
-        let audit = pending.as_ref().and_then(|pending| pending.copy());
+        let audit = pending.as_ref().map(|pending| pending.copy()).unwrap_or_default();
         let written = self.store.registry_write(V::PREFIX, known.revision, stored.collect(), audit);
         match written.await {
             Ok(revision) => {
@@ -522,7 +522,7 @@ mod tests {
         let broken = |key: &str| (format!("test/{key}"), Some("nonsense".into()));
         let empty = ("test/3".to_owned(), Some("".into()));
         let written =
-            store.registry_write("", u64::MAX, vec![broken("0"), broken("1"), empty], None);
+            store.registry_write("", u64::MAX, vec![broken("0"), broken("1"), empty], Vec::new());
         written.await.unwrap();
         set(&registry, "2", "b").await;
         assert_eq!(registry.get("1").unwrap().name, "a");

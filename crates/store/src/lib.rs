@@ -164,7 +164,7 @@ pub trait Store: Send + Sync {
         prefix: &str,
         known: u64,
         writes: Vec<(String, Option<Bytes>)>,
-        audit: Option<AuditEntry>,
+        audit: Vec<AuditEntry>,
     ) -> StoreFuture<u64>;
 
     /// Appends entries to the audit log that belong to no other write. Those of a change go with the change:

@@ -64,11 +64,11 @@ impl PendingEntry {
         *lock(&self.entries) = Entries::default();
     }
 
-    /// The entry, for a write to the registry, which may have to be decided again. The writer calls [`Self::written`] when it has
-    /// succeeded. No call that changes the registry has further entries.
-    pub(crate) fn copy(&self) -> Option<AuditEntry> {
-        let entry = lock(&self.entries).first.clone()?;
-        Some(AuditEntry { time: self.clock.now().0, ..entry })
+    /// The entries, for a write to the registry, which may have to be decided again. The writer calls [`Self::written`] when it has
+    /// succeeded.
+    pub(crate) fn copy(&self) -> Vec<AuditEntry> {
+        let time = self.clock.now().0;
+        lock(&self.entries).iter_mut().map(|entry| AuditEntry { time, ..entry.clone() }).collect()
     }
 
     /// Gives the entry to a namespace that had no id when the call was admitted.

@@ -247,7 +247,7 @@ impl<'a> Import<'a> {
         }
         if !entries.is_empty() {
             let revision = store.registry_read(CLUSTER_ID, 0).await?.revision;
-            store.registry_write("", revision, entries, None).await?;
+            store.registry_write("", revision, entries, Vec::new()).await?;
         }
         if !audit.is_empty() {
             store.audit_append(audit).await?;

@@ -179,7 +179,7 @@ impl Store for NodeStore {
         prefix: &str,
         known: u64,
         writes: Vec<(String, Option<Bytes>)>,
-        audit: Option<AuditEntry>,
+        audit: Vec<AuditEntry>,
     ) -> StoreFuture<u64> {
         let prefix = prefix.to_owned();
         self.ask(Request::Write(Item::Other(Box::new(move |tables| {

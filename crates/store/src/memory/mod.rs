@@ -247,7 +247,7 @@ impl Store for MemoryStore {
         prefix: &str,
         known: u64,
         writes: Vec<(String, Option<Bytes>)>,
-        audit: Option<AuditEntry>,
+        audit: Vec<AuditEntry>,
     ) -> StoreFuture<u64> {
         ready(self.tables().and_then(|mut tables| {
             if tables.changes(prefix, known).next().is_some() {
@@ -256,7 +256,7 @@ impl Store for MemoryStore {
             tables.revision += 1;
             let revision = tables.revision;
             tables.registry.extend(writes.into_iter().map(|(key, value)| (key, (revision, value))));
-            tables.audit.append(Vec::from_iter(audit));
+            tables.audit.append(audit);
             Ok(revision)
         }))
     }

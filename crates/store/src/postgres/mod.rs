@@ -272,9 +272,9 @@ impl Store for PostgresStore {
         prefix: &str,
         known: u64,
         writes: Vec<(String, Option<Bytes>)>,
-        audit: Option<AuditEntry>,
+        audit: Vec<AuditEntry>,
     ) -> StoreFuture<u64> {
-        let (prefix, audit) = (prefix.to_owned(), Vec::from_iter(audit));
+        let prefix = prefix.to_owned();
         self.queue(|reply| Item::RegistryWrite { prefix, known, writes, audit, reply })
     }
 

@@ -352,10 +352,9 @@ impl Store for SqliteStore {
         prefix: &str,
         known: u64,
         writes: Vec<(String, Option<Bytes>)>,
-        audit: Option<AuditEntry>,
+        audit: Vec<AuditEntry>,
     ) -> StoreFuture<u64> {
         let prefix = prefix.to_owned();
-        let audit = Vec::from_iter(audit);
         self.queue(|reply| Item::RegistryWrite { prefix, known, writes, audit, reply })
     }
 

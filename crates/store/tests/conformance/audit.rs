@@ -43,11 +43,11 @@ pub(crate) fn an_entry_is_written_only_with_its_change(store: &dyn Store) {
     assert!(matches!(commit(old, "fenced"), Err(StoreError::Fenced { .. })));
     let register = |subject| {
         let writes = vec![("ns/a".to_owned(), Some(Bytes::new()))];
-        wait(store.registry_write("ns/", 0, writes, Some(entry(2, subject))))
+        wait(store.registry_write("ns/", 0, writes, vec![entry(2, subject); 2]))
     };
     register("registered").unwrap();
     assert_eq!(register("behind"), Err(StoreError::Behind { known: 0 }));
-    assert_eq!(subjects(store, oldest_first()), "committed registered");
+    assert_eq!(subjects(store, oldest_first()), "committed registered registered");
 }
 
 pub(crate) fn entries_keep_their_order_and_get_times_of_their_own(store: &dyn Store) {

@@ -109,7 +109,7 @@ fn damaged_registry_entries_leave_the_others_alone() {
     let folder = Folder::new();
     let entry = |key: &str| (key.to_owned(), Some(Bytes::from("x")));
     let keys = ["ns/a", "ns/b", "ns/c", "ns/d"];
-    wait(folder.open().registry_write("", 0, keys.map(entry).into(), None)).unwrap();
+    wait(folder.open().registry_write("", 0, keys.map(entry).into(), Vec::new())).unwrap();
     damage(&folder, "UPDATE registry SET key = cast(x'6e732fff' AS TEXT) WHERE key = 'ns/a'");
     damage(&folder, "UPDATE registry SET revision = -5 WHERE key = 'ns/b'");
     damage(&folder, &format!("UPDATE registry SET revision = {} WHERE key = 'ns/c'", i64::MAX));
@@ -118,7 +118,7 @@ fn damaged_registry_entries_leave_the_others_alone() {
     assert_eq!(found.entries, ["ns/b", "ns/c", "ns/d"].map(entry));
     assert_eq!(found.unreadable, ["ns/\u{fffd}"]);
     let written =
-        wait(store.registry_write("ns/", found.revision, vec![entry("ns/e")], None)).unwrap();
+        wait(store.registry_write("ns/", found.revision, vec![entry("ns/e")], Vec::new())).unwrap();
     assert_eq!(wait(store.registry_read("ns/", found.revision)).unwrap().entries, [entry("ns/e")]);
     assert!(written > found.revision);
 }

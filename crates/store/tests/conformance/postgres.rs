@@ -328,7 +328,8 @@ fn a_node_notices_the_loss_of_a_revision_that_it_has_only_read() {
     let schema = new_schema();
     let url = format!("{}?schema={schema}", SHARED.url());
     let (writer, reader) = (open(&url), open(&url));
-    wait(writer.registry_write("", 0, vec![("k".to_owned(), Some("v".into()))], None)).unwrap();
+    wait(writer.registry_write("", 0, vec![("k".to_owned(), Some("v".into()))], Vec::new()))
+        .unwrap();
     assert_eq!(wait(reader.registry_read("", 0)).unwrap().revision, 1);
     SHARED.sql(&format!("UPDATE {schema}.steadfast SET revision = 0"));
     assert!(wait(reader.look()).is_err());
@@ -360,7 +361,7 @@ fn of_two_nodes_that_want_the_same_only_one_gets_it() {
         let entry = AuditEntry { time: 7, ..AuditEntry::default() };
         let write = |node: &PostgresStore| {
             let writes = vec![(format!("k/{}", node.id()), Some("v".into()))];
-            node.registry_write("k/", round.into(), writes, Some(entry.clone()))
+            node.registry_write("k/", round.into(), writes, vec![entry.clone()])
         };
         let mut written = nodes.each_ref().map(write).map(wait);
         written.sort_by_key(Result::is_err);
@@ -373,7 +374,7 @@ fn of_two_nodes_that_want_the_same_only_one_gets_it() {
 fn a_node_that_joins_keeps_the_removals_that_others_have_not_read() {
     let url = format!("{}?schema={}", SHARED.url(), new_schema());
     let first = open(&url);
-    wait(first.registry_write("", 0, vec![("k".to_owned(), None)], None)).unwrap();
+    wait(first.registry_write("", 0, vec![("k".to_owned(), None)], Vec::new())).unwrap();
     let second = open(&url);
     assert_eq!(wait(first.registry_read("", 0)).unwrap().entries.len(), 1);
     wait(first.close()).unwrap();

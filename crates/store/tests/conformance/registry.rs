@@ -11,12 +11,12 @@ fn entry(key: &str, value: Option<&'static str>) -> (String, Option<Bytes>) {
 pub(crate) fn of_two_writers_that_know_the_same_one_is_behind(store: &dyn Store) {
     let write = |prefix, known, value| {
         let writes = vec![entry("ns/a", Some(value)), entry("ns/b", None)];
-        wait(store.registry_write(prefix, known, writes, None))
+        wait(store.registry_write(prefix, known, writes, Vec::new()))
     };
     let before = wait(store.registry_read("ns/", 0)).unwrap().revision;
     // Both writes run at the same time.
-    let one = store.registry_write("ns/", before, vec![entry("ns/a", Some("1"))], None);
-    let other = store.registry_write("ns/", before, vec![entry("ns/a", Some("2"))], None);
+    let one = store.registry_write("ns/", before, vec![entry("ns/a", Some("1"))], Vec::new());
+    let other = store.registry_write("ns/", before, vec![entry("ns/a", Some("2"))], Vec::new());
     let revision = wait(one).unwrap();
     assert!(revision > before);
     assert_eq!(wait(other), Err(StoreError::Behind { known: before }));
@@ -27,7 +27,7 @@ pub(crate) fn of_two_writers_that_know_the_same_one_is_behind(store: &dyn Store)
     );
     // Entries with another prefix may change in the meantime.
     let elsewhere =
-        wait(store.registry_write("nt/", 0, vec![entry("nt/a", Some("3"))], None)).unwrap();
+        wait(store.registry_write("nt/", 0, vec![entry("nt/a", Some("3"))], Vec::new())).unwrap();
     assert!(elsewhere > revision);
     assert_eq!(write("", revision, "4"), Err(StoreError::Behind { known: revision }));
     assert!(write("ns/", revision, "4").unwrap() > elsewhere);
@@ -35,11 +35,12 @@ pub(crate) fn of_two_writers_that_know_the_same_one_is_behind(store: &dyn Store)
 
 pub(crate) fn a_reader_gets_what_came_after(store: &dyn Store) {
     let first = vec![entry("ns/b", Some("1")), entry("ns/a", Some("")), entry("nt/a", Some("2"))];
-    let first = wait(store.registry_write("", 0, first, None)).unwrap();
+    let first = wait(store.registry_write("", 0, first, Vec::new())).unwrap();
     let all = wait(store.registry_read("ns/", 0)).unwrap();
     let entries = vec![entry("ns/a", Some("")), entry("ns/b", Some("1"))];
     assert_eq!(all, Changes { revision: first, entries, ..Changes::default() });
-    let second = wait(store.registry_write("ns/", first, vec![entry("ns/a", None)], None)).unwrap();
+    let second =
+        wait(store.registry_write("ns/", first, vec![entry("ns/a", None)], Vec::new())).unwrap();
     let changed = wait(store.registry_read("ns/", first)).unwrap();
     assert_eq!(
         changed,
@@ -50,8 +51,9 @@ pub(crate) fn a_reader_gets_what_came_after(store: &dyn Store) {
 }
 
 pub(crate) fn notes_leave_the_registry_alone(store: &dyn Store) {
-    let known = wait(store.registry_write("", 0, vec![entry("ns/a", Some("1"))], None)).unwrap();
+    let known =
+        wait(store.registry_write("", 0, vec![entry("ns/a", Some("1"))], Vec::new())).unwrap();
     wait(store.meta_put(vec![entry("ns/a", Some("2")), entry("ns/a", None)])).unwrap();
     assert_eq!(wait(store.registry_read("", known)).unwrap().entries, []);
-    assert!(wait(store.registry_write("", known, Vec::new(), None)).is_ok());
+    assert!(wait(store.registry_write("", known, Vec::new(), Vec::new())).is_ok());
 }

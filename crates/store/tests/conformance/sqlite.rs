@@ -186,7 +186,8 @@ fn a_damaged_database_is_an_error_and_no_panic() {
                     wait(store.list(NAMESPACE, &Filter::True, &[], None, 9)).is_err(),
                     wait(store.check()).is_err(),
                     wait(store.meta_scan("")).is_err(),
-                    wait(store.registry_write("", 0, vec![("a".into(), None)], None)).is_err(),
+                    wait(store.registry_write("", 0, vec![("a".into(), None)], Vec::new()))
+                        .is_err(),
                     wait(store.wakes(0..100, 5, None, 5)).is_err(),
                 ];
                 let text = AttributeValue::Text("t".into());
@@ -447,7 +448,7 @@ fn revisions_grow_over_a_reopen() {
     let folder = Folder::new();
     let write = |known, value: Option<Bytes>| {
         let writes = vec![("a".to_owned(), value)];
-        wait(folder.open().registry_write("", known, writes, None)).unwrap()
+        wait(folder.open().registry_write("", known, writes, Vec::new())).unwrap()
     };
     let first = write(0, Some("1".into()));
     let second = write(first, None);

@@ -179,13 +179,13 @@ describers! { |r, to, frontend|
 
     own::CreateUserRequest => to.grants(format_args!("user:{}", r.name), &r.grants);
     own::SetPasswordRequest => to.of(PRINCIPAL, format_args!("user:{}", r.name));
-    own::CreateApiKeyRequest => span(to.grants(format_args!("key:{}", r.name), &r.grants), "lifetime", &r.lifetime);
+    own::CreateApiKeyRequest => to.grants(format_args!("key:{}", r.name), &r.grants)
+        .add(span(&mut Detail::default(), "lifetime", &r.lifetime));
     own::GrantRoleRequest => to.grants(normal_name(&r.principal), r.grant.as_slice());
     own::RevokeRoleRequest => to.grants(normal_name(&r.principal), r.grant.as_slice());
     own::DeletePrincipalRequest => to.deleted_principal(frontend, &normal_name(&r.principal));
     own::EndSessionsRequest => to.of(PRINCIPAL, normal_name(&r.principal));
-    own::SetEndpointCallersRequest => to.of("NexusEndpoint", &r.endpoint)
-        .texts("caller", BTreeSet::from_iter(&r.namespaces)).flag("no callers", r.namespaces.is_empty());
+    own::SetEndpointCallersRequest => to.callers(r);
     own::SetQuotaRequest => quota(to, r);
 }
 
@@ -243,15 +243,15 @@ impl Description {
     }
 
     /// The admins of a namespace may read the entry only if it names no other namespace.
-    fn grants<'g>(&mut self, principal: impl Display, grants: &'g [own::Grant]) -> &mut Detail {
+    fn grants<'g>(&mut self, principal: impl Display, grants: &'g [own::Grant]) -> &mut Self {
         if let Some(first) = grants.first()
             && first.namespace != ALL
             && grants.iter().all(|grant| grant.namespace == first.namespace)
         {
             self.within(&first.namespace);
         }
-        let detail = self.of(PRINCIPAL, principal);
-        // A long detail is cut. So each role comes once, and the widest come first.
+        self.of(PRINCIPAL, principal);
+        // Each role comes once, and the widest come first.
         let rank = |grant: &'g own::Grant| {
             (
                 grant.namespace != ALL,
@@ -261,9 +261,15 @@ impl Description {
             )
         };
         for (_, _, namespace, role) in BTreeSet::from_iter(grants.iter().map(rank)) {
-            detail.text(&format!("role {} in", word(role.as_str_name())), namespace);
+            self.add_all(&format!("role {} in", word(role.as_str_name())), [namespace]);
         }
-        detail
+        self
+    }
+
+    fn callers(&mut self, request: &own::SetEndpointCallersRequest) {
+        self.of("NexusEndpoint", &request.endpoint)
+            .flag("no callers", request.namespaces.is_empty());
+        self.add_all("caller", BTreeSet::from_iter(&request.namespaces));
     }
 }
 

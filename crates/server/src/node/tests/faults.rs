@@ -211,7 +211,7 @@ impl Store for FaultyStore {
         prefix: &str,
         known: u64,
         writes: Vec<(String, Option<Bytes>)>,
-        audit: Option<store::AuditEntry>,
+        audit: Vec<store::AuditEntry>,
     ) -> StoreFuture<u64> {
         self.inner.registry_write(prefix, known, writes, audit)
     }
