@@ -308,6 +308,8 @@ def test_the_command_refuses_a_part_of_a_name(server):
         ("--principal", "shop", "key:shop"),
         ("--action", "terminate", "TerminateWorkflowExecution"),
         ("--action", "signin", "SignIn"),
+        ("--action", "TerminateWorkflowExcution", "TerminateWorkflowExecution"),
+        ("--action", "connect", "Connect"),
     ]:
         answer = command(server, flag, part)
         assert answer.returncode != 0 and whole in answer.stderr

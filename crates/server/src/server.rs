@@ -24,7 +24,7 @@ pub use crate::access::{AccessOptions, ClaimNames, FirstAdmin, JwtOptions, NewAd
 pub use crate::access::{OidcOptions, SessionOptions, SignInOptions};
 use crate::alerts;
 pub use crate::alerts::AlertOptions;
-use crate::audit::{AuditLog, Event};
+use crate::audit::{AuditLog, Event, action};
 use crate::background::restarting;
 use crate::batch;
 use crate::clock::{Clock, SystemClock};
@@ -329,7 +329,7 @@ impl Server {
         if let Some(access) = &options.access {
             let event = Event {
                 principal: FIRST_ADMIN_AUTHOR.to_owned(),
-                action: "CreateFirstAdmin",
+                action: action::CREATE_FIRST_ADMIN,
                 subject: "user:admin, key:admin".to_owned(),
                 ..Event::default()
             };

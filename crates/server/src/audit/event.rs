@@ -9,15 +9,12 @@ use uuid::Uuid;
 
 use super::text::{DETAIL_MAX, harmless};
 
-/// The action of a sign-in to the web UI.
-pub(crate) const SIGN_IN: &str = "SignIn";
-
 /// Something that a caller did, or tried. The texts may be anything that the caller has sent, except payloads and secrets.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Event {
     /// Such as `key:ci`.
     pub(crate) principal: String,
-    /// The name of an RPC, or `SignIn` or `SignOut`.
+    /// The name of an RPC, or one of [`super::action`].
     pub(crate) action: &'static str,
     /// The namespace whose admins may read the entry. Nil if there is none.
     pub(crate) namespace_id: Uuid,

@@ -15,7 +15,8 @@ use engine::time::Timestamp;
 use store::AuditEntry;
 use uuid::Uuid;
 
-use super::event::{Event, SIGN_IN};
+use super::action::SIGN_IN;
+use super::event::Event;
 use crate::hosts::network;
 
 /// After this time, the allowances begin again and all kinds are forgotten.

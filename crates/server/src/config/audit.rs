@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use super::Remote;
 use super::span::parse_span;
 use crate::access::{ANONYMOUS, FIRST_ADMIN_AUTHOR, NEXUS_HANDLER};
-use crate::audit::VARIOUS;
+use crate::audit::{VARIOUS, action};
 
 /// How long the audit log keeps its entries by default.
 const RETENTION: &str = "400d";
@@ -116,22 +116,25 @@ fn parse_principal(text: &str) -> Result<String, String> {
     Err(format!("give the whole name with its kind, such as key:{text} or user:{text}"))
 }
 
-/// Refuses a part of a name, as [`parse_principal`] does. Other names pass, because not all actions are RPCs.
+/// Refuses a part of a name and a misspelt one, for the same reason as [`parse_principal`].
 fn parse_action(text: &str) -> Result<String, String> {
     let part = text.to_lowercase();
-    let rpcs = [
+    let actions = [
         proto::WORKFLOW_SERVICE_METHODS,
         proto::OPERATOR_SERVICE_METHODS,
         proto::STEADFAST_SERVICE_METHODS,
+        action::ALL,
     ];
-    let mut meant = rpcs.concat();
+    let mut meant = actions.concat();
     meant.retain(|name| name.to_lowercase().contains(&part));
-    if meant.contains(&text) || (meant.is_empty() && !text.starts_with(char::is_lowercase)) {
+    if meant.contains(&text) {
         return Ok(text.to_owned());
     }
     meant.truncate(HINTED_MAX);
-    let examples = if meant.is_empty() { "SignIn".to_owned() } else { meant.join(", ") };
-    Err(format!("give the whole name of an action, such as {examples}"))
+    if meant.is_empty() {
+        meant = vec!["TerminateWorkflowExecution", action::SIGN_IN];
+    }
+    Err(format!("give the whole name of an action, such as {}", meant.join(", ")))
 }
 
 fn parse_time(text: &str) -> Result<Timestamp, String> {

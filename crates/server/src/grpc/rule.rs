@@ -2,6 +2,8 @@
 
 use proto::Request;
 
+use crate::audit::action;
+
 /// What a call needs.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Rule {
@@ -27,22 +29,22 @@ impl Rule {
 
 /// The rules by which services outside the API are admitted.
 pub(crate) const HEALTH: Rule = Rule::new("Health", Scope::Public, Access::Read);
-pub(crate) const REFLECTION: Rule = Rule::new("ServerReflection", Scope::Caller, Access::Read);
-pub(crate) const TEST_SERVICE: Rule = Rule::new("TestService", Scope::Cluster, Access::Admin);
+pub(crate) const REFLECTION: Rule = Rule::new(action::REFLECTION, Scope::Caller, Access::Read);
+pub(crate) const TEST_SERVICE: Rule =
+    Rule::new(action::TEST_SERVICE, Scope::Cluster, Access::Admin);
 pub(crate) const DISPATCH_NEXUS_TASK: Rule =
-    Rule::new("DispatchNexusTask", Scope::Namespace, Access::Write);
+    Rule::new(action::DISPATCH_NEXUS_TASK, Scope::Namespace, Access::Write);
 pub(crate) const COMPLETE_NEXUS_OPERATION: Rule =
-    Rule::new("CompleteNexusOperation", Scope::Namespace, Access::Write);
-pub(crate) const METRICS: Rule = Rule::new("Metrics", Scope::Cluster, Access::Read);
+    Rule::new(action::COMPLETE_NEXUS_OPERATION, Scope::Namespace, Access::Write);
+pub(crate) const METRICS: Rule = Rule::new(action::METRICS, Scope::Cluster, Access::Read);
 pub(crate) const ATTEND_AS_WORKER: Rule =
-    Rule::new("AttendAsWorker", Scope::Namespace, Access::Worker);
+    Rule::new(action::ATTEND_AS_WORKER, Scope::Namespace, Access::Worker);
 /// The socket of a worker that has registered its apps.
-pub(crate) const CONNECT: Rule = Rule::new("Connect", Scope::Namespace, Access::Write);
+pub(crate) const CONNECT: Rule = Rule::new(action::CONNECT, Scope::Namespace, Access::Write);
 pub(crate) const ATTACH_CALLBACK: Rule =
-    Rule::new("AttachCallback", Scope::Namespace, Access::Write);
+    Rule::new(action::ATTACH_CALLBACK, Scope::Namespace, Access::Write);
 /// The rule for parts of a request that take effect in another namespace, such as the start of a child workflow.
-pub(crate) const ELSEWHERE: Rule =
-    Rule::new("CommandInOtherNamespace", Scope::Namespace, Access::Write);
+pub(crate) const ELSEWHERE: Rule = Rule::new(action::ELSEWHERE, Scope::Namespace, Access::Write);
 
 /// Where a call takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

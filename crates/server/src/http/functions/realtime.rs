@@ -22,7 +22,7 @@ use uuid::Uuid;
 
 use super::client::{Answer, Body, Client, Refusal, json, query, text};
 use super::rest::date;
-use crate::audit::Event;
+use crate::audit::{Event, action};
 use crate::clock::wall_time;
 use crate::error::WireError;
 use crate::functions::realtime::Subscription;
@@ -30,8 +30,6 @@ use crate::grpc::{Caller, Frontend, Metadata};
 use crate::http::web_socket::{self, Socket};
 
 pub(super) const PUBLISH_PATH: &str = "/v1/realtime/publish";
-/// The action in the audit log.
-const SUBSCRIBE: &str = "SubscribeRealtime";
 /// How long a token opens a subscription.
 const TOKEN_TIME: Duration = Duration::from_secs(60);
 const TOPICS_MAX: usize = 100;
@@ -99,7 +97,7 @@ pub(super) async fn accept(
     let Some(token) = token else {
         let message = "the token is not valid, or has expired".to_owned();
         if frontend.access.is_on() {
-            let event = Metadata::of(caller).audit_event(SUBSCRIBE);
+            let event = Metadata::of(caller).audit_event(action::SUBSCRIBE_REALTIME);
             frontend.audit_refusal(Event { detail: message.clone(), ..event }, false);
         }
         return Err(Refusal { status: StatusCode::UNAUTHORIZED, message });

@@ -19,7 +19,8 @@ use crate::access::sign_in::{
     Provider, Session, SessionToken, Sessions, Spent, SsoError, browser_mark,
 };
 use crate::access::{Credential, Role, Secret, includes};
-use crate::audit::{Event, SIGN_IN};
+use crate::audit::Event;
+use crate::audit::action::{OPEN_PAGE, RESUME_SESSION, SIGN_IN, SIGN_OUT};
 use crate::clock::wall_time;
 use crate::digest::Digest;
 use crate::error::WireError;
@@ -33,11 +34,6 @@ const BROWSER: &str = "browser";
 /// with too many cookies cannot open any page.
 const ATTEMPTS: [&str; 3] = ["sso-1", "sso-2", "sso-3"];
 const BROWSER_TIME: Duration = Duration::from_secs(365 * 24 * 3600);
-
-/// Actions of the audit log.
-const SIGN_OUT: &str = "SignOut";
-const RESUME_SESSION: &str = "ResumeSession";
-const OPEN_PAGE: &str = "OpenPage";
 
 const WRONG_PASSWORD: &str = "The name or the password is wrong.";
 
