@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::Message;
 use uuid::Uuid;
 
 use super::client::{Answer, Body, Client, Refusal, presented, text};
-use crate::access::Target;
+use crate::access::{Role, Target};
 use crate::functions::connect::wire::{self, Frame, Kind};
 use crate::functions::connect::{self, EXTEND_EVERY, Progress};
 use crate::grpc::{About, CONNECT, Caller, Frontend};
@@ -71,8 +71,10 @@ pub(super) async fn flush(client: Client, Body(reply): Body) -> Answer {
 async fn record(client: &Client, reply: Bytes) -> Result<wire::RequestId, Refusal> {
     let id = wire::RequestId::decode(reply.clone()).unwrap_or_default();
     let frontend = &client.frontend;
-    // Without the namespace, the call below fails.
-    let namespace = frontend.namespaces.by_name(&client.namespace).map(|entry| entry.namespace.id);
+    // Without the namespace or the role, the call below fails. It must not extend a lease, either.
+    let namespace = (frontend.namespaces.by_name(&client.namespace))
+        .filter(|it| client.metadata.principal.has(Role::Worker, Target::Namespace(&it.namespace)))
+        .map(|entry| entry.namespace.id);
     let tell = |progress| {
         if let Some(namespace) = namespace {
             frontend.node.functions.workers.heard(namespace, id.request_id.clone(), progress);
