@@ -95,6 +95,11 @@ impl Runbook {
         }
     }
 
+    /// The runbook for a problem of a namespace. There, each reason means trouble, also one that can be harmless elsewhere.
+    pub fn for_problem(reason: Reason) -> Self {
+        Self::for_reason(reason).unwrap_or(Self::StuckWorkflow)
+    }
+
     /// The runbook for a workflow or a schedule. A harmless reason can come with a bad condition: a workflow that waits
     /// for a stuck child is stuck, too.
     pub fn for_explanation(why: &Explanation) -> Option<Self> {

@@ -87,7 +87,7 @@ pub(super) fn of_problem(
         count: problem.count.unsigned_abs(),
         since: problem.since.as_ref().map_or(now, Timestamp::from_proto),
         page: format!("/namespaces/{}/{page}", segment(namespace)),
-        runbook: Runbook::for_reason(problem.reason()).map(|it| it.name().to_owned()),
+        runbook: Some(Runbook::for_problem(problem.reason()).name().to_owned()),
         source,
     }
 }

@@ -45,7 +45,7 @@ fn buttons(view: &View, problem: &Problem) -> Markup {
         Target::WorkerDeployment(name) => Some(view.link(["worker-deployments", name])),
         _ => None,
     });
-    let runbook = Runbook::for_reason(problem.reason()).unwrap_or(Runbook::StuckWorkflow);
+    let runbook = Runbook::for_problem(problem.reason());
     html! {
         @if let Some(why) = why { a.btn href=(why) { "Why?" } }
         @if let Some(deployment) = deployment { a.btn href=(deployment) { "Its builds" } }
