@@ -1,20 +1,24 @@
 """Job queues on a server that is killed, protected, moved or cleaned up (docs/jobs.md). `clients/bullmq` tests their rules."""
 
 import asyncio
+import json
 import resource
 import sqlite3
+import subprocess
 from contextlib import closing
 
 import grpc
 import pytest
-from client import eventually
+from client import CALL_TIMEOUT, eventually
 from google.protobuf import descriptor_pool, message_factory
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 from http_api import request
-from job_load import job_load
+from job_load import TESTS, job_load
 from moved import serving, steadfast
 from own_server import Server
 from secured import ADMIN_KEY, Caller
+from websockets.exceptions import ConnectionClosed, InvalidStatus
+from websockets.sync.client import connect
 from workflow_jobs import each_job_runs_once
 
 READING = set("get list search count describe queues groups logs children deduplication schedulers metrics events attend clients".split())
@@ -82,6 +86,44 @@ def test_each_role_may_do_its_part_in_its_namespace(secured):
     keys = [f"Bearer {admin.create_key(f'{namespace}:write').secret}" for _ in range(2)]
     assert [call(secured, "own/add", {}, namespace, Authorization=key, Idempotency_Key="42").json["id"] for key in keys] == ["1", "2"]
     assert call(secured, "queues", None, other, Authorization=f"Bearer {ADMIN_KEY}").json == {"queues": []}
+
+
+def test_a_socket_has_the_present_roles_of_its_key(secured, ours, theirs):
+    def socket(caller):
+        return connect(f"ws://{secured.http_address}/jobs/v1/{ours.namespace}/connect", additional_headers=caller.headers)
+
+    def errors(socket):
+        socket.send(json.dumps({"calls": [{"id": id, "queue": "q", "op": op} for id, op in enumerate(["describe", "recoverStalled", "add"])]}))
+        answers = []
+        while len(answers) < 3:
+            answers += json.loads(socket.recv(CALL_TIMEOUT))
+        return [answer.get("error", {}).get("code") for answer in sorted(answers, key=lambda answer: answer["id"])]
+
+    for stranger in (secured.stranger, Caller(secured, "steadfast_wrong")):
+        with pytest.raises(InvalidStatus, match="403"):
+            socket(stranger)
+    reader, worker, writer = (ours.create_key(f"{ours.namespace}:{role}") for role in ("read", "worker", "write"))
+    for allowed, caller in enumerate([theirs, reader, worker, writer]):
+        with socket(caller) as opened:
+            assert errors(opened) == [None] * allowed + ["permission-denied"] * (3 - allowed)
+    with socket(writer) as opened:
+        assert errors(opened) == [None] * 3
+        assert ours.rpc("DeletePrincipal", principal=writer.principal).status == 200
+        with pytest.raises(ConnectionClosed, match="1008"):
+            errors(opened)
+    assert call(secured, "q/describe", {}, ours.namespace, **ours.headers).json["counts"]["waiting"] == 2
+
+
+def test_bullmq_sends_its_key(secured, ours):
+    subprocess.run([TESTS / "prepare"], check=True)
+    program = """
+        const queue = new (require('bullmq').Queue)('q', { connection: {} }, require('..').steadfast(JSON.parse(process.argv[1])));
+        queue.on('error', () => {});
+        queue.add('name', {}).then((job) => job.id, (error) => error.code).then(console.log).then(() => queue.close());
+    """
+    for key, printed in [(ours.secret, "1"), ("steadfast_wrong", "permission-denied")]:
+        options = {"url": f"http://{secured.http_address}", "namespace": ours.namespace, "apiKey": key}
+        assert subprocess.check_output(["node", "-e", program, json.dumps(options)], cwd=TESTS, text=True).strip() == printed
 
 
 def test_a_reader_creates_nothing(secured, ours):

@@ -162,6 +162,7 @@ def test_attempts_and_activities_count_apart(server):
         "activity_timeout": (1, 0),
         "activity_cancel": (1, 0),
         "activity_start_to_close_latency_count": (4, 2),
+        "activity_end_to_end_latency_count": (4, 2),
         "activity_schedule_to_close_latency_count": (4, 1),
     }.items():
         assert (scrape(name, **in_workflow), scrape(name, **standalone)) == expected, name
@@ -190,7 +191,28 @@ def test_failed_workflow_tasks_and_errors_have_their_cause(server):
     }.items():
         labels = {"operation": operation, "error_type": f"serviceerror_{error}"}
         assert scrape("service_error_with_type", namespace="default", **labels) == 1
+    assert scrape("service_errors_entity_not_found") == 1
+    assert scrape("service_errors_execution_already_started") == 1
     assert scrape("service_errors") == 0, "these errors are the callers' fault"
+
+
+def test_the_older_names_on_temporals_general_dashboard_have_their_values(server):
+    w = Scene(server.client)
+    w.start()
+    scrape = Scrape(server)
+    for name in ("no_poller_tasks", "state_transition_count_count", "cache_usage"):
+        assert scrape(name) == 1, name
+    assert scrape("service_latency_nouserlatency_count", operation="StartWorkflowExecution") == 1
+    made = {
+        "modify_workflow_properties": [commands.modify_memo(a={"data": b"1"})],
+        "record_marker": [commands.marker()] * 2,
+        "signal_external_workflow": [commands.signal_external("none")] * 3,
+        "child_workflow": [commands.child(f"child-{n}") for n in range(4)],
+        "start_timer": [commands.timer(str(n)) for n in range(5)],
+    }
+    w.step(*sum(made.values(), []))
+    scrape = Scrape(server)
+    assert {name: scrape(f"{name}_command") for name in made} == {name: len(it) for name, it in made.items()}
 
 
 def test_a_malformed_request_is_the_callers_fault(server):

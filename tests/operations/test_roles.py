@@ -26,7 +26,7 @@ ALLOWS = {
     "write": {"write", "admin"},
     "admin": {"admin"},
 }
-# Their handlers have rules of their own: see test_principals.py.
+# Their handlers have rules of their own, because a caller may use them on itself.
 DECIDED_BY_HANDLER = {"EndSessions", "ListPrincipals", "SetPassword"}
 READING = "Count Describe Explain Fetch Get List Poll Query Read Scan Summarize Validate".split()
 
@@ -137,6 +137,16 @@ def test_every_rpc_with_every_role(secured, methods):
     assert wrong == []
 
 
+def test_only_admins_may_see_or_change_other_principals(secured):
+    password = {"password": "long enough, really"}
+    assert secured.admin.rpc("CreateUser", {"name": "other", **password}).status == 200
+    for (role, where), caller in World(secured).callers.items():
+        status = 200 if (role, where) == ("admin", "everywhere") else 403
+        assert caller.rpc("SetPassword", password, name="other").status == status, (role, where)
+        assert caller.rpc("EndSessions", {}, principal="user:other").status == status, (role, where)
+        assert caller.rpc("ListPrincipals").status == (200 if role == "admin" else 403), (role, where)
+
+
 def test_no_rpc_shows_whether_a_namespace_exists(ours, theirs, methods):
     for rpc, (_, _, place) in RULES.items():
         if place == "namespace":
@@ -166,6 +176,60 @@ def test_every_http_route_with_every_role(secured, methods):
             if is_refused == is_allowed(rpc, *who):
                 wrong.append((verb, path, who, reply.status))
     assert wrong == []
+
+
+# Inngest's paths, each with the access that it needs and a request that gets as far as the check.
+INNGEST_ROUTES = [
+    ("POST", "/e/{key}", "write", {"name": "a", "data": {}}),
+    ("POST", "/fn/register", "write", {"appName": "a", "url": "http://127.0.0.1:1", "functions": []}),
+    ("GET", "/dev", "read", None),
+    ("POST", "/invoke/{function}", "write", None),
+    ("POST", "/v0/connect/start", "signed in", None),
+    ("POST", "/v0/connect/flush", "worker", b""),
+    ("POST", "/v0/gql", "read or worker", {"query": '{ run(runID: "1") { id } }'}),
+    ("GET", "/v0/runs/{run}/actions", "read or worker", None),
+    ("GET", "/v0/runs/{run}/batch", "read or worker", None),
+    ("GET", "/v1/cancellations", "read", None),
+    ("POST", "/v1/cancellations", "write", {"function_id": "f"}),
+    ("DELETE", "/v1/cancellations/{id}", "write", None),
+    ("POST", "/v1/checkpoint/{run}/async", "worker", {"qi_id": "t", "steps": []}),
+    ("GET", "/v1/events", "read", None),
+    ("GET", "/v1/events/{id}", "read", None),
+    ("GET", "/v1/events/{id}/runs", "read", None),
+    ("POST", "/v1/realtime/publish?channel=c&topic=t", "worker", {}),
+    ("POST", "/v1/realtime/token", "read", [{"channel": "c", "name": "t"}]),
+    ("GET", "/v1/runs/{run}", "read or worker", None),
+    ("DELETE", "/v1/runs/{run}", "write", None),
+    ("GET", "/v1/runs/{run}/jobs", "read or worker", None),
+    ("POST", "/v1/signals", "write", {"signal": "s"}),
+]
+# `tests/functions` tries the two sockets. The other paths are not served.
+OTHER_INNGEST_PATHS = {"/v0/connect", "/v1/realtime/connect", "/v1/checkpoint", "/v1/runs/{run}/metadata"}
+
+
+def test_every_path_for_inngest_with_every_role(secured):
+    router = (Path(__file__).parents[2] / "crates/server/src/http/functions/mod.rs").read_text()
+    untried = set(re.findall(r'\.route\("(.*?)"', router)) - {path for _, path, _, _ in INNGEST_ROUTES}
+    assert untried == OTHER_INNGEST_PATHS
+    world, wrong = World(secured), []
+
+    def send(caller, verb, template, body=None):
+        path = re.sub(r"{\w+}", "1", template.replace("{key}", caller.secret or "none"))
+        return caller.http(verb, path, body, {"x-inngest-env": world.namespace})
+
+    for verb, template, access, body in INNGEST_ROUTES:
+        for (role, where), caller in world.callers.items():
+            is_known = where not in ("no key", "wrong key")
+            allowed = is_known and (access == "signed in" or role in ALLOWS[access])
+            status = send(caller, verb, template, body).status
+            if (status if status in (401, 403) else None) != (None if allowed else 403 if is_known else 401):
+                wrong.append((verb, template, role, where, status))
+    assert wrong == []
+
+    # A key of another namespace works in its own one, whatever it asks for.
+    [event] = send(world.callers["write", "here"], "POST", "/e/{key}", {"name": "a", "data": {}}).json["ids"]
+    found = {where: send(world.callers["admin", where], "GET", f"/v1/events/{event}").status for where in ("here", "elsewhere")}
+    assert found == {"here": 200, "elsewhere": 404}
 
 
 def test_the_paths_outside_the_api(secured):
