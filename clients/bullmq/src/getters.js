@@ -4,7 +4,6 @@ const { Base } = require('./base');
 const { eventFields, jobJson, keyOf, schedulerFields, text, whole } = require('./convert');
 
 const PAGE = 1000;
-const SCHEDULERS_PAGE = 100;
 const WAIT_MAX_MS = 60_000;
 const STATES = ['waiting', 'prioritized', 'delayed', 'waiting-children', 'active', 'completed', 'failed'];
 const CHILD_STATES = { processed: 'completed', unprocessed: 'pending', ignored: 'ignored', failed: 'failed' };
@@ -149,7 +148,7 @@ class Getters extends Base {
     return [children.slice(0, count), children.length > count ? skip + count : 0];
   }
 
-  /** As `#page`. This list shrinks while the caller reads it. So the cursor counts from its end, and no child is left out. */
+  /** As `#page`. This list shrinks while the caller reads it. So the cursor counts from its end, and children that leave hide no others. */
   async #pendingPage(id, cursor, count) {
     const left = cursor || (await this.getDependencyCounts(id, ['unprocessed']))[0];
     const skip = Math.max(0, left - count);
@@ -252,10 +251,10 @@ class Getters extends Base {
 
   /** A span of them, in the order of their next times. */
   async #schedulers({ skip, count }, asc) {
-    if (count <= SCHEDULERS_PAGE) return this.#list('schedulers', 'schedulers', { reverse: !asc }, { skip, count });
-    // Between two pages, the times may change. The ids stay.
+    if (count < Infinity) return this.#list('schedulers', 'schedulers', { reverse: !asc }, { skip, count });
+    // A list of all must lack none, but the times may change between two pages. The ids stay.
     const all = (await this.#list('schedulers', 'schedulers', { byId: true })).sort((one, other) => one.nextAt - other.nextAt);
-    return (asc ? all : all.reverse()).slice(skip, skip + count);
+    return (asc ? all : all.reverse()).slice(skip);
   }
 
   async getJobSchedulersCount() {

@@ -14,7 +14,7 @@ const ALIAS_MS = 100;
 const WAIT_MAX_MS = 60_000;
 /** The server cannot know when a fake clock moves. */
 const FAKE_WAIT_MS = 10;
-/** One call recovers no more stalled jobs. */
+/** The server recovers at most so many stalled jobs in one call. */
 const RECOVERED_MAX = 200;
 /** With this token, BullMQ skips the check of the lock. */
 const ANY_TOKEN = '0';

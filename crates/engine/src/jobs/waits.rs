@@ -7,8 +7,8 @@ use proto::steadfast::jobs::v1::{Batch, Outcome, RateLimit};
 
 use crate::owned_rows::Ticket;
 
-/// Each change of a queue may compare so many of its workers. Usually all have the same limits.
-const TAKERS_COMPARED: usize = 200;
+/// One change of a queue wakes at most so many workers that then leave its jobs because of their own limits.
+const WOKEN_MAX: usize = 100;
 
 /// A batch that has not been answered.
 #[derive(Clone, Debug, Default)]
@@ -108,8 +108,9 @@ impl Waits {
     /// Takes out the next worker that may get a job which `task` has left because of its own limits.
     pub(super) fn pop_with_other_limits(&mut self, task: &Task) -> Option<Task> {
         let limits = task.own_limits()?;
-        let later = self.by_queue.get(task.first().0)?[Awaited::Job as usize].range(task.ticket..);
-        self.remove(*later.take(TAKERS_COMPARED).find(|ticket| {
+        let takers = &self.by_queue.get(task.first().0)?[Awaited::Job as usize];
+        let mut later = takers.iter().take(WOKEN_MAX).filter(|ticket| **ticket > task.ticket);
+        self.remove(*later.find(|ticket| {
             self.tasks.get(ticket).is_some_and(|(_, other)| other.own_limits() != Some(limits))
         })?)
     }

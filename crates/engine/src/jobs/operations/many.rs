@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use proto::steadfast::jobs::v1::{
-    Changed, Clean, Drain, Event, JobState, Obliterate, PromoteAll, RetryAll,
+    Changed, ChildState, Clean, Drain, Event, JobState, Obliterate, PromoteAll, RetryAll,
 };
 
 use super::change::finished_state;
@@ -74,9 +74,11 @@ impl Transaction<'_> {
         let range =
             self.line_until(queue, finished_state(all.state()), all.before.unwrap_or(i64::MAX));
         let retry = |this: &mut Self, mut job| {
-            // A parent that has gone on without this child could no longer complete.
+            // Other parents have gone on without this child, and could not complete while it runs.
             let parent = this.parent_of(&job)?.map(|parent| parent.state());
-            if matches!(parent, Some(JobState::WaitingChildren | JobState::Failed)) {
+            if parent == Some(JobState::WaitingChildren)
+                || job.child_state() == Some(ChildState::Failed)
+            {
                 this.await_again(&mut job)?;
             }
             this.run_again(&mut job, Side::Back).map(|()| true)

@@ -37,6 +37,7 @@ impl Transaction<'_> {
     }
 
     /// The requester of the batch no longer wants its job. If a worker has the job, that attempt goes on, and is the last.
+    /// Otherwise its children go with it, except those that run.
     pub(super) fn withdraw(&mut self, remove: &Remove) -> Decided<()> {
         let job = self.find_in(&self.operation.queue, &remove.id)?;
         let is_its =
@@ -47,13 +48,9 @@ impl Transaction<'_> {
             self.save(&mut job);
             return Ok(());
         }
-        match self.remove_job(remove) {
-            // A worker has one of its descendants. The requester must not wait for that.
-            Err(Stop::Refused(Refusal::Locked(_))) => {
-                self.remove_job(&Remove { keep_children: true, ..remove.clone() }).map(drop)
-            }
-            removed => removed.map(drop),
-        }
+        let mut tree = vec![(job.queue, job.number)];
+        tree.extend(self.descendants(job, None, |this, job| Ok(this.valid_lock(job).is_none()))?);
+        self.remove_tree(tree)
     }
 
     /// Removes the children that have neither begun nor ended, with their own such children.

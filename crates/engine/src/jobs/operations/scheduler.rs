@@ -81,11 +81,14 @@ impl Transaction<'_> {
         let before = self.take_scheduler(queue, &wanted.id)?;
         // A paused queue keeps the job of a pattern that has become due, as in BullMQ.
         let keeps_due = self[queue].paused && wanted.pattern.is_some();
-        let states = [JobState::Delayed, JobState::Prioritized, JobState::Waiting];
+        let is_replaced = |job: &OpenJob| match job.state() {
+            // It waits for a further attempt. A new job in its place would exceed the limit.
+            _ if wanted.next_options.is_none() && job.attempts_started > 0 => false,
+            JobState::Delayed | JobState::Prioritized => true,
+            state => state == JobState::Waiting && !keeps_due,
+        };
         let has_removed = match &before {
-            Some(before) => {
-                self.remove_next_job(queue, before, &states[..if keeps_due { 2 } else { 3 }])?
-            }
+            Some(before) => self.remove_next_job(queue, before, is_replaced)?,
             None => false,
         };
         let last = before
@@ -224,7 +227,7 @@ impl Transaction<'_> {
     pub(super) fn remove_scheduler(&mut self, id: &str) -> Decided<bool> {
         let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(false) };
         let Some(scheduler) = self.take_scheduler(queue, id)? else { return Ok(false) };
-        if self.remove_next_job(queue, &scheduler, &[JobState::Delayed])? {
+        if self.remove_next_job(queue, &scheduler, |job| job.state() == JobState::Delayed)? {
             let mut removed = job_event("removed", &last_job_id(&scheduler).unwrap_or_default());
             removed.set_previous(JobState::Delayed);
             self.emit(queue, &removed);
@@ -270,16 +273,15 @@ impl Transaction<'_> {
         Ok(Some(scheduler))
     }
 
-    /// Returns whether it had one of these states.
+    /// Returns whether there was one that `is_removed`.
     fn remove_next_job(
         &mut self,
         queue: Queue,
         scheduler: &Scheduler,
-        states: &[JobState],
+        is_removed: impl FnOnce(&OpenJob) -> bool,
     ) -> Decided<bool> {
         let job = self.find(queue, &last_job_id(scheduler).unwrap_or_default())?;
-        job.filter(|job| states.contains(&job.state()))
-            .map_or(Ok(false), |job| self.discard(job).map(|()| true))
+        job.filter(is_removed).map_or(Ok(false), |job| self.discard(job).map(|()| true))
     }
 
     pub(super) fn scheduler_of(&mut self, job: &OpenJob) -> Decided<Option<Scheduler>> {

@@ -110,12 +110,14 @@ fn a_withdrawn_job_does_not_wait_for_a_child_that_runs() {
     let mut world = World::new();
     world.request(asked("a", &[]));
     world.call(TAKE);
-    world.call(r#"q add {"parent": {"queue": "q", "id": "a"}}"#);
+    for _ in 0..2 {
+        world.call(r#"q add {"parent": {"queue": "q", "id": "a"}}"#);
+    }
     world.call(r#"q awaitChildren {"id": "a", "token": "t"}"#);
     world.call(TAKE);
     world.request(withdrawal("a"));
     assert_eq!(world.hear(), ["a started", "a removed"]);
-    assert_eq!(["waitingChildren", "active"].map(|state| world.count(state)), [0, 1]);
+    assert_eq!(["waitingChildren", "waiting", "active"].map(|state| world.count(state)), [0, 0, 1]);
 }
 
 #[test]

@@ -73,21 +73,31 @@ fn the_limits_of_one_waiting_worker_keep_no_job_from_another() {
 }
 
 #[test]
-fn a_parent_only_waits_for_children_of_retry_all_if_it_has_not_gone_on() {
-    for (siblings, pending) in [(0, 0), (1, 2)] {
+fn a_parent_only_waits_for_children_of_retry_all_if_it_needs_them() {
+    for (on_failure, siblings, pending) in [("ignore", 0, 0), ("ignore", 1, 2), ("fail", 0, 1)] {
         let mut world = World::new();
-        let child = json!({"parent": {"queue": "q", "id": "p", "onFailure": "ignore"}});
+        let child = json!({"parent": {"queue": "q", "id": "p", "onFailure": on_failure}});
         let mut jobs = vec![json!({"id": "p", "waitsForChildren": true})];
         jobs.extend(vec![child; 1 + siblings]);
         world.call(&format!("q addMany {}", json!({"jobs": jobs})));
         let id = ids(&world.call(TAKE));
         world.call(&format!("q fail {}", json!({"id": id})));
         assert_eq!(world.call("q retryAll")["count"], 1);
-        assert_eq!(
-            world.call(r#"q get {"ids": ["p"]}"#)["jobs"][0]["children"]["pending"],
-            pending
-        );
+        let children = world.call(r#"q get {"ids": ["p"]}"#)["jobs"][0]["children"].take();
+        assert_eq!([&children["pending"], &children["failed"]], [pending, 0], "{on_failure}");
     }
+}
+
+#[test]
+fn an_upsert_keeps_the_last_job_of_a_scheduler_between_two_attempts() {
+    let mut world = World::new();
+    let upsert =
+        r#"q upsertScheduler {"id": "s", "everyMs": 1000, "limit": 1, "job": {"attempts": 2}}"#;
+    let id = world.call(upsert)["id"].take();
+    world.call(TAKE);
+    world.call(&format!(r#"q fail {{"id": {id}}}"#));
+    world.call(upsert);
+    assert_eq!(world.call(TAKE)["jobs"][0]["attemptsMade"], 1);
 }
 
 #[test]

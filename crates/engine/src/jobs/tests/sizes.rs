@@ -114,7 +114,13 @@ fn a_worker_cannot_make_the_server_decode_countless_stack_traces() {
     world.call(TAKE);
     world.call(&format!("q fail {}", json!({"id": "1", "stackTraces": vec![""; 1000]})));
     assert_eq!(world.call(TAKE)["jobs"][0]["stackTraces"].as_array().unwrap().len(), 100);
-    // The lock is enough to extend it.
+}
+
+#[test]
+fn extend_reads_only_the_lock_of_a_job() {
+    let mut world = World::new();
+    world.call("q add");
+    world.call(TAKE);
     world.stored.insert(Keys(1).job(1), "damaged".into());
     world.crash();
     assert_eq!(world.call(r#"q extend {"locks": [{"id": "1", "token": "t"}]}"#)["ids"], json!([]));
