@@ -310,6 +310,7 @@ def test_the_command_refuses_a_part_of_a_name(server):
         ("--action", "signin", "SignIn"),
         ("--action", "TerminateWorkflowExcution", "TerminateWorkflowExecution"),
         ("--action", "connect", "Connect"),
+        ("--action", "various", "(various)"),
     ]:
         answer = command(server, flag, part)
         assert answer.returncode != 0 and whole in answer.stderr

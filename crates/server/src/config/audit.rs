@@ -124,6 +124,7 @@ fn parse_action(text: &str) -> Result<String, String> {
         proto::OPERATOR_SERVICE_METHODS,
         proto::STEADFAST_SERVICE_METHODS,
         action::ALL,
+        &[VARIOUS],
     ];
     let mut meant = actions.concat();
     meant.retain(|name| name.to_lowercase().contains(&part));

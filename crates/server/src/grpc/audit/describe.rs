@@ -243,7 +243,7 @@ impl Description {
     }
 
     /// The admins of a namespace may read the entry only if it names no other namespace.
-    fn grants<'g>(&mut self, principal: impl Display, grants: &'g [own::Grant]) -> &mut Self {
+    fn grants(&mut self, principal: impl Display, grants: &[own::Grant]) -> &mut Self {
         if let Some(first) = grants.first()
             && first.namespace != ALL
             && grants.iter().all(|grant| grant.namespace == first.namespace)
@@ -251,16 +251,9 @@ impl Description {
             self.within(&first.namespace);
         }
         self.of(PRINCIPAL, principal);
-        // Each role comes once, and the widest come first.
-        let rank = |grant: &'g own::Grant| {
-            (
-                grant.namespace != ALL,
-                grant.role() != own::Role::Admin,
-                &grant.namespace,
-                grant.role(),
-            )
-        };
-        for (_, _, namespace, role) in BTreeSet::from_iter(grants.iter().map(rank)) {
+        for (namespace, role) in
+            BTreeSet::from_iter(grants.iter().map(|it| (&it.namespace, it.role())))
+        {
             self.add_all(&format!("role {} in", word(role.as_str_name())), [namespace]);
         }
         self
