@@ -64,6 +64,21 @@ def take_call(socket):
     return wire.GatewayExecutorRequestData.FromString(message.payload)
 
 
+def test_a_reader_cannot_extend_the_lease_of_a_call(guarded):
+    reader, writer = (guarded.steadfast("access", "create-key", role, "--role", f"default:{role}").strip() for role in ("read", "write"))
+    with greeted(guarded.server, writer) as socket:
+        receive(socket)
+        guarded.send("f")
+        reply = reply_to(take_call(socket), b"7").SerializeToString()
+
+        def is_called_again():
+            assert guarded.request("POST", "/v0/connect/flush", reply, {"authorization": f"Bearer {reader}"}).status == 403
+            send(socket, wire.WORKER_HEARTBEAT, wire.ConnectMessage())
+            return receive(socket).kind == wire.GATEWAY_EXECUTOR_REQUEST
+
+        eventually(is_called_again, PATIENCE, every=0.5)
+
+
 @pytest.mark.parametrize("way", ["socket", "flush"])
 def test_a_reply_that_the_server_has_confirmed_survives_a_kill(shop, way):
     # The server needs time to read it, so a confirmation before the commit would come much too early.
