@@ -203,6 +203,16 @@ def test_only_probes_pass_without_a_certificate(pki, mutual):
             mutual.get(port, "/healthz", pki.stranger)
 
 
+def test_a_client_may_send_five_intermediates(pki, mutual):
+    """With many more, the search for a path would take seconds."""
+    issuer = pki.clients
+    for level in range(5):
+        issuer = issuer.issue(f"level {level}", is_ca=True)
+    assert mutual.get("http", PAGES["http"], issuer.issue("worker"))[0] == 200
+    with pytest.raises(ssl.SSLError):
+        mutual.get("http", PAGES["http"], issuer.issue("one more", is_ca=True).issue("worker"))
+
+
 def test_a_connection_ends_with_its_certificate_or_its_ca(pki, mutual):
     def connected(is_ca):
         brief = pki.clients.issue("brief", days=(-1, 3 / 86400), is_ca=is_ca)

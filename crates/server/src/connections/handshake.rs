@@ -1,9 +1,12 @@
 //! The TLS handshake of a new connection. It is limited in time, in bytes and in its share of the cores, and its connection
 //! counts like any other from the start.
 
+use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -76,14 +79,9 @@ impl Handshakes {
         }
         let socket = Metered { socket, left: Some(HANDSHAKE_MAX) };
         let hello = LazyConfigAcceptor::new(Acceptor::default(), socket).await?;
-        // The answer needs a signature, which costs the server up to milliseconds and the client nothing. So handshakes
-        // take turns, and calls run between two turns.
-        let turn = self.turns.acquire().await;
-        let (config, client_cas) = self.tls.config(self.port);
-        let (began, answering) = (Timestamp::now(), hello.into_stream(config));
-        tokio::task::yield_now().await;
-        drop(turn);
-        let mut stream = match answering.into_fallible().await {
+        let ((config, client_cas), began) = (self.tls.config(self.port), Timestamp::now());
+        let answering = async { hello.into_stream(config).into_fallible().await };
+        let mut stream = match self.in_turns(answering).await {
             Ok(stream) => stream,
             Err((error, _)) if error.kind() != ErrorKind::InvalidData => return Err(error),
             Err((error, metered)) => {
@@ -105,6 +103,23 @@ impl Handshakes {
         Ok(Some(Socket::Tls(Box::new(stream))))
     }
 
+    /// Each step of a handshake may cost the server milliseconds, and the client nothing. So the steps take turns, and calls run
+    /// between two turns. A handshake that waits for its client holds no turn.
+    async fn in_turns<F: Future>(&self, handshake: F) -> F::Output {
+        let mut handshake = pin!(handshake);
+        loop {
+            let turn = self.turns.acquire().await;
+            // Before the step, because a wake-up for the next step must not end this wait.
+            tokio::task::yield_now().await;
+            let step = poll_fn(|context| Poll::Ready(handshake.as_mut().poll(context))).await;
+            drop(turn);
+            match step {
+                Poll::Ready(output) => return output,
+                Poll::Pending => until_woken().await,
+            }
+        }
+    }
+
     fn warn(&self, peer: SocketAddr, why: &dyn std::fmt::Display) {
         let mut warned_at = lock(&self.warned_at);
         if warned_at.is_none_or(|at| at.elapsed() >= WARN_EVERY) {
@@ -114,6 +129,14 @@ impl Handshakes {
             tracing::debug!(port = ?self.port, %peer, "a TLS handshake failed: {why}");
         }
     }
+}
+
+async fn until_woken() {
+    let mut is_woken = false;
+    poll_fn(
+        |_| if std::mem::replace(&mut is_woken, true) { Poll::Ready(()) } else { Poll::Pending },
+    )
+    .await;
 }
 
 /// Sends the last bytes, and reads what the client has sent. A socket that closes with unread bytes is reset, and the

@@ -13,6 +13,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{RootCertStore, ServerConfig};
 
 use super::certificate::Validity;
+use super::short_chains::ShortChains;
 
 const CERT: &str = "--tls-cert-file";
 const KEY: &str = "--tls-key-file";
@@ -237,7 +238,7 @@ impl Files {
         let builder =
             WebPkiClientVerifier::builder_with_provider(roots.into(), default_provider().into());
         let builder = if requires_certificate { builder } else { builder.allow_unauthenticated() };
-        builder.build().map_err(|error| unusable(&error))
+        Ok(Arc::new(ShortChains(builder.build().map_err(|error| unusable(&error))?)))
     }
 
     fn config(

@@ -3,9 +3,11 @@
 //!
 //! - [`files`]: reads and checks the files.
 //! - [`certificate`]: the names and dates in a certificate.
+//! - [`short_chains`]: bounds the work to check a client's certificate.
 
 mod certificate;
 mod files;
+mod short_chains;
 
 use std::net::SocketAddr;
 use std::path::Path;
