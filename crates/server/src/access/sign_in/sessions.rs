@@ -339,9 +339,11 @@ impl Sessions {
             for (_, session) in &found {
                 session.recent.has_ended.store(true, Ordering::Relaxed);
             }
-            Ok(((), removals(found)))
+            removals(found)
         };
-        self.registry.change(end).await
+        // If the store has failed before, the change fails before it decides.
+        end(&self.registry.entries());
+        self.registry.change(|all| Ok(((), end(all)))).await
     }
 }
 
@@ -418,10 +420,12 @@ mod tests {
     async fn a_session_ends_although_the_store_cannot_be_written() {
         let store: Arc<dyn Store> = Arc::new(MemoryStore::new());
         let sessions = open(&store).await;
-        let token = begin(&sessions, "a", 0).await;
+        let tokens = [begin(&sessions, "a", 0).await, begin(&sessions, "a", 0).await];
         store.close().await.unwrap();
-        assert!(sessions.end_all("a").await.is_err());
-        assert!(sessions.find(&token, minute(0)).is_none());
+        for token in tokens {
+            assert!(sessions.end(&token).await.is_err());
+            assert!(sessions.find(&token, minute(0)).is_none());
+        }
     }
 
     #[tokio::test]
