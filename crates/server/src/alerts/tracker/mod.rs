@@ -355,8 +355,13 @@ impl Cause {
     }
 }
 
+/// A message is cut. So the worst alert of each namespace comes before the second one of any.
 fn worst_first(causes: Vec<&Cause>) -> Vec<Alert> {
     let mut alerts: Vec<_> = causes.into_iter().map(|cause| cause.alert.clone()).collect();
     alerts.sort_by_key(|alert| (alert.severity, std::cmp::Reverse(alert.count)));
-    alerts
+    let mut seen = BTreeSet::new();
+    let is_first = |alert: &Alert| alert.namespace.clone().is_none_or(|name| seen.insert(name));
+    let (mut firsts, others): (Vec<_>, Vec<_>) = alerts.into_iter().partition(is_first);
+    firsts.extend(others);
+    firsts
 }

@@ -173,6 +173,13 @@ fn a_flood_that_keeps_changing_blocks_no_other_namespace_or_reason() {
 }
 
 #[test]
+fn a_message_begins_with_one_alert_of_each_namespace() {
+    let mut causes = Vec::from_iter((0..15).map(|id| Alert { count: 100, ..cause(id) }));
+    causes.push(Alert { namespace: Some("other".to_owned()), count: 1, ..cause("small") });
+    assert_eq!(World::new().pass(10, &causes)[0].fired[1].id, "small");
+}
+
+#[test]
 fn a_failure_is_new_for_a_day_even_if_the_store_forgets_it() {
     let mut world = World::new();
     let nightly = [failure("nightly")];
