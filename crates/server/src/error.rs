@@ -35,6 +35,8 @@ pub(crate) struct WireError {
     pub retry_after: Option<NonZeroU32>,
     /// Set if another node of the cluster can answer the call. The client only gets the error if that fails.
     pub redirect: Option<Box<Redirect>>,
+    /// Set if the caller is the cause, although the code blames the server.
+    pub is_callers_fault: bool,
 }
 
 /// What a call needs from another node.
@@ -50,7 +52,14 @@ pub(crate) enum Redirect {
 
 impl WireError {
     pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), details: None, retry_after: None, redirect: None }
+        Self {
+            code,
+            message: message.into(),
+            details: None,
+            retry_after: None,
+            redirect: None,
+            is_callers_fault: false,
+        }
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
@@ -85,6 +94,12 @@ impl WireError {
     pub(crate) fn unauthorized(reason: String) -> Self {
         Self::new(Code::PermissionDenied, "Request unauthorized.")
             .with(&details::PermissionDeniedFailure { reason })
+    }
+
+    /// Not PERMISSION_DENIED: the caller may have a new token by now, and SDKs only repeat the call after UNAVAILABLE.
+    pub(crate) fn credential_expired() -> Self {
+        let message = "the API key or the token has expired during the call";
+        Self { is_callers_fault: true, ..Self::unavailable(message) }
     }
 
     pub(crate) fn unavailable(message: impl Into<String>) -> Self {
@@ -158,6 +173,7 @@ impl WireError {
     /// Whether metrics and traces blame the server, and not the caller.
     pub(crate) fn is_server_fault(&self) -> bool {
         match self.code {
+            _ if self.is_callers_fault => false,
             Code::ResourceExhausted => {
                 self.exhaustion().is_some_and(|it| it.scope() != ResourceExhaustedScope::Namespace)
             }

@@ -237,10 +237,9 @@ impl Frontend {
             seen = match end.filter(|end| metadata.deadline.is_none_or(|deadline| *end < deadline))
             {
                 None => changed.await,
-                // Not PERMISSION_DENIED: the caller may have a new token by now, and SDKs only repeat the call after this code.
-                Some(end) => timeout_at(end, changed).await.map_err(|_| {
-                    WireError::unavailable("the API key or the token has expired during the call")
-                })?,
+                Some(end) => {
+                    timeout_at(end, changed).await.map_err(|_| WireError::credential_expired())?
+                }
             };
             let principal = self.access.admitted_principal(&metadata.credential);
             let target = Target::Namespace(namespace);

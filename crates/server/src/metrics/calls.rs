@@ -127,7 +127,7 @@ impl OfOperation {
         }
         self.unexpected += u64::from(error.is_server_fault());
         let is_failure = matches!(error.code, Code::Unknown | Code::Unavailable | Code::DataLoss);
-        self.failures += u64::from(is_failure);
+        self.failures += u64::from(is_failure && error.is_server_fault());
     }
 }
 
