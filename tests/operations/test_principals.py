@@ -8,6 +8,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from queue import Queue
+from threading import Event
 from urllib.error import HTTPError
 from urllib.request import ProxyHandler, Request, build_opener
 
@@ -18,9 +19,10 @@ import updates
 from client import CALL_TIMEOUT, WORKFLOW_SERVICE, eventually, refused
 from own_server import Server, binary, free_port
 from scene import Scene
+from scraping import Scrape, reaches
 from secured import ADMIN_KEY, ADMIN_PASSWORD, Caller, Secured, Visitor, grants, reason, unauthorized
 from temporalio import activity, workflow
-from temporalio.api.workflowservice.v1 import StartWorkflowExecutionRequest
+from temporalio.api.workflowservice.v1 import PollNexusTaskQueueRequest, StartWorkflowExecutionRequest
 from temporalio.client import Client
 from temporalio.service import RPCError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
@@ -123,6 +125,75 @@ def test_waiting_calls_end_when_their_key_expires(ours):
     with refused("UNAVAILABLE", contains="has expired during the call"):
         poll.result()
     assert reason(key.rpc("DescribeCaller")) == "the API key has expired"
+    assert Scrape(ours.server)("service_errors", namespace=ours.namespace.replace("-", "_")) == 0, "a tenant must not raise the server's alerts"
+
+
+@pytest.mark.parametrize("revoked", ["role", "key"])
+def test_an_admin_cannot_undo_its_revocation_with_calls_that_wait(tmp_path, revoked):
+    def undo(eve, name):
+        if revoked == "role":
+            return grant(eve, eve.principal, "default:admin")
+        return eve.rpc("CreateApiKey", {"name": name, "grants": grants("default:admin")})
+
+    def revoke(eve):
+        if revoked == "role":
+            return server.admin.rpc("RevokeRole", {"grant": grants("default:admin")[0]}, principal=eve.principal)
+        return delete(server.admin, eve.principal)
+
+    # The calls must arrive during the commit of the revocation, so the store is a file.
+    server = Secured("-f", str(tmp_path / "db"))
+    try:
+        owner = server.admin.create_key("default:admin")
+        with ThreadPoolExecutor(8) as pool:
+            for name in map(str, range(20)):
+                eve = owner.create_key("default:admin", name=name)
+                calls = [pool.submit(revoke, eve) if turn == 8 else pool.submit(undo, eve, name) for turn in range(20)]
+                assert [call.result() for call in calls][8].status == 200
+                assert "grants" not in listed(owner).get(eve.principal, {})
+    finally:
+        server.kill()
+
+
+@pytest.mark.parametrize("revoked", ["key", "session"])
+def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after_it(revoked):
+    server, is_over = Secured("--in-memory"), Event()
+    try:
+        eve, visitor = server.admin.create_key("*:admin"), Visitor(server)
+        assert visitor.sign_in(key=eve.secret)
+        csrf = re.search(r'name="csrf" value="([^"]+)"', visitor.open("/account").text)[1]
+        pending = lambda rpc: Scrape(server)("service_pending_requests", operation=f"Steadfast{rpc}") or 0
+
+        def flood():
+            # Each of these waits for the hash of its password.
+            while not is_over.is_set():
+                eve.rpc("CreateUser", {"name": "admin", "password": "long enough, really"})
+
+        with ThreadPoolExecutor(41) as pool:
+            try:
+                for _ in range(40):
+                    pool.submit(flood)
+                eventually(lambda: pending("CreateUser") > 35, 60)
+                if revoked == "key":
+                    rpc, held = "SetQuota", pool.submit(eve.rpc, "SetQuota", {"namespace": "default", "quota": {"startsPerSecond": 1}})
+                else:
+                    rpc, held = "GrantRole", pool.submit(visitor.open, "/access/grant", {"csrf": csrf, "principal": "jwt:eve", "namespace": "*", "role": "admin"})
+                eventually(lambda: pending(rpc) == 1, every=0.01)
+                assert server.admin.rpc("DeletePrincipal" if revoked == "key" else "EndSessions", principal=eve.principal).status == 200
+            finally:
+                is_over.set()
+            assert "during the call" in held.result().text
+        assert "jwt:eve" not in listed(server.admin)
+    finally:
+        server.kill()
+
+
+def test_a_padded_poll_does_not_hold_up_large_changes(ours):
+    request = PollNexusTaskQueueRequest(namespace=ours.namespace, task_queue={"name": "q"}).SerializeToString()
+    # The unknown field 1000, with 2 MiB.
+    poll = ours.raw(f"/{WORKFLOW_SERVICE}/PollNexusTaskQueue", request + b"\xc2\x3e\x80\x80\x80\x01" + bytes(2 << 20), timeout=60)
+    reaches(ours.server, 1, "service_pending_requests", namespace=ours.namespace.replace("-", "_"), operation="PollNexusTaskQueue")
+    Scene(ours).start(input={"payloads": [{"data": bytes(1_500_000)}]})
+    assert poll.cancel()
 
 
 def test_the_refused_poll_of_another_caller_leaves_a_worker_present(ours, theirs):

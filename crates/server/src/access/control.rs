@@ -133,7 +133,8 @@ impl AccessControl {
     /// Removes the API keys of a deleted namespace, and all roles in it. They allow nothing any more, so a failure can wait
     /// for the next start.
     pub(crate) async fn forget_namespace(&self, id: Uuid) {
-        if let Err(error) = self.change(|all| Ok(super::changes::forget_namespace(all, id))).await {
+        let forget = |all: &Accounts| Ok(super::changes::forget_namespace(all, id));
+        if let Err(error) = self.change_if(|| true, forget).await {
             tracing::warn!(
                 error = error.message,
                 "the keys of a deleted namespace are still stored"
@@ -285,15 +286,21 @@ impl AccessControl {
         self.accounts.entries()
     }
 
-    /// Makes the writes that a rule of [`super::changes`] decides on.
+    /// Makes the writes that a rule of [`super::changes`] decides on, if `is_allowed` holds. Returns whether it did. No account
+    /// changes between that check and the writes.
     ///
     /// # Errors
     /// Those of the rule and of the store.
-    pub(crate) async fn change(
+    pub(crate) async fn change_if(
         &self,
+        is_allowed: impl Fn() -> bool,
         decide: impl Fn(&Accounts) -> Result<Writes, Rejection>,
-    ) -> Result<(), WireError> {
-        self.accounts.change(|all| Ok(((), decide(all)?))).await
+    ) -> Result<bool, WireError> {
+        let decide = |all: &Accounts| match is_allowed() {
+            true => Ok((true, decide(all)?)),
+            false => Ok((false, Vec::new())),
+        };
+        self.accounts.change(decide).await
     }
 
     /// Read it before [`Self::principal`], to wait for later changes.

@@ -28,7 +28,7 @@ mod secret;
 pub(crate) mod sign_in;
 mod signatures;
 
-pub(crate) use self::accounts::{Account, StoredGrant};
+pub(crate) use self::accounts::{Account, Accounts, StoredGrant};
 pub(crate) use self::app_keys::{hex, without_key_prefix};
 pub(crate) use self::callback_tokens::{CallbackTokens, TokenHolder};
 pub use self::control::AccessOptions;

@@ -22,6 +22,7 @@ use crate::access::{LastCaller, Principal, Role, Target, TokenHolder, Unknown, r
 use crate::clock::wall_time;
 use crate::connections::MayPoll;
 use crate::error::WireError;
+use crate::namespaces::Entry;
 use crate::nexus::endpoints::{self, Endpoint};
 
 const NEEDS: &str = " needs ";
@@ -67,6 +68,10 @@ fn refusal(principal: &Principal, rule: Rule, target: Target<'_>) -> Option<Stri
         access => role_name(access.role()),
     };
     Some(format!("{} has {has}; {}{NEEDS}{needs}", principal.name, rule.method))
+}
+
+fn target_of(entry: Option<&Entry>) -> Target<'_> {
+    entry.map_or(Target::Server, |entry| Target::Namespace(&entry.namespace))
 }
 
 /// Whether the reason of a refusal says that a known caller lacks a role.
@@ -158,6 +163,37 @@ impl Frontend {
             Some(_) => self.authorize(metadata, rule, Target::Server, &About::Nothing),
             None => Ok(()),
         }
+    }
+
+    /// Whether a call that has waited since its admission may still take effect. `entry` is the namespace that admitted it.
+    pub(super) fn is_still_admitted(
+        &self,
+        metadata: &Metadata,
+        rule: Rule,
+        entry: Option<&Entry>,
+    ) -> bool {
+        if !self.access.is_on() {
+            return true;
+        }
+        let session = self.sign_in.as_ref().zip(metadata.session.as_ref());
+        let has_signed_out =
+            session.is_some_and(|(sign_in, id)| !sign_in.sessions.is_live(id, wall_time()));
+        let present = self.access.admitted_principal(&metadata.credential);
+        // Some callers need no role here, such as a user who changes their own password.
+        let may = |principal: &Principal| principal.may(rule.access, target_of(entry));
+        !has_signed_out && present.unknown.is_none() && (may(&present) || !may(&metadata.principal))
+    }
+
+    /// The error for a call that is not [still admitted](Self::is_still_admitted).
+    pub(super) fn refuse_revoked(
+        &self,
+        metadata: &Metadata,
+        rule: Rule,
+        entry: Option<&Entry>,
+        about: &About<'_>,
+    ) -> WireError {
+        let reason = "the caller has lost its credential, its session or its role during the call";
+        self.refuse(metadata, rule, target_of(entry), about, reason.to_owned())
     }
 
     /// The error for a refused call.

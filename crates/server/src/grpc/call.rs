@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use super::Frontend;
 use super::versions::{Range, Version};
+use crate::access::sign_in::SessionId;
 use crate::access::{Credential, Principal, Revision};
 use crate::connections::ClientConnection;
 use crate::error::WireError;
@@ -85,6 +86,8 @@ impl Display for Caller {
 pub(crate) struct Metadata {
     pub(crate) caller: Caller,
     pub(crate) credential: Credential,
+    /// Set if the credential is that of a session of the web UI.
+    pub(crate) session: Option<SessionId>,
     /// Who has this credential, with the roles at the time of the call.
     pub(crate) principal: Arc<Principal>,
     /// The revision of the accounts when the server looked up `principal`.
@@ -132,6 +135,7 @@ impl Metadata {
         Self {
             caller,
             credential,
+            session: None,
             principal,
             revision: Revision::default(),
             client_name: String::new(),

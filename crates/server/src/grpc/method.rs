@@ -19,7 +19,7 @@ use uuid::Uuid;
 use super::Frontend;
 use super::about::About;
 use super::admission::{Admitted, In};
-use super::audit::{audited, describer};
+use super::audit::{audited, describer, source_of};
 use super::call::{Call, Metadata};
 use super::forward::{Forwardable, Forwarding};
 use super::quota::{Claim, Counts};
@@ -28,10 +28,10 @@ use crate::audit::PendingEntry;
 use crate::call_context::CallContext;
 use crate::connections::Priority;
 use crate::error::{CallError, Redirect, WireError};
+use crate::fair_semaphore::Permit;
 use crate::metrics::CountedCall;
 use crate::namespaces::Entry;
 use crate::peers::Peers;
-use crate::traces::CallTrace;
 use crate::wire::{self, Encode};
 
 /// The size limit of small requests in bytes.
@@ -258,7 +258,6 @@ impl Method {
         let may_wait = self.waits || self.only_reads() || self.rule.access == Access::Worker;
         let is_watched =
             is_own && frontend.access.is_on() && may_wait && self.requests != Requests::Reports;
-        let trace = metadata.trace.clone();
         let _counted = frontend.node.peers.as_deref().map(Peers::count_call);
         let forwarding = frontend.node.peers.as_deref().map(|peers| {
             Box::new(Forwarding {
@@ -303,7 +302,7 @@ impl Method {
             None => None,
         };
         let answering = async {
-            let result = self.run(frontend, admission, trace, size).await;
+            let result = self.run(frontend, admission, metadata, size).await;
             match forwarding {
                 Some(forwarding)
                     if self.on_all_nodes
@@ -330,23 +329,44 @@ impl Method {
         &self,
         frontend: &Arc<Frontend>,
         Admission { entry, audit, mut answering, .. }: Admission,
-        trace: Option<Arc<CallTrace>>,
+        metadata: &Metadata,
         size: usize,
     ) -> Result<Bytes, WireError> {
         if let (Some(audit), Some(log)) = (audit, &frontend.audit) {
             answering = Box::pin(audited(Arc::clone(log), audit, answering));
         }
-        if trace.is_some() {
+        if metadata.trace.is_some() {
+            let trace = metadata.trace.clone();
             answering = Box::pin(CallContext { trace, ..CallContext::default() }.scope(answering));
         }
-        // Large requests wait for their namespace's turn, because all callers wait for the commit that contains them.
-        let _permit = match &entry {
-            Some(entry) if size > LARGE && !self.asks_worker => {
+        // Large changes wait for their namespace's turn, because all callers wait for the commit that contains them.
+        let large_write = match &entry {
+            Some(entry) if size > LARGE && !self.waits && !self.only_reads() => {
                 Some(frontend.large_writes.take(entry.namespace.id).await)
             }
             _ => None,
         };
-        if self.runs_to_end { to_end(frontend, answering).await } else { answering.await }
+        let turn = match self.runs_to_end {
+            true => Some(
+                frontend.changing.take(Changer::of(metadata, self.rule, entry.as_deref())).await,
+            ),
+            false => None,
+        };
+        // A caller can make its own call wait, until after its revocation.
+        if (large_write.is_some() || turn.is_some())
+            && !frontend.is_still_admitted(metadata, self.rule, entry.as_deref())
+        {
+            return Err(frontend.refuse_revoked(
+                metadata,
+                self.rule,
+                entry.as_deref(),
+                &About::Nothing,
+            ));
+        }
+        match turn {
+            Some(turn) => to_end(turn, answering).await,
+            None => answering.await,
+        }
     }
 
     /// Goes on with a call that needs other nodes. `here` is the result on this one.
@@ -363,7 +383,7 @@ impl Method {
                 Counts::Never,
                 call.message.clone(),
             )?;
-            self.run(frontend, admission, call.metadata.trace.clone(), call.message.len()).await
+            self.run(frontend, admission, &call.metadata, call.message.len()).await
         };
         match here {
             Ok(reply) => {
@@ -420,13 +440,29 @@ pub(super) fn panicked() -> WireError {
     WireError::internal("a handler panicked")
 }
 
-/// Answers a call even if its caller disconnects.
+/// Those who take turns at changes. A flood of one must not delay the others, least of all the admin who revokes its key.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Changer {
+    namespace: Option<Uuid>,
+    administers: bool,
+    source: String,
+}
+
+impl Changer {
+    fn of(metadata: &Metadata, rule: Rule, entry: Option<&Entry>) -> Self {
+        Self {
+            namespace: entry.map(|entry| entry.namespace.id),
+            administers: rule.access == Access::Admin,
+            source: source_of(&metadata.principal.name),
+        }
+    }
+}
+
+/// Answers a call even if its caller disconnects. The turns limit how many changes callers can leave behind in this way.
 async fn to_end(
-    frontend: &Arc<Frontend>,
+    turn: Permit<Changer>,
     answering: BoxFuture<'static, Result<Bytes, WireError>>,
 ) -> Result<Bytes, WireError> {
-    // This limits how many changes callers can leave behind when they disconnect at once.
-    let turn = Arc::clone(&frontend.changing).acquire_owned().await;
     let context = CallContext::current();
     let change = tokio::spawn(async move {
         let result = context.scope(answering).await;

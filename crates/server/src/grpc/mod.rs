@@ -100,8 +100,9 @@ use crate::tls::Tls;
 use crate::traces::Tracer;
 use crate::workers::Workers;
 
-/// How many changes of namespaces, endpoints, deployments and similar settings may run at the same time.
-const CHANGES_MAX: usize = 16;
+/// How many changes of namespaces, endpoints, deployments and similar settings may run at the same time: for each
+/// [`method::Changer`], and in total.
+const CHANGES_MAX: [usize; 2] = [8, 16];
 /// How many large requests are handled at the same time: per namespace, and in total.
 const LARGE_WRITES_MAX: [usize; 2] = [1, 4];
 
@@ -140,7 +141,7 @@ pub(crate) struct Frontend {
     watched_health: health::LastLook,
     pub workers: Workers,
     /// Permits for calls that always run to their end ([`method::Method::runs_to_end`]).
-    changing: Arc<Semaphore>,
+    changing: Arc<FairSemaphore<method::Changer>>,
     large_writes: Arc<FairSemaphore<Uuid>>,
 }
 
@@ -210,7 +211,7 @@ impl Frontend {
             reflection: reflection::Reflection::default(),
             watched_health: health::LastLook::default(),
             workers: Workers::default(),
-            changing: Arc::new(Semaphore::new(CHANGES_MAX)),
+            changing: FairSemaphore::new(CHANGES_MAX[0], CHANGES_MAX[1]),
             large_writes: FairSemaphore::new(LARGE_WRITES_MAX[0], LARGE_WRITES_MAX[1]),
         }
     }

@@ -337,4 +337,27 @@ mod tests {
             assert_eq!(call.await.result.unwrap_err().code, Code::Unknown);
         }
     }
+
+    #[tokio::test]
+    async fn a_flood_of_changes_does_not_delay_an_admin() {
+        let env = crate::grpc::tests::env().await;
+        let metadata = Arc::new(Metadata::of(Caller::Program));
+        let [endless, of_admin] = [Access::Write, Access::Admin].map(|access| {
+            let handler: Handler = Box::new(move |_, _, _, _| {
+                let answering = match access {
+                    Access::Admin => std::future::ready(Ok(Bytes::new())).boxed(),
+                    _ => std::future::pending().boxed(),
+                };
+                Ok(Admission { entry: None, audit: None, claim: None, answering })
+            });
+            let rule = Rule { method: "Test", scope: Scope::Public, access };
+            Method::new(WORKFLOW_SERVICE, rule, handler).runs_to_end()
+        });
+        for _ in 0..100 {
+            let call = endless.call(&env.frontend, &metadata, Bytes::new(), None);
+            assert!(tokio::task::unconstrained(call).now_or_never().is_none());
+        }
+        let call = of_admin.call(&env.frontend, &metadata, Bytes::new(), None);
+        assert!(tokio::time::timeout(Duration::from_secs(60), call).await.unwrap().result.is_ok());
+    }
 }

@@ -150,7 +150,9 @@ impl Api for InProcess {
             let client_name = CLIENT_NAME.to_owned();
             let credential = visitor.extensions.get().cloned().unwrap_or(Credential::NONE);
             let is_person = self.visitors.is_none() || is_person(visitor, &credential);
-            let metadata = Metadata { client_name, credential, is_person, ..Metadata::of(caller) };
+            let session = visitor.extensions.get().cloned();
+            let metadata =
+                Metadata { client_name, credential, session, is_person, ..Metadata::of(caller) };
             let (_, reply) = self.frontend.invoke(service, method, metadata, request).await;
             reply.map_err(failure)
         })

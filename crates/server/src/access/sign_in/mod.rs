@@ -22,7 +22,7 @@ pub(crate) use self::provider::{Authorization, Provider, SsoError};
 pub(crate) use self::queue::PasswordQueue;
 pub use self::sessions::SessionOptions;
 pub(crate) use self::sessions::{Browser, NewSession, Session, Sessions};
-pub(crate) use self::token::SessionToken;
+pub(crate) use self::token::{SessionId, SessionToken};
 use super::control::OpenError;
 use super::first_admin;
 use crate::registry::Registries;

@@ -12,7 +12,7 @@ use engine::time::Timestamp;
 use prost::Message;
 use store::StoreError;
 
-use super::token::SessionToken;
+use super::token::{SessionId, SessionToken};
 use crate::access::control::Credential;
 use crate::access::jwt::Token;
 use crate::access::principal::{Grant, Place, Role};
@@ -259,6 +259,10 @@ impl Sessions {
     pub(crate) fn find(&self, token: &SessionToken, now: Timestamp) -> Option<Arc<Session>> {
         let session = self.registry.get(token.digest().as_str());
         session.filter(|session| session.is_live(&self.options, now))
+    }
+
+    pub(crate) fn is_live(&self, id: &SessionId, now: Timestamp) -> bool {
+        self.registry.get(&id.0).is_some_and(|session| session.is_live(&self.options, now))
     }
 
     /// Begins a session in place of the one with the token `old`. It also removes the sessions that have expired, so no

@@ -1,6 +1,8 @@
 //! The secret in the cookie of a session, and what is derived from it. The server does not store it, so a copy of the
 //! database lets nobody use a session or read a visitor's access token.
 
+use std::sync::Arc;
+
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::digest::{SHA256, digest};
 
@@ -9,6 +11,10 @@ use crate::digest::Digest;
 
 #[derive(Debug, Clone)]
 pub(crate) struct SessionToken(Secret);
+
+/// Names a session. Unlike its token, it is no secret.
+#[derive(Debug, Clone)]
+pub(crate) struct SessionId(pub(super) Arc<str>);
 
 impl SessionToken {
     pub(super) fn random() -> Self {
@@ -27,6 +33,10 @@ impl SessionToken {
     /// The key of the session in the registry.
     pub(super) fn digest(&self) -> Digest {
         Digest::of(&format!("session:{}", self.cookie()))
+    }
+
+    pub(crate) fn id(&self) -> SessionId {
+        SessionId(self.digest().as_str().into())
     }
 
     /// The secret that the session's forms bring.

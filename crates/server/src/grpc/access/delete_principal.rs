@@ -2,12 +2,15 @@
 
 use proto::steadfast::api::v1::{DeletePrincipalRequest, DeletePrincipalResponse};
 
+use super::change::{AccountCall, change_accounts};
 use crate::access::{changes, normal_name};
-use crate::grpc::{Call, WireError};
+use crate::grpc::WireError;
+use crate::grpc::about::deleted_principal;
 
 pub(crate) async fn handle(
-    Call { frontend, request, .. }: Call<DeletePrincipalRequest, ()>,
+    call: AccountCall<DeletePrincipalRequest>,
 ) -> Result<DeletePrincipalResponse, WireError> {
-    frontend.access.change(|all| changes::delete(all, &normal_name(&request.principal))).await?;
+    let name = normal_name(&call.request.principal);
+    change_accounts(&call, deleted_principal, |all| changes::delete(all, &name)).await?;
     Ok(DeletePrincipalResponse {})
 }

@@ -1,5 +1,6 @@
 //! The RPCs about principals and their roles (docs/access-control.md).
 
+mod change;
 pub(crate) mod create_api_key;
 pub(crate) mod delete_principal;
 pub(crate) mod describe_caller;

@@ -10,4 +10,4 @@ pub(super) mod list_audit_entries;
 mod record;
 
 pub(super) use self::describe::describer;
-pub(super) use self::record::audited;
+pub(super) use self::record::{audited, source_of};

@@ -126,8 +126,8 @@ impl Frontend {
     }
 }
 
-/// Whose allowance the refusals of a principal use. The admin of a namespace can make many keys, so they share one.
-fn source_of(principal: &str) -> String {
+/// Whose allowance a principal uses, for example for its refusals. The admin of a namespace can make many keys, so they share one.
+pub(in crate::grpc) fn source_of(principal: &str) -> String {
     match principal.rsplit_once('/') {
         Some((namespace, _)) if principal.starts_with(KEY) => format!("{namespace}/*"),
         _ => principal.to_owned(),

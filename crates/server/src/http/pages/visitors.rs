@@ -133,6 +133,7 @@ impl Visitors {
             extensions.insert(AccessToken(access_token));
         }
         extensions.insert(credential);
+        extensions.insert(token.id());
         extensions.insert(SignedIn { form_token: Some(token.form_token()) });
         true
     }
