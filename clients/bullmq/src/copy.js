@@ -41,7 +41,7 @@ class Copy {
       for (const queue of queues) await this.#checkFlows(queue, ['waiting-children']);
       for (const queue of queues) await queue.pause();
       for (const queue of queues) await this.#awaitWorkers(queue);
-      // Before the first job is copied. After that, a queue that is resumed would run its jobs twice.
+      // Refuse before the first job is copied. After that, the operator cannot resume the queues without running jobs twice.
       for (const queue of queues) await this.#checkFlows(queue);
       const counts = { jobs: 0, schedulers: 0 };
       for (const [index, queue] of queues.entries()) {
@@ -106,6 +106,9 @@ class Copy {
   async #comesWithParent(job) {
     const parent = job.parentKey && (await this.#job(job.parentKey));
     if (!parent || parent.finishedOn) return false;
+    const isMember = (set, member) => this.redis.sismember(set, keyOf(member));
+    // The parent may have dropped this child, or an earlier run may have copied the parent without it.
+    if (!(await isMember(`${job.parentKey}:dependencies`, job)) || (await isMember(this.copiedKey, parent))) return false;
     this.#checkQueue(parent);
     return true;
   }

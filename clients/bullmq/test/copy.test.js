@@ -95,3 +95,16 @@ test('after a job was refused, a second run doubles no other', async (t) => {
   await Promise.all([queue.drain(), large.remove()]);
   assert.match(await copy(), /Copied 0 jobs/);
 });
+
+test('a child that no parent brings along is copied by itself', async (t) => {
+  const { name, queue, old, flows, oldWorker, copy } = await both(t);
+  const children = [{ name: 'dropped', queueName: name, opts: { removeDependencyOnFailure: true } }, { name: 'pending', queueName: name }];
+  const parent = (await flows.add({ name: 'parent', queueName: name, children })).job;
+  const dropped = await oldWorker.getNextJob('token');
+  await dropped.moveToFailed(new Error('once'), 'token', false);
+  await dropped.retry();
+  await copy();
+  await old.add('late', {}, { parent: { id: parent.id, queue: parent.queueQualifiedName } });
+  await copy();
+  assert.deepEqual((await queue.getJobs(['waiting'])).map((job) => job.name).sort(), ['dropped', 'late', 'pending']);
+});
