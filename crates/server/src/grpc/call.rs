@@ -154,7 +154,13 @@ impl Metadata {
     /// The same caller, without the texts about its client.
     pub(crate) fn of_caller(&self) -> Self {
         let (credential, principal) = (self.credential.clone(), Arc::clone(&self.principal));
-        Self { credential, principal, ..Self::received_at(self.caller.clone(), self.received) }
+        let session = self.session.clone();
+        Self {
+            credential,
+            session,
+            principal,
+            ..Self::received_at(self.caller.clone(), self.received)
+        }
     }
 
     pub(crate) fn read(caller: Caller, headers: &HeaderMap, now: Instant) -> Self {
