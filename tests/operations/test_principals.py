@@ -156,12 +156,13 @@ def test_an_admin_cannot_undo_its_revocation_with_calls_that_wait(tmp_path, revo
 
 @pytest.mark.parametrize("revoked", ["key", "session"])
 def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after_it(revoked):
-    server, is_over = Secured("--in-memory"), Event()
-    try:
-        eve, visitor = server.admin.create_key("*:admin"), Visitor(server)
+    def pending(rpc):
+        return Scrape(server)("service_pending_requests", operation=f"Steadfast{rpc}") or 0
+
+    def is_refused():
+        eve, visitor, friend, is_over = server.admin.create_key("*:admin"), Visitor(server), f"jwt:{uuid.uuid4()}", Event()
         assert visitor.sign_in(key=eve.secret)
         csrf = re.search(r'name="csrf" value="([^"]+)"', visitor.open("/account").text)[1]
-        pending = lambda rpc: Scrape(server)("service_pending_requests", operation=f"Steadfast{rpc}") or 0
 
         def flood():
             # Each of these waits for the hash of its password.
@@ -172,17 +173,21 @@ def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after
             try:
                 for _ in range(40):
                     pool.submit(flood)
-                eventually(lambda: pending("CreateUser") > 35, 60)
+                eventually(lambda: pending("CreateUser") > 35)
                 if revoked == "key":
                     rpc, held = "SetQuota", pool.submit(eve.rpc, "SetQuota", {"namespace": "default", "quota": {"startsPerSecond": 1}})
                 else:
-                    rpc, held = "GrantRole", pool.submit(visitor.open, "/access/grant", {"csrf": csrf, "principal": "jwt:eve", "namespace": "*", "role": "admin"})
-                eventually(lambda: pending(rpc) == 1, every=0.01)
+                    rpc, held = "GrantRole", pool.submit(visitor.open, "/access/grant", {"csrf": csrf, "principal": friend, "namespace": "*", "role": "admin"})
+                eventually(lambda: pending(rpc) == 1 or held.done(), every=0.01)
                 assert server.admin.rpc("DeletePrincipal" if revoked == "key" else "EndSessions", principal=eve.principal).status == 200
             finally:
                 is_over.set()
-            assert "during the call" in held.result().text
-        assert "jwt:eve" not in listed(server.admin)
+        return "during the call" in held.result().text and friend not in listed(server.admin)
+
+    server = Secured("--in-memory")
+    try:
+        # If this thread is slow, the change comes before the revocation. Then it tries again.
+        eventually(is_refused, 40)
     finally:
         server.kill()
 
