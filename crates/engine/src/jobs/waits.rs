@@ -7,8 +7,8 @@ use proto::steadfast::jobs::v1::{Batch, Outcome, RateLimit};
 
 use crate::owned_rows::Ticket;
 
-/// One change of a queue wakes at most so many workers that then leave its jobs because of their own limits.
-const WOKEN_MAX: usize = 100;
+/// A worker only passes its turn on among so many of those that have waited longest. This bounds the work of one change.
+const PASSED_AMONG: usize = 200;
 
 /// A batch that has not been answered.
 #[derive(Clone, Debug, Default)]
@@ -109,7 +109,7 @@ impl Waits {
     pub(super) fn pop_with_other_limits(&mut self, task: &Task) -> Option<Task> {
         let limits = task.own_limits()?;
         let takers = &self.by_queue.get(task.first().0)?[Awaited::Job as usize];
-        let mut later = takers.iter().take(WOKEN_MAX).filter(|ticket| **ticket > task.ticket);
+        let mut later = takers.iter().take(PASSED_AMONG).filter(|ticket| **ticket > task.ticket);
         self.remove(*later.find(|ticket| {
             self.tasks.get(ticket).is_some_and(|(_, other)| other.own_limits() != Some(limits))
         })?)

@@ -109,7 +109,7 @@ impl Handshakes {
         let mut handshake = pin!(handshake);
         loop {
             let turn = self.turns.acquire().await;
-            // Before the step, because a wake-up for the next step must not end this wait.
+            // Yield before the step. After it, the yield could swallow the socket's wake-up, which `until_woken` needs.
             tokio::task::yield_now().await;
             let step = poll_fn(|context| Poll::Ready(handshake.as_mut().poll(context))).await;
             drop(turn);

@@ -440,7 +440,8 @@ pub(super) fn panicked() -> WireError {
     WireError::internal("a handler panicked")
 }
 
-/// Those who take turns at changes. A flood of one must not delay the others, least of all the admin who revokes its key.
+/// Those who take turns at changes. A flood of one must not delay the others, such as an admin who revokes its key. The keys of one
+/// namespace count as one, so that a tenant cannot get more turns with more keys.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Changer {
     namespace: Option<Uuid>,

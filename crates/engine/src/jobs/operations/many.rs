@@ -74,7 +74,8 @@ impl Transaction<'_> {
         let range =
             self.line_until(queue, finished_state(all.state()), all.before.unwrap_or(i64::MAX));
         let retry = |this: &mut Self, mut job| {
-            // Other parents have gone on without this child, and could not complete while it runs.
+            // A parent waits for this child again if it still waits for others, or if this child has failed it. Any other parent
+            // has gone on, and could not complete while the child runs.
             let parent = this.parent_of(&job)?.map(|parent| parent.state());
             if parent == Some(JobState::WaitingChildren)
                 || job.child_state() == Some(ChildState::Failed)
