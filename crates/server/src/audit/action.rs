@@ -29,7 +29,8 @@ actions! {
 mod tests {
     #[test]
     fn each_is_documented() {
-        let page = include_str!("../../../../docs/audit-log.md");
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/audit-log.md");
+        let page = std::fs::read_to_string(page).unwrap();
         for action in super::ALL {
             assert!(page.contains(&format!("`{action}`")), "{action}");
         }
