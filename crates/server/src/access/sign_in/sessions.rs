@@ -424,12 +424,14 @@ mod tests {
     async fn a_session_ends_although_the_store_cannot_be_written() {
         let store: Arc<dyn Store> = Arc::new(MemoryStore::new());
         let sessions = open(&store).await;
-        let tokens = [begin(&sessions, "a", 0).await, begin(&sessions, "a", 0).await];
+        let (token, later) = (begin(&sessions, "a", 0).await, begin(&sessions, "b", 0).await);
         store.close().await.unwrap();
-        for token in tokens {
-            assert!(sessions.end(&token).await.is_err());
-            assert!(sessions.find(&token, minute(0)).is_none());
-        }
+        assert!(sessions.end_all("a").await.is_err());
+        assert!(sessions.find(&token, minute(0)).is_none());
+        // After that failure, the registry fails before it decides.
+        assert!(sessions.find(&later, minute(0)).is_some());
+        assert!(sessions.end(&later).await.is_err());
+        assert!(sessions.find(&later, minute(0)).is_none());
     }
 
     #[tokio::test]
