@@ -55,6 +55,11 @@ class Target:
                 caller.result()
 
 
+def allow_many_sockets() -> None:
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+
+
 def start(client: Client, workflow_id: str, **fields):
     fields = {"workflow_type": {"name": "T"}, "task_queue": {"name": "nobody"}, **fields}
     return client.future(
@@ -176,8 +181,7 @@ def worker_heartbeats(target: Target) -> Callable[[], None]:
 
 def slow_http_headers(target: Target) -> Callable[[], None]:
     """Sends HTTP headers that never end, on more connections than a process usually may open."""
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    allow_many_sockets()
     host, port = target.http_address.rsplit(":", 1)
 
     def attack() -> None:
@@ -197,8 +201,7 @@ def slow_http_headers(target: Target) -> Callable[[], None]:
 
 def pipelined_http_requests(target: Target) -> Callable[[], None]:
     """1,500 HTTP connections that each send a thousand requests at once, and read nothing."""
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    allow_many_sockets()
     host, port = target.http_address.rsplit(":", 1)
     request = f"GET {{}} HTTP/1.1\r\nHost: {target.http_address}\r\n\r\n"
     requests = (999 * request.format("/healthz") + request.format("/openapi.yaml")).encode()
@@ -222,8 +225,7 @@ def pipelined_http_requests(target: Target) -> Callable[[], None]:
 
 def job_sockets(target: Target) -> Callable[[], None]:
     """1,000 WebSockets that each add 100 jobs in a frame, and wait for the answer before the next."""
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    allow_many_sockets()
     host, port = target.http_address.rsplit(":", 1)
     upgrade = (
         f"GET /jobs/v1/default/connect HTTP/1.1\r\nHost: {target.http_address}\r\n"
