@@ -440,8 +440,8 @@ pub(super) fn panicked() -> WireError {
     WireError::internal("a handler panicked")
 }
 
-/// Those who take turns at changes. A flood of one must not delay the others, such as an admin who revokes its key. The keys of one
-/// namespace count as one, so that a tenant cannot get more turns with more keys.
+/// Callers take turns at changes, so that a flood does not delay the admin who revokes its key. Calls with equal values share
+/// their turns. All keys of a namespace have one `source`, so a tenant cannot get more turns with more keys.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Changer {
     namespace: Option<Uuid>,

@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-/// They have a few hundred paths at most.
+/// Five intermediates form a few hundred paths at most.
 const INTERMEDIATES_MAX: usize = 5;
 
 #[derive(Debug)]

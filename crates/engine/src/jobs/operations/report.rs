@@ -18,7 +18,7 @@ use crate::time::wire;
 const ERROR_BYTES: usize = 64 << 10;
 /// Older stack traces are dropped beyond this size.
 const TRACES_BYTES: usize = 256 << 10;
-/// Each use of the job decodes them one by one.
+/// How many stack traces a job keeps. Each operation on the job decodes all of them.
 const TRACES_MAX: usize = 100;
 const MINUTE_MS: i64 = 60_000;
 

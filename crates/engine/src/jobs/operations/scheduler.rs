@@ -273,7 +273,7 @@ impl Transaction<'_> {
         Ok(Some(scheduler))
     }
 
-    /// Returns whether there was one that `is_removed`.
+    /// Removes the job if `is_removed` holds for it, and returns whether it did.
     fn remove_next_job(
         &mut self,
         queue: Queue,
