@@ -76,7 +76,7 @@ define('wait', {}, async ({ step }) => {
 define('signal', {}, ({ event, step }) => step.waitForSignal('approval', { signal: event.data.signal, timeout: '1h', onConflict: 'fail' }));
 
 define('fetch', {}, async ({ event, step }) => {
-  const response = await step.fetch(event.data.url, { method: 'POST', body: 'ping', headers: { 'x-asked': 'yes' } });
+  const response = await step.fetch(event.data.url, { method: 'POST', body: 'ping', headers: { 'x-asked': 'yes', ...event.data.headers } });
   return [response.status, response.headers.get('x-answered'), await response.text()];
 });
 

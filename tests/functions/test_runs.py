@@ -22,6 +22,7 @@ def site():
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self):
+            server.callers.add(self.client_address)
             server.asked.append((self.headers, self.rfile.read(int(self.headers["content-length"]))))
             answer = server.answers.pop(0)
             status, kind, body, *more = answer() if callable(answer) else answer
@@ -34,7 +35,7 @@ def site():
         do_PUT = do_POST
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    server.asked, server.url = [], f"http://127.0.0.1:{server.server_port}/"
+    server.asked, server.callers, server.url = [], set(), f"http://127.0.0.1:{server.server_port}/"
     threading.Thread(target=server.serve_forever, daemon=True).start()
     yield server
     server.shutdown()
@@ -121,6 +122,18 @@ def test_the_server_fetches_for_a_step(shop, site):
     site.answers = [(201, "text/plain", b"pong")]
     assert shop.result(shop.send("fetch", url=site.url)) == [201, "yes", "pong"]
     assert [(headers["x-asked"], headers["user-agent"], body) for headers, body in site.asked] == [("yes", "steadfast", b"ping")]
+
+
+def test_a_step_can_neither_hide_a_request_nor_share_its_connection(shop, site):
+    shop.open()
+    # With this version, the site keeps its connections open.
+    site.RequestHandlerClass.protocol_version = "HTTP/1.1"
+    site.answers = [(200, "text/plain", b"")] * 2
+    for headers in [{"content-length": "1", "host": "other"}, {"transfer-encoding": "chunked", "expect": "100-continue"}]:
+        shop.result(shop.send("fetch", url=site.url, headers=headers))
+    framing = lambda headers: [headers[name] for name in ["host", "content-length", "transfer-encoding", "expect"]]
+    assert [framing(headers) for headers, _ in site.asked] == [[site.url.split("/")[2], "4", None, None]] * 2
+    assert len(site.callers) == 2
 
 
 def test_a_loop_of_events_ends(shop):

@@ -12,9 +12,10 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
-use http::header::VIA;
+use http::header::{CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TRANSFER_ENCODING, UPGRADE, VIA};
 use http::uri::Scheme;
-use http::{HeaderValue, Request, Response, Uri};
+use http::{HeaderValue, Method, Request, Response, Uri};
+use http_body::Body as _;
 use http_body_util::{BodyExt as _, Collected, Full, Limited};
 use hyper::body::Incoming;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
@@ -38,7 +39,7 @@ const APP_CONNECT_MAX: Duration = Duration::from_secs(5);
 /// The header `Via` of the requests whose addresses users choose.
 pub(crate) const VIA_APP_CLIENT: &str = "1.1 steadfast";
 
-/// A client that keeps its connections.
+/// A client with a pool of connections.
 #[derive(Debug, Clone)]
 pub(crate) struct WebClient {
     plain: Client<Connector, Full<Bytes>>,
@@ -53,6 +54,17 @@ struct Settings {
     is_http2: bool,
     /// Users choose the addresses.
     is_for_apps: bool,
+    reuses_connections: bool,
+}
+
+impl Settings {
+    fn new(buffer_max: usize) -> Self {
+        Self { buffer_max, is_http2: false, is_for_apps: false, reuses_connections: true }
+    }
+
+    fn for_apps() -> Self {
+        Self { is_for_apps: true, ..Self::new(64 << 10) }
+    }
 }
 
 /// Why a request has no answer, in words with all causes.
@@ -70,18 +82,24 @@ type Secure = Client<HttpsConnector<Connector>, Full<Bytes>>;
 impl WebClient {
     /// Creates a client whose connections buffer at most so many bytes.
     pub(crate) fn new(buffer_max: usize) -> Self {
-        Self::with(Settings { buffer_max, is_http2: false, is_for_apps: false })
+        Self::with(Settings::new(buffer_max))
     }
 
     /// Creates a client that only speaks HTTP/2, as gRPC needs.
     pub(crate) fn for_http2(buffer_max: usize) -> Self {
-        Self::with(Settings { buffer_max, is_http2: true, is_for_apps: false })
+        Self::with(Settings { is_http2: true, ..Settings::new(buffer_max) })
     }
 
-    /// Creates a client for the addresses of apps and their steps. It refuses link-local ones: in a cloud, such an address gives out the
+    /// Creates a client for the addresses of apps. It refuses link-local ones: in a cloud, such an address gives out the
     /// machine's credentials.
     pub(crate) fn for_apps() -> Self {
-        Self::with(Settings { buffer_max: 64 << 10, is_http2: false, is_for_apps: true })
+        Self::with(Settings::for_apps())
+    }
+
+    /// As [`Self::for_apps`], with a new connection for each request. A step chooses its method and its body. If the other server takes a part of
+    /// that body for a further request, the next user of the connection gets a wrong answer, and may reveal its secrets.
+    pub(crate) fn for_steps() -> Self {
+        Self::with(Settings { reuses_connections: false, ..Settings::for_apps() })
     }
 
     fn with(settings: Settings) -> Self {
@@ -185,6 +203,19 @@ pub(crate) fn web_address(url: &str) -> Result<(Uri, Option<HeaderValue>), &'sta
     Ok((Uri::from_parts(parts).map_err(|_| WRONG)?, authorization.transpose()?))
 }
 
+/// Replaces the headers that say where a request goes and where it ends. Call it if a user has chosen headers: with these, the user could reach
+/// another virtual host, or hide a second request in the body.
+pub(crate) fn reset_framing(request: &mut Request<Full<Bytes>>) {
+    for name in [HOST, CONNECTION, CONTENT_LENGTH, EXPECT, TRANSFER_ENCODING, UPGRADE] {
+        request.headers_mut().remove(name);
+    }
+    let length = request.body().size_hint().lower();
+    // Some servers demand the length of an empty body, too.
+    if length > 0 || [Method::POST, Method::PUT, Method::PATCH].contains(request.method()) {
+        request.headers_mut().insert(CONTENT_LENGTH, length.into());
+    }
+}
+
 /// The settings of both clients.
 fn builder(settings: Settings) -> legacy::Builder {
     let mut builder = Client::builder(TokioExecutor::new());
@@ -195,6 +226,9 @@ fn builder(settings: Settings) -> legacy::Builder {
     }
     if settings.is_for_apps {
         builder.pool_timer(TokioTimer::new()).pool_idle_timeout(APP_IDLE_MAX);
+    }
+    if !settings.reuses_connections {
+        builder.pool_max_idle_per_host(0);
     }
     builder
 }

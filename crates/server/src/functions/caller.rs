@@ -88,7 +88,9 @@ impl Caller {
         let mut expected = None;
         let making = async {
             match *call {
-                FunctionCall::Fetch(request) => fetch::make(&self.functions.web, request).await,
+                FunctionCall::Fetch(request) => {
+                    fetch::make(&self.functions.web_for_steps, request).await
+                }
                 FunctionCall::App(call) => {
                     self.call_app(key, offer, token, call, &mut expected).await
                 }

@@ -10,7 +10,7 @@ use http_body_util::Full;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
-use crate::web_client::{WebClient, web_address};
+use crate::web_client::{WebClient, reset_framing, web_address};
 
 pub(super) async fn make(web: &WebClient, fetch: Fetch) -> Answer {
     try_to_make(web, fetch)
@@ -34,11 +34,12 @@ async fn try_to_make(
     let request = usual
         .chain(headers.iter().map(|(name, value)| (name.as_str(), value.as_str())))
         .fold(Request::builder(), |request, (name, value)| request.header(name, value));
-    let request = request
+    let mut request = request
         .method(method.to_ascii_uppercase().as_str())
         .uri(address)
         .body(Full::new(body))
         .map_err(|error| invalid(&error))?;
+    reset_framing(&mut request);
     let response = web
         .fetch(request, RESULT_MAX)
         .await

@@ -35,6 +35,7 @@ pub(crate) struct Functions {
     pub(crate) replies: Replies,
     pub(crate) realtime: Realtime,
     pub(crate) web: WebClient,
+    web_for_steps: WebClient,
 }
 
 impl Functions {
@@ -47,6 +48,7 @@ impl Functions {
             replies,
             realtime,
             web: WebClient::for_apps(),
+            web_for_steps: WebClient::for_steps(),
         }))
     }
 }

@@ -14,9 +14,7 @@ use engine::nexus::failure::{
     OPERATION_ERROR, from_json, from_nexus, handler_failure, is_retryable, to_json,
 };
 use engine::nexus::link;
-use http::header::{
-    CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, HOST, TRANSFER_ENCODING, UPGRADE, USER_AGENT,
-};
+use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::request::Builder;
 use http::{HeaderMap, Method, StatusCode};
 use http_body::Body;
@@ -36,7 +34,7 @@ use uuid::Uuid;
 
 use super::{json, wire};
 use crate::fair_semaphore::{FairSemaphore, Permit};
-use crate::web_client::WebClient;
+use crate::web_client::{WebClient, reset_framing};
 
 const BODY_MAX: usize = 8 << 20;
 /// The largest answer that does not count as large, in bytes.
@@ -209,12 +207,7 @@ impl HttpClient {
         timeout: Duration,
         large: &mut LargePermit,
     ) -> Result<Answered, String> {
-        // Callers choose headers. With these, they could reach another virtual host, or hide a second request in the body.
-        let length = request.body().size_hint().lower();
-        for name in [HOST, CONNECTION, TRANSFER_ENCODING, UPGRADE] {
-            request.headers_mut().remove(name);
-        }
-        request.headers_mut().insert(CONTENT_LENGTH, length.into());
+        reset_framing(&mut request);
         let end = Instant::now() + timeout;
         let response = timeout_at(end, self.web.send(request)).await.map_err(timed_out)??;
         let (parts, body) = response.into_parts();
