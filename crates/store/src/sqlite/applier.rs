@@ -64,7 +64,7 @@ fn run(tables: &Mutex<Tables>, requests: &Receiver<ApplierRequest>) {
     let mut has_failed = false;
     loop {
         let mut tables = lock(tables);
-        let applied = tables.apply_backlog();
+        let applied = tables.try_backlog();
         tables.checkpoint();
         drop(tables);
         if let (Err(error), false) = (&applied, has_failed) {

@@ -68,8 +68,20 @@ pub(super) fn open(path: &Path) -> Result<(Connection, ProcessLock), StoreError>
     if std::fs::metadata(path).is_ok_and(|found| found.len() == 0) {
         set_orphan_aside(path);
     }
+    #[cfg(target_os = "linux")]
+    drop_cached_wal(path);
     let conn = prepare(path).map_err(|cause| open_error(path, &cause))??;
     Ok((conn, lock))
+}
+
+/// Makes SQLite read the WAL from the disk. After a failed sync, Linux keeps the pages in its cache, and never writes them. SQLite would
+/// take them for a commit and append to it, so a power failure would cost all later commits.
+#[cfg(target_os = "linux")]
+fn drop_cached_wal(database: &Path) {
+    // SQLite has no locks on this file, and reports it if the file cannot be read.
+    if let Ok(wal) = File::open(beside(database, "-wal")) {
+        let _ = rustix::fs::fadvise(wal, 0, None, rustix::fs::Advice::DontNeed);
+    }
 }
 
 /// Creates a missing file so that only its owner can read it, because it will have payloads and the hashes of passwords.

@@ -60,6 +60,8 @@ impl Tables {
     }
 
     /// Commits the backlog and a group in one transaction. If the error [is about content](StoreError::is_about_content), the group has caused it.
+    ///
+    /// The caller must seal the log first, as for [`Self::apply_backlog`].
     pub(super) fn commit(
         &mut self,
         items: &[Item],
@@ -74,11 +76,20 @@ impl Tables {
         }
     }
 
+    /// Commits the backlog alone, if the tables take all of it now.
+    pub(super) fn try_backlog(&mut self) -> Result<(), StoreError> {
+        if self.backlog.is_empty() {
+            return Ok(());
+        }
+        let outcome = self.transact_in_place(&[], &mut Shards::default());
+        outcome.map(drop).inspect_err(|error| self.backlog.failed(error))
+    }
+
     /// Commits the backlog alone, without the batches that the tables can never take.
+    ///
+    /// The caller must seal the log first. Otherwise a start after a crash would apply later batches that build on a lost one.
     pub(super) fn apply_backlog(&mut self) -> Result<(), StoreError> {
-        while !self.backlog.is_empty() {
-            let Err(error) = self.transact_in_place(&[], &mut Shards::default()) else { break };
-            self.backlog.failed();
+        while let Err(error) = self.try_backlog() {
             if !error.is_about_content() {
                 return Err(error);
             }
@@ -144,8 +155,8 @@ impl Tables {
         limit().map_err(StoreError::unavailable)
     }
 
-    /// Commits a group, and checks that it was written to the files in the database's place.
-    fn transact_in_place(
+    /// Commits the backlog and a group, and checks that they were written to the files in the database's place. Gives no batch up.
+    pub(super) fn transact_in_place(
         &mut self,
         items: &[Item],
         shards: &mut Shards,

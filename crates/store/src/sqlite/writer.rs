@@ -94,7 +94,8 @@ impl Writer {
     fn commit_notes(&mut self, items: &mut Vec<Item>) {
         let count = items.iter().take_while(|item| matches!(item, Item::MetaPut { .. })).count();
         if count > 0
-            && let Ok(verdicts) = self.applier.tables().commit(&items[..count], &mut self.shards)
+            && let Ok(verdicts) =
+                self.applier.tables().transact_in_place(&items[..count], &mut self.shards)
         {
             self.counters.committed(items.drain(..count).collect(), verdicts);
         }

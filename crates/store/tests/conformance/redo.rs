@@ -459,6 +459,68 @@ fn a_write_without_a_record_does_not_build_on_a_lost_batch() {
     assert_eq!(wakes(), 1);
 }
 
+#[test]
+fn no_write_builds_on_a_lost_batch_after_a_crash() {
+    let folder = with_damaged_rows();
+    let store = folder.open_with_redo();
+    let (shard, a) = write_run(&store, 1);
+    assert_eq!(records_of(&store, &a), 1);
+    // The applier waits for this lock, until the next generation has a batch.
+    let holder = Connection::open(folder.file()).unwrap();
+    holder.execute_batch("BEGIN IMMEDIATE").unwrap();
+    shard.commit(vec![with_row(Write::new(a.clone())); 1024]);
+    shard.commit(vec![Write { wake_at: Some(Some(1)), ..Write::new(a.clone()) }]);
+    drop(holder);
+    // This waits for the applier's transaction.
+    wait(store.set_size_max(None)).unwrap();
+    let crashed = folder.crashed();
+    assert_eq!(wait(crashed.open().wakes(0..16384, i64::MAX, None, 10)).unwrap().len(), 0);
+}
+
+#[test]
+fn a_log_that_is_ahead_of_its_database_is_reported_and_never_applied() {
+    for generations in 3..6 {
+        let folder = Folder::new();
+        let store = folder.open_with_redo();
+        let (shard, a) = write_run(&store, 1);
+        assert_eq!(records_of(&store, &a), 1);
+        let behind = folder.crashed();
+        for at in 0..generations {
+            shard.commit(vec![Write { wake_at: Some(Some(at)), ..Write::new(a.clone()) }]);
+            assert_eq!(records_of(&store, &a), 1);
+        }
+        for _ in 0..3 {
+            fs::copy(redo(&folder), redo(&behind)).unwrap();
+            assert_eq!(wait(behind.open().wakes(0..16384, i64::MAX, None, 10)).unwrap().len(), 0);
+        }
+        assert!(has_copy_of_log(&behind), "{generations}");
+    }
+}
+
+/// After a failed sync, the system's cache may have a commit that the disk lacks.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_start_reads_the_wal_from_the_disk() {
+    let read_from_disk = || {
+        let counters = fs::read_to_string("/proc/thread-self/io").unwrap();
+        let bytes = counters.lines().find_map(|line| line.strip_prefix("read_bytes: "));
+        bytes.unwrap().parse::<u64>().unwrap()
+    };
+    let folder = Folder::new();
+    let store = folder.open();
+    begin_many(&store, 1000);
+    let crashed = folder.crashed();
+    let wal = fs::File::open(crashed.path().join("steadfast.db-wal")).unwrap();
+    if rustix::fs::fstatfs(&wal).unwrap().f_type == 0x0102_1994 {
+        // A tmpfs has no disk.
+        return;
+    }
+    wal.sync_all().unwrap();
+    let (before, size) = (read_from_disk(), wal.metadata().unwrap().len());
+    let _store = crashed.open();
+    assert!(size > 0 && read_from_disk() - before >= size);
+}
+
 /// SQLite reports a failed read as damage. A trigger causes an error of the same kind, and can end by itself.
 #[test]
 fn no_batch_is_given_up_if_the_tables_refuse_it_only_for_a_moment() {

@@ -11,6 +11,7 @@ use super::super::{apply, audit};
 use super::Unapplied;
 use super::damaged_copy::DamagedCopy;
 use super::lost::Lost;
+use crate::error::StoreError;
 use crate::group::Runs;
 use crate::model::Batch;
 
@@ -100,7 +101,9 @@ impl Backlog {
     }
 
     /// Called when that transaction has failed. The next group then bypasses the log, so its callers learn of the failure.
-    pub(in crate::sqlite) fn failed(&self) {
+    pub(in crate::sqlite) fn failed(&mut self, error: &StoreError) {
+        // The time in which the disk does not work at all must not count as time in which a page is damaged.
+        self.damaged_since.take_if(|_| !error.is_about_content());
         self.unapplied.fail();
     }
 

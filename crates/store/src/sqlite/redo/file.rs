@@ -15,6 +15,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write as _};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use super::super::files::{Id, id};
@@ -189,6 +190,18 @@ pub(super) fn has_gap([earlier, later]: &[Vec<u8>; 2], generation: i64) -> bool 
         && later.get(end + 8..end + HEADER) == Some(&generation.to_le_bytes());
     rest.any(|content| first_body(content, generation).is_some())
         || (ends_with_remains && entries(earlier, generation.wrapping_add(1)).next().is_some())
+}
+
+/// The generation of a log that has overwritten the one that the database needs next. The database must then have lost commits.
+pub(super) fn generation_ahead(content: &[u8], needed: i64) -> Option<i64> {
+    /// The generations of another database are much further away, because they begin at a random number.
+    const AHEAD: Range<i64> = 2..1 << 32;
+    let of_segment = |start: usize| {
+        let generation = i64::from_le_bytes(*content.get(start + 8..)?.first_chunk()?);
+        entries(content, generation).next().map(|_| generation)
+    };
+    let mut found = [0, SEGMENT].into_iter().filter_map(of_segment);
+    found.find(|generation| AHEAD.contains(&generation.wrapping_sub(needed)))
 }
 
 /// The body of the first entry, if that is complete and of this generation.

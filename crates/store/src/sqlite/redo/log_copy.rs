@@ -70,6 +70,11 @@ impl<'p> LogCopy<'p> {
     /// The batches that the tables of `conn` do not have. They end before an entry that the disk has lost: a later batch may depend on it.
     fn missing(&self, conn: &Connection) -> Result<Missing, StoreError> {
         let older = generation(conn).map_err(|cause| open_error(self.database, &cause))?;
+        if let Some(ahead) = file::generation_ahead(&self.reads[1], older) {
+            // The other segment may have the generation after it.
+            let next_generation = ahead.wrapping_add(2);
+            return Ok(Missing { batches: Vec::new(), has_gap: true, next_generation });
+        }
         let newer = older.wrapping_add(1);
         let decode = |content, generation| {
             file::decode(content, generation).map_err(|cause| StoreError::Open {
