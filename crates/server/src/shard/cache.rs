@@ -261,12 +261,13 @@ impl Cache {
     pub(super) fn drop_undurable(&mut self, durable: CommitId) -> Vec<Cell> {
         self.tombstones.clear();
         self.current.retain(|_, current| matches!(current, Current::Run(_)));
-        let lost: Vec<Uuid> = self
-            .cells
-            .values()
-            .filter(|cell| cell.last_commit > durable)
-            .map(|cell| cell.key.run_id)
-            .collect();
+        self.drop_where(|cell| cell.last_commit > durable)
+    }
+
+    /// Takes out the runs whose state may differ from that in the store.
+    pub(super) fn drop_where(&mut self, is_lost: impl Fn(&Cell) -> bool) -> Vec<Cell> {
+        let lost = self.cells.values().filter(|cell| is_lost(cell));
+        let lost = Vec::from_iter(lost.map(|cell| cell.key.run_id));
         lost.iter().for_each(|run_id| self.attempts.remove(*run_id));
         lost.into_iter().filter_map(|run_id| self.remove(run_id).map(|cell| *cell)).collect()
     }

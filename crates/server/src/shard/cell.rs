@@ -67,6 +67,8 @@ pub(super) struct Cell {
     pub(super) snapshot_bytes: usize,
     /// Callers that wait for it. Few cells have any.
     pub(super) waiting: Option<Box<Waiting>>,
+    /// It was loaded between two epochs, when a commit that has failed may still become visible.
+    pub(super) may_be_stale: bool,
     /// Only a row owner has this.
     pub(super) row_work: Option<Box<RowWork>>,
     /// The audit entries of updates that are not accepted yet, by the ids of the updates.
@@ -176,6 +178,7 @@ impl Cell {
             bytes_since: 0,
             snapshot_bytes: 0,
             waiting: None,
+            may_be_stale: false,
             row_work: None,
             #[cfg(debug_assertions)]
             journal: Some(Vec::new()),

@@ -190,9 +190,10 @@ impl Shard {
 
     /// Folds a journal into a cell, offers its tasks and sends its messages.
     fn put(&mut self, loaded: Loaded) -> Result<(), FoldError> {
-        let (now, server_back) = (self.now(), self.server_back);
+        let (now, server_back, may_be_stale) = (self.now(), self.server_back, !self.may_write());
         let caught = std::panic::catch_unwind(|| {
             let mut cell = fold(loaded)?;
+            cell.may_be_stale = may_be_stale;
             cell.state.server_came_back(server_back);
             let effects = cell.state.ready(now);
             Ok::<_, FoldError>((cell, effects))

@@ -561,7 +561,12 @@ impl Shard {
         self.refused = None;
         self.counters.recovered();
         self.phase = Phase::Open;
+        // Only now does the store show for certain whether a failed commit got through.
+        for cell in self.cache.drop_where(|cell| cell.may_be_stale) {
+            self.slots.remove(&cell.key.run_id);
+        }
         self.outside.wake_ups.tell(Note::Opened(self.id, self.recovering.take()));
+        self.kept.extend(self.loads.abort());
         self.serve_kept();
     }
 

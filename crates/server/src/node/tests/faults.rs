@@ -39,6 +39,8 @@ pub(crate) struct FaultyStore {
     refusals_wait: watch::Sender<bool>,
     /// The next commit that fails is written nevertheless, and the caller cannot know it.
     ambiguous: AtomicBool,
+    /// The last commit that has failed, unless it was written. A test may write it later.
+    failed: Mutex<Option<Batch>>,
     /// The most deletions in one commit.
     deletions_max: AtomicUsize,
     /// Deletions do not become durable until something else is written.
@@ -101,6 +103,8 @@ impl Store for FaultyStore {
         if failing.is_ok() {
             if self.ambiguous.swap(false, Ordering::SeqCst) {
                 drop(self.inner.commit(batch));
+            } else {
+                *lock(&self.failed) = Some(batch);
             }
             return Box::pin(async { Err(disk_full()) });
         }
@@ -437,6 +441,24 @@ async fn executions_can_be_read_while_the_store_takes_no_writes() {
     store.closed.store(0, Ordering::SeqCst);
     env.until(|| async { env.signal("order-1", "taken").await.is_ok() }).await;
     assert_eq!(env.events("order-1", None).await.len(), before.len() + 1);
+}
+
+#[tokio::test]
+async fn a_run_that_was_read_before_a_failed_commit_landed_is_read_again() {
+    let (store, env) = faulty().await;
+    env.start("order-1").await;
+    store.closed.store(u32::MAX, Ordering::SeqCst);
+    store.fail_next(1);
+    unavailable(env.signal("order-1", "late").await);
+    let is_signaled = || async {
+        env.events("order-1", None).await.contains(&EventType::WorkflowExecutionSignaled)
+    };
+    assert!(!is_signaled().await);
+    let late = lock(&store.failed).take().unwrap();
+    store.inner.commit(late).await.unwrap();
+    store.closed.store(0, Ordering::SeqCst);
+    env.until(is_signaled).await;
+    env.signal("order-1", "next").await.unwrap();
 }
 
 #[tokio::test]
