@@ -14,7 +14,12 @@ pub enum Fault {
     LoseAnswer,
     /// It arrives when the test calls [`Relay::deliver_late`].
     Delay,
+    /// It runs to its end, but the client hears that the database has crashed on a full disk.
+    Panic,
 }
+
+/// The protocol's `ErrorResponse` for [`Fault::Panic`].
+const PANIC: &[u8] = b"E\0\0\0\x20SPANIC\0VPANIC\0C53100\0Mfull\0\0";
 
 /// Passes connections without TLS on to a port.
 pub struct Relay {
@@ -103,6 +108,12 @@ impl Shared {
                 Some(Fault::LoseAnswer) => {
                     is_heard.store(false, Ordering::SeqCst);
                     database.write_all(sent)?;
+                    break;
+                }
+                Some(Fault::Panic) => {
+                    is_heard.store(false, Ordering::SeqCst);
+                    database.write_all(sent)?;
+                    client.write_all(PANIC)?;
                     break;
                 }
                 Some(Fault::Delay) => {

@@ -3,7 +3,7 @@
 use std::error::Error as _;
 use std::time::Duration;
 
-use tokio_postgres::error::SqlState;
+use tokio_postgres::error::{Severity, SqlState};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
@@ -25,6 +25,13 @@ impl Failure {
     /// missing, or it needs a vacuum.
     pub(super) fn is_refusal(&self) -> bool {
         self.has_class(&["42", "53", "55"]) || self.is_of_wraparound()
+    }
+
+    /// Whether the database has ended the connection, or has crashed.
+    pub(super) fn has_ended_session(&self) -> bool {
+        let Self::Driver(error) = self else { return false };
+        let severity = error.as_db_error().and_then(|error| error.parsed_severity());
+        matches!(severity, Some(Severity::Fatal | Severity::Panic))
     }
 
     /// Whether the database cannot read one of its files, or has found it damaged.

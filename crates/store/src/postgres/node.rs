@@ -244,6 +244,8 @@ impl Node {
                     self.status.promise().acknowledge(sent, lasts, Instant::now());
                     break rows.pop();
                 }
+                // A full disk of the WAL has the code of a refusal, but the commit may have got through.
+                Err(failure) if failure.has_ended_session() => self.pause_after(failure).await?,
                 Err(failure) if failure.is_about_content() && !parts.is_empty() => {
                     return Err(WriteError::Content(failure));
                 }

@@ -83,7 +83,9 @@ fn a_commit_is_written_once_whenever_its_connection_is_lost() {
     let relay = Relay::to(SHARED.port());
     let store = open(&format!("{}?schema={}", relay.url(), new_schema()));
     let shard = Shard::open(&store);
-    for (number, fault) in (1..).zip([Fault::LoseStatement, Fault::LoseAnswer, Fault::Delay]) {
+    for (number, fault) in
+        (1..).zip([Fault::LoseStatement, Fault::LoseAnswer, Fault::Panic, Fault::Delay])
+    {
         // Each run takes the mark of the current run from the one before. Only the lost answer says from which.
         let (run, before) = (key("a", number), key("a", number.max(2) - 1));
         relay.fail(fault, &record(1).bytes);
@@ -93,9 +95,9 @@ fn a_commit_is_written_once_whenever_its_connection_is_lost() {
         assert_eq!(wait(store.current(7, NAMESPACE, 0, "a")), Ok(Some(before)), "{fault:?}");
     }
     // Now nothing but the fence could refuse the late statement.
-    shard.commit(vec![delete(&key("a", 3))]);
+    shard.commit(vec![delete(&key("a", 4))]);
     relay.deliver_late();
-    assert_eq!(matching(&store, &Filter::True), [1, 2]);
+    assert_eq!(matching(&store, &Filter::True), [1, 2, 3]);
     check(&store);
 }
 
