@@ -178,6 +178,13 @@ fn with_json(set: &FileDescriptorSet) -> prost_build::Config {
                 let of_type = field.type_name().rsplit('.').next().unwrap_or_default();
                 let named = format!("with = \"crate::json::Named::<{of_type}>\"");
                 let attribute = match field.r#type() {
+                    _ if matches!(
+                        (message.name(), field.name()),
+                        ("AddMany", "jobs") | ("Extend", "locks")
+                    ) =>
+                    {
+                        "deserialize_with = \"crate::json::bounded\"".to_owned()
+                    }
                     _ if field.label() == Label::Repeated => continue,
                     FieldType::Enum if of_type == "JobState" => {
                         format!("{named}, skip_serializing_if = \"crate::json::is_unspecified\"")

@@ -6,6 +6,7 @@ import resource
 import sqlite3
 import subprocess
 from contextlib import closing
+from urllib.parse import quote
 
 import grpc
 import pytest
@@ -243,3 +244,27 @@ def test_jobs_move_to_postgres_and_go_with_their_namespace(tmp_path, postgres):
         assert not is_empty()
         server.client("DeleteNamespace", namespace="shop")
         eventually(is_empty)
+
+
+def test_no_answer_grows_with_what_a_namespace_has(secured, ours):
+    ask = lambda path, body: call(secured, path, body, ours.namespace, Authorization=f"Bearer {ADMIN_KEY}").json
+    url = f"ws://{secured.http_address}/jobs/v1/{ours.namespace}/connect"
+    with pytest.raises(InvalidStatus, match="400"):
+        connect(f"{url}?session={'s' * 1001}", additional_headers=ours.headers)
+    queues = [f"{{{number % 3}}}{number:04}" for number in range(1500)]
+    clients = [{"id": f"{number:01000}", "isWorker": number == 1099} for number in range(1100)]
+    with connect(url, additional_headers=ours.headers) as socket:
+        for calls in [
+            [{"queue": queue, "op": "pause"} for queue in queues],
+            [{"queue": queues[0], "op": "attend", "args": {"client": client}} for client in clients],
+        ]:
+            socket.send(json.dumps({"calls": [{"id": id, **call} for id, call in enumerate(calls, 1)]}))
+            answers = []
+            while len(answers) < len(calls):
+                answers += json.loads(socket.recv(CALL_TIMEOUT))
+            assert all("result" in answer for answer in answers)
+    first = ask("queues", {})
+    pages = [first["queues"], ask("queues", {"cursor": first["cursor"]})["queues"]]
+    assert [[queue["name"] for queue in page] for page in pages] == [sorted(queues)[:1000], sorted(queues)[1000:]]
+    shown = ask(f"{quote(queues[0])}/clients", {})["clients"]
+    assert shown[0] == clients[-1] and 1000 < len(shown) < len(clients)

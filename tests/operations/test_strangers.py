@@ -2,9 +2,10 @@
 
 import gzip
 import http.client
+import select
 import socket
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import closing
+from contextlib import ExitStack, closing, suppress
 from urllib.parse import urlencode
 
 import grpc
@@ -106,6 +107,32 @@ def test_a_public_method_takes_only_a_small_message_of_a_stranger(server, path, 
         assert call(b"") == "OK"
         assert call(large) == "RESOURCE_EXHAUSTED"
         assert call(large, metadata=list(server.admin.headers.items())) == "OK"
+
+
+def is_closed(readable):
+    with suppress(ConnectionError):
+        return not readable.recv(1000)
+    return True
+
+
+@pytest.mark.parametrize("path, key, mib_each, mib_max", [("/v0/connect", None, 1, 32), ("/jobs/v1/default/connect", ADMIN_KEY, 4, 256)])
+def test_half_sent_messages_of_websockets_have_a_limit(server, path, key, mib_each, mib_max):
+    host, port = server.http_address.split(":")
+    head = f"GET {path} HTTP/1.1\r\nhost: {host}\r\nconnection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: a\r\n"
+    head += f"authorization: Bearer {key}\r\n" * bool(key) + "\r\n"
+    frame = b"\x82\xff" + (mib_each << 20).to_bytes(8) + bytes(mib_each << 20)
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_connection((host, port), CALL_TIMEOUT)) for _ in range(mib_max // mib_each + 8)]
+        for one in sockets:
+            one.sendall(head.encode())
+            assert one.recv(1000).startswith(b"HTTP/1.1 101")
+            with suppress(ConnectionError):
+                one.sendall(frame)
+        # A time limit would close the first socket first.
+        closed = []
+        while not closed:
+            closed = [one for one in select.select(sockets, [], [])[0] if is_closed(one)]
+        assert sockets[0] not in closed
 
 
 def test_a_principal_cannot_sign_in_without_end(server):

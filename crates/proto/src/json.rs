@@ -1,7 +1,9 @@
-//! The two kinds of fields of `steadfast.jobs.v1` whose JSON serde cannot derive.
+//! The fields of `steadfast.jobs.v1` whose JSON serde cannot derive.
 
+use std::fmt;
 use std::marker::PhantomData;
 
+use serde::de::{self, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 use serde_json::value::RawValue;
 
@@ -38,4 +40,37 @@ where
 
 pub(crate) fn is_unspecified(number: &i32) -> bool {
     *number == 0
+}
+
+/// Reads a list of messages, and stops if it is far too long. An empty message has three bytes in JSON, but hundreds in memory.
+pub(crate) fn bounded<'de, D, T>(from: D) -> Result<Vec<T>, D::Error>
+where
+    D: Deserializer<'de>,
+    T: Deserialize<'de>,
+{
+    const LENGTH_MAX: usize = 100_000;
+
+    struct List<T>(Vec<T>);
+
+    impl<'de, T: Deserialize<'de>> Visitor<'de> for List<T> {
+        type Value = Vec<T>;
+
+        fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+            formatter.write_str("a sequence")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<Vec<T>, A::Error> {
+            while let Some(item) = items.next_element()? {
+                if self.0.len() == LENGTH_MAX {
+                    return Err(de::Error::custom(format_args!(
+                        "a list has more than {LENGTH_MAX} entries"
+                    )));
+                }
+                self.0.push(item);
+            }
+            Ok(self.0)
+        }
+    }
+
+    from.deserialize_seq(List(Vec::new()))
 }

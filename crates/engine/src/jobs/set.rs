@@ -37,6 +37,8 @@ const WAIT_MAX_MS: u64 = 60_000;
 /// How long a client counts after `attend`, and how many clients a set remembers.
 const ATTENDANCE_MS: i64 = 30_000;
 const CLIENTS_MAX: usize = 50_000;
+/// The size of the answer to `clients`.
+const CLIENTS_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct State {
@@ -482,9 +484,16 @@ impl State {
         let from = self.clients.range((queue.to_owned(), String::new(), false)..);
         let of_queue = from.take_while(|((name, ..), _)| name == queue);
         let present =
-            of_queue.filter(|(_, (until, _))| now < *until).map(|(_, (_, client))| client.clone());
+            of_queue.filter(|(_, (until, _))| now < *until).map(|(_, (_, client))| client);
+        // Readers must not push workers out of the answer.
+        let (workers, readers): (Vec<_>, Vec<_>) = present.partition(|client| client.is_worker);
+        let mut bytes = 0;
+        let shown = workers.into_iter().chain(readers).take_while(|client| {
+            bytes += client.encoded_len();
+            bytes <= CLIENTS_BYTES_MAX
+        });
         outcome::Kind::Clients(Clients {
-            clients: present.collect(),
+            clients: shown.cloned().collect(),
             waiting_takes: self.waits.count_takers(queue) as u64,
         })
     }

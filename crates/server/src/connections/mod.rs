@@ -58,6 +58,8 @@ use crate::sync::{Mutex, lock};
 
 /// Bytes of messages that all connections may hold together.
 const HELD_MAX: u64 = 256 << 20;
+/// Bytes of them that unknown callers may hold together.
+const STRANGERS_MAX: usize = 32 << 20;
 /// How often a message that waits for room looks for stalled connections.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How long a message waits for room.
@@ -96,6 +98,13 @@ pub(crate) enum Priority {
     Awaited,
 }
 
+/// Whether the server has checked the credential of a message's sender.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Sender {
+    Known,
+    Stranger,
+}
+
 pub(crate) struct Connections {
     clock: Arc<dyn Clock>,
     started: Instant,
@@ -114,6 +123,8 @@ pub(crate) struct Connections {
     looked_at: AtomicU64,
     /// For [`Connection::turn`].
     turns: Semaphore,
+    /// For [`Connection::try_hold_part`].
+    room_for_strangers: Arc<Semaphore>,
 }
 
 struct PortConnections {
@@ -143,6 +154,7 @@ impl Connections {
             freed: Notify::new(),
             looked_at: AtomicU64::new(0),
             turns: Semaphore::new(1),
+            room_for_strangers: Arc::new(Semaphore::new(STRANGERS_MAX)),
         })
     }
 
@@ -328,6 +340,23 @@ impl Connection {
     /// There is no room for some time.
     pub(crate) async fn answer(self: &Arc<Self>, bytes: usize) -> Result<Held, NoRoom> {
         self.wait(&self.answers, bytes, Priority::Awaited).await
+    }
+
+    /// Takes room for a further part of a message whose size is not known yet, if there is any now. The message must not wait for room,
+    /// because it holds some: such messages could wait for each other.
+    pub(crate) fn try_hold_part(self: &Arc<Self>, bytes: u32, sender: Sender) -> Option<Held> {
+        let room = match sender {
+            Sender::Known => None,
+            Sender::Stranger => Some(
+                Arc::clone(&self.server.room_for_strangers).try_acquire_many_owned(bytes).ok()?,
+            ),
+        };
+        let held = lock(&self.state).buffered.bytes();
+        if !self.server.has_room(held, Priority::Awaited) {
+            self.server.close_stalled(self.server.now());
+            return None;
+        }
+        Some(self.hold(room, bytes as usize))
     }
 
     fn try_hold(self: &Arc<Self>, room: &Room, bytes: usize, priority: Priority) -> Option<Held> {

@@ -19,7 +19,7 @@ use crate::error::{CallError, WireError};
 use crate::peers::JOBS_LEVEL;
 
 pub(crate) const OPERATIONS_MAX: usize = 1000;
-const SESSION_MAX: usize = 1000;
+pub(crate) const SESSION_MAX: usize = 1000;
 /// The end of the year 2200, in milliseconds. Later times do not fit into a [`Timestamp`].
 const NOW_MAX: i64 = 7_289_654_400_000;
 

@@ -1,6 +1,9 @@
-//! Turns a request into a WebSocket.
+//! Turns a request into a WebSocket, whose large messages count as used memory while they arrive.
 
+use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
 use axum::extract::Request;
 use axum::http::{HeaderMap, StatusCode, header};
@@ -8,19 +11,109 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::future::BoxFuture;
+use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Error, Message};
 
-use crate::connections::Connection;
+use crate::connections::{Connection, Held, Sender};
 
 /// The library fills this buffer with zeros before each read.
 const READ_BYTES: usize = 16 << 10;
+/// A message takes room in parts of this size. Its first part needs none.
+const PART_BYTES: u32 = 32 << 10;
+/// The header of a client's ping or pong.
+const CONTROL_HEADER_BYTES: usize = 6;
 
-pub(super) type Socket = WebSocketStream<TokioIo<Upgraded>>;
+pub(super) struct Socket(WebSocketStream<Counted>);
+
+impl Socket {
+    /// No frame may be under way. A message may have `size_max` bytes.
+    async fn over(io: Counted, size_max: usize) -> Self {
+        let config = WebSocketConfig::default()
+            .read_buffer_size(READ_BYTES)
+            .max_message_size(Some(size_max))
+            .max_frame_size(Some(size_max));
+        Self(WebSocketStream::from_raw_socket(io, Role::Server, Some(config)).await)
+    }
+
+    /// The socket of a stranger who has become known, and whose messages may now have `size_max` bytes. No frame may be under way.
+    pub(super) async fn of_known(self, size_max: usize) -> Self {
+        Self::over(Counted { sender: Sender::Known, ..self.0.into_inner() }, size_max).await
+    }
+
+    /// Fails if the server has no room for a large message. It is safe to cancel.
+    pub(super) async fn next(&mut self) -> Option<Result<Message, Error>> {
+        let message = self.0.next().await?;
+        let counted = self.0.get_mut();
+        match &message {
+            // They may come between the frames of a message.
+            Ok(Message::Ping(bytes) | Message::Pong(bytes)) => {
+                counted.received =
+                    counted.received.saturating_sub(CONTROL_HEADER_BYTES + bytes.len());
+            }
+            _ => (counted.received, counted.parts) = (0, Vec::new()),
+        }
+        Some(message)
+    }
+
+    pub(super) async fn send(&mut self, message: Message) -> Result<(), Error> {
+        self.0.send(message).await
+    }
+
+    pub(super) async fn close(&mut self, frame: Option<CloseFrame>) -> Result<(), Error> {
+        self.0.close(frame).await
+    }
+}
+
+/// Takes room for the bytes of the message that is under way.
+struct Counted {
+    io: TokioIo<Upgraded>,
+    connection: Arc<Connection>,
+    sender: Sender,
+    received: usize,
+    parts: Vec<Held>,
+}
+
+impl AsyncRead for Counted {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        while self.parts.len() < self.received / PART_BYTES as usize {
+            let part = self.connection.try_hold_part(PART_BYTES, self.sender);
+            self.parts.push(part.ok_or(io::ErrorKind::OutOfMemory)?);
+        }
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.io).poll_read(context, buffer))?;
+        self.received += buffer.filled().len() - before;
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Counted {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(context)
+    }
+}
 
 /// The extension of each request by which a route changes the protocol of its connection.
 #[derive(Clone)]
@@ -42,6 +135,7 @@ impl Upgrade {
 /// Answers a request for a WebSocket, and then runs `serve`. A message may have `size_max` bytes.
 pub(super) fn accept<F>(
     mut request: Request,
+    sender: Sender,
     size_max: usize,
     serve: impl FnOnce(Socket, Arc<Connection>) -> F + Send + 'static,
 ) -> Response
@@ -59,18 +153,11 @@ where
     upgrade.then(move |connection| async move {
         // The client may have disconnected.
         let Ok(upgraded) = upgraded.await else { return };
-        serve(over(TokioIo::new(upgraded), size_max).await, connection).await;
+        let (io, own) = (TokioIo::new(upgraded), Arc::clone(&connection));
+        let counted = Counted { io, connection: own, sender, received: 0, parts: Vec::new() };
+        serve(Socket::over(counted, size_max).await, connection).await;
     });
     response
-}
-
-/// A socket on a connection that has no frame under way. A message may have `size_max` bytes.
-pub(super) async fn over(connection: TokioIo<Upgraded>, size_max: usize) -> Socket {
-    let config = WebSocketConfig::default()
-        .read_buffer_size(READ_BYTES)
-        .max_message_size(Some(size_max))
-        .max_frame_size(Some(size_max));
-    Socket::from_raw_socket(connection, Role::Server, Some(config)).await
 }
 
 /// The answer that RFC 6455 demands. The library's own would add a second library for cryptography.

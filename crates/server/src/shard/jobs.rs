@@ -69,7 +69,7 @@ impl Shards {
         }
     }
 
-    /// The queues of all sets whose names come after `cursor`, by their names.
+    /// A page of the queues of all sets whose names come after `cursor`, by their names.
     ///
     /// # Errors
     /// The store is unavailable.
@@ -80,6 +80,7 @@ impl Shards {
         now: Timestamp,
     ) -> Result<Queues, CallError> {
         const AT_A_TIME: usize = 8;
+        const PAGE: usize = 1000;
         let list = &Operation {
             kind: Some(operation::Kind::Queues(ListPage { cursor })),
             ..Operation::default()
@@ -97,13 +98,18 @@ impl Shards {
             // A set with further queues may have some before those of the other sets.
             all.cursor = all.cursor.into_iter().chain(page.cursor).min();
             all.queues.extend(page.queues);
+            // For each set, because a namespace may have any number of them.
+            all.queues.retain(|queue| all.cursor.as_ref().is_none_or(|last| queue.name <= *last));
+            all.queues.sort_by(|one, other| one.name.cmp(&other.name));
+            if all.queues.len() > PAGE {
+                all.queues.truncate(PAGE);
+                all.cursor = all.queues.last().map(|queue| queue.name.clone());
+            }
         }
-        all.queues.retain(|queue| all.cursor.as_ref().is_none_or(|last| queue.name <= *last));
-        all.queues.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(all)
     }
 
-    /// The queues of a namespace, up to about 10,000.
+    /// The queues of a namespace, up to about 10,000. They lack their labels, which can be large.
     ///
     /// # Errors
     /// The store is unavailable.
@@ -115,7 +121,9 @@ impl Shards {
         const QUEUES_MAX: usize = 10_000;
         let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let Queues { queues, cursor } = self.job_queues(namespace, after, now).await?;
+            let Queues { mut queues, cursor } = self.job_queues(namespace, after, now).await?;
+            let settings = queues.iter_mut().filter_map(|queue| queue.settings.as_mut());
+            settings.for_each(|settings| settings.labels = Default::default());
             all.extend(queues);
             after = cursor;
             if after.is_none() || all.len() >= QUEUES_MAX {

@@ -9,7 +9,6 @@ use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
-use futures_util::{SinkExt as _, StreamExt as _};
 use prost::Message as _;
 use proto::steadfast::api::v1::{self as own, KeyPurpose};
 use tokio::sync::{Notify, Semaphore, mpsc};
@@ -19,6 +18,7 @@ use uuid::Uuid;
 
 use super::client::{Answer, Body, Client, Refusal, presented, text};
 use crate::access::{Role, Target};
+use crate::connections::Sender;
 use crate::functions::connect::wire::{self, Frame, Kind};
 use crate::functions::connect::{self, EXTEND_EVERY, Progress};
 use crate::grpc::{About, CONNECT, Caller, Frontend};
@@ -102,15 +102,17 @@ pub(super) async fn accept(
     Extension(caller): Extension<Caller>,
     request: Request,
 ) -> Response {
-    let mut response =
-        web_socket::accept(request, GREETING_MAX, move |mut socket, connection| async move {
+    let mut response = web_socket::accept(
+        request,
+        Sender::Stranger,
+        GREETING_MAX,
+        move |mut socket, connection| async move {
             let _call = connection.call();
             let greeted = timeout(HANDSHAKE_MAX, greet(&frontend, caller, &mut socket)).await;
             let Ok(Some((client, greeting))) = greeted else { return };
             let client = Arc::new(client);
             // The worker now waits for an answer, so nothing is on its way.
-            let mut socket =
-                web_socket::over(socket.into_inner(), crate::wire::REPORT_RECEIVE_MAX).await;
+            let mut socket = socket.of_known(crate::wire::REPORT_RECEIVE_MAX).await;
             if let Err(Refusal { status, message }) = serve(&client, greeting, &mut socket).await {
                 tracing::warn!(
                     namespace = client.namespace,
@@ -128,7 +130,8 @@ pub(super) async fn accept(
             }
             // The worker may have disconnected.
             let _ = timeout(HANDSHAKE_MAX, socket.close(None)).await;
-        });
+        },
+    );
     response
         .headers_mut()
         .insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));

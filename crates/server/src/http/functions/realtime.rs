@@ -10,7 +10,7 @@ use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use engine::functions::json::quoted;
-use futures_util::{SinkExt as _, StreamExt as _};
+use futures_util::StreamExt as _;
 use proto::steadfast::api::v1 as own;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,7 @@ use super::client::{Answer, Body, Client, Refusal, json, query, text};
 use super::rest::date;
 use crate::audit::{Event, action};
 use crate::clock::wall_time;
+use crate::connections::Sender;
 use crate::error::WireError;
 use crate::functions::realtime::Subscription;
 use crate::grpc::{Caller, Frontend, Metadata};
@@ -107,7 +108,7 @@ pub(super) async fn accept(
     let subscription = frontend.node.functions.realtime.subscribe(
         token.topics.into_iter().map(|topic| (namespace, topic.channel, topic.name)).collect(),
     );
-    Ok(web_socket::accept(request, 4 << 10, move |socket, connection| async move {
+    Ok(web_socket::accept(request, Sender::Known, 4 << 10, move |socket, connection| async move {
         let _call = connection.call();
         deliver(&frontend, subscription, socket).await;
     }))

@@ -13,8 +13,8 @@ use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{Batch, Operation, Refusal, outcome};
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
-use serde::{Deserialize, Serialize};
+use futures_util::{FutureExt as _, StreamExt as _};
+use serde::{Deserialize, Serialize, de};
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
@@ -25,10 +25,12 @@ use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 use super::call::{Client, invalid, kind_of, refusal_of};
 use super::pipeline::{Begun, Call, Pipeline};
 use super::refused;
-use crate::connections::{Connection, STOP_GRACE};
+use crate::connections::{Connection, STOP_GRACE, Sender};
+use crate::grpc::jobs::SESSION_MAX;
 use crate::grpc::{Caller, Frontend};
 use crate::http::api::forwarded;
 use crate::http::web_socket::{self, Socket};
+use crate::message_count::MessageCount;
 use crate::{offload, wire};
 
 const PING_AFTER: Duration = Duration::from_secs(10);
@@ -36,12 +38,13 @@ const PING_AFTER: Duration = Duration::from_secs(10);
 const SILENT_TICKS_MAX: u32 = 6;
 const WAITS_MAX: usize = 10_000;
 const WAIT_BYTES_MAX: usize = 8 << 10;
-/// How many calls read the events of one queue at a time. Each gets its own copy of them. Further calls wait for a place.
+const FRAME_CALLS_MAX: usize = 10_000;
+/// How many calls read the events of one queue at a time, or any list of clients. Each gets its own copy. Further calls wait for a place.
 const LISTENERS_MAX: usize = 32;
 /// A frame takes no further answer beyond so many bytes. Clients close the connection if a frame is too large for them.
 const ANSWER_FRAME_BYTES: usize = 1 << 20;
-/// What a call takes in memory besides its arguments.
-const CALL_BYTES: usize = 64;
+/// How many bytes a call counts besides its JSON, and so does each job or lock in its list.
+const MESSAGE_BYTES: usize = 64;
 
 type Outcomes = Vec<(u64, outcome::Kind)>;
 
@@ -90,9 +93,19 @@ pub(super) async fn accept(
     let mut parameters = request.uri().query().unwrap_or_default().split('&');
     let session =
         parameters.find_map(|pair| pair.strip_prefix("session=")).unwrap_or_default().to_owned();
-    web_socket::accept(request, wire::RECEIVE_MAX, move |socket, connection| async move {
-        Session::new(&client, session, connection).run(socket).await;
-    })
+    // Each call gets a copy of both.
+    if session.len() > SESSION_MAX || client.namespace.len() > client.frontend.limits.id_length_max
+    {
+        return refused(&invalid("the session or the name of the namespace is too long"));
+    }
+    web_socket::accept(
+        request,
+        Sender::Known,
+        wire::RECEIVE_MAX,
+        move |socket, connection| async move {
+            Session::new(&client, session, connection).run(socket).await;
+        },
+    )
 }
 
 struct Session<'c> {
@@ -228,23 +241,26 @@ impl<'c> Session<'c> {
                 "a connection may have {WAITS_MAX} calls that wait, each of {WAIT_BYTES_MAX} bytes"
             )));
         }
-        let mut listener = None;
-        if let Some(Kind::Events(_)) = call.operation.kind {
-            if self.listeners.len() > 2 * self.waits.len() {
-                self.listeners.retain(|_, places| places.available_permits() < LISTENERS_MAX);
-            }
-            let places = self
-                .listeners
-                .entry(call.operation.queue.clone())
-                .or_insert_with(|| Semaphore::new(LISTENERS_MAX).into());
-            listener = Some(Arc::clone(places).acquire_owned());
-        }
+        let listener = match call.operation.kind {
+            Some(Kind::Events(_)) => Some(self.places(&call.operation.queue).acquire_owned()),
+            // No queue has this name.
+            Some(Kind::Clients(_)) => Some(self.places("").acquire_owned()),
+            _ => None,
+        };
         let outcomes = self.call(vec![call]);
         self.waits.push(Box::pin(async move {
             let _place = OptionFuture::from(listener).await;
             outcomes.await
         }));
         Ok(())
+    }
+
+    fn places(&mut self, queue: &str) -> Arc<Semaphore> {
+        if self.listeners.len() > 2 * self.waits.len() {
+            self.listeners.retain(|_, places| places.available_permits() < LISTENERS_MAX);
+        }
+        let places = self.listeners.entry(queue.to_owned());
+        Arc::clone(places.or_insert_with(|| Semaphore::new(LISTENERS_MAX).into()))
     }
 
     fn begin(&mut self) {
@@ -308,21 +324,47 @@ type Calls = (u64, Vec<(u64, Result<Call, Refusal>)>);
 
 fn read_frame(text: &str) -> Result<Calls, serde_json::Error> {
     let Frame { confirmed, now, calls } = serde_json::from_str(text)?;
+    if calls.len() > FRAME_CALLS_MAX {
+        return Err(de::Error::custom(format_args!("a frame may have {FRAME_CALLS_MAX} calls")));
+    }
+    let count = MessageCount::new();
     let read = |FrameCall { id, queue, op, args, again }| {
-        let bytes = CALL_BYTES + queue.len() + args.map_or(0, |args| args.get().len());
-        let call = |kind| Call {
-            operation: Operation { queue, number: id, is_repeat: again, kind: Some(kind) },
-            now,
-            bytes,
+        let kind = kind_of(&op, args)?;
+        let messages = 1 + match &kind {
+            Kind::AddMany(many) => many.jobs.len(),
+            Kind::Extend(extend) => extend.locks.len(),
+            _ => 0,
         };
-        (id, kind_of(&op, args).map(call))
+        count.add(messages).map_err(invalid)?;
+        let bytes =
+            messages * MESSAGE_BYTES + queue.len() + args.map_or(0, |args| args.get().len());
+        let operation = Operation { queue, number: id, is_repeat: again, kind: Some(kind) };
+        Ok(Call { operation, now, bytes })
     };
-    Ok((confirmed, calls.into_iter().map(read).collect()))
+    Ok((confirmed, calls.into_iter().map(|call| (call.id, read(call))).collect()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_small_frame_cannot_fill_the_memory() {
+        let frame = |calls: usize, op: &str, field: &str, length: usize| {
+            let list = vec!["{}"; length].join(",");
+            let call = format!(r#"{{"id":1,"op":"{op}","args":{{"{field}":[{list}]}}}}"#);
+            let read = read_frame(&format!(r#"{{"calls":[{}]}}"#, vec![call; calls].join(",")));
+            read.ok().map(|(_, calls)| Vec::from_iter(calls.into_iter().map(|(_, call)| call)))
+        };
+        assert!(frame(FRAME_CALLS_MAX + 1, "addMany", "jobs", 0).is_none());
+        for (op, field) in [("addMany", "jobs"), ("extend", "locks")] {
+            let calls = frame(12, op, field, 10_000).unwrap();
+            assert_eq!(calls.iter().flatten().count(), 9);
+            assert!(calls.iter().flatten().all(|call| call.bytes > 10_000 * MESSAGE_BYTES));
+            let refusal = frame(1, op, field, 100_001).unwrap().remove(0).err().unwrap();
+            assert!(refusal.message.starts_with("a list has more than"), "{refusal:?}");
+        }
+    }
 
     #[test]
     fn large_answers_go_into_several_frames() {
