@@ -352,3 +352,14 @@ def test_a_retry_does_not_reach_a_new_endpoint_that_is_closed_to_its_namespace(s
     secured.admin("DeleteNexusEndpoint", id=old.id, version=old.version)
     secured.admin("CreateNexusEndpoint", spec={"name": name, "target": target})
     assert "endpoint not registered" in str(w.wait_for("NexusOperationFailed"))
+
+
+def test_the_deployments_of_a_namespace_cannot_fill_the_memory(ours, theirs):
+    large = "x" * 3_000_000
+    create = lambda caller, name: caller("CreateWorkerDeployment", deployment_name=name, request_id=large)
+    manage = lambda manager: ours("SetWorkerDeploymentManager", deployment_name="a", identity="me", manager_identity=manager)
+    create(ours, "a"), create(ours, "b"), create(theirs, "a")
+    for call in [lambda: create(ours, "c"), lambda: manage(large)]:
+        with refused("RESOURCE_EXHAUSTED", prefix="the deployments of a namespace may have", detail="any"):
+            call()
+    manage("me")

@@ -2,7 +2,9 @@
 
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
 
-use super::{DEPLOYMENTS_MAX, Deployment, DeploymentVersion, Surroundings, VERSIONS_MAX, Version};
+use super::{
+    BYTES_MAX, DEPLOYMENTS_MAX, Deployment, DeploymentVersion, Surroundings, VERSIONS_MAX, Version,
+};
 use crate::rejection::Rejection;
 use crate::time::Timestamp;
 
@@ -16,6 +18,20 @@ pub fn check_room(deployment_count: usize) -> Result<(), Rejection> {
     }
     Err(Rejection::WorkerDeploymentLimit(format!(
         "reached maximum deployments in namespace ({DEPLOYMENTS_MAX})"
+    )))
+}
+
+/// Checks a change that makes the deployments of a namespace larger by `more` bytes, so that they have `total` bytes.
+///
+/// # Errors
+/// They would be too large. Small changes have more room, so that routing and drainage go on in a full namespace.
+pub fn check_size(more: usize, total: usize) -> Result<(), Rejection> {
+    const SMALL_CHANGE: usize = 512;
+    if total <= if more <= SMALL_CHANGE { 2 * BYTES_MAX } else { BYTES_MAX } {
+        return Ok(());
+    }
+    Err(Rejection::WorkerDeploymentLimit(format!(
+        "the deployments of a namespace may have {BYTES_MAX} bytes together; delete versions or metadata"
     )))
 }
 

@@ -22,7 +22,7 @@ mod version;
 #[cfg(test)]
 mod tests;
 
-pub use self::create::{already_exists, check_room};
+pub use self::create::{already_exists, check_room, check_size};
 pub use self::delete::DeleteVersion;
 pub use self::drainage::DrainagePace;
 pub use self::record::{Deployment, DeploymentVersion, TaskQueue};
@@ -43,6 +43,8 @@ pub const DEPLOYMENTS_MAX: usize = 100;
 pub const VERSIONS_MAX: usize = 100;
 /// How many task queues a version may have.
 pub const TASK_QUEUES_MAX: usize = 100;
+/// The encoded size of all deployments of a namespace. Each node has them in memory.
+const BYTES_MAX: usize = 8 << 20;
 
 /// What a verb must know about its surroundings.
 #[derive(Clone, Copy)]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use engine::deployment::{self, Deployment, Routing, Surroundings, TaskQueue, Version};
 use engine::rejection::Rejection;
 use engine::time::Timestamp;
+use prost::Message as _;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use store::StoreError;
 use tokio::sync::Notify;
@@ -123,6 +124,7 @@ impl Deployments {
                 routing: &routing,
             };
             let outcome = change(&mut deployment, around)?;
+            check_growth(all, namespace, before.map(|before| &**before), &deployment)?;
             let queues = queues_of(before.map(|before| &**before), &deployment);
             Ok::<_, CallError>(((outcome, routing, queues), put(key, deployment).1))
         };
@@ -201,7 +203,22 @@ fn created(
     now: Timestamp,
 ) -> Result<Deployment, Rejection> {
     deployment::check_room(all.below(&key(namespace, "")).count())?;
-    Ok(Deployment::create(name, request_id, identity, now))
+    let deployment = Deployment::create(name, request_id, identity, now);
+    check_growth(all, namespace, None, &deployment).map(|()| deployment)
+}
+
+fn check_growth(
+    all: &Entries<Deployment>,
+    namespace: Uuid,
+    before: Option<&Deployment>,
+    after: &Deployment,
+) -> Result<(), Rejection> {
+    let more = after.encoded_len().saturating_sub(before.map_or(0, Deployment::encoded_len));
+    if more == 0 {
+        return Ok(());
+    }
+    let stored: usize = all.below(&key(namespace, "")).map(|(_, it)| it.encoded_len()).sum();
+    deployment::check_size(more, stored + more)
 }
 
 /// Converts the API's type of a task queue to matching's kind.
