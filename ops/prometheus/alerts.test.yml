@@ -85,9 +85,16 @@ tests:
       - series: 'service_error_with_type{job="steadfast", instance="quiet", error_type="serviceerror_Unavailable"}'
         values: '0+1x20'
       - series: 'service_requests{job="steadfast", instance="bad", service_name="frontend"}'
-        values: '0+1000x20'
+        values: '0+9000x20'
+      # Strangers do not hide the failures.
+      - series: 'service_error_with_type{job="steadfast", instance="bad", error_type="serviceerror_PermissionDenied"}'
+        values: '0+8000x20'
       - series: 'service_requests{job="steadfast", instance="rare", service_name="frontend"}'
         values: '0+1000x20'
+      - series: 'service_requests{job="steadfast", instance="open", service_name="frontend"}'
+        values: '0+1000x20'
+      - series: 'service_error_with_type{job="steadfast", instance="open", error_type="serviceerror_Unavailable"}'
+        values: '0+20x20'
       - series: 'service_requests{job="steadfast", instance="callers", service_name="frontend"}'
         values: '0+1000x20'
       - series: 'service_error_with_type{job="steadfast", instance="bad", error_type="serviceerror_Unavailable"}'
@@ -102,7 +109,7 @@ tests:
         exp_samples: []
       - expr: count by (instance) (ALERTS{alertname="SteadfastErrors", alertstate="firing"})
         eval_time: 15m
-        exp_samples: [{ labels: '{instance="bad"}', value: 1 }]
+        exp_samples: [{ labels: '{instance="bad"}', value: 1 }, { labels: '{instance="open"}', value: 1 }]
 
   - name: a limit refuses calls
     interval: 1m

@@ -558,3 +558,10 @@ def is_gone(w):
     except grpc.RpcError as error:
         return error.code() == grpc.StatusCode.NOT_FOUND
     return False
+
+
+@pytest.mark.ours
+def test_an_unknown_reapply_type_is_the_callers_mistake(w):
+    w.begin()
+    with refused("INVALID_ARGUMENT", "unknown reset reapply type: 99"):
+        reset(w, 4, reset_reapply_type=99)

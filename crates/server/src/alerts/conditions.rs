@@ -25,6 +25,8 @@ const ERRORS_MIN: u64 = 10;
 const ERROR_PERCENT_MIN: u64 = 5;
 /// In characters. Names and errors come from users and can be long.
 const TEXT_MAX: usize = 400;
+/// In bytes. In place of a longer address, an alert links to its namespace.
+const PAGE_MAX: usize = 2000;
 
 /// All reasons that an alert can have.
 pub(crate) fn reasons() -> Vec<String> {
@@ -86,7 +88,10 @@ pub(super) fn of_problem(
         detail_has_time: problem.detail.as_ref().is_some_and(has_time),
         count: problem.count.unsigned_abs(),
         since: problem.since.as_ref().map_or(now, Timestamp::from_proto),
-        page: format!("/namespaces/{}/{page}", segment(namespace)),
+        page: match page.len() <= PAGE_MAX {
+            true => format!("/namespaces/{}/{page}", segment(namespace)),
+            false => format!("/namespaces/{}", segment(namespace)),
+        },
         runbook: Some(Runbook::for_problem(problem.reason()).name().to_owned()),
         source,
     }
@@ -289,6 +294,7 @@ mod tests {
         assert_ne!(one.id, alert("b", "refused", 1).id);
         assert_ne!(one.id, alert("a", "timed out", 1).id);
         assert!(reasons().contains(&one.reason));
+        assert_eq!(alert("a", &"\\".repeat(PAGE_MAX), 1).page, "/namespaces/a");
         let hostile = shortened(&"\x1b\n".repeat(1000));
         assert!(hostile.chars().count() == TEXT_MAX + 1 && !hostile.contains(char::is_control));
     }

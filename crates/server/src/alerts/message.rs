@@ -12,6 +12,8 @@ use super::tracker::News;
 /// How many alerts the text has, and how many the JSON has.
 const TEXT_ALERTS_MAX: usize = 10;
 const JSON_ALERTS_MAX: usize = 100;
+/// Bytes of the alerts in the JSON. Receivers refuse large requests, so the long texts of one namespace would block all alerts.
+const JSON_ALERTS_BYTES_MAX: usize = 128 << 10;
 /// In characters.
 const SUBJECT_MAX: usize = 150;
 
@@ -112,6 +114,11 @@ impl Message {
                 "runbookUrl": runbook(alert).and_then(|runbook| self.link(&runbook.path())),
             })
         });
+        let mut bytes = 0;
+        let alerts = Vec::from_iter(alerts.take_while(|alert| {
+            bytes += alert.to_string().len();
+            bytes <= JSON_ALERTS_BYTES_MAX
+        }));
         let fires = self.alerts().any(|(status, _)| status != Status::Resolved);
         json!({
             "version": 1,
@@ -119,8 +126,8 @@ impl Message {
             "time": rfc_3339(self.time),
             "status": if fires { "firing" } else { "resolved" },
             "text": for_chat(&self.text()),
-            "alerts": alerts.collect::<Vec<_>>(),
-            "omittedCount": self.alerts().count().saturating_sub(JSON_ALERTS_MAX),
+            "alerts": alerts,
+            "omittedCount": self.alerts().count() - alerts.len(),
             "firingCount": self.news.firing_count,
         })
     }
@@ -171,6 +178,14 @@ mod tests {
         let json = message.json();
         assert_eq!(json["alerts"].as_array().unwrap().len(), 100);
         assert_eq!(json["omittedCount"], 900);
+    }
+
+    #[test]
+    fn long_texts_fit_into_one_message() {
+        let (summary, detail) = ("🙂".repeat(400), "🙂".repeat(400));
+        let json = message(vec![Alert { summary, detail, ..Alert::default() }; 100]).json();
+        assert!(json.to_string().len() < 200_000);
+        assert_eq!(json["omittedCount"], 100 - json["alerts"].as_array().unwrap().len());
     }
 
     #[test]

@@ -156,9 +156,13 @@ impl Calls {
         index
     }
 
-    /// For each operation: how many calls have ended, and how many of them the server has failed.
+    /// For each operation: how many calls have ended, and how many of them the server has failed. Calls that access control has refused
+    /// do not count: with them, a stranger could make the share of failures small.
     pub(super) fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.0.iter().map(|(_, counts)| (counts.took.count(), counts.failures))
+        self.0.iter().map(|(_, counts)| {
+            let denied = counts.errors.get("PermissionDenied").unwrap_or(&0);
+            (counts.took.count() - denied, counts.failures)
+        })
     }
 
     pub(super) fn expose(&self, namespace: &Labels, out: &mut Exposition) {
@@ -210,10 +214,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_malformed_request_is_no_failure_of_the_server() {
+    fn a_malformed_request_is_no_failure_of_the_server_and_a_denied_one_does_not_count() {
         let metrics = Metrics::new();
         let operation = Operation { prefix: "", name: "GetSystemInfo", waits: false };
-        for error in [WireError::malformed("unexpected EOF"), WireError::unavailable("no room")] {
+        for error in [
+            WireError::malformed("unexpected EOF"),
+            WireError::unavailable("no room"),
+            WireError::unauthorized(String::new()),
+        ] {
             let call = CountedCall::new(&metrics, operation, Instant::now());
             call.answered(Duration::ZERO, Some(&error));
         }

@@ -213,7 +213,7 @@ fn excluded(request: &ResetWorkflowExecutionRequest) -> Result<Excluded, Rejecti
     let kind = request.reset_reapply_type;
     let Ok(older) = ResetReapplyType::try_from(kind) else {
         let message = format!("unknown reset reapply type: {kind}");
-        return Err(Rejection::Internal(message));
+        return Err(Rejection::InvalidArgument(message));
     };
     let types = &request.reset_reapply_exclude_types;
     let named = |kind: Exclude| types.contains(&(kind as i32));
