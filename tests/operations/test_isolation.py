@@ -290,7 +290,7 @@ def test_a_handler_on_another_server_needs_only_its_token(secured, ours):
 
 def test_a_handler_does_not_get_the_key_of_its_caller(secured, endpoint):
     path = f"/nexus/endpoints/{endpoint.id}/services/s/o"
-    headers = {"Content-Type": "application/json", "Cookie": "a=b", "Other": "c"}
+    headers = {"Content-Type": "application/json", "Cookie": "a=b", "X-Forwarded-Access-Token": "t", "Other": "c"}
     with ThreadPoolExecutor() as pool:
         call = pool.submit(secured.admin.http, "POST", path, "in", headers)
         task = nexus.poll(endpoint.handler)
@@ -298,7 +298,7 @@ def test_a_handler_does_not_get_the_key_of_its_caller(secured, endpoint):
             endpoint.handler, task, start_operation={"sync_success": {"payload": payload(1)}}
         )
         assert call.result().status == 200
-    assert {"authorization", "cookie", "other"} & set(task.request.header) == {"other"}
+    assert {"authorization", "cookie", "x-forwarded-access-token", "other"} & set(task.request.header) == {"other"}
 
 
 def test_a_worker_cannot_attach_a_callback_through_an_update(ours):

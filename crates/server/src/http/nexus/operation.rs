@@ -38,7 +38,13 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The part of that time that is reserved for the answer.
 const MARGIN: Duration = Duration::from_secs(1);
 
-const CREDENTIALS: [&str; 3] = ["authorization", "authorization-extras", "cookie"];
+const CREDENTIALS: [&str; 5] = [
+    "authorization",
+    "authorization-extras",
+    "cookie",
+    "proxy-authorization",
+    "x-forwarded-access-token",
+];
 
 /// The paths of requests to handlers. [`rest`] reads what the wildcard stands for.
 pub(super) const BY_ENDPOINT: &str = "/nexus/endpoints/{endpoint}/services/{*rest}";
