@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::extract::FromRequestParts;
+use axum::http::Uri;
 use axum::http::header::COOKIE;
 use axum::http::request::Parts;
 use jiff::Timestamp;
@@ -255,7 +256,7 @@ impl View {
             namespace: namespace_of(parts.uri.path()).unwrap_or_else(|| home.to_owned()),
             zone: zone(parts),
             now: Timestamp::now(),
-            address: parts.uri.to_string(),
+            address: own_address(&parts.uri),
             began: Instant::now(),
             problems: Arc::default(),
             decoding: Arc::default(),
@@ -272,6 +273,12 @@ impl FromRequestParts<Server> for View {
     ) -> Result<Self, Self::Rejection> {
         Ok(Self::read(parts, server.clone()))
     }
+}
+
+/// The path and the query of a request, for links. Browsers would read `//host` and `/\host` as another server.
+fn own_address(uri: &Uri) -> String {
+    let address = uri.path_and_query().map_or("", |address| address.as_str());
+    format!("/{}", address.trim_start_matches(['/', '\\']))
 }
 
 /// The namespace that a path names.
@@ -306,4 +313,16 @@ pub fn segment(text: &str) -> String {
 /// The text of a part of a path.
 pub(crate) fn decoded(segment: &str) -> String {
     percent_decode_str(segment.trim_end_matches(';')).decode_utf8_lossy().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_address_of_a_page_never_names_another_server() {
+        for address in ["/a/b?c", "//a/b?c", "/\\a/b?c", "///a/b?c", "https://other/a/b?c"] {
+            assert_eq!(own_address(&address.parse().unwrap()), "/a/b?c", "{address}");
+        }
+    }
 }
