@@ -79,9 +79,13 @@ impl Handshakes {
         }
         let socket = Metered { socket, left: Some(HANDSHAKE_MAX) };
         let hello = LazyConfigAcceptor::new(Acceptor::default(), socket).await?;
-        let ((config, client_cas), began) = (self.tls.config(self.port), Timestamp::now());
-        let answering = async { hello.into_stream(config).into_fallible().await };
-        let mut stream = match self.in_turns(answering).await {
+        let answering = async {
+            // In the first turn, because the settings may change during the wait for it.
+            let ((config, client_cas), began) = (self.tls.config(self.port), Timestamp::now());
+            (hello.into_stream(config).into_fallible().await, client_cas, began)
+        };
+        let (answered, client_cas, began) = self.in_turns(answering).await;
+        let mut stream = match answered {
             Ok(stream) => stream,
             Err((error, _)) if error.kind() != ErrorKind::InvalidData => return Err(error),
             Err((error, metered)) => {
