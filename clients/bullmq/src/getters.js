@@ -160,7 +160,7 @@ class Getters extends Base {
     const named = Object.keys(CHILD_STATES).filter((type) => options[type]);
     const answer = {};
     const read = async (type) => {
-      const { cursor = 0, count = 20 } = options[type] ?? { count: Infinity };
+      const [cursor, count] = options[type] ? [options[type].cursor ?? 0, options[type].count || 20] : [0, Infinity];
       const [page, next] = await (type === 'unprocessed' && options[type] ? this.#pendingPage(id, cursor, count) : this.#page(id, type, cursor, count));
       answer[type] = type === 'processed' ? byKey(page, resultOf) : type === 'ignored' ? byKey(page, errorOf) : page.map(keyOf);
       if (options[type]) answer[`next${type[0].toUpperCase()}${type.slice(1)}Cursor`] = next;

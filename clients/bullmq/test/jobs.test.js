@@ -251,6 +251,7 @@ test('pages of pending children leave none out while others complete', async (t)
   const second = await flow.job.getDependencies({ unprocessed: { cursor: first.nextUnprocessedCursor, count: 5 } });
   const ids = [...first.unprocessed, ...second.unprocessed].map((key) => key.split(':').at(-1));
   assert.deepEqual([ids, second.nextUnprocessedCursor], [flow.children.map(({ job }) => job.id), 0]);
+  assert.equal((await flow.job.getDependencies({ unprocessed: { count: 0 } })).nextUnprocessedCursor, 0);
 });
 
 test('a long list of schedulers has each of them once, also while they add jobs', async (t) => {
