@@ -328,7 +328,7 @@ impl Server {
         // This comes last: the secrets would be lost if the start failed afterwards.
         if let Some(access) = &options.access {
             let event = Event {
-                principal: FIRST_ADMIN_AUTHOR.to_owned(),
+                principal: FIRST_ADMIN_AUTHOR.into(),
                 action: action::CREATE_FIRST_ADMIN,
                 subject: "user:admin, key:admin".to_owned(),
                 ..Event::default()

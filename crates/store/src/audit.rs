@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 use uuid::Uuid;
 
 /// A store may keep similar entries together, as a series. This is the longest time between the first and the last of them.
@@ -22,8 +23,8 @@ pub struct AuditEntry {
     /// Nil if the entry belongs to no namespace.
     pub namespace: Uuid,
     pub is_refusal: bool,
-    pub principal: String,
-    pub action: String,
+    pub principal: SmolStr,
+    pub action: SmolStr,
     pub subject: String,
     pub rest: Bytes,
 }

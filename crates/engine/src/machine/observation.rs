@@ -1,12 +1,12 @@
 //! What a step has done that operators count. An observation is an [effect](super::Effect): a step that is undone has none,
 //! the server sees it only when the step is durable, and a load does not repeat it.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use proto::temporal::api::enums::v1::{
     CommandType, TimeoutType, WorkflowExecutionStatus, WorkflowTaskFailedCause,
 };
+use smol_str::SmolStr;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Observation {
@@ -44,17 +44,17 @@ pub enum Observation {
 /// What tells the runs of a namespace apart when they are counted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WorkflowNames {
-    pub workflow_type: Arc<str>,
-    pub task_queue: Arc<str>,
+    pub workflow_type: SmolStr,
+    pub task_queue: SmolStr,
 }
 
 /// What tells the activities of a namespace apart when they are counted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActivityNames {
     /// `None` for a standalone activity.
-    pub workflow_type: Option<Arc<str>>,
-    pub activity_type: Box<str>,
-    pub task_queue: Box<str>,
+    pub workflow_type: Option<SmolStr>,
+    pub activity_type: SmolStr,
+    pub task_queue: SmolStr,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,5 @@
 //! The observations of a run. Those about a task need the task, so a rule makes them before it records the task's end.
 
-use std::sync::Arc;
-
 use proto::temporal::api::enums::v1::{ContinueAsNewInitiator, WorkflowTaskFailedCause as Cause};
 
 use super::state::State;
@@ -70,14 +68,14 @@ impl Step<'_> {
 fn workflow_names(state: &State) -> WorkflowNames {
     let start = &state.core.start;
     WorkflowNames {
-        workflow_type: Arc::clone(&start.workflow_type),
-        task_queue: Arc::clone(&start.task_queue),
+        workflow_type: (*start.workflow_type).into(),
+        task_queue: (*start.task_queue).into(),
     }
 }
 
 fn activity_names(state: &State, activity: &Activity) -> ActivityNames {
     ActivityNames {
-        workflow_type: Some(Arc::clone(&state.core.start.workflow_type)),
+        workflow_type: Some((*state.core.start.workflow_type).into()),
         activity_type: activity.type_name().into(),
         task_queue: activity.task_queue().into(),
     }

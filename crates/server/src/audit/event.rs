@@ -2,9 +2,12 @@
 
 use std::net::IpAddr;
 
+use bytes::Bytes;
 use engine::time::Timestamp;
-use prost::Message;
+use prost::encoding::{WireType, encode_key, encode_varint, int64};
+use prost::{Message, length_delimiter_len};
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome};
+use smol_str::SmolStr;
 use uuid::Uuid;
 
 use super::text::{DETAIL_MAX, harmless};
@@ -13,20 +16,20 @@ use super::text::{DETAIL_MAX, harmless};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Event {
     /// Such as `key:ci`.
-    pub(crate) principal: String,
+    pub(crate) principal: SmolStr,
     /// The name of an RPC, or one of [`super::action`].
     pub(crate) action: &'static str,
     /// The namespace whose admins may read the entry. Nil if there is none.
     pub(crate) namespace_id: Uuid,
     /// Its name, which outlives it.
-    pub(crate) namespace: String,
+    pub(crate) namespace: SmolStr,
     /// Such as `Workflow order-1`.
     pub(crate) subject: String,
     pub(crate) detail: String,
     /// `None` for a caller in this process.
     pub(crate) address: Option<IpAddr>,
     /// The name that the caller's program gave.
-    pub(crate) client: String,
+    pub(crate) client: SmolStr,
 }
 
 /// The stored fields that lists do not filter by.
@@ -43,6 +46,24 @@ struct Rest {
     client: String,
     #[prost(int64, tag = "5")]
     repeats: i64,
+}
+
+impl Rest {
+    /// Encodes the fields 1 to 4 and `repeats`. A `Rest` would need a copy of each text, for each change.
+    fn encoded(texts: [&[u8]; 4], repeats: i64) -> Bytes {
+        let fields = (1..).zip(texts).filter(|(_, text)| !text.is_empty());
+        let size = |(_, text): (u32, &[u8])| 1 + length_delimiter_len(text.len()) + text.len();
+        let mut encoded = Vec::with_capacity(fields.clone().map(size).sum());
+        for (tag, text) in fields {
+            encode_key(tag, WireType::LengthDelimited, &mut encoded);
+            encode_varint(text.len() as u64, &mut encoded);
+            encoded.extend_from_slice(text);
+        }
+        if repeats != 0 {
+            int64::encode(5, &repeats, &mut encoded);
+        }
+        encoded.into()
+    }
 }
 
 /// The most bytes of the texts of an entry.
@@ -89,19 +110,23 @@ impl Event {
     fn stored(self, is_refusal: bool, repeats: i64) -> store::AuditEntry {
         let Self { principal, action, namespace_id, namespace, subject, detail, address, client } =
             self;
-        let address = match address {
-            Some(IpAddr::V4(address)) => address.octets().into(),
-            Some(IpAddr::V6(address)) => address.octets().into(),
-            None => Vec::new(),
+        let address = match &address {
+            Some(IpAddr::V4(address)) => &address.octets()[..],
+            Some(IpAddr::V6(address)) => &address.octets()[..],
+            None => &[],
         };
+        let rest = Rest::encoded(
+            [namespace.as_bytes(), detail.as_bytes(), address, client.as_bytes()],
+            repeats,
+        );
         store::AuditEntry {
             time: 0,
             namespace: namespace_id,
             is_refusal,
             principal,
-            action: action.to_owned(),
+            action: SmolStr::new_static(action),
             subject,
-            rest: Rest { namespace, detail, address, client, repeats }.encode_to_vec().into(),
+            rest,
         }
     }
 }
@@ -115,8 +140,8 @@ pub(crate) fn shown(entry: store::AuditEntry) -> AuditEntry {
     let outcome = if entry.is_refusal { AuditOutcome::Refused } else { AuditOutcome::Done };
     AuditEntry {
         time: Some(Timestamp(entry.time).to_proto()),
-        principal: entry.principal,
-        action: entry.action,
+        principal: entry.principal.into(),
+        action: entry.action.into(),
         outcome: outcome.into(),
         namespace: rest.namespace,
         subject: entry.subject,
@@ -124,5 +149,21 @@ pub(crate) fn shown(entry: store::AuditEntry) -> AuditEntry {
         address: address.map(|address| address.to_string()).unwrap_or_default(),
         client: rest.client,
         repeats: rest.repeats,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rest_of_an_entry_is_encoded_as_its_message() {
+        let (namespace, detail) = ("shop".to_owned(), "x".repeat(300));
+        let full = Rest { namespace, detail, address: vec![1; 4], client: "go".into(), repeats: 7 };
+        for rest in [Rest::default(), full] {
+            let Rest { namespace, detail, address, client, repeats } = &rest;
+            let texts = [namespace.as_bytes(), detail.as_bytes(), address, client.as_bytes()];
+            assert_eq!(Rest::encoded(texts, *repeats), rest.encode_to_vec());
+        }
     }
 }

@@ -196,7 +196,7 @@ impl Group {
         let of_source = self.sources.get(&source).map_or(0, |source| source.written);
         let has_room = self.allowance.has_room(of_source, self.written);
         if !has_room && of_source == 0 {
-            let event = Event { principal: VARIOUS.to_owned(), address: None, ..excess() };
+            let event = Event { principal: VARIOUS.into(), address: None, ..excess() };
             self.excess.get_or_insert_with(|| Repeats::new(now)).add(event, 0, now);
             return None;
         }
@@ -298,7 +298,7 @@ mod tests {
 
     fn refusal(host: u32, namespace: u32, subject: impl ToString) -> Event {
         Event {
-            principal: "user:mallory".to_owned(),
+            principal: "user:mallory".to_owned().into(),
             action: "SignalWorkflowExecution",
             namespace_id: Uuid::from_u128(namespace.into()),
             subject: subject.to_string(),

@@ -1,6 +1,7 @@
 //! Texts that callers have chosen. They may be long, and may try to look like other entries or other facts.
 
 use std::fmt::{Display, Write};
+use std::ops::Deref;
 
 /// The most bytes of one value in a detail.
 const VALUE_MAX: usize = 1000;
@@ -12,10 +13,10 @@ const USUAL_MAX: usize = 128;
 
 /// At most about `bytes_max` bytes of a text, and "…" if that is not all. Characters that begin a line, control a terminal
 /// or turn the direction of writing are escaped as in Rust: `\n`, `\u{202e}`.
-pub(super) fn harmless(text: String, bytes_max: usize) -> String {
+pub(super) fn harmless<T: Deref<Target = str> + From<String>>(text: T, bytes_max: usize) -> T {
     // Without an early exit, the compiler checks many bytes at once.
     let is_printable = text.bytes().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'));
-    if text.len() <= bytes_max && is_printable { text } else { escaped(&text, bytes_max) }
+    if text.len() <= bytes_max && is_printable { text } else { escaped(&text, bytes_max).into() }
 }
 
 #[cold]
@@ -133,8 +134,8 @@ mod tests {
 
     #[test]
     fn a_text_stays_in_its_line_and_its_bound() {
-        assert_eq!(harmless("a\r\n\x1b[2J\u{202e}ä".into(), 99), r"a\r\n\u{1b}[2J\u{202e}ä");
-        assert_eq!(harmless("äöü".into(), 4), "äö…");
+        assert_eq!(harmless("a\r\n\x1b[2J\u{202e}ä".to_owned(), 99), r"a\r\n\u{1b}[2J\u{202e}ä");
+        assert_eq!(harmless("äöü".to_owned(), 4), "äö…");
         assert!(harmless("\0".repeat(100_000), 100).len() < 120);
     }
 

@@ -131,7 +131,7 @@ impl Driver {
         let mut pace = tokio::time::interval(pause(wanted, frontend.limits.batch_rate_max));
         pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let metadata = Metadata {
-            client_name: "temporal-server".to_owned(),
+            client_name: "temporal-server".into(),
             ..Metadata::of(Caller::Batch {
                 identity: job.identity().into(),
                 namespace: namespace.id,

@@ -120,7 +120,7 @@ impl Frontend {
             %about,
             caller = %metadata.caller,
             principal = &*metadata.principal.name,
-            client = metadata.client_name,
+            client = &*metadata.client_name,
             "admitted"
         );
         Ok(namespace)

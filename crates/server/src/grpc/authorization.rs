@@ -216,7 +216,7 @@ impl Frontend {
         };
         let mut event = metadata.audit_event(rule.method).about(namespace, about);
         if let Target::Name(name) = target {
-            name.clone_into(&mut event.namespace);
+            event.namespace = name.into();
         }
         event.detail.clone_from(&reason);
         self.audit_refusal(event, metadata.principal.is_authenticated());

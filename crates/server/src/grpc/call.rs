@@ -11,6 +11,7 @@ use http::HeaderMap;
 use proto::temporal::api::errordetails::v1::{
     ClientVersionNotSupportedFailure, ServerVersionNotSupportedFailure,
 };
+use smol_str::SmolStr;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -93,11 +94,11 @@ pub(crate) struct Metadata {
     /// The revision of the accounts when the server looked up `principal`.
     pub(crate) revision: Revision,
     /// The client's name. Empty if it sends none.
-    pub(crate) client_name: String,
+    pub(crate) client_name: SmolStr,
     /// The client's version. Empty if it sends none.
-    pub(crate) client_version: String,
+    pub(crate) client_version: SmolStr,
     /// The server versions that the client supports. Empty means all.
-    pub(crate) supported_server_versions: String,
+    pub(crate) supported_server_versions: SmolStr,
     /// Whether the client knows that a close event may name a next run (docs/behaviour.md#waiting-for-the-close-event).
     pub(crate) follows_next_run_id: bool,
     pub(crate) deadline: Option<Instant>,
@@ -138,9 +139,9 @@ impl Metadata {
             session: None,
             principal,
             revision: Revision::default(),
-            client_name: String::new(),
-            client_version: String::new(),
-            supported_server_versions: String::new(),
+            client_name: SmolStr::default(),
+            client_version: SmolStr::default(),
+            supported_server_versions: SmolStr::default(),
             follows_next_run_id: false,
             deadline: None,
             is_person: false,
@@ -170,10 +171,10 @@ impl Metadata {
             // Names and versions are short. A longer text would be kept in memory for the whole call.
             let text = || value.to_str().ok().filter(|text| text.len() <= TEXT_MAX).unwrap_or("");
             match name.as_str() {
-                "client-name" => text().clone_into(&mut read.client_name),
-                "client-version" => text().clone_into(&mut read.client_version),
+                "client-name" => read.client_name = text().into(),
+                "client-version" => read.client_version = text().into(),
                 "supported-server-versions" => {
-                    text().clone_into(&mut read.supported_server_versions);
+                    read.supported_server_versions = text().into();
                 }
                 "supported-features" => {
                     let mut features = text().split(',');
@@ -211,8 +212,8 @@ impl Metadata {
                      Server supports {name} versions: {supported}"
                 ))
                 .with(&ClientVersionNotSupportedFailure {
-                    client_version: version.clone(),
-                    client_name: self.client_name.clone(),
+                    client_version: version.to_string(),
+                    client_name: self.client_name.to_string(),
                     supported_versions: (*supported).to_owned(),
                 }));
             }
@@ -233,7 +234,7 @@ impl Metadata {
         ))
         .with(&ServerVersionNotSupportedFailure {
             server_version: SERVER_VERSION.to_owned(),
-            client_supported_server_versions: wanted.clone(),
+            client_supported_server_versions: wanted.to_string(),
         }))
     }
 }

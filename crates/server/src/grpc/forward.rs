@@ -245,8 +245,8 @@ impl ForwardedCall {
             timeout_ms: metadata.deadline.map(left),
             principal: metadata.principal.name.to_string(),
             grants: metadata.principal.grants.iter().map(grant).collect(),
-            client_name: metadata.client_name.clone(),
-            client_version: metadata.client_version.clone(),
+            client_name: metadata.client_name.to_string(),
+            client_version: metadata.client_version.to_string(),
             follows_next_run_id: metadata.follows_next_run_id,
             is_person: metadata.is_person,
             trace_parent: metadata
@@ -290,8 +290,8 @@ impl ForwardedCall {
         Metadata {
             credential: Credential::Forwarded(Arc::clone(&principal)),
             principal,
-            client_name: self.client_name.clone(),
-            client_version: self.client_version.clone(),
+            client_name: self.client_name.as_str().into(),
+            client_version: self.client_version.as_str().into(),
             follows_next_run_id: self.follows_next_run_id,
             deadline: self
                 .timeout_ms

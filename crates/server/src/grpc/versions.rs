@@ -16,8 +16,8 @@ impl Version {
         if text.is_empty() {
             return Err("Version string empty".to_owned());
         }
-        let parts: Vec<&str> = text.splitn(3, '.').collect();
-        let [major, minor, rest] = parts.as_slice() else {
+        let mut parts = text.splitn(3, '.');
+        let [Some(major), Some(minor), Some(rest)] = std::array::from_fn(|_| parts.next()) else {
             return Err("No Major.Minor.Patch elements found".to_owned());
         };
         let rest = rest.split('+').next().unwrap_or_default();

@@ -147,7 +147,7 @@ impl Api for InProcess {
                 let message = "the request has no caller".to_owned();
                 return Err(Failure { code: Code::Unauthenticated as i32, message });
             };
-            let client_name = CLIENT_NAME.to_owned();
+            let client_name = CLIENT_NAME.into();
             let credential = visitor.extensions.get().cloned().unwrap_or(Credential::NONE);
             let is_person = self.visitors.is_none() || is_person(visitor, &credential);
             let session = visitor.extensions.get().cloned();

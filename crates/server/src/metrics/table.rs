@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use smol_str::SmolStr;
 use tokio::time::Instant;
 
 use super::exposition::{Labels, push_value};
@@ -14,13 +15,15 @@ pub(crate) const OTHER: &str = "_other_";
 const IDLE_MAX_IF_FULL: Duration = Duration::from_secs(3600);
 /// No value of a label has this character.
 const SEPARATOR: char = ' ';
+/// The most names of a row.
+const NAMES_MAX: usize = 3;
 
 #[derive(Clone, Default)]
 pub(super) struct Table<T> {
     /// Sorted by their keys.
     rows: Vec<Row<T>>,
     /// The names of the last count, and the index of their row. Most counts have the names of the one before.
-    last_names: Vec<String>,
+    last_names: [SmolStr; NAMES_MAX],
     last_row: Option<usize>,
     /// The key of the last search. It is kept so that a search does not allocate.
     key: String,
@@ -37,9 +40,10 @@ struct Row<T> {
 }
 
 impl<T: Default> Table<T> {
-    /// The counts of these names.
-    pub(super) fn row(&mut self, names: &[&str]) -> &mut T {
-        let index = self.last_row.filter(|_| self.last_names == names);
+    /// The counts of these names. All rows of a table have the same number of names.
+    pub(super) fn row<const N: usize>(&mut self, names: &[&str; N]) -> &mut T {
+        const { assert!(N <= NAMES_MAX) };
+        let index = self.last_row.filter(|_| self.last_names[..N] == *names);
         let index = index.unwrap_or_else(|| self.find_or_add(names));
         let row = &mut self.rows[index];
         row.idle_since = None;
@@ -56,8 +60,7 @@ impl<T: Default> Table<T> {
             self.rows.insert(index, Row { key: self.key.clone(), ..Row::default() });
             index
         });
-        self.last_names.resize_with(names.len(), String::new);
-        self.last_names.iter_mut().zip(names).for_each(|(last, name)| (*name).clone_into(last));
+        self.last_names.iter_mut().zip(names).for_each(|(last, name)| *last = (*name).into());
         *self.last_row.insert(index)
     }
 

@@ -295,7 +295,15 @@ impl From<Part> for PartKind {
                 rest,
             }) => {
                 let namespace = id_bytes(namespace);
-                Self::Audit(Audit { time, namespace, is_refusal, principal, action, subject, rest })
+                Self::Audit(Audit {
+                    time,
+                    namespace,
+                    is_refusal,
+                    principal: principal.into(),
+                    action: action.into(),
+                    subject,
+                    rest,
+                })
             }
             Part::Execution(dumped) => Self::Execution(Box::new((*dumped).into())),
             Part::Record(NewRecord { seq, bytes }) => Self::Record(Numbered { seq, bytes }),
@@ -324,8 +332,8 @@ impl PartKind {
                     time,
                     namespace,
                     is_refusal,
-                    principal,
-                    action,
+                    principal: principal.into(),
+                    action: action.into(),
                     subject,
                     rest,
                 })

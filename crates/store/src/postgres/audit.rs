@@ -55,8 +55,8 @@ pub(super) fn list(query: AuditQuery) -> Read<AuditPage> {
                 time,
                 namespace: row.try_get(1)?,
                 is_refusal: row.try_get(2)?,
-                principal: text(&row, 3)?,
-                action: text(&row, 4)?,
+                principal: text(&row, 3)?.into(),
+                action: text(&row, 4)?.into(),
                 subject: text(&row, 5)?,
                 rest: bytes(&row, 6)?,
             });

@@ -161,8 +161,8 @@ fn audit(row: &Row) -> Result<Part, tokio_postgres::Error> {
         time: row.try_get(0)?,
         namespace: row.try_get(1)?,
         is_refusal: row.try_get(2)?,
-        principal: text(row, 3)?,
-        action: text(row, 4)?,
+        principal: text(row, 3)?.into(),
+        action: text(row, 4)?.into(),
         subject: text(row, 5)?,
         rest: bytes(row, 6)?,
     }))

@@ -74,6 +74,7 @@ impl Series<'_> {
         let Some((time, last)) = self.0.pop() else { return Ok(()) };
         let AuditEntry { time: _, namespace, is_refusal, principal, action, subject, rest } = last;
         let (namespace, rest) = (namespace.as_bytes(), &rest[..]);
+        let (principal, action) = (principal.as_str(), action.as_str());
         conn.prepare_cached(
             "INSERT INTO audit (time, namespace, refusal, principal, action, subject, rest) \
              VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
@@ -202,8 +203,8 @@ pub(super) fn list(conn: &Connection, query: &AuditQuery) -> rusqlite::Result<Au
                     time,
                     namespace,
                     is_refusal,
-                    principal: principal.to_string(),
-                    action: action.to_string(),
+                    principal: principal.as_ref().into(),
+                    action: action.as_ref().into(),
                     subject: subject.to_owned(),
                     rest: Bytes::copy_from_slice(bytes(row.get_ref(6)?)),
                 });

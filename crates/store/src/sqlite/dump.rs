@@ -119,8 +119,8 @@ fn audit_entries(conn: &Connection, sink: Sink<'_>) -> Result<(), Stop<rusqlite:
             time: row.get(0)?,
             namespace: uuid(row, 1)?,
             is_refusal: row.get(2)?,
-            principal: row.get(3)?,
-            action: row.get(4)?,
+            principal: row.get::<_, String>(3)?.into(),
+            action: row.get::<_, String>(4)?.into(),
             subject: row.get(5)?,
             rest: blob(row, 6)?,
         };

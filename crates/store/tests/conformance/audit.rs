@@ -63,8 +63,8 @@ pub(crate) fn filters_and_pages_find_every_entry_once(store: &dyn Store) {
     let entries = (1..=12).map(|number: i64| AuditEntry {
         namespace: Uuid::from_u128((number % 3) as u128),
         is_refusal: number % 2 == 0,
-        principal: format!("user:{}", number % 4),
-        action: format!("Do{}", number % 6),
+        principal: format!("user:{}", number % 4).into(),
+        action: format!("Do{}", number % 6).into(),
         rest: number.to_string().into(),
         ..entry(number, &format!("w{number}"))
     });

@@ -23,7 +23,7 @@ impl Metadata {
             Caller::Client(address, ..) => Some(address.ip()),
             Caller::Program | Caller::Batch { .. } => None,
         };
-        let (principal, client) = ((*self.principal.name).to_owned(), self.client_name.clone());
+        let (principal, client) = ((*self.principal.name).into(), self.client_name.clone());
         Event { principal, action, address, client, ..Event::default() }
     }
 }
@@ -32,7 +32,7 @@ impl Event {
     /// Says what the event is about.
     pub(crate) fn about(mut self, namespace: Option<&Namespace>, about: &About<'_>) -> Self {
         if let Some(namespace) = namespace {
-            (self.namespace_id, self.namespace) = (namespace.id, (*namespace.name).to_owned());
+            (self.namespace_id, self.namespace) = (namespace.id, (*namespace.name).into());
         }
         self.subject = match about {
             // Each start has this subject, and the formatter would take a fifth of the time for its entry.
@@ -98,7 +98,7 @@ impl Frontend {
         event.subject = subject.unwrap_or(event.subject);
         event.detail = detail.into();
         if let Some(named) = named.filter(|_| namespace.is_none()) {
-            event.namespace = named;
+            event.namespace = named.into();
             self.find_namespace(&mut event);
         }
         if event.subject.is_empty() || matches!(about, About::NamespaceId(_)) {

@@ -62,7 +62,7 @@ pub(crate) fn poll(
         version_capabilities: None,
         version: None,
         build: None,
-        sdk: (metadata.client_name.clone(), metadata.client_version.clone()),
+        sdk: (metadata.client_name.to_string(), metadata.client_version.to_string()),
         connection: metadata.caller.connection().cloned(),
         until: now + hold,
         visit: metadata.forwarded.map(|forwarded| Visitor { rival: forwarded.rival }),

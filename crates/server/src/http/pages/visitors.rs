@@ -147,9 +147,9 @@ impl Visitors {
     ) -> Event {
         let caller = request.get::<Caller>().cloned().unwrap_or(Caller::Program);
         Event {
-            principal: principal.to_owned(),
+            principal: principal.into(),
             detail: detail.to_owned(),
-            client: super::CLIENT_NAME.to_owned(),
+            client: super::CLIENT_NAME.into(),
             ..Metadata::of(caller).audit_event(action)
         }
     }
@@ -444,7 +444,7 @@ impl SignIn for Visitors {
 
     fn record_refusal(&self, visitor: &Visitor, namespace: &str, subject: &str, reason: &str) {
         let event = self.event(&visitor.extensions, OPEN_PAGE, &self.name(visitor), reason);
-        let event = Event { namespace: namespace.to_owned(), subject: subject.to_owned(), ..event };
+        let event = Event { namespace: namespace.into(), subject: subject.to_owned(), ..event };
         self.frontend.audit_refusal(event, visitor.extensions.get::<SignedIn>().is_some());
     }
 }
