@@ -48,9 +48,9 @@ groups:
       - alert: SteadfastErrors
         expr: |
           sum by (job, instance) (rate(service_error_with_type{error_type=~"serviceerror_(Unavailable|Internal)"}[5m]))
-            / (sum by (job, instance) (rate(service_requests{service_name="frontend"}[5m]))
+            / (sum by (job, instance) (rate(service_requests{service_name="frontend", operation!="GetSystemInfo"}[5m]))
               - sum by (job, instance) (rate(service_error_with_type{error_type="serviceerror_PermissionDenied"}[5m]))
-              or sum by (job, instance) (rate(service_requests{service_name="frontend"}[5m]))) > 0.01
+              or sum by (job, instance) (rate(service_requests{service_name="frontend", operation!="GetSystemInfo"}[5m]))) > 0.01
             and sum by (job, instance) (increase(service_error_with_type{error_type=~"serviceerror_(Unavailable|Internal)"}[5m])) >= 10
         for: 5m
         labels:

@@ -109,6 +109,15 @@ def test_a_public_method_takes_only_a_small_message_of_a_stranger(server, path, 
         assert call(large, metadata=list(server.admin.headers.items())) == "OK"
 
 
+def web_socket(server, path, key):
+    """A plain socket, after the answer that makes it a WebSocket."""
+    opened = socket.create_connection(server.http_address.split(":"), CALL_TIMEOUT)
+    head = f"GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: a\r\n"
+    opened.sendall((head + f"authorization: Bearer {key}\r\n" * bool(key) + "\r\n").encode())
+    assert opened.recv(1000).startswith(b"HTTP/1.1 101")
+    return opened
+
+
 def is_closed(readable):
     with suppress(ConnectionError):
         return not readable.recv(1000)
@@ -117,22 +126,25 @@ def is_closed(readable):
 
 @pytest.mark.parametrize("path, key, mib_each, mib_max", [("/v0/connect", None, 1, 32), ("/jobs/v1/default/connect", ADMIN_KEY, 4, 256)])
 def test_half_sent_messages_of_websockets_have_a_limit(server, path, key, mib_each, mib_max):
-    host, port = server.http_address.split(":")
-    head = f"GET {path} HTTP/1.1\r\nhost: {host}\r\nconnection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: a\r\n"
-    head += f"authorization: Bearer {key}\r\n" * bool(key) + "\r\n"
+    # The mask takes four of these bytes, so the frame is not complete.
     frame = b"\x82\xff" + (mib_each << 20).to_bytes(8) + bytes(mib_each << 20)
     with ExitStack() as stack:
-        sockets = [stack.enter_context(socket.create_connection((host, port), CALL_TIMEOUT)) for _ in range(mib_max // mib_each + 8)]
+        sockets = [stack.enter_context(web_socket(server, path, key)) for _ in range(mib_max // mib_each + 8)]
         for one in sockets:
-            one.sendall(head.encode())
-            assert one.recv(1000).startswith(b"HTTP/1.1 101")
             with suppress(ConnectionError):
                 one.sendall(frame)
-        # A time limit would close the first socket first.
+        # A time limit alone would close them in their order.
         closed = []
         while not closed:
             closed = [one for one in select.select(sockets, [], [])[0] if is_closed(one)]
-        assert sockets[0] not in closed
+        assert closed != sockets[: len(closed)]
+
+
+def test_a_message_cannot_have_empty_frames_without_end(server):
+    with web_socket(server, "/jobs/v1/default/connect", ADMIN_KEY) as opened, pytest.raises(ConnectionError):
+        opened.sendall(b"\x02\x80" + bytes(4))
+        for _ in range(50):
+            opened.sendall((b"\x00\x80" + bytes(4)) * 200_000)
 
 
 def test_a_principal_cannot_sign_in_without_end(server):

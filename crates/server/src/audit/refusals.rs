@@ -298,7 +298,7 @@ mod tests {
 
     fn refusal(host: u32, namespace: u32, subject: impl ToString) -> Event {
         Event {
-            principal: "user:mallory".to_owned().into(),
+            principal: "user:mallory".into(),
             action: "SignalWorkflowExecution",
             namespace_id: Uuid::from_u128(namespace.into()),
             subject: subject.to_string(),

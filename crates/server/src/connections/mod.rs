@@ -7,7 +7,7 @@
 //!
 //! When all connections together hold too much, the server closes the stalled ones that hold the most. A connection is
 //! stalled when its client has stopped sending or reading, or when its calls stay unanswered. The server never closes a
-//! connection that still transfers data.
+//! connection that still transfers data, except for a WebSocket with a large message for which there is no room.
 //!
 //! - [`accept`]: the loop behind each port.
 //! - [`closing`]: which connections to close when others need the room.
@@ -344,19 +344,20 @@ impl Connection {
 
     /// Takes room for a further part of a message whose size is not known yet, if there is any now. The message must not wait for room,
     /// because it holds some: such messages could wait for each other.
-    pub(crate) fn try_hold_part(self: &Arc<Self>, bytes: u32, sender: Sender) -> Option<Held> {
+    pub(crate) fn try_hold_part(self: &Arc<Self>, bytes: usize, sender: Sender) -> Option<Held> {
         let room = match sender {
             Sender::Known => None,
-            Sender::Stranger => Some(
-                Arc::clone(&self.server.room_for_strangers).try_acquire_many_owned(bytes).ok()?,
-            ),
+            Sender::Stranger => {
+                let shared = Arc::clone(&self.server.room_for_strangers);
+                Some(shared.try_acquire_many_owned(bytes.try_into().ok()?).ok()?)
+            }
         };
-        let held = lock(&self.state).buffered.bytes();
-        if !self.server.has_room(held, Priority::Awaited) {
+        if !self.is_allowed(bytes, Priority::Awaited) {
+            tracing::info!(port = ?self.port, "closing a WebSocket, because there is no room for its message");
             self.server.close_stalled(self.server.now());
             return None;
         }
-        Some(self.hold(room, bytes as usize))
+        Some(self.hold(room, bytes))
     }
 
     fn try_hold(self: &Arc<Self>, room: &Room, bytes: usize, priority: Priority) -> Option<Held> {

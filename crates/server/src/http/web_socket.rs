@@ -25,8 +25,10 @@ use crate::connections::{Connection, Held, Sender};
 
 /// The library fills this buffer with zeros before each read.
 const READ_BYTES: usize = 16 << 10;
-/// A message takes room in parts of this size. Its first part needs none.
-const PART_BYTES: u32 = 32 << 10;
+/// A message takes room in parts of this size. The first part of a known sender needs none, as for other small messages.
+const PART_BYTES: usize = 80 << 10;
+/// So many bytes of a stranger need no room.
+const STRANGER_BYTES: usize = 16 << 10;
 /// The header of a client's ping or pong.
 const CONTROL_HEADER_BYTES: usize = 6;
 
@@ -34,7 +36,13 @@ pub(super) struct Socket(WebSocketStream<Counted>);
 
 impl Socket {
     /// No frame may be under way. A message may have `size_max` bytes.
-    async fn over(io: Counted, size_max: usize) -> Self {
+    async fn over(
+        io: TokioIo<Upgraded>,
+        connection: Arc<Connection>,
+        sender: Sender,
+        size_max: usize,
+    ) -> Self {
+        let io = Counted { io, connection, sender, size_max, received: 0, parts: Vec::new() };
         let config = WebSocketConfig::default()
             .read_buffer_size(READ_BYTES)
             .max_message_size(Some(size_max))
@@ -44,11 +52,16 @@ impl Socket {
 
     /// The socket of a stranger who has become known, and whose messages may now have `size_max` bytes. No frame may be under way.
     pub(super) async fn of_known(self, size_max: usize) -> Self {
-        Self::over(Counted { sender: Sender::Known, ..self.0.into_inner() }, size_max).await
+        let Counted { io, connection, .. } = self.0.into_inner();
+        Self::over(io, connection, Sender::Known, size_max).await
     }
 
-    /// Fails if the server has no room for a large message. It is safe to cancel.
+    /// Fails with [`io::ErrorKind::OutOfMemory`] if the server has no room for a large message. It is safe to cancel.
     pub(super) async fn next(&mut self) -> Option<Result<Message, Error>> {
+        // The library would collect pongs without a limit for a client that does not read them.
+        if let Err(error) = self.0.flush().await {
+            return Some(Err(error));
+        }
         let message = self.0.next().await?;
         let counted = self.0.get_mut();
         match &message {
@@ -57,7 +70,7 @@ impl Socket {
                 counted.received =
                     counted.received.saturating_sub(CONTROL_HEADER_BYTES + bytes.len());
             }
-            _ => (counted.received, counted.parts) = (0, Vec::new()),
+            _ => counted.received = 0,
         }
         Some(message)
     }
@@ -71,11 +84,13 @@ impl Socket {
     }
 }
 
-/// Takes room for the bytes of the message that is under way.
+/// Takes room for the largest message so far: the library never makes its buffer smaller.
 struct Counted {
     io: TokioIo<Upgraded>,
     connection: Arc<Connection>,
     sender: Sender,
+    size_max: usize,
+    /// The bytes of the message that is under way, with the headers of its frames.
     received: usize,
     parts: Vec<Held>,
 }
@@ -86,7 +101,15 @@ impl AsyncRead for Counted {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        while self.parts.len() < self.received / PART_BYTES as usize {
+        // Empty frames would never end.
+        if self.received > 2 * (self.size_max + READ_BYTES) {
+            return Poll::Ready(Err(io::ErrorKind::InvalidData.into()));
+        }
+        let free = match self.sender {
+            Sender::Known => PART_BYTES,
+            Sender::Stranger => STRANGER_BYTES,
+        };
+        while free + self.parts.len() * PART_BYTES < self.received {
             let part = self.connection.try_hold_part(PART_BYTES, self.sender);
             self.parts.push(part.ok_or(io::ErrorKind::OutOfMemory)?);
         }
@@ -153,9 +176,9 @@ where
     upgrade.then(move |connection| async move {
         // The client may have disconnected.
         let Ok(upgraded) = upgraded.await else { return };
-        let (io, own) = (TokioIo::new(upgraded), Arc::clone(&connection));
-        let counted = Counted { io, connection: own, sender, received: 0, parts: Vec::new() };
-        serve(Socket::over(counted, size_max).await, connection).await;
+        let socket =
+            Socket::over(TokioIo::new(upgraded), Arc::clone(&connection), sender, size_max);
+        serve(socket.await, connection).await;
     });
     response
 }

@@ -16,6 +16,9 @@ use super::{Counts, Metrics, names};
 use crate::error::WireError;
 use crate::sync::lock;
 
+/// The operation that needs no credential.
+const PUBLIC: &str = "GetSystemInfo";
+
 /// The calls that count as actions when they succeed.
 const ACTIONS: [&str; 12] = [
     "CreateSchedule",
@@ -156,10 +159,10 @@ impl Calls {
         index
     }
 
-    /// For each operation: how many calls have ended, and how many of them the server has failed. Calls that access control has refused
-    /// do not count: with them, a stranger could make the share of failures small.
+    /// For each operation: how many calls have ended, and how many of them the server has failed. The calls that a stranger can
+    /// make do not count, because they would make the share of failures small.
     pub(super) fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.0.iter().map(|(_, counts)| {
+        self.0.iter().filter(|(operation, _)| operation.name != PUBLIC).map(|(_, counts)| {
             let denied = counts.errors.get("PermissionDenied").unwrap_or(&0);
             (counts.took.count() - denied, counts.failures)
         })
@@ -214,9 +217,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_malformed_request_is_no_failure_of_the_server_and_a_denied_one_does_not_count() {
+    fn a_malformed_request_is_no_failure_of_the_server_and_those_of_strangers_do_not_count() {
         let metrics = Metrics::new();
-        let operation = Operation { prefix: "", name: "GetSystemInfo", waits: false };
+        let operation = Operation { prefix: "", name: "ListNamespaces", waits: false };
         for error in [
             WireError::malformed("unexpected EOF"),
             WireError::unavailable("no room"),
@@ -225,6 +228,9 @@ mod tests {
             let call = CountedCall::new(&metrics, operation, Instant::now());
             call.answered(Duration::ZERO, Some(&error));
         }
+        let public =
+            CountedCall::new(&metrics, Operation { name: PUBLIC, ..operation }, Instant::now());
+        public.answered(Duration::ZERO, None);
         assert_eq!(metrics.calls_and_failures(), (2, 1));
     }
 }

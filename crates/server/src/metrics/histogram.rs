@@ -8,7 +8,7 @@ const BOUNDS_MS: [u32; 19] = [
     200_000, 500_000, 1_000_000,
 ];
 
-/// The sum and the buckets of short durations share a cache line.
+/// The sum and the buckets of short durations are next to each other, so a count touches less memory.
 #[derive(Clone, Debug, Default)]
 #[repr(C)]
 pub(crate) struct Histogram {

@@ -98,7 +98,7 @@ impl Shards {
             // A set with further queues may have some before those of the other sets.
             all.cursor = all.cursor.into_iter().chain(page.cursor).min();
             all.queues.extend(page.queues);
-            // For each set, because a namespace may have any number of them.
+            // Cut the list after each set, so that it stays small with many sets.
             all.queues.retain(|queue| all.cursor.as_ref().is_none_or(|last| queue.name <= *last));
             all.queues.sort_by(|one, other| one.name.cmp(&other.name));
             if all.queues.len() > PAGE {

@@ -566,6 +566,7 @@ impl Shard {
             self.slots.remove(&cell.key.run_id);
         }
         self.outside.wake_ups.tell(Note::Opened(self.id, self.recovering.take()));
+        // Loads that are under way may have read too early, too.
         self.kept.extend(self.loads.abort());
         self.serve_kept();
     }

@@ -78,7 +78,7 @@ pub(super) fn open(path: &Path) -> Result<(Connection, ProcessLock), StoreError>
 /// take them for a commit and append to it, so a power failure would cost all later commits.
 #[cfg(target_os = "linux")]
 fn drop_cached_wal(database: &Path) {
-    // SQLite has no locks on this file, and reports it if the file cannot be read.
+    // It is safe to close this file, because SQLite holds no lock on it. If it cannot be opened, SQLite reports that later.
     if let Ok(wal) = File::open(beside(database, "-wal")) {
         let _ = rustix::fs::fadvise(wal, 0, None, rustix::fs::Advice::DontNeed);
     }

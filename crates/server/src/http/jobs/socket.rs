@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -93,7 +94,7 @@ pub(super) async fn accept(
     let mut parameters = request.uri().query().unwrap_or_default().split('&');
     let session =
         parameters.find_map(|pair| pair.strip_prefix("session=")).unwrap_or_default().to_owned();
-    // Each call gets a copy of both.
+    // Each call copies the session and the namespace, so both must be short.
     if session.len() > SESSION_MAX || client.namespace.len() > client.frontend.limits.id_length_max
     {
         return refused(&invalid("the session or the name of the namespace is too long"));
@@ -187,6 +188,7 @@ impl<'c> Session<'c> {
                         Ok(Message::Binary(_)) => return closing(CloseCode::Unsupported, "frames must be text"),
                         Ok(_) => {}
                         Err(Error::Capacity(error)) => return closing(CloseCode::Size, &error.to_string()),
+                        Err(Error::Io(error)) if error.kind() == ErrorKind::OutOfMemory => return closing(CloseCode::Again, "the server has no room for this frame now"),
                         Err(_) => return None,
                     }
                 }
@@ -243,7 +245,7 @@ impl<'c> Session<'c> {
         }
         let listener = match call.operation.kind {
             Some(Kind::Events(_)) => Some(self.places(&call.operation.queue).acquire_owned()),
-            // No queue has this name.
+            // All these calls share the places of the empty name, which no queue has.
             Some(Kind::Clients(_)) => Some(self.places("").acquire_owned()),
             _ => None,
         };
