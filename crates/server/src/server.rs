@@ -501,7 +501,7 @@ mod tests {
 
     use super::*;
     use crate::namespaces::SYSTEM_ID;
-    use crate::node::tests::faults::FaultyStore;
+    use crate::node::tests::faulty_store::FaultyStore;
     use crate::test_folder::Folder;
 
     async fn start_workflow(server: &Server) -> Result<Bytes, Status> {

@@ -283,7 +283,7 @@ mod tests {
     use crate::grpc::api::{RegisterNamespaceRequest, StartWorkflowExecutionRequest};
     use crate::grpc::tests::env_without_drivers;
     use crate::grpc::{Caller, Metadata, WORKFLOW_SERVICE};
-    use crate::node::tests::faults::FaultyStore;
+    use crate::node::tests::faulty_store::FaultyStore;
     use crate::sync::lock;
 
     const HOUR: Duration = Duration::from_secs(3600);

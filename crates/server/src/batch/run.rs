@@ -501,7 +501,7 @@ mod tests {
 
     use super::*;
     use crate::grpc::tests::{TestEnv, env, env_without_drivers, start};
-    use crate::node::tests::faults::FaultyStore;
+    use crate::node::tests::faulty_store::FaultyStore;
     use crate::sync::lock;
     use crate::visibility;
 

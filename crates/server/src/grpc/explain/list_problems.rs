@@ -115,7 +115,7 @@ mod tests {
     use super::*;
     use crate::grpc::api::CountWorkflowExecutionsRequest;
     use crate::grpc::tests::{Refusal, TestEnv, env_without_drivers};
-    use crate::node::tests::faults::FaultyStore;
+    use crate::node::tests::faulty_store::FaultyStore;
     use crate::sync::lock;
     use crate::visibility::RECENT_FOR;
 

@@ -8,7 +8,7 @@ use engine::workflow::input::{Input, WorkflowTaskCompleted};
 use store::Store as _;
 
 use super::env::{TestEnv, request, schedule_activity};
-use super::faults::FaultyStore;
+use super::faulty_store::FaultyStore;
 
 #[tokio::test]
 async fn a_waiting_worker_starts_an_activity_in_the_commit_that_schedules_it() {

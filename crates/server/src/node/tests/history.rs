@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::env::{PATIENCE, TestEnv, complete_workflow, decode, marker};
-use super::faults::FaultyStore;
+use super::faulty_store::FaultyStore;
 use crate::shard::{CallError, HistoryCursor, HistoryPage, HistoryRequest, When};
 
 fn request(from: Option<HistoryCursor>, page_size: usize, reverse: bool) -> HistoryRequest {
