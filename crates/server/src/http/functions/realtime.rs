@@ -24,7 +24,7 @@ use super::client::{Answer, Body, Client, Refusal, json, query, text};
 use super::rest::date;
 use crate::audit::{Event, action};
 use crate::clock::wall_time;
-use crate::connections::Sender;
+use crate::connections::{Connection, Held, Sender};
 use crate::error::WireError;
 use crate::functions::realtime::Subscription;
 use crate::grpc::{Caller, Frontend, Metadata};
@@ -110,21 +110,24 @@ pub(super) async fn accept(
     );
     Ok(web_socket::accept(request, Sender::Known, 4 << 10, move |socket, connection| async move {
         let _call = connection.call();
-        deliver(&frontend, subscription, socket).await;
+        deliver(&frontend, &connection, subscription, socket).await;
     }))
 }
 
 async fn deliver(
     frontend: &Frontend,
+    connection: &Arc<Connection>,
     mut subscription: Subscription,
     mut socket: Socket,
 ) -> Option<()> {
     let (mut stopping, mut pings) = (frontend.stopping.clone(), interval(PING_EVERY));
+    // The socket copies each message into a buffer, which never becomes smaller.
+    let mut largest = None;
     loop {
         let message = tokio::select! {
             biased;
             () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => Message::Close(None),
-            text = subscription.next() => text.map_or(Message::Close(None), |text| Message::text(&*text)),
+            text = subscription.next() => text.map_or(Message::Close(None), Message::text),
             _ = pings.tick() => Message::Ping(Default::default()),
             received = socket.next() => {
                 received?.ok()?;
@@ -132,6 +135,10 @@ async fn deliver(
             }
         };
         let is_last = message.is_close();
+        if message.len() > largest.as_ref().map_or(0, Held::bytes) {
+            drop(largest.take());
+            largest = Some(connection.answer(message.len()).await.ok()?);
+        }
         timeout(PING_EVERY, socket.send(message)).await.ok()?.ok().filter(|()| !is_last)?;
     }
 }
