@@ -110,7 +110,7 @@ fn identity(state: &State) -> String {
 
 /// The second in which a start is due. The workflow's id and a search attribute contain it.
 fn nominal_second(start: &Start) -> Timestamp {
-    Timestamp(start.nominal_time - start.nominal_time.rem_euclid(1_000_000_000))
+    Timestamp(start.nominal_time.saturating_sub(start.nominal_time.rem_euclid(1_000_000_000)))
 }
 
 fn start_request(
