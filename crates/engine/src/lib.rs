@@ -44,6 +44,7 @@ pub mod function_run;
 pub mod functions;
 pub mod ids;
 pub mod jobs;
+pub mod json_tree;
 pub mod limits;
 mod machine;
 pub mod matching;

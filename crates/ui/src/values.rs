@@ -1,14 +1,19 @@
 //! Names and values from the query of an address or from a form. A name can have several values.
 
+use std::fmt::Display;
 use std::str::FromStr;
 
 use axum::Form;
+use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::response::{IntoResponse, Response};
 
 use crate::api::Failure;
 use crate::forgery;
 use crate::view::encoded;
+
+/// A field of two bytes can become hundreds on a page.
+const FIELDS_MAX: usize = 10_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Values(Vec<(String, String)>);
@@ -18,16 +23,25 @@ impl<S: Send + Sync> FromRequest<S> for Values {
     type Rejection = Response;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Self::Rejection> {
+        let unreadable = |why: &dyn Display| {
+            let message = format!("What the browser sent cannot be read: {why}");
+            Failure { code: Failure::INVALID_ARGUMENT, message }.into_response()
+        };
+        let (head, body) = request.into_parts();
+        let body = Bytes::from_request(Request::from_parts(head.clone(), body), state).await;
+        let body = body.map_err(|error| unreadable(&error))?;
+        let sent = head.uri.query().unwrap_or_default().as_bytes().iter().chain(&body);
+        if sent.filter(|byte| **byte == b'&').count() >= FIELDS_MAX {
+            return Err(unreadable(&format_args!("it has more than {FIELDS_MAX} fields")));
+        }
+        let request = Request::from_parts(head, body.into());
         let read = Form::<Vec<(String, String)>>::from_request(request, state).await;
         // Pages repeat values in links, and the token must never be in an address.
         let values = |Form(mut values): Form<Vec<(String, String)>>| {
             values.retain(|(name, _)| name != forgery::FIELD);
             Self(values)
         };
-        read.map(values).map_err(|error| {
-            let message = format!("What the browser sent cannot be read: {error}");
-            Failure { code: Failure::INVALID_ARGUMENT, message }.into_response()
-        })
+        read.map(values).map_err(|error| unreadable(&error))
     }
 }
 

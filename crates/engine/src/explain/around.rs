@@ -120,7 +120,7 @@ impl Code {
     /// Reads a worker's answers to the queries `__temporal_workflow_metadata` and `__stack_trace`. `None` if the first one
     /// cannot be read: it may be encrypted.
     pub fn read(metadata: &Payload, trace: Option<&Payload>) -> Option<Self> {
-        let metadata: serde_json::Value = serde_json::from_slice(&metadata.data).ok()?;
+        let metadata: serde_json::Value = crate::json_tree::parse(&metadata.data).ok()?;
         let names = |kind: &str| -> Vec<String> {
             let all = metadata["definition"][kind].as_array().into_iter().flatten();
             let names = all.map(|one| one["name"].as_str().unwrap_or_default());

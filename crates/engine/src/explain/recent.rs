@@ -134,7 +134,7 @@ fn local_activity(marker: &MarkerRecordedEventAttributes) -> Option<String> {
     let places = [("data", "/activity_type"), ("data", "/ActivityType"), ("type", "")];
     places.into_iter().find_map(|(detail, path)| {
         let payload = marker.details.get(detail)?.payloads.first()?;
-        let value: serde_json::Value = serde_json::from_slice(&payload.data).ok()?;
+        let value: serde_json::Value = crate::json_tree::parse(&payload.data).ok()?;
         Some(value.pointer(path)?.as_str()?.to_owned())
     })
 }

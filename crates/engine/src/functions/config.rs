@@ -14,6 +14,8 @@ use super::when::{When, span};
 use crate::cron::Cron;
 use crate::rejection::Rejection;
 
+/// For the functions of all apps of a namespace: their JSON and their [extra bytes](Function::extra_bytes).
+pub const SETTINGS_BYTES_MAX: usize = 8 << 20;
 const FUNCTIONS_MAX: usize = 2000;
 /// The limit for triggers, and for events that cancel.
 const TRIGGERS_MAX: usize = 50;
@@ -169,18 +171,24 @@ struct Options {
 /// INVALID_ARGUMENT with the function and the option that is wrong.
 pub fn read_functions(app: &str, json: &str) -> Result<Vec<Arc<Function>>, Rejection> {
     let invalid = Rejection::InvalidArgument;
-    let all: Vec<Registered> = serde_json::from_str(json)
+    let all: Vec<Registered> = crate::json_tree::parse(json.as_bytes())
         .map_err(|error| invalid(format!("the functions cannot be read: {error}")))?;
     if all.len() > FUNCTIONS_MAX {
         return Err(invalid(format!("an app may have {FUNCTIONS_MAX} functions")));
     }
-    let mut ids = BTreeSet::new();
+    let (mut ids, mut bytes) = (BTreeSet::new(), 0);
     let functions = all.into_iter().map(|registered| {
         let id = crate::machine::error::cut(&registered.id, NAME_MAX);
         let function = match ids.insert(id.clone()) {
             true => Function::new(app, registered),
             false => Err("another function has the same id".to_owned()),
         };
+        bytes += function.as_ref().map_or(0, Function::extra_bytes);
+        if bytes > SETTINGS_BYTES_MAX {
+            return Err(invalid(
+                "the functions have too many triggers, or too long expressions".to_owned(),
+            ));
+        }
         function.map(Arc::new).map_err(|why| invalid(format!("function {id}: {why}")))
     });
     functions.collect()
@@ -263,6 +271,22 @@ impl Function {
             return Err("it can have either batchEvents or debounce".to_owned());
         }
         Ok(function)
+    }
+
+    /// How many bytes it counts in addition to its JSON. A compiled expression is much larger than its text, and the catalog has a copy of
+    /// the function's id for each trigger.
+    pub fn extra_bytes(&self) -> usize {
+        const PER_BYTE_OF_EXPRESSION: usize = 16;
+        let rates = self.rate_limit.iter().chain(&self.throttle).map(|rate| &rate.key);
+        let expressions = (self.triggers.iter().map(|(_, condition)| condition))
+            .chain([&self.idempotency, &self.priority])
+            .chain(rates)
+            .chain(self.debounce.iter().map(|debounce| &debounce.key))
+            .chain(self.batch.iter().flat_map(|batch| [&batch.key, &batch.condition]))
+            .chain(self.singleton.iter().map(|singleton| &singleton.key))
+            .chain(self.concurrency.iter().map(|limit| &limit.key));
+        let texts: usize = expressions.flatten().map(|expression| expression.text().len()).sum();
+        PER_BYTE_OF_EXPRESSION * texts + self.triggers.len() * self.id.len()
     }
 
     pub fn has_crons(&self) -> bool {

@@ -5,6 +5,7 @@ use std::io::Write as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use ulid::Ulid;
@@ -12,6 +13,7 @@ use ulid::Ulid;
 use super::json::{quoted, well_formed};
 use super::{Event, new_id};
 use crate::ids::Now;
+use crate::json_tree;
 use crate::rejection::Rejection;
 use crate::time::Timestamp;
 
@@ -39,7 +41,8 @@ pub(crate) struct Written<'j> {
     pub(crate) data: Option<&'j RawValue>,
     #[serde(borrow)]
     user: Option<&'j RawValue>,
-    meta: Option<Map<String, Value>>,
+    #[serde(borrow)]
+    meta: Option<&'j RawValue>,
     id: Option<String>,
     ts: Option<f64>,
     v: Option<String>,
@@ -75,17 +78,24 @@ pub fn read(
     now: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
     let json = well_formed(json);
+    let unreadable =
+        |error| Rejection::InvalidArgument(format!("the events cannot be read: {error}"));
+    let too_many = || Rejection::InvalidArgument(format!("a request may have {COUNT_MAX} events"));
     let written: Result<Vec<Written<'_>>, _> = match json.trim_start().starts_with('[') {
+        // Count first: a list of `IgnoredAny` takes no memory.
+        true if serde_json::from_str::<Vec<IgnoredAny>>(&json).map_err(unreadable)?.len()
+            > COUNT_MAX =>
+        {
+            return Err(too_many());
+        }
         true => serde_json::from_str(&json),
         false => {
             serde_json::Deserializer::from_str(&json).into_iter().take(COUNT_MAX + 1).collect()
         }
     };
-    let written = written.map_err(|error| {
-        Rejection::InvalidArgument(format!("the events cannot be read: {error}"))
-    })?;
+    let written = written.map_err(unreadable)?;
     if written.len() > COUNT_MAX {
-        return Err(Rejection::InvalidArgument(format!("a request may have {COUNT_MAX} events")));
+        return Err(too_many());
     }
     let events = (0..).zip(written).map(|(index, written): (u128, Written<'_>)| {
         let id = Ulid(first.0.0.wrapping_add(index)).to_string();
@@ -136,7 +146,9 @@ impl Written<'_> {
         let millis = self.ts.filter(|millis| *millis != 0.0).map(|millis| millis as i64);
         let mut rest = format!(r#""user":{}"#, self.user.map_or("{}", RawValue::get));
         rest.extend(self.v.map(|version| format!(r#","v":{}"#, quoted(&version))));
-        rest.extend(self.meta.map(|meta| format!(r#","meta":{}"#, with_final_sessions(meta))));
+        let meta = self.meta.map(|meta| json_tree::parse(meta.get().as_bytes())).transpose();
+        let meta = meta.map_err(|error| format!("its meta cannot be read: {error}"))?;
+        rest.extend(meta.map(|meta| format!(r#","meta":{}"#, with_final_sessions(meta))));
         let shown_id = if own_id.is_empty() { &id } else { &own_id };
         let json =
             json_of(&self.name, shown_id, millis.unwrap_or(now.millis()), data.as_bytes(), &rest);
@@ -145,7 +157,7 @@ impl Written<'_> {
         }
         // The parser refuses more than 128 levels, and a call or the event of a failure adds some.
         let nested = [b"[[[[[[[[", &json[..], b"]]]]]]]]"].concat();
-        serde_json::from_slice::<Value>(&nested)
+        json_tree::parse::<Value>(&nested)
             .map_err(|error| format!("its data cannot be read: {error}"))?;
         let not_before = millis.map_or(0, |millis| Timestamp::from_millis(millis).0);
         Ok(Event { id, name: self.name, json: json.into(), own_id, not_before, ..Event::default() })

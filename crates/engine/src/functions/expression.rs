@@ -95,7 +95,10 @@ impl Expression {
 
     /// As [`Self::compile`]. An empty text is no expression.
     pub fn optional(text: &str, variables: Variables) -> Result<Option<Self>, String> {
-        (!text.trim().is_empty()).then(|| Self::compile(text, variables)).transpose()
+        // A long text of spaces would be stored, so it must be refused like any other long text.
+        (text.len() > TEXT_MAX || !text.trim().is_empty())
+            .then(|| Self::compile(text, variables))
+            .transpose()
     }
 
     /// Whether it reads this field of the event, or a part of it.

@@ -15,7 +15,7 @@ pub(crate) fn error(name: &str, message: &str) -> String {
 
 /// "Name: message" of such an error. Other JSON is returned as it is.
 pub fn error_text(error: &[u8]) -> String {
-    let parsed: Value = serde_json::from_slice(error).unwrap_or_default();
+    let parsed: Value = crate::json_tree::parse(error).unwrap_or_default();
     let message = ["message", "error"].into_iter().find_map(|field| parsed[field].as_str());
     match (parsed["name"].as_str(), message.or(parsed.as_str())) {
         (Some(name), Some(message)) => format!("{name}: {message}"),

@@ -10,6 +10,8 @@ use super::{Expression, Variables};
 use crate::rejection::Rejection;
 use crate::time::duration;
 
+/// The longest duration that protobuf's JSON can express.
+const PERIOD_SECONDS_MAX: i64 = 315_576_000_000;
 const KEY_DEFAULT: &str = "task.fairnessKey";
 
 #[derive(Debug)]
@@ -33,11 +35,16 @@ impl LimitRule {
             Some("a limit needs a concurrency or a rate".to_owned())
         } else if given.rate_period.is_some() && duration(given.rate_period.as_ref()).is_zero() {
             Some("its rate period must be longer than zero".to_owned())
+        } else if given.rate_period.is_some_and(|period| period.seconds > PERIOD_SECONDS_MAX) {
+            Some("its rate period is too long".to_owned())
         } else {
             None
         };
-        let key = if given.key.trim().is_empty() { KEY_DEFAULT } else { &given.key };
-        let key = mistake.map_or_else(|| Expression::compile(key, Variables::Task), Err);
+        let key = || match Expression::optional(&given.key, Variables::Task)? {
+            Some(key) => Ok(key),
+            None => Expression::compile(KEY_DEFAULT, Variables::Task),
+        };
+        let key = mistake.map_or_else(key, Err);
         Ok(Self { key: key.map_err(Rejection::InvalidArgument)?, given })
     }
 

@@ -18,7 +18,7 @@ use ulid::Ulid;
 use uuid::Uuid;
 
 pub use self::catalog::Catalog;
-pub use self::config::{Function, read_functions};
+pub use self::config::{Function, SETTINGS_BYTES_MAX, read_functions};
 pub use self::expression::{Expression, Variables};
 pub(crate) use self::expression::{Known, Work};
 pub use self::limit_rule::LimitRule;

@@ -92,7 +92,7 @@ pub fn from_nexus(failure: &NexusFailure, read_json: ReadJson<'_>) -> Failure {
 
 fn with_all_causes(failure: &NexusFailure, read_json: ReadJson<'_>) -> Failure {
     let kind = failure.metadata.get("type").map_or("", String::as_str);
-    let details = || serde_json::from_slice(&failure.details).unwrap_or(Value::Null);
+    let details = || crate::json_tree::parse(&failure.details).unwrap_or(Value::Null);
     let mut found = Failure::default();
     match kind {
         API_FAILURE => match read_json(&failure.details) {
@@ -165,7 +165,7 @@ pub fn to_json(failure: &NexusFailure) -> Value {
     if !failure.metadata.is_empty() {
         fields.insert("metadata".into(), json!(failure.metadata));
     }
-    if let Ok(details) = serde_json::from_slice::<Value>(&failure.details) {
+    if let Ok(details) = crate::json_tree::parse::<Value>(&failure.details) {
         fields.insert("details".into(), details);
     }
     if let Some(cause) = &failure.cause {

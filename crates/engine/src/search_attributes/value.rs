@@ -52,7 +52,7 @@ pub fn decode(payload: &Payload, kind: SearchAttributeType) -> Result<Option<Val
         return Ok(None);
     }
     let json = (payload.metadata.get(ENCODING).is_some_and(|encoding| encoding == JSON))
-        .then(|| serde_json::from_slice::<Json>(&payload.data).ok())
+        .then(|| crate::json_tree::parse::<Json>(&payload.data).ok())
         .flatten()
         .ok_or_else(|| Undecodable(raw(payload)))?;
     let list = match &json {

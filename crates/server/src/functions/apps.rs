@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use engine::functions::{Catalog, Function, LimitRule, Rule, read_functions};
+use engine::functions::{Catalog, Function, LimitRule, Rule, SETTINGS_BYTES_MAX, read_functions};
 use engine::rejection::Rejection;
 use engine::time::Timestamp;
 use prost::Message as _;
@@ -18,13 +18,18 @@ use crate::registry::{Entries, Entry, Registries, Registry, Write, put};
 
 /// The limits of a namespace. Each node has all of this in memory.
 const APPS_MAX: usize = 1000;
-const APPS_BYTES_MAX: usize = 8 << 20;
 const RULES_MAX: usize = 200;
 
 #[derive(Clone)]
 pub(crate) struct Registered {
     pub(crate) app: App,
     pub(crate) functions: Vec<Arc<Function>>,
+}
+
+impl Registered {
+    fn bytes(&self) -> usize {
+        self.app.encoded_len() + self.functions.iter().map(|it| it.extra_bytes()).sum::<usize>()
+    }
 }
 
 impl From<App> for Registered {
@@ -67,6 +72,15 @@ fn changed_namespaces<V>(writes: &[Write<V>]) -> BTreeSet<Uuid> {
     writes.iter().filter_map(|(key, _)| key.split_once('/')?.0.parse().ok()).collect()
 }
 
+/// An earlier version may have stored a rule that this one refuses.
+fn usable<R>(rule: Result<R, Rejection>) -> Option<Arc<R>> {
+    rule.inspect_err(
+        |error| tracing::error!(%error, "a stored rule has no effect until it is set again"),
+    )
+    .ok()
+    .map(Arc::new)
+}
+
 fn limit(what: String) -> WireError {
     WireError::failed_precondition(format!("The namespace has reached its limit of {what}."))
 }
@@ -91,10 +105,10 @@ impl Apps {
             }
         });
         let rules = Rules::open(registries, &catalogs, |old, rules: Vec<EventRule>| {
-            old.with_rules(rules.into_iter().flat_map(Rule::new).map(Arc::new))
+            old.with_rules(rules.into_iter().map(Rule::new).filter_map(usable))
         });
         let limits = Rules::open(registries, &catalogs, |old, rules: Vec<api::LimitRule>| {
-            old.with_limits(rules.into_iter().flat_map(LimitRule::new).map(Arc::new))
+            old.with_limits(rules.into_iter().map(LimitRule::new).filter_map(usable))
         });
         Ok(Self { apps: apps.await?, rules: rules.await?, limits: limits.await?, catalogs })
     }
@@ -144,11 +158,12 @@ impl Apps {
             if others.len() >= APPS_MAX {
                 return Err(limit(format!("{APPS_MAX} apps")));
             }
-            if others.iter().map(|other| other.app.encoded_len()).sum::<usize>()
-                + new.app.encoded_len()
-                > APPS_BYTES_MAX
+            if others.iter().map(|other| other.bytes()).sum::<usize>() + new.bytes()
+                > SETTINGS_BYTES_MAX
             {
-                return Err(limit(format!("{APPS_BYTES_MAX} bytes for the settings of functions")));
+                return Err(limit(format!(
+                    "{SETTINGS_BYTES_MAX} bytes for the settings of functions"
+                )));
             }
             let app = App { update_time: Some(now.to_proto()), ..new.app.clone() };
             Ok((true, put(&own, Registered { app, functions: new.functions.clone() }).1))

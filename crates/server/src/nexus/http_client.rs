@@ -253,7 +253,7 @@ impl Answered {
     }
 
     fn json(&self) -> Option<Value> {
-        let json = wire::is_json(&self.headers).then(|| serde_json::from_slice(&self.body));
+        let json = wire::is_json(&self.headers).then(|| engine::json_tree::parse(&self.body));
         json?.ok()
     }
 
@@ -285,7 +285,7 @@ impl Answered {
     fn operation_failed(&self) -> NexusAnswer {
         let failure = self.json().as_ref().and_then(from_json).unwrap_or_default();
         let own = failure.metadata.get("type").map_or("", String::as_str) == OPERATION_ERROR;
-        let details: Value = serde_json::from_slice(&failure.details).unwrap_or_default();
+        let details: Value = engine::json_tree::parse(&failure.details).unwrap_or_default();
         let state = match details["state"].as_str() {
             Some(state) if own => state.to_owned(),
             _ => self.header("nexus-operation-state").to_owned(),

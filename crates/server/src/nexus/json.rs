@@ -24,7 +24,7 @@ fn descriptor() -> Option<&'static MessageDescriptor> {
 /// Reads a failure from JSON. Unknown fields are ignored.
 pub(crate) fn read_failure(json: &[u8]) -> Option<Failure> {
     let options = prost_reflect::DeserializeOptions::new().deny_unknown_fields(false);
-    let value: Value = serde_json::from_slice(json).ok()?;
+    let value: Value = engine::json_tree::parse(json).ok()?;
     let message = DynamicMessage::deserialize_with_options(descriptor()?.clone(), value, &options);
     causes::decode(message.ok()?.encode_to_vec().into()).ok()
 }

@@ -7,7 +7,6 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, X_CONTENT_TYPE_OPTIO
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use proto::temporal::api::common::v1::Payload;
-use serde_json::Value;
 
 use super::icon;
 use crate::view::View;
@@ -60,6 +59,13 @@ pub(crate) fn json(text: impl Into<String>) -> Payload {
     Payload { metadata, data: text.into().into(), ..Payload::default() }
 }
 
+/// The JSON in a payload. `null` if it is large: a tree can take a hundred times the memory of its text.
+pub(crate) fn small_json(payload: Option<&Payload>) -> serde_json::Value {
+    const BYTES_MAX: usize = 256 << 10;
+    let text = payload.and_then(text).filter(|text| text.len() <= BYTES_MAX);
+    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+}
+
 /// The string in a payload that holds one.
 pub(crate) fn string(payload: &Payload) -> Option<String> {
     serde_json::from_str(text(payload)?).ok()
@@ -79,12 +85,10 @@ pub(crate) fn attribute(view: &View, payload: &Payload) -> String {
         Ok(time) if is_time => view.when(time),
         _ => text.to_owned(),
     };
-    match serde_json::from_str(stored) {
-        Ok(Value::String(text)) => one(&text),
-        Ok(Value::Array(values)) if values.iter().all(Value::is_string) => {
-            values.iter().filter_map(Value::as_str).map(one).collect::<Vec<_>>().join(", ")
-        }
-        _ => stored.to_owned(),
+    let single = serde_json::from_str::<String>(stored).map(|text| vec![text]);
+    match single.or_else(|_| serde_json::from_str(stored)) {
+        Ok(texts) => texts.iter().map(|text| one(text)).collect::<Vec<_>>().join(", "),
+        Err(_) => stored.to_owned(),
     }
 }
 

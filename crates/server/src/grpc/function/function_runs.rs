@@ -149,10 +149,10 @@ pub(crate) async fn signal(
         if request.data_json.is_empty() { "null".into() } else { well_formed(&request.data_json) };
     if request.signal.is_empty()
         || data.len() > RESULT_MAX
-        || serde_json::from_str::<serde_json::Value>(&data).is_err()
+        || engine::json_tree::parse::<serde_json::Value>(data.as_bytes()).is_err()
     {
         return Err(WireError::invalid(format!(
-            "A signal needs a name, and its data must be JSON of at most {RESULT_MAX} bytes."
+            "A signal needs a name, and its data must be JSON of at most {RESULT_MAX} bytes and 100,000 objects and lists."
         )));
     }
     let signal = Request::Signal { data: data.into_owned(), name: request.signal };

@@ -62,6 +62,10 @@ fn check(response: &mut Response) -> Result<(), Rejection> {
 /// Checks that failure details are JSON, because they are passed on as JSON.
 pub(crate) fn check_details(failure: Option<&Failure>) -> Result<(), Rejection> {
     let details = failure.map(|failure| &failure.details);
+    let size = details.map_or(Ok(()), |details| engine::json_tree::check(details));
+    size.map_err(|error| {
+        Rejection::invalid(format!("the JSON of the failure details is too large: {error}"))
+    })?;
     let sound = details.is_none_or(|details| {
         details.is_empty() || serde_json::from_slice::<serde_json::Value>(details).is_ok()
     });

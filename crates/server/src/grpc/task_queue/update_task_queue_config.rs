@@ -53,6 +53,7 @@ fn check(request: &api::UpdateTaskQueueConfigRequest, limits: &Limits) -> Result
         ),
     ] {
         let Some(update) = update else { continue };
+        text(&update.reason, &format!("{name}.Reason"), REASON_MAX)?;
         let Some(limit) = &update.rate_limit else {
             continue;
         };
@@ -67,7 +68,6 @@ fn check(request: &api::UpdateTaskQueueConfigRequest, limits: &Limits) -> Result
                 "RequestsPerSecond for {name} rate limit must be non-negative."
             )));
         }
-        text(&update.reason, &format!("{name}.Reason"), REASON_MAX)?;
     }
     text(&request.identity, "Identity", limits.id_length_max)?;
     check_weights(request)?;

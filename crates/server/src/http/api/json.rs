@@ -30,6 +30,7 @@ pub(super) fn read(
     if text.iter().all(u8::is_ascii_whitespace) {
         return Ok(DynamicMessage::new(message.clone()));
     }
+    engine::json_tree::check(text).map_err(|error| format!("the body is too large: {error}"))?;
     // Anything after the message is ignored.
     let mut values = serde_json::Deserializer::from_slice(text).into_iter::<Value>();
     let value = values.next().unwrap_or(Ok(Value::Null));
@@ -440,10 +441,12 @@ fn void() -> Vec<u8> {
 
 /// Formats JSON: without spaces, or with a line for every part.
 fn laid_out(json: &[u8], indent: Option<&str>) -> Vec<u8> {
+    /// Deeper parts stay in one line. Otherwise the spaces would grow with the square of a payload's depth.
+    const DEPTH_MAX: usize = 20;
     let mut text = Vec::with_capacity(json.len());
     let mut depth: usize = 0;
     let line = |text: &mut Vec<u8>, depth: usize| {
-        if let Some(indent) = indent {
+        if let Some(indent) = indent.filter(|_| depth <= DEPTH_MAX) {
             text.push(b'\n');
             text.extend(indent.repeat(depth).as_bytes());
         }

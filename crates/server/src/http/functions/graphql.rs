@@ -2,13 +2,14 @@
 //! with all fields that it has.
 
 use axum::http::StatusCode;
+use engine::json_tree;
 use proto::steadfast::api::v1::{self as own, FunctionRunStatus as Status};
 use regex_lite::Regex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::client::{Answer, Body, Client, Refusal, json};
-use super::rest::{date, parsed, status_word};
+use super::rest::{date, fields, status_word};
 use crate::error::WireError;
 
 /// The name of a query, and its first argument: a variable or a text.
@@ -24,6 +25,8 @@ struct Asked {
 }
 
 pub(super) async fn answer(client: Client, body: Body) -> Answer {
+    json_tree::check(&body.0)
+        .map_err(|error| Refusal::invalid(format!("the body is too large: {error}")))?;
     let Asked { query, variables } = body.parse()?;
     let pattern = Regex::new(QUERY).map_err(WireError::internal)?;
     let Some(found) = Some(&query)
@@ -80,23 +83,29 @@ fn shown_run(run: &own::FunctionRun) -> Value {
 async fn output(client: &Client, id: &str) -> Result<Value, Refusal> {
     let (run_id, step_id) = id.split_once('/').unwrap_or((id, ""));
     let run = client.run(run_id.to_owned()).await?;
-    let (mut output, has_failed) = match run.steps.iter().find(|step| step.id == step_id) {
+    let field = |json: &str, name: &str| {
+        fields(json).get(name).map_or_else(String::new, |it| it.get().to_owned())
+    };
+    let (output, has_failed) = match run.steps.iter().find(|step| step.id == step_id) {
         Some(step) if step.kind() == own::function_step::Kind::WaitForEvent && !step.has_failed => {
-            (parsed(&step.result_json), false)
+            (step.result_json.clone(), false)
         }
         Some(step) => (
-            parsed(&step.result_json)[if step.has_failed { "error" } else { "data" }].clone(),
+            field(&step.result_json, if step.has_failed { "error" } else { "data" }),
             step.has_failed,
         ),
-        None => (parsed(&run.output_json), run.status() != Status::Completed),
+        None => (run.output_json.clone(), run.status() != Status::Completed),
     };
+    let output = if output.is_empty() { "null" } else { &output };
     if !has_failed {
-        return Ok(json!({ "data": output.to_string(), "error": null }));
+        return Ok(json!({ "data": output, "error": null }));
     }
-    if !output["message"].is_string() {
-        output = json!({ "message": output.to_string() });
-    }
-    Ok(
-        json!({ "data": null, "error": { "message": output["message"], "name": output["name"], "stack": output["stack"] } }),
-    )
+    let text = |name| serde_json::from_str::<String>(&field(output, name)).ok();
+    let error = match text("message") {
+        Some(message) => {
+            json!({ "message": message, "name": text("name"), "stack": text("stack") })
+        }
+        None => json!({ "message": output, "name": null, "stack": null }),
+    };
+    Ok(json!({ "data": null, "error": error }))
 }

@@ -5,11 +5,13 @@ use axum::http::{HeaderMap, StatusCode};
 use engine::functions::json::quoted;
 use proto::steadfast::api::v1 as own;
 use serde::Deserialize;
-use serde_json::value::RawValue;
-use serde_json::{Value, json};
+use serde_json::json;
+use serde_json::value::{RawValue, to_raw_value};
 use uuid::Uuid;
 
 use super::client::{Answer, Body, Client, Refusal, json, json_text, text};
+use super::rest::fields;
+use crate::error::WireError;
 use crate::functions::Registration;
 use crate::wire;
 
@@ -51,15 +53,18 @@ pub(super) async fn info(client: Client) -> Answer {
         .await?
         .apps;
     let functions = apps.iter().flat_map(|app| {
-        serde_json::from_str::<Vec<Value>>(&app.functions_json).unwrap_or_default()
+        serde_json::from_str::<Vec<&RawValue>>(&app.functions_json).unwrap_or_default()
     });
-    json(&json!({
+    let functions = to_raw_value(&Vec::from_iter(functions)).map_err(WireError::internal)?;
+    let own = json!({
         "version": env!("CARGO_PKG_VERSION"),
         "authed": client.frontend.access.is_on(),
         "startOpts": { "autodiscover": false, "urls": Vec::from_iter(apps.iter().map(|app| &app.url)) },
-        "functions": Vec::from_iter(functions),
         "handlers": [],
-    }))
+    });
+    let mut info = fields(&own.to_string());
+    info.insert("functions".to_owned(), functions);
+    json(&info)
 }
 
 pub(super) async fn checkpoint(

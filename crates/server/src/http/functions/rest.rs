@@ -1,11 +1,14 @@
 //! Events, runs and cancellations in the form of Inngest's REST API.
 
+use std::collections::BTreeMap;
+
 use axum::extract::{Path, RawQuery};
 use axum::http::StatusCode;
 use engine::time::Timestamp;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::{self as own, FunctionRunStatus as Status};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::client::{Answer, Body, Client, Refusal, json, query};
@@ -14,10 +17,21 @@ const EVENTS_DEFAULT: i32 = 20;
 /// So many runs of an event are read, each with its output.
 const RUNS_MAX: usize = 100;
 
-fn data(value: impl Into<Value>) -> Answer {
-    json(
-        &json!({ "data": value.into(), "metadata": { "fetched_at": date(Some(&crate::clock::wall_time().to_proto())) } }),
-    )
+/// A JSON object whose values stay texts. As trees, the data of users could take a hundred times the memory.
+pub(super) type Fields = BTreeMap<String, Box<RawValue>>;
+
+pub(super) fn fields(json: &str) -> Fields {
+    serde_json::from_str(json).unwrap_or_default()
+}
+
+fn data(data: impl Serialize) -> Answer {
+    #[derive(Serialize)]
+    struct Wrapped<T> {
+        data: T,
+        metadata: Value,
+    }
+    let metadata = json!({ "fetched_at": date(Some(&crate::clock::wall_time().to_proto())) });
+    json(&Wrapped { data, metadata })
 }
 
 pub(super) fn date(time: Option<&proto::Timestamp>) -> Option<String> {
@@ -38,10 +52,6 @@ fn time(text: Option<&String>) -> Result<Option<proto::Timestamp>, Refusal> {
     text.map(parse).transpose()
 }
 
-pub(super) fn parsed(json: &str) -> Value {
-    serde_json::from_str(json).unwrap_or_default()
-}
-
 impl Client {
     pub(super) async fn event(&self, id: String) -> Result<own::Event, Refusal> {
         Ok(self
@@ -52,13 +62,10 @@ impl Client {
     }
 }
 
-fn shown_event(event: own::Event) -> Value {
-    let mut fields: serde_json::Map<_, _> = serde_json::from_str(&event.json).unwrap_or_default();
-    fields.extend([
-        ("internal_id".to_owned(), event.id.into()),
-        ("received_at".to_owned(), date(event.receive_time.as_ref()).into()),
-    ]);
-    fields.into()
+fn shown_event(event: own::Event) -> Fields {
+    let added =
+        json!({ "internal_id": event.id, "received_at": date(event.receive_time.as_ref()) });
+    fields(&event.json).into_iter().chain(fields(&added.to_string())).collect()
 }
 
 pub(super) async fn events(client: Client, RawQuery(asked): RawQuery) -> Answer {
@@ -97,18 +104,19 @@ pub(super) fn status_word(status: Status) -> &'static str {
     }
 }
 
-fn shown_run(run: &own::FunctionRun, namespace: &str) -> Value {
-    json!({
+fn shown_run(run: &own::FunctionRun, namespace: &str) -> Fields {
+    let own = json!({
         "run_id": run.id,
         "run_started_at": date(run.start_time.or(run.create_time).as_ref()),
         "ended_at": date(run.close_time.as_ref()),
         "status": status_word(run.status()),
-        "output": parsed(&run.output_json),
         "function_id": run.function_id,
         "function_version": 1,
         "environment_id": namespace,
         "event_id": run.event_ids.first(),
-    })
+    });
+    let output = RawValue::from_string(run.output_json.clone()).unwrap_or_default();
+    fields(&own.to_string()).into_iter().chain([("output".to_owned(), output)]).collect()
 }
 
 pub(super) async fn runs_of_event(client: Client, Path(id): Path<String>) -> Answer {

@@ -118,7 +118,7 @@ fn outcome(headers: &HeaderMap, body: Bytes) -> Result<NexusOutcome, Refused> {
                     text(headers, "content-type")
                 )));
             }
-            let json = serde_json::from_slice(&body).ok();
+            let json = engine::json_tree::parse(&body).ok();
             let failure = json.as_ref().and_then(from_json).ok_or_else(|| {
                 Refused::bad_request("failed to decode Failure from request body")
             })?;

@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::{done, page};
 use crate::api::Failure;
 use crate::component::form::{Typed, buttons, once, request_id};
-use crate::component::payload::{empty_figure, string, text};
+use crate::component::payload::{empty_figure, small_json, string, text};
 use crate::component::{copy, execution_failure, name};
 use crate::pages::workflow::load;
 use crate::pages::workflow::target::Target;
@@ -275,8 +275,7 @@ struct Metadata {
 
 impl Metadata {
     fn read(payload: Option<&Payload>) -> Self {
-        let text = payload.and_then(text).unwrap_or_default();
-        let read: Value = serde_json::from_str(text).unwrap_or_default();
+        let read = small_json(payload);
         let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let defined = |kind: &str| {
             let definitions = read["definition"][kind].as_array().into_iter().flatten();

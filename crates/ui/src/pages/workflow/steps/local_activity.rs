@@ -5,7 +5,7 @@ use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::history::v1::MarkerRecordedEventAttributes;
 use serde_json::Value;
 
-use crate::component::payload::{string, text};
+use crate::component::payload::{small_json, string};
 
 #[derive(Debug, PartialEq)]
 pub(super) struct LocalActivity<'a> {
@@ -24,8 +24,7 @@ impl<'a> LocalActivity<'a> {
         let details = |name: &str| -> &'a [Payload] {
             marker.details.get(name).map_or(&[], |details| &details.payloads)
         };
-        let data = details("data").first().and_then(text);
-        let data: Value = data.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+        let data = small_json(details("data").first());
         let field =
             |names: [&str; 2]| names.iter().map(|name| &data[*name]).find(|it| !it.is_null());
         // Java has the name in a payload of its own.
