@@ -35,10 +35,12 @@ def test_requests_of_a_great_many_messages(client, method, field):
 
 
 def test_json_of_a_great_many_messages():
-    for many in ('{"input": [%s0]}' % ("0," * 1_000_000), '{"links": [%s{}]}' % ("{}," * 1_000_000)):
+    for many, message in [
+        ('{"input": [%s0]}' % ("0," * 1_000_000), TOO_MANY),
+        ('{"links": [%s{}]}' % ("{}," * 1_000_000), "the body is too large: it has more than 100000 objects and lists"),
+    ]:
         answer = post("/api/v1/namespaces/default/workflows/w", many.encode())
-        assert answer.status == 400
-        assert answer.json["message"] == TOO_MANY
+        assert (answer.status, answer.json["message"]) == (400, message)
 
 
 @pytest.mark.parametrize("method", ["PollWorkflowTaskQueue", "PollActivityTaskQueue"])

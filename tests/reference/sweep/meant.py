@@ -130,5 +130,11 @@ MEANT = [
         r"'INVALID_ARGUMENT'|\[\]|'WorkerInstanceKey length exceeds limit.'",
         "the server keeps this key in memory, so it has a limit",
     ),
+    (
+        r"UpdateTaskQueueConfig: update_\w+\.reason too long: .*",
+        r"'OK'|None",
+        r"'INVALID_ARGUMENT'|\[\]|'Update\w+\.Reason field too long .*",
+        "the server also keeps the reason for the removal of a rate limit in memory",
+    ),
 ]
 MEANT += [(*difference, "newer than the reference") for difference in NEWER]
