@@ -10,6 +10,9 @@ use crate::tidy;
 /// Everything that a change must pass.
 pub(crate) fn all() -> Result<(), String> {
     format_and_tidy()?;
+    // A sample embeds the server, so its lock file must have the server's dependencies. No other step here compiles it.
+    let is_locked = ["update", "--workspace", "--locked", "--manifest-path", "samples/Cargo.toml"];
+    step::run("the lock file of the samples", cargo(&is_locked))?;
     let installing = Background::start("install packages", &Command::new("tests/prepare"))?;
     step::run("unit, machine and store tests", tests(&[]))?;
     // The tests have built the same program already.
