@@ -73,11 +73,7 @@ impl LastCaller {
 /// Behind a proxy, a stranger may share the connection. The time that this takes must not show where the two differ.
 fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
     // `ct_eq` of slices would handle one byte at a time.
-    let ((words, rest), (other_words, other_rest)) = (one.as_chunks(), other.as_chunks());
-    let of_words =
-        words.iter().zip(other_words).map(|(a, b)| u64::from_ne_bytes(*a) ^ u64::from_ne_bytes(*b));
-    let of_rest = rest.iter().zip(other_rest).map(|(a, b)| u64::from(a ^ b));
-    let difference = of_words.chain(of_rest).fold(0, |all, part| all | part);
+    let difference = one.iter().zip(other).fold(0, |all, (one, other)| all | (one ^ other));
     one.len() == other.len() && bool::from(difference.ct_eq(&0))
 }
 

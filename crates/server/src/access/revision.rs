@@ -18,13 +18,8 @@ pub(crate) struct Revision(u64);
 #[derive(Default)]
 pub(super) struct Revisions {
     changes: AtomicU64,
-    waiters: Waiters,
+    waiters: Mutex<Slab<Waker>>,
 }
-
-/// In a cache line of its own: each poll writes here, and each call reads the number of changes.
-#[derive(Default)]
-#[repr(align(64))]
-struct Waiters(Mutex<Slab<Waker>>);
 
 impl Revisions {
     /// Read it before the accounts, so that it is never newer than they are.
@@ -35,7 +30,7 @@ impl Revisions {
     /// Call it when a change is visible.
     pub(super) fn advance(&self) {
         self.changes.fetch_add(1, Ordering::Release);
-        lock(&self.waiters.0).iter().for_each(|(_, waker)| waker.wake_by_ref());
+        lock(&self.waiters).iter().for_each(|(_, waker)| waker.wake_by_ref());
     }
 
     pub(super) fn after(&self, seen: Revision) -> NextRevision<'_> {
@@ -54,7 +49,7 @@ pub(crate) struct NextRevision<'r> {
 impl NextRevision<'_> {
     fn unregister(&mut self) {
         if let Some((key, _)) = self.registered.take() {
-            lock(&self.revisions.waiters.0).remove(key);
+            lock(&self.revisions.waiters).remove(key);
         }
     }
 }
@@ -66,7 +61,7 @@ impl Future for NextRevision<'_> {
         let waker = context.waker();
         if !self.registered.as_ref().is_some_and(|(_, known)| known.will_wake(waker)) {
             self.unregister();
-            let key = lock(&self.revisions.waiters.0).insert(waker.clone());
+            let key = lock(&self.revisions.waiters).insert(waker.clone());
             self.registered = Some((key, waker.clone()));
         }
         // After the registration, so that no change falls between the two.
@@ -111,7 +106,7 @@ mod tests {
         revisions.advance();
         assert_eq!(tasks.map(|task| task.0.load(Ordering::Relaxed)), [false, true]);
         assert_eq!(next.now_or_never(), Some(revisions.current()));
-        assert!(lock(&revisions.waiters.0).is_empty());
+        assert!(lock(&revisions.waiters).is_empty());
     }
 
     #[test]

@@ -8,19 +8,17 @@ const BOUNDS_MS: [u32; 19] = [
     200_000, 500_000, 1_000_000,
 ];
 
-/// The sum and the buckets of short durations are next to each other, so a count touches less memory.
 #[derive(Clone, Debug, Default)]
-#[repr(C)]
 pub(crate) struct Histogram {
-    sum: Duration,
     /// The last bucket has no upper bound.
     buckets: [u64; BOUNDS_MS.len() + 1],
+    sum: Duration,
 }
 
 impl Histogram {
     pub(crate) fn add(&mut self, took: Duration) {
         let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
-        let bucket = BOUNDS_MS.iter().take_while(|ms| u64::from(**ms) * 1_000_000 < nanos).count();
+        let bucket = BOUNDS_MS.partition_point(|bound| u64::from(*bound) * 1_000_000 < nanos);
         self.buckets[bucket] += 1;
         self.sum = self.sum.saturating_add(took);
     }
