@@ -79,8 +79,9 @@ pub(super) fn open(path: &Path) -> Result<(Connection, ProcessLock), StoreError>
 #[cfg(target_os = "linux")]
 fn drop_cached_wal(database: &Path) {
     // It is safe to close this file, because SQLite holds no lock on it. If it cannot be opened, SQLite reports that later.
-    if let Ok(wal) = File::open(beside(database, "-wal")) {
-        let _ = rustix::fs::fadvise(wal, 0, None, rustix::fs::Advice::DontNeed);
+    let Ok(wal) = File::open(beside(database, "-wal")) else { return };
+    if let Err(cause) = rustix::fs::fadvise(wal, 0, None, rustix::fs::Advice::DontNeed) {
+        tracing::warn!(%cause, "the system keeps the WAL in its cache; if a sync has failed before this start, restart the machine");
     }
 }
 
