@@ -27,7 +27,8 @@ pub fn check_room(deployment_count: usize) -> Result<(), Rejection> {
 /// They would be too large. Small changes have more room, so that routing and drainage go on in a full namespace.
 pub fn check_size(more: usize, total: usize) -> Result<(), Rejection> {
     const SMALL_CHANGE: usize = 512;
-    if total <= if more <= SMALL_CHANGE { 2 * BYTES_MAX } else { BYTES_MAX } {
+    let max = if more <= SMALL_CHANGE { 2 * BYTES_MAX } else { BYTES_MAX };
+    if total <= max {
         return Ok(());
     }
     Err(Rejection::WorkerDeploymentLimit(format!(

@@ -81,13 +81,14 @@ pub fn read(
     let unreadable =
         |error| Rejection::InvalidArgument(format!("the events cannot be read: {error}"));
     let too_many = || Rejection::InvalidArgument(format!("a request may have {COUNT_MAX} events"));
-    let written: Result<Vec<Written<'_>>, _> = match json.trim_start().starts_with('[') {
-        // Count first: a list of `IgnoredAny` takes no memory.
-        true if serde_json::from_str::<Vec<IgnoredAny>>(&json).map_err(unreadable)?.len()
-            > COUNT_MAX =>
-        {
-            return Err(too_many());
-        }
+    let is_list = json.trim_start().starts_with('[');
+    // Count first: a list of `IgnoredAny` takes no memory.
+    if is_list
+        && serde_json::from_str::<Vec<IgnoredAny>>(&json).map_err(unreadable)?.len() > COUNT_MAX
+    {
+        return Err(too_many());
+    }
+    let written: Result<Vec<Written<'_>>, _> = match is_list {
         true => serde_json::from_str(&json),
         false => {
             serde_json::Deserializer::from_str(&json).into_iter().take(COUNT_MAX + 1).collect()

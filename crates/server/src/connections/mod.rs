@@ -58,7 +58,7 @@ use crate::sync::{Mutex, lock};
 
 /// Bytes of messages that all connections may hold together.
 const HELD_MAX: u64 = 256 << 20;
-/// Bytes of them that unknown callers may hold together.
+/// The part of these bytes that strangers may hold together.
 const STRANGERS_MAX: usize = 32 << 20;
 /// How often a message that waits for room looks for stalled connections.
 const LOOK_EVERY: Duration = Duration::from_secs(1);

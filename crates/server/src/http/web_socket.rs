@@ -101,7 +101,7 @@ impl AsyncRead for Counted {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        // Empty frames would never end.
+        // A message of empty frames never reaches its size limit.
         if self.received > 2 * (self.size_max + READ_BYTES) {
             return Poll::Ready(Err(io::ErrorKind::InvalidData.into()));
         }

@@ -44,7 +44,7 @@ const FRAME_CALLS_MAX: usize = 10_000;
 const LISTENERS_MAX: usize = 32;
 /// A frame takes no further answer beyond so many bytes. Clients close the connection if a frame is too large for them.
 const ANSWER_FRAME_BYTES: usize = 1 << 20;
-/// How many bytes a call counts besides its JSON, and so does each job or lock in its list.
+/// Each call, job and lock counts so many bytes in addition to its JSON.
 const MESSAGE_BYTES: usize = 64;
 
 type Outcomes = Vec<(u64, outcome::Kind)>;

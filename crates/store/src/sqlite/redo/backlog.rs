@@ -102,7 +102,7 @@ impl Backlog {
 
     /// Called when that transaction has failed. The next group then bypasses the log, so its callers learn of the failure.
     pub(in crate::sqlite) fn failed(&mut self, error: &StoreError) {
-        // The time in which the disk does not work at all must not count as time in which a page is damaged.
+        // An outage of the disk must not use up the time that a damaged page gets to recover.
         self.damaged_since.take_if(|_| !error.is_about_content());
         self.unapplied.fail();
     }

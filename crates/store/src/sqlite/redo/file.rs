@@ -192,7 +192,7 @@ pub(super) fn has_gap([earlier, later]: &[Vec<u8>; 2], generation: i64) -> bool 
         || (ends_with_remains && entries(earlier, generation.wrapping_add(1)).next().is_some())
 }
 
-/// The generation of a log that has overwritten the one that the database needs next. The database must then have lost commits.
+/// Finds a generation in the log that is at least two ahead of `needed`. If there is one, the database has lost commits.
 pub(super) fn generation_ahead(content: &[u8], needed: i64) -> Option<i64> {
     /// The generations of another database are much further away, because they begin at a random number.
     const AHEAD: Range<i64> = 2..1 << 32;
