@@ -318,10 +318,11 @@ def test_a_worker_cannot_attach_a_callback_through_an_update(ours):
 
 def test_a_caller_cannot_steer_the_request_to_an_external_endpoint(secured, ours):
     received = queue.Queue()
+    forged = {f"nexus-{name}": "forged" for name in ("operation-token", "request-id", "link", "callback-token")}
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self):
-            received.put([self.headers.get_all(name) for name in ("Host", "Content-Length")])
+            received.put([self.headers.get_all(name) for name in ("Host", "Content-Length", *forged)])
             self.send_error(400)
 
     def start(**fields):
@@ -336,9 +337,10 @@ def test_a_caller_cannot_steer_the_request_to_an_external_endpoint(secured, ours
         for part in ("service", "operation"):
             outcome = ours("PollNexusOperationExecution", operation_id=start(**{part: ".."}), wait_stage=2)
             assert "cannot be called" in str(outcome.failure)
-        start(nexus_header={"host": "other.internal", "content-length": "1"})
+        start(nexus_header={"host": "other.internal", "content-length": "1", **forged})
         handler.handle_request()
-    assert received.get() == [[host], ["2"]]
+    headers = received.get()
+    assert headers[:2] == [[host], ["2"]] and "forged" not in str(headers)
 
 
 def test_a_retry_does_not_reach_a_new_endpoint_that_is_closed_to_its_namespace(secured, ours):

@@ -104,7 +104,7 @@ impl HttpClient {
         builder = builder.header(USER_AGENT, AGENT);
         builder = builder.header("request-timeout", format!("{}ms", timeout.as_millis()));
         builder = builder.header("temporal-nexus-failure-support", "true");
-        for (name, value) in &request.header {
+        for (name, value) in request.header.iter().filter(|(name, _)| !is_of_protocol(name)) {
             builder = builder.header(name, value);
         }
         let (built, start) = match request.variant {
@@ -346,6 +346,13 @@ impl Answered {
             ..Failure::default()
         }
     }
+}
+
+/// Whether only the server may send this header. With a token of its choice, a caller could cancel another namespace's operation.
+fn is_of_protocol(name: &str) -> bool {
+    const NAMES: [&str; 3] = ["nexus-operation-token", "nexus-request-id", "nexus-link"];
+    let name = name.to_ascii_lowercase();
+    NAMES.contains(&&*name) || name.starts_with("nexus-callback-")
 }
 
 fn operation_url(base: &str, service: &str, operation: &str) -> String {
