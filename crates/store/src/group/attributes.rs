@@ -14,8 +14,8 @@ pub(crate) type Entry = (i64, Value);
 /// The number of a search attribute. It must never change, and is the same in every store: the first 8 bytes of the
 /// SHA-256 of its namespace's id, its type (one byte) and its name, as a signed big-endian number.
 ///
-/// Users choose the names, and only these numbers separate the values of one namespace from those of others. So it must
-/// be impossible to find a name with the number of another.
+/// Users choose the names. With years of computing, they can find a name with the number of another namespace's attribute. So a query
+/// must check the namespace, too.
 pub(crate) fn attribute_number(namespace: Uuid, type_number: u8, name: &str) -> i64 {
     let mut hash = Context::new(&SHA256);
     hash.update(namespace.as_bytes());

@@ -162,8 +162,9 @@ impl List {
             let id = attribute_id(self.query.namespace, &first.column);
             sql.push(&format!(
                 " FROM attributes AS k INDEXED BY attributes_value CROSS JOIN executions AS e \
-                 ON e.number = k.execution WHERE k.attribute = {id}"
+                 ON e.number = k.execution WHERE k.attribute = {id} AND +e.namespace = "
             ));
+            sql.bind(self.query.namespace.as_bytes().to_vec());
             sql.append(plan.filter());
             ("k.value", "k.run_id")
         };

@@ -3,7 +3,10 @@
 use std::fs;
 
 use rusqlite::Connection;
-use steadfast_store::{AttributeValue, Bytes, Column, Filter, OrderBy, Store, StoreError, Write};
+use steadfast_store::{
+    AttributeValue, Bytes, Column, ExecutionKey, Filter, OrderBy, SearchAttributeType, Store,
+    StoreError, Value, Write,
+};
 
 use crate::support::*;
 
@@ -153,4 +156,23 @@ fn a_probe_finds_damage_where_commits_write() {
     let error = wait(probe).unwrap_err();
     assert!(matches!(error, StoreError::Corrupt { .. }), "{error}");
     assert!(error.to_string().contains("restore a backup"), "{error}");
+}
+
+#[test]
+fn an_attribute_with_the_number_of_another_shows_nothing_of_its_namespace() {
+    let folder = Folder::new();
+    let store = folder.open();
+    let shard = Shard::open(&store);
+    let theirs = ExecutionKey { namespace: OTHER_NAMESPACE, ..key("b", 2) };
+    for (run, value) in [(key("a", 1), 1), (theirs, 2)] {
+        shard.begin(&run, with(row(&run), &[("n", AttributeValue::Int(value))]));
+    }
+    drop(store);
+    let ours = "(SELECT attribute FROM attributes WHERE value = 1)";
+    damage(&folder, &format!("UPDATE attributes SET attribute = {ours} WHERE value = 2"));
+    let (store, column) = (folder.open(), attribute("n", SearchAttributeType::Int));
+    let order = [OrderBy { column: column.clone(), descending: false }];
+    assert_eq!(listed(&store, &Filter::True, &order), [1]);
+    let groups = wait(store.count(NAMESPACE, &Filter::True, &[column])).unwrap();
+    assert_eq!(groups, [(vec![Value::Int(1)], 1)]);
 }
