@@ -24,7 +24,7 @@ from workflow_jobs import each_job_runs_once
 
 READING = set("get list search count describe queues groups logs children deduplication schedulers metrics events attend clients".split())
 WORKING = set("take endWait complete fail postpone release awaitChildren extend recoverStalled progress log clearLogs".split())
-WORKING |= set("changeData holdBack advanceScheduler endDeduplication".split())
+WORKING |= set("changeData holdBack advanceScheduler".split())
 
 
 def call(server, path, body=None, namespace="default", **headers):
@@ -77,6 +77,8 @@ def test_each_role_may_do_its_part_in_its_namespace(secured):
     def admitted(namespace, **headers):
         names = {name for name, path in paths.items() if call(secured, path, {}, namespace, **headers).status != 403}
         assert (call(secured, "q/take", {"token": "t", "waitMs": 1}, namespace, **headers).status == 200) == ("take" in names)
+        own_key = call(secured, "q/endDeduplication", {"id": "d", "jobId": "1"}, namespace, **headers)
+        assert (own_key.status == 200) == ("take" in names)
         return names
 
     for role, expected in [("write", set(paths)), ("worker", READING | WORKING), ("read", READING)]:
@@ -164,6 +166,13 @@ def test_a_writer_cannot_hide_a_change_from_the_audit_log():
             assert fact in log()
         send(server, "ChangeJobs", [{"queue": "payroll", "pause": {}}, *({"queue": "payroll", "remove": {"id": f"job-{n}"}} for n in range(30))])
         assert "id job-29" in log()
+        job = lambda workflow: {"then": {"workflowId": workflow, "signal": "go"}}
+        assert call(server, "q/add", job("first")).status == 200
+        assert call(server, "q/upsertScheduler", {"id": "s", "everyMs": 10**7, "job": job("second")}).status == 200
+        assert call(server, "q/add", {"deduplication": {"id": "once"}}).status == 200
+        assert call(server, "q/endDeduplication", {"id": "once"}).status == 200
+        for fact in ["then workflow first", "then workflow second", "endDeduplication q, id once"]:
+            assert fact in log()
         too_many = {"jobs": [{"queue": f"refused-{n}"} for n in range(101)]}
         send(server, "ChangeJobs", [{"queue": "valid", "pause": {}}, {"queue": "valid", "add_many": too_many}])
         assert "pause valid" in log() and "refused-" not in log()

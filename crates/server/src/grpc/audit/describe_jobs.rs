@@ -1,6 +1,6 @@
 //! What the audit log says about a batch of operations on job queues.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine::jobs;
 use engine::jobs::api::operation::Kind;
@@ -15,7 +15,7 @@ pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest, l
     let operations = request.batch.as_ref().map_or(&[][..], |batch| &batch.operations);
     let set = operations.first().map_or("", |first| jobs::set_of(&first.queue));
     let mut counts = BTreeMap::new();
-    let (mut changed, mut added) = (Vec::new(), Vec::new());
+    let (mut changed, mut added, mut told) = (Vec::new(), Vec::new(), BTreeSet::new());
     // The server refuses the others one by one. They could name any number of queues.
     for operation in operations.iter().filter(|it| jobs::validate(it, set, limits).is_ok()) {
         let Some(kind) = &operation.kind else { continue };
@@ -30,6 +30,13 @@ pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest, l
             }
         };
         jobs.iter().for_each(|job| count(job.queue.as_ref().unwrap_or(&operation.queue)));
+        let template = match kind {
+            Kind::UpsertScheduler(scheduler) => scheduler.job.as_ref(),
+            _ => None,
+        };
+        told.extend(
+            jobs.iter().chain(template).flat_map(|job| &job.then).map(|it| &it.workflow_id),
+        );
         if name == "add" { added.extend(id) } else { changed.extend(id) }
     }
     for ((name, queue), count) in counts {
@@ -37,6 +44,7 @@ pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest, l
         to.add(Detail::default().text(name, &queue));
     }
     to.add_all("id", changed);
+    to.add_all("then workflow", told);
     to.add(Detail::default().texts("id", added));
 }
 
@@ -56,6 +64,7 @@ fn name_and_id(kind: &Kind) -> Option<(&'static str, Option<&String>)> {
         Kind::UpsertScheduler(scheduler) => ("upsertScheduler", Some(&scheduler.id)),
         Kind::RemoveScheduler(scheduler) => ("removeScheduler", Some(&scheduler.id)),
         Kind::Publish(event) => ("publish", Some(&event.event)),
+        Kind::EndDeduplication(end) if end.job_id.is_none() => ("endDeduplication", Some(&end.id)),
         Kind::Pause(_) => ("pause", None),
         Kind::Resume(_) => ("resume", None),
         Kind::Drain(_) => ("drain", None),
