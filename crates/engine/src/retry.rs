@@ -181,6 +181,9 @@ pub fn next_interval(
 
 fn exponential(policy: &RetryPolicy, attempt: i32) -> Duration {
     let initial = capped(policy.initial_interval.as_ref()).unwrap_or_default();
+    if initial.is_zero() {
+        return initial;
+    }
     let exponent = attempt.saturating_sub(1).max(0);
     let nanos = initial.as_nanos() as f64 * policy.backoff_coefficient.powi(exponent);
     // Too large, or not a number: use the longest possible span. The caller then limits it.

@@ -352,3 +352,9 @@ fn a_long_row_of_attempts_slows_down() {
         assert_eq!(decision, Decision::Retry { after });
     }
 }
+
+#[test]
+fn a_policy_without_an_interval_has_none_after_many_attempts() {
+    let policy = RetryPolicy { backoff_coefficient: 2.0, ..RetryPolicy::default() };
+    assert_eq!(next_interval(&policy, 2000, None), Duration::ZERO);
+}

@@ -60,7 +60,8 @@ impl Transaction<'_> {
             _ if rule.replace => return Ok(Some(holder.job_id)),
             _ => {}
         }
-        if rule.extend && rule.ttl_ms > 0 && !rule.replace {
+        // Only a job that is still there can hold an id without an end. A job that waits for the holder must not expire.
+        if rule.extend && !rule.replace && own.expires_at.is_some() && holder.next.is_none() {
             holder.expires_at = own.expires_at;
             self.set_holder(queue, &rule.id, &holder)?;
         }
@@ -76,14 +77,22 @@ impl Transaction<'_> {
             return Ok(());
         };
         self.remove(self.keys(job.queue).holder(id));
-        let Some(next) = holder.next else { return Ok(()) };
+        if let Some(job_id) = self.add_next(job.queue, holder)? {
+            self.set_holder(job.queue, id, &Holder { job_id, ..Holder::default() })?;
+        }
+        Ok(())
+    }
+
+    /// Adds the job that has waited for the holder, if there is one, and returns its id.
+    fn add_next(&mut self, queue: Queue, holder: Holder) -> Decided<Option<String>> {
+        let Some(next) = holder.next else { return Ok(None) };
         let job_id = next.id.clone().unwrap_or_default();
         // Somebody may have added a job with the same id meanwhile.
-        if self.find(job.queue, &job_id)?.is_some() {
-            return Ok(());
+        if self.find(queue, &job_id)?.is_some() {
+            return Ok(None);
         }
-        self.set_holder(job.queue, id, &Holder { job_id: job_id.clone(), ..Holder::default() })?;
-        self.insert(self.new_job(job.queue, (holder.next_number, job_id), &next), &next)
+        self.insert(self.new_job(queue, (holder.next_number, job_id.clone()), &next), &next)?;
+        Ok(Some(job_id))
     }
 
     /// A job is removed, and with it its hold on its id.
@@ -96,13 +105,10 @@ impl Transaction<'_> {
 
     pub(super) fn end_deduplication(&mut self, end: &EndDeduplication) -> Decided<bool> {
         let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(false) };
-        let holder = self.holder(queue, &end.id)?;
-        let ends =
-            holder.is_some_and(|holder| end.job_id.as_ref().is_none_or(|id| *id == holder.job_id));
-        if ends {
-            self.remove(self.keys(queue).holder(&end.id));
-        }
-        Ok(ends)
+        let is_meant = |holder: &Holder| end.job_id.as_ref().is_none_or(|id| *id == holder.job_id);
+        let Some(holder) = self.holder(queue, &end.id)?.filter(is_meant) else { return Ok(false) };
+        self.remove(self.keys(queue).holder(&end.id));
+        self.add_next(queue, holder).map(|_| true)
     }
 
     fn held_by<'j>(&mut self, job: &'j OpenJob) -> Decided<Option<(&'j str, Holder)>> {

@@ -210,7 +210,9 @@ impl Transaction<'_> {
         if limited_until.is_none() && limits.concurrency.is_none_or(|max| group.active < max) {
             let job = self.first_job(queue, keys.of_group(id).range())?;
             self.change_group(queue, id, |group| {
-                group.window.add(limits.rate_limit, now);
+                if job.as_ref().is_some_and(|job| job.deferred_error.is_none()) {
+                    group.window.add(limits.rate_limit, now);
+                }
                 group.place.clear();
             })?;
             return Ok(job);

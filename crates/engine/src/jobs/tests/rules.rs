@@ -370,3 +370,49 @@ fn the_removal_of_a_chain_needs_no_read_for_each_level() {
     assert_eq!(world.call("q describe")["counts"]["waiting"], 0);
     assert!(world.reads < 50, "{}", world.reads);
 }
+
+#[test]
+fn the_job_that_waits_for_an_active_holder_is_never_lost() {
+    for meanwhile in [
+        r#"q endDeduplication {"id": "d"}"#,
+        r#"q add {"deduplication": {"id": "d", "ttlMs": 10, "extend": true}}"#,
+    ] {
+        let mut world = World::new();
+        let add = |id| json!({"id": id, "deduplication": {"id": "d", "keepLastIfActive": true}});
+        world.call(&format!("q add {}", add("a")));
+        world.call(TAKE);
+        world.call(&format!("q add {}", add("b")));
+        world.call(meanwhile);
+        world.pass(20);
+        world.call(r#"q complete {"id": "a", "token": "t"}"#);
+        assert_eq!(ids(&world.call(TAKE)), "b", "{meanwhile}");
+    }
+}
+
+#[test]
+fn a_job_that_has_ended_does_not_hold_its_deduplication_id_for_ever() {
+    let mut world = World::new();
+    let add = |id, keeps: bool| {
+        let rule = json!({"id": "d", "ttlMs": 10, "extend": true, "keepLastIfActive": keeps});
+        format!("q add {}", json!({"id": id, "deduplication": rule}))
+    };
+    world.call(&add("a", false));
+    world.call(TAKE);
+    world.call(r#"q complete {"id": "a", "token": "t"}"#);
+    assert_eq!(world.call(&add("b", true))["id"], "a");
+    world.pass(10);
+    assert_eq!(world.call(&add("c", true))["id"], "c");
+}
+
+#[test]
+fn a_parent_that_its_child_has_failed_does_not_count_for_the_rate_of_its_group() {
+    let mut world = World::new();
+    world.call(r#"q add {"id": "p", "group": "a", "waitsForChildren": true}"#);
+    world.call(r#"q add {"id": "c", "parent": {"queue": "q", "id": "p", "onFailure": "fail"}}"#);
+    world.call(TAKE);
+    world.call(r#"q fail {"id": "c", "token": "t", "error": "bad"}"#);
+    add_to_groups(&mut world, "a1 a2");
+    let limits = json!({"rateLimit": {"max": 1, "durationMs": HOUR}});
+    let take = format!("q take {}", json!({"token": "t", "count": 9, "groupLimits": limits}));
+    assert_eq!(ids(&world.call(&take)), "a1");
+}
