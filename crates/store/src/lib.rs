@@ -45,7 +45,7 @@ pub use postgres::{
     PostgresStore, Tables,
 };
 pub use replication::{Replication, Standby};
-pub use sqlite::{Examination, RedoPolicy, Reserved, SqliteStore};
+pub use sqlite::{Examination, InlineCommits, RedoPolicy, Reserved, SqliteStore};
 pub use uuid::Uuid;
 
 use std::ops::Range;
@@ -203,6 +203,11 @@ pub trait Store: Send + Sync {
 
     /// Counters since the store was opened.
     fn stats(&self) -> Stats;
+
+    /// `None` if a caller would gain nothing from a commit on its own thread.
+    fn inline_commits(&self) -> Option<InlineCommits> {
+        None
+    }
 
     /// Where the data is, for people: the path of a file, or a URL without its password. `None` for a store in memory.
     fn location(&self) -> Option<String> {

@@ -51,6 +51,11 @@ pub(super) struct Gatherer {
 }
 
 impl Gatherer {
+    /// Whether the load counts as high.
+    pub(super) fn is_busy(&self) -> bool {
+        self.busy_for > 0
+    }
+
     /// Everything that waits together with `first`, up to the next other request, which comes after the group. `wait` lets
     /// time pass.
     pub(super) fn gather(
@@ -59,7 +64,7 @@ impl Gatherer {
         queue: &Receiver<Request>,
         wait: impl FnOnce(Duration),
     ) -> (Vec<Item>, Option<Request>) {
-        let mut wait = (self.busy_for > 0).then_some(wait);
+        let mut wait = self.is_busy().then_some(wait);
         let mut bytes = first.bytes();
         let mut group = vec![first];
         while has_room(group.len(), bytes) {

@@ -1,34 +1,52 @@
-//! The one thread that answers writes.
+//! The one thread that answers writes. While it sleeps, a caller may do its work ([`super::inbox`]).
 //!
 //! It does group commits: it takes everything that waits, and makes it durable with one fsync, in the redo log or in a
 //! transaction. While the disk works, the next group collects by itself.
 
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use super::applier::Applier;
 use super::files::Files;
+use super::inbox::lock;
 use super::queue::{Gatherer, Request};
 use super::redo::Redo;
 use crate::error::StoreError;
 use crate::group::Shards;
 use crate::item::{Counters, Item, Reply};
 
-/// The state of the writer's thread.
+/// Has the writer while its thread sleeps.
+pub(super) type Lent = Mutex<Option<Box<Writer>>>;
+
 pub(super) struct Writer {
     pub(super) files: Arc<Files>,
     pub(super) shards: Shards,
     pub(super) redo: Redo,
     pub(super) applier: Applier,
     pub(super) counters: Arc<Counters>,
+    pub(super) gatherer: Gatherer,
 }
 
 impl Writer {
     /// Works until it is closed. Returns the reply for the caller that closed it.
-    pub(super) fn run(mut self, queue: &Receiver<Request>) -> Option<Reply<()>> {
-        let (mut next, mut gatherer) = (None, Gatherer::default());
-        while let Some(first) = next.take().or_else(|| self.receive(queue)) {
+    pub(super) fn run(
+        mut self: Box<Self>,
+        queue: &Receiver<Request>,
+        lent: &Lent,
+    ) -> Option<Reply<()>> {
+        let mut next = None;
+        loop {
+            let received;
+            (self, received) = match next.take() {
+                Some(request) => (self, Ok(request)),
+                None => self.receive(queue, lent)?,
+            };
+            let first = match received {
+                Ok(request) => request,
+                Err(RecvTimeoutError::Timeout) => continue,
+                Err(RecvTimeoutError::Disconnected) => break,
+            };
             match first {
                 Request::Close { readers, reply } => {
                     // If a thread panicked, its connection is closed anyway.
@@ -49,7 +67,7 @@ impl Writer {
                         clippy::disallowed_methods,
                         reason = "to wake up for each item costs more"
                     )]
-                    let (group, control) = gatherer.gather(first, queue, std::thread::sleep);
+                    let (group, control) = self.gatherer.gather(first, queue, std::thread::sleep);
                     self.commit(group);
                     next = control;
                 }
@@ -59,23 +77,37 @@ impl Writer {
         None
     }
 
-    /// Waits for the next request. If the redo log becomes due, the applier gets it.
-    fn receive(&mut self, queue: &Receiver<Request>) -> Option<Request> {
-        if let Some(due) = self.redo.due() {
-            let left = due.checked_duration_since(Instant::now());
-            match left.map(|left| queue.recv_timeout(left)) {
-                None | Some(Err(RecvTimeoutError::Timeout)) => {
-                    self.redo.seal(&mut self.applier.tables().backlog);
-                    self.applier.wake();
-                }
-                Some(received) => return received.ok(),
-            }
+    /// Waits for the next request, or until the redo log is due. In that case, the applier gets the log. Returns `None` if the writer has
+    /// panicked on a caller's thread.
+    fn receive(
+        self: Box<Self>,
+        queue: &Receiver<Request>,
+        lent: &Lent,
+    ) -> Option<(Box<Self>, Result<Request, RecvTimeoutError>)> {
+        let due = self.redo.due();
+        *lock(lent) = Some(self);
+        let received = match due {
+            Some(due) => queue.recv_timeout(due.saturating_duration_since(Instant::now())),
+            None => queue.recv().map_err(Into::into),
+        };
+        let mut this = lock(lent).take()?;
+        if this.redo.due().is_some_and(|due| due <= Instant::now()) {
+            this.redo.seal(&mut this.applier.tables().backlog);
+            this.applier.wake();
         }
-        queue.recv().ok()
+        Some((this, received))
+    }
+
+    /// Whether a caller may commit this item on its own thread.
+    pub(super) fn commits_quickly(&self, item: &Item) -> bool {
+        // The thread begins each generation of the redo log. Otherwise it would not wake up to seal it.
+        self.redo.due().is_some_and(|due| Instant::now() < due)
+            && self.redo.is_quick_for(item)
+            && !self.gatherer.is_busy()
     }
 
     /// Commits a group and answers all of its callers.
-    fn commit(&mut self, mut items: Vec<Item>) {
+    pub(super) fn commit(&mut self, mut items: Vec<Item>) {
         if self.redo.due().is_some() {
             self.commit_notes(&mut items);
         }

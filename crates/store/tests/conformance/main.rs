@@ -11,6 +11,7 @@ mod epochs;
 mod examine;
 mod files;
 mod filters;
+mod inline;
 mod lists;
 mod owned_rows;
 mod postgres;

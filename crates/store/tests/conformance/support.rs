@@ -67,6 +67,7 @@ pub(crate) const ALWAYS_REDO: RedoPolicy = RedoPolicy {
     bypass_after_start: 0,
     bypass_for_reads: 0,
     give_up_after: Duration::ZERO,
+    inline_below: Duration::MAX,
 };
 
 pub(crate) const NAMESPACE: Uuid = Uuid::from_u128(0xA);

@@ -66,6 +66,8 @@ pub struct RedoPolicy {
     /// How long an acknowledged batch must meet a damaged page before the store gives it up. SQLite also reports a failed read as damage,
     /// and the disk may recover from that.
     pub give_up_after: Duration,
+    /// A caller may only commit on its own thread if the last sync of the log took less time than this.
+    pub inline_below: Duration,
 }
 
 impl Default for RedoPolicy {
@@ -75,6 +77,7 @@ impl Default for RedoPolicy {
             bypass_after_start: 100,
             bypass_for_reads: 32,
             give_up_after: Duration::from_secs(10),
+            inline_below: Duration::from_millis(1),
         }
     }
 }
@@ -94,6 +97,8 @@ pub(super) struct Redo {
     unapplied: Arc<Unapplied>,
     /// So many transactions with batches must commit before the log takes a group again.
     bypass_for: u32,
+    /// How long the last entry took to write and to sync.
+    last_append: Duration,
 }
 
 #[derive(Default)]
@@ -130,6 +135,7 @@ impl Redo {
             sealed_heads: Heads::new(),
             unapplied,
             bypass_for,
+            last_append: Duration::MAX,
         }
     }
 
@@ -141,22 +147,31 @@ impl Redo {
     /// Makes a group durable, if the log is the right place for it. If so, the caller must answer, and have the log [`keep`](Self::keep)
     /// the batches. If not, it must try a transaction next.
     pub(super) fn append(&mut self, items: &[Item], shards: &Shards) -> bool {
-        let is_plain = |item: &Item| match item {
-            Item::Commit { batch, .. } => batch.writes.iter().all(|write| !write.delete),
-            _ => false,
-        };
         if self.unapplied.take_failure() {
             self.bypass_for = self.bypass_for.max(1);
         }
-        self.bypass_for == 0
-            && items.iter().all(is_plain)
-            && items.iter().map(Item::bytes).sum::<usize>() <= ENTRY_BYTES_MAX
+        self.is_meant_for(items)
             && self.write_entry(items, shards).unwrap_or_else(|cause| {
                 let path = file::path_of(self.files.path());
                 tracing::warn!(path = %path.display(), %cause, "commits bypass the redo log for a while");
                 self.give_up_file();
                 false
             })
+    }
+
+    /// Whether the log will probably take this item, and the disk has been fast.
+    pub(super) fn is_quick_for(&self, item: &Item) -> bool {
+        self.last_append < self.policy.inline_below && self.is_meant_for(std::slice::from_ref(item))
+    }
+
+    fn is_meant_for(&self, items: &[Item]) -> bool {
+        let is_plain = |item: &Item| match item {
+            Item::Commit { batch, .. } => batch.writes.iter().all(|write| !write.delete),
+            _ => false,
+        };
+        self.bypass_for == 0
+            && items.iter().all(is_plain)
+            && items.iter().map(Item::bytes).sum::<usize>() <= ENTRY_BYTES_MAX
     }
 
     /// Returns false if the tables would refuse a batch, or the segment has no room.
@@ -179,6 +194,7 @@ impl Redo {
         let now = Instant::now();
         present.due.get_or_insert(now + self.policy.apply_after);
         file.append()?;
+        self.last_append = now.elapsed();
         self.files.check().map_err(io::Error::other)?;
         self.unapplied.add(batches(items));
         present.entries += 1;
