@@ -14,9 +14,13 @@ impl Folder {
         Self(path)
     }
 
+    pub(crate) fn file(&self) -> std::path::PathBuf {
+        self.0.join("test.db")
+    }
+
     pub(crate) fn store(&self) -> Arc<dyn Store> {
         loop {
-            match SqliteStore::open(self.0.join("test.db")) {
+            match SqliteStore::open(self.file()) {
                 Ok(store) => return Arc::new(store),
                 // The previous store releases the file a moment after it has closed.
                 Err(StoreError::Locked { .. }) => std::thread::yield_now(),

@@ -109,7 +109,7 @@ impl InNamespaces {
                 its.search_store(frontend, namespace, ignored, now).await;
             }
             found.insert(namespace.name.clone(), its);
-            tokio::task::yield_now().await;
+            crate::solo::yield_to_network().await;
         }
         Self { found: Some(found) }
     }

@@ -436,7 +436,7 @@ impl Connection {
             return;
         }
         let turn = self.server.turns.acquire().await;
-        tokio::task::yield_now().await;
+        crate::solo::yield_to_network().await;
         drop(turn);
     }
 

@@ -61,7 +61,7 @@ impl Shards {
                 }
             }
             // A long history takes many turns. Others get theirs in between.
-            tokio::task::yield_now().await;
+            crate::solo::yield_to_network().await;
         }
         Ok((reader.into_list(), None))
     }

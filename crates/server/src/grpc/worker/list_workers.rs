@@ -77,7 +77,7 @@ async fn select(
                 selected.truncate(count_max);
                 return selected;
             }
-            tokio::task::yield_now().await;
+            crate::solo::yield_to_network().await;
         }
         next = gathered.more_after;
     }
