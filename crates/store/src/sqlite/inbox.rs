@@ -6,10 +6,10 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SendError, Sender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::queue::Request;
-use super::writer::{Lent, Writer};
+use super::writer::{Lent, Writer, lock};
 use crate::item::{Counters, Item};
 
 pub(super) struct Inbox {
@@ -98,8 +98,4 @@ impl InlineCommits {
         self.0.is_holding.store(false, Ordering::Release);
         drop((held, unsent));
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,12 +4,11 @@
 //! transaction. While the disk works, the next group collects by itself.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use super::applier::Applier;
 use super::files::Files;
-use super::inbox::lock;
 use super::queue::{Gatherer, Request};
 use super::redo::Redo;
 use crate::error::StoreError;
@@ -187,4 +186,8 @@ impl Writer {
             tables.close();
         }
     }
+}
+
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
