@@ -16,6 +16,8 @@ use crate::machine::error::cut;
 
 /// The limit for the result of one step or run, in bytes.
 pub const RESULT_MAX: usize = 4 << 20;
+/// The most operations in an answer: more than a run may have steps. In memory, each needs some hundred bytes.
+const OPERATIONS_MAX: usize = 20_000;
 
 #[derive(Clone, Debug)]
 pub struct Answer {
@@ -222,6 +224,13 @@ impl Operation {
     /// In words.
     pub fn read_all(json: &str) -> Result<Vec<Self>, String> {
         let json = well_formed(json);
+        // Only a long text can have too many. To count them needs no memory.
+        if json.len() > OPERATIONS_MAX
+            && serde_json::from_str::<Vec<IgnoredAny>>(&json)
+                .is_ok_and(|all| all.len() > OPERATIONS_MAX)
+        {
+            return Err(format!("the app has reported more than {OPERATIONS_MAX} operations"));
+        }
         let written: Result<Vec<Written<'_>>, _> = match json.trim_start().starts_with('[') {
             true => serde_json::from_str(&json),
             false => serde_json::from_str(&json).map(|one| vec![one]),
@@ -375,4 +384,16 @@ fn inference(options: Options<'_>) -> Result<Fetch, String> {
         body,
         is_inference: true,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_small_operations_cannot_fill_the_memory() {
+        let list = |count| format!("[{}]", vec![r#"{"op":""}"#; count].join(","));
+        assert_eq!(Operation::read_all(&list(OPERATIONS_MAX)).unwrap().len(), OPERATIONS_MAX);
+        assert!(Operation::read_all(&list(OPERATIONS_MAX + 1)).is_err());
+    }
 }
