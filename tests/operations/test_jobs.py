@@ -277,3 +277,13 @@ def test_no_answer_grows_with_what_a_namespace_has(secured, ours):
     assert [[queue["name"] for queue in page] for page in pages] == [sorted(queues)[:1000], sorted(queues)[1000:]]
     shown = ask(f"{quote(queues[0])}/clients", {})["clients"]
     assert shown[0] == clients[-1] and 1000 < len(shown) < len(clients)
+
+
+def test_a_large_answer_comes_in_small_frames_so_that_an_idle_socket_keeps_no_large_buffer(secured, ours):
+    data = "€" * 100_000
+    added = call(secured, "q/add", {"data": data}, ours.namespace, Authorization=f"Bearer {ADMIN_KEY}").json
+    with connect(f"ws://{secured.http_address}/jobs/v1/{ours.namespace}/connect", additional_headers=ours.headers) as socket:
+        socket.send(json.dumps({"calls": [{"id": 1, "queue": "q", "op": "get", "args": {"ids": [added["id"]]}}]}))
+        frames = list(socket.recv_streaming())
+    assert max(map(len, frames)) <= 16 << 10
+    assert json.loads("".join(frames))[0]["result"]["jobs"][0]["data"] == data

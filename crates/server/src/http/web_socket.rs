@@ -18,6 +18,8 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
@@ -25,6 +27,8 @@ use crate::connections::{Connection, Held, Sender};
 
 /// The library fills this buffer with zeros before each read.
 const READ_BYTES: usize = 16 << 10;
+/// The most that the server sends in one frame. The library copies each frame into a buffer, which never becomes smaller.
+const FRAME_BYTES: usize = 16 << 10;
 /// A message takes room in parts of this size. The first part of a known sender needs none, as for other small messages.
 const PART_BYTES: usize = 80 << 10;
 /// So many bytes of a stranger need no room.
@@ -75,8 +79,20 @@ impl Socket {
         Some(message)
     }
 
+    /// If it is cancelled, the socket can only be closed.
     pub(super) async fn send(&mut self, message: Message) -> Result<(), Error> {
-        self.0.send(message).await
+        if message.len() <= FRAME_BYTES {
+            return self.0.send(message).await;
+        }
+        let mut kind = if message.is_text() { Data::Text } else { Data::Binary };
+        let mut rest = message.into_data();
+        while !rest.is_empty() {
+            let part = rest.split_to(rest.len().min(FRAME_BYTES));
+            let frame = Frame::message(part, OpCode::Data(kind), rest.is_empty());
+            self.0.send(Message::Frame(frame)).await?;
+            kind = Data::Continue;
+        }
+        Ok(())
     }
 
     pub(super) async fn close(&mut self, frame: Option<CloseFrame>) -> Result<(), Error> {

@@ -24,7 +24,7 @@ use super::client::{Answer, Body, Client, Refusal, json, query, text};
 use super::rest::date;
 use crate::audit::{Event, action};
 use crate::clock::wall_time;
-use crate::connections::{Connection, Held, Sender};
+use crate::connections::{Connection, Sender};
 use crate::error::WireError;
 use crate::functions::realtime::Subscription;
 use crate::grpc::{Caller, Frontend, Metadata};
@@ -121,8 +121,6 @@ async fn deliver(
     mut socket: Socket,
 ) -> Option<()> {
     let (mut stopping, mut pings) = (frontend.stopping.clone(), interval(PING_EVERY));
-    // The socket copies each message into a buffer, which never becomes smaller.
-    let mut largest = None;
     loop {
         let message = tokio::select! {
             biased;
@@ -135,10 +133,7 @@ async fn deliver(
             }
         };
         let is_last = message.is_close();
-        if message.len() > largest.as_ref().map_or(0, Held::bytes) {
-            drop(largest.take());
-            largest = Some(connection.answer(message.len()).await.ok()?);
-        }
+        let _held = connection.answer(message.len()).await.ok()?;
         timeout(PING_EVERY, socket.send(message)).await.ok()?.ok().filter(|()| !is_last)?;
     }
 }
