@@ -2,7 +2,7 @@
 //! (docs/architecture.md#one-thread-serves-a-light-load).
 //!
 //! Tokio wakes a second thread as soon as two tasks are ready. With few callers, that thread finds almost nothing to do, and the wake-ups
-//! and cold caches are a quarter of the server's CPU.
+//! and cold caches are a fifth of the server's CPU.
 //!
 //! Each [`member`] still has a task of its own. A wake-up goes to the solo task while that is *open*, and to the member's own task
 //! otherwise. It closes when too many members are due, when they work for long, or when the [`watchdog`] finds it stuck.
