@@ -224,19 +224,21 @@ impl Operation {
     /// In words.
     pub fn read_all(json: &str) -> Result<Vec<Self>, String> {
         let json = well_formed(json);
-        // Only a long text can have too many. To count them needs no memory.
-        if json.len() > OPERATIONS_MAX
-            && serde_json::from_str::<Vec<IgnoredAny>>(&json)
-                .is_ok_and(|all| all.len() > OPERATIONS_MAX)
+        let unreadable = |error| format!("the app's operations cannot be read: {error}");
+        let is_list = json.trim_start().starts_with('[');
+        // Count first: a list of `IgnoredAny` takes no memory. A short text cannot have too many.
+        if is_list
+            && json.len() > OPERATIONS_MAX
+            && serde_json::from_str::<Vec<IgnoredAny>>(&json).map_err(unreadable)?.len()
+                > OPERATIONS_MAX
         {
             return Err(format!("the app has reported more than {OPERATIONS_MAX} operations"));
         }
-        let written: Result<Vec<Written<'_>>, _> = match json.trim_start().starts_with('[') {
+        let written: Result<Vec<Written<'_>>, _> = match is_list {
             true => serde_json::from_str(&json),
             false => serde_json::from_str(&json).map(|one| vec![one]),
         };
-        let written =
-            written.map_err(|error| format!("the app's operations cannot be read: {error}"))?;
+        let written = written.map_err(unreadable)?;
         written.into_iter().map(Self::read).collect()
     }
 
@@ -395,5 +397,8 @@ mod tests {
         let list = |count| format!("[{}]", vec![r#"{"op":""}"#; count].join(","));
         assert_eq!(Operation::read_all(&list(OPERATIONS_MAX)).unwrap().len(), OPERATIONS_MAX);
         assert!(Operation::read_all(&list(OPERATIONS_MAX + 1)).is_err());
+        // The count finds the missing end, before the wrong first operation is read.
+        let unfinished = list(OPERATIONS_MAX + 1).replace('[', "[0,").replace(']', "");
+        assert!(Operation::read_all(&unfinished).unwrap_err().contains("EOF"));
     }
 }
