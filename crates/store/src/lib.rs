@@ -26,6 +26,7 @@ mod postgres;
 mod replication;
 mod sql;
 mod sqlite;
+mod sync;
 
 pub use audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX};
 pub use bytes::Bytes;

@@ -3,7 +3,7 @@
 //! Lists may take long, so they have their own connections, and one namespace cannot take all of them.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use hashbrown::HashMap;
@@ -19,6 +19,7 @@ use super::failure::Failure;
 use super::statement::Parameters;
 use crate::StoreFuture;
 use crate::error::StoreError;
+use crate::sync::lock;
 
 const CONNECTIONS: usize = 4;
 /// How many lists of one namespace run at the same time.
@@ -255,8 +256,4 @@ impl Drop for Lent<'_> {
             (true, _) => lock(&pool.idle).insert(0, pooled),
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

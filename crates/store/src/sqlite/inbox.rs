@@ -9,8 +9,9 @@ use std::sync::mpsc::{SendError, Sender};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::queue::Request;
-use super::writer::{Lent, Writer, lock};
+use super::writer::{Lent, Writer};
 use crate::item::{Counters, Item};
+use crate::sync::lock;
 
 pub(super) struct Inbox {
     requests: Sender<Request>,
@@ -46,7 +47,7 @@ impl Inbox {
         drop(self.requests.send(request));
     }
 
-    /// Drop the result after the lock. That wakes the item's caller, and its waker may use the inbox.
+    /// Release the lock before you drop the result: dropping it wakes the item's caller, whose waker may use the inbox.
     #[must_use]
     fn pass_on(&self, held: &mut Option<Item>) -> Option<SendError<Request>> {
         self.requests.send(Request::Write(held.take()?)).err()

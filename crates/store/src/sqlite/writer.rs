@@ -4,7 +4,7 @@
 //! transaction. While the disk works, the next group collects by itself.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use super::applier::Applier;
@@ -14,6 +14,7 @@ use super::redo::Redo;
 use crate::error::StoreError;
 use crate::group::Shards;
 use crate::item::{Counters, Item, Reply};
+use crate::sync::lock;
 
 /// Has the writer while its thread sleeps.
 pub(super) type Lent = Mutex<Option<Box<Writer>>>;
@@ -186,8 +187,4 @@ impl Writer {
             tables.close();
         }
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -14,13 +14,6 @@ use crate::support::*;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A store whose redo log has the first record of a run.
-fn begun(store: &SqliteStore) -> (Shard<'_>, ExecutionKey) {
-    let (shard, a) = (Shard::open(store), key("a", 1));
-    shard.begin(&a, row(&a));
-    (shard, a)
-}
-
 /// Commits a batch, and returns whether it was done on this thread, and the result.
 fn commit(store: &SqliteStore, shard: &Shard<'_>, write: Write) -> (bool, Result<(), StoreError>) {
     let commits = store.inline_commits().unwrap();
@@ -41,36 +34,32 @@ fn append_inline(store: &SqliteStore, shard: &Shard<'_>, run: &ExecutionKey) -> 
     (2..100_000).find(is_inline).expect("no commit was inline")
 }
 
-fn records_of(store: &dyn Store, key: &ExecutionKey) -> u64 {
-    wait(store.load(key)).unwrap().unwrap().records.len() as u64
-}
-
 #[test]
 fn an_inline_commit_survives_a_crash_and_reads_see_it() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let (shard, a) = begun(&store);
+    let (shard, a) = write_run(&store, 1);
     let last = append_inline(&store, &shard, &a);
-    assert_eq!(records_of(&folder.crashed().open(), &a), last);
-    assert_eq!(records_of(&store, &a), last);
+    assert_eq!(records_of(&folder.crashed().open(), &a) as u64, last);
+    assert_eq!(records_of(&store, &a) as u64, last);
 }
 
 #[test]
 fn an_inline_commit_is_refused_as_any_other() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let (shard, a) = begun(&store);
+    let (shard, a) = write_run(&store, 1);
     let last = append_inline(&store, &shard, &a);
     let refused = commit(&store, &shard, append(&a, last));
     assert!(matches!(refused, (true, Err(StoreError::Conflict { .. }))), "{refused:?}");
-    assert_eq!(records_of(&store, &a), last);
+    assert_eq!(records_of(&store, &a) as u64, last);
 }
 
 #[test]
 fn a_held_batch_goes_before_any_later_request() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let ((shard, a), commits) = (begun(&store), store.inline_commits().unwrap());
+    let ((shard, a), commits) = (write_run(&store, 1), store.inline_commits().unwrap());
     commits.hold();
     let first = store.commit(shard.batch(vec![append(&a, 2)]));
     shard.commit(vec![append(&a, 3)]);
@@ -96,7 +85,7 @@ fn a_caller_may_use_the_store_when_a_closed_store_refuses_its_held_batch() {
 
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let ((shard, a), commits) = (begun(&store), store.inline_commits().unwrap());
+    let ((shard, a), commits) = (write_run(&store, 1), store.inline_commits().unwrap());
     wait(store.close()).unwrap();
     commits.hold();
     let (mut refused, (woken, is_woken)) =
@@ -115,7 +104,7 @@ fn a_caller_may_use_the_store_when_a_closed_store_refuses_its_held_batch() {
 fn batches_keep_their_order_while_another_thread_commits_some_of_them() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let ((shard, a), commits) = (begun(&store), store.inline_commits().unwrap());
+    let ((shard, a), commits) = (write_run(&store, 1), store.inline_commits().unwrap());
     let end = Instant::now() + PATIENCE;
     let committer = std::thread::spawn(move || {
         let turns = std::iter::repeat_with(|| {
@@ -142,7 +131,7 @@ fn the_tables_get_inline_commits_without_a_further_request() {
     let folder = Folder::new();
     let policy = RedoPolicy { apply_after: Duration::from_millis(50), ..ALWAYS_REDO };
     let store = SqliteStore::open_with(&folder.file(), policy).unwrap();
-    let (shard, a) = begun(&store);
+    let (shard, a) = write_run(&store, 1);
     let last = append_inline(&store, &shard, &a);
     let conn = Connection::open(folder.file()).unwrap();
     let applied = || conn.query_row("SELECT count(*) FROM journal", (), |row| row.get::<_, i64>(0));
@@ -159,13 +148,13 @@ fn the_tables_get_inline_commits_without_a_further_request() {
 fn slow_commits_stay_with_the_thread_of_the_writer() {
     let folder = Folder::new();
     let store = folder.open_with_redo();
-    let (shard, a) = begun(&store);
+    let (shard, a) = write_run(&store, 1);
     append_inline(&store, &shard, &a);
     assert!(matches!(commit(&store, &shard, delete(&a)), (false, Ok(()))));
 
     let (folder, slow_disk) =
         (Folder::new(), RedoPolicy { inline_below: Duration::ZERO, ..ALWAYS_REDO });
     let store = SqliteStore::open_with(&folder.file(), slow_disk).unwrap();
-    let (shard, a) = begun(&store);
+    let (shard, a) = write_run(&store, 1);
     assert!((2..100).all(|seq| matches!(commit(&store, &shard, append(&a, seq)), (false, Ok(())))));
 }

@@ -23,18 +23,6 @@ fn records_in_tables(folder: &Folder) -> i64 {
     conn.query_row("SELECT count(*) FROM journal", (), |row| row.get(0)).unwrap()
 }
 
-fn records_of(store: &dyn Store, key: &ExecutionKey) -> usize {
-    wait(store.load(key)).unwrap().map_or(0, |loaded| loaded.records.len())
-}
-
-/// Begins the run `a`, and commits its records one by one.
-fn write_run(store: &dyn Store, records: u64) -> (Shard<'_>, ExecutionKey) {
-    let (shard, a) = (Shard::open(store), key("a", 1));
-    shard.begin(&a, row(&a));
-    (2..=records).for_each(|seq| shard.commit(vec![append(&a, seq)]));
-    (shard, a)
-}
-
 #[test]
 fn a_start_after_a_crash_finds_each_commit() {
     let folder = Folder::new();

@@ -225,3 +225,15 @@ pub(crate) fn not(filter: Filter) -> Filter {
 pub(crate) fn attribute(name: &str, attribute_type: SearchAttributeType) -> Column {
     Column::Attribute(name.into(), attribute_type)
 }
+
+pub(crate) fn records_of(store: &dyn Store, key: &ExecutionKey) -> usize {
+    wait(store.load(key)).unwrap().map_or(0, |loaded| loaded.records.len())
+}
+
+/// Begins the run `a`, and commits its records one by one.
+pub(crate) fn write_run(store: &dyn Store, records: u64) -> (Shard<'_>, ExecutionKey) {
+    let (shard, a) = (Shard::open(store), key("a", 1));
+    shard.begin(&a, row(&a));
+    (2..=records).for_each(|seq| shard.commit(vec![append(&a, seq)]));
+    (shard, a)
+}
