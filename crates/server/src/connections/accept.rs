@@ -69,7 +69,7 @@ pub(crate) async fn accept<S, F>(
                 let guard = connections.open(port);
                 let (serve, handshakes) = (Arc::clone(&serve), listener.handshakes.clone());
                 let (alive, mut stopping) = (alive.clone(), stopping.clone());
-                tokio::spawn(solo.member(async move {
+                tokio::spawn(solo.guest(async move {
                     let connection = guard.connection();
                     let served = async {
                         let socket = match &handshakes {

@@ -197,7 +197,7 @@ impl Shards {
             shared.inboxes.set(id, Some(inbox));
             let (parts, before, recovering) =
                 (opener.parts.clone(), opener.tasks.remove(&id), recovering.clone());
-            let shard = opener.solo.member(async move {
+            let shard = opener.solo.guest(async move {
                 // It may still be finishing its commits.
                 if let Some(before) = before {
                     joined(before).await;

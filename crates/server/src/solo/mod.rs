@@ -4,10 +4,10 @@
 //! Tokio wakes a second thread as soon as two tasks are ready. With few callers, that thread finds almost nothing to do, and the wake-ups
 //! and cold caches are a fifth of the server's CPU.
 //!
-//! Each [`member`] still has a task of its own. A wake-up goes to the solo task while that is *open*, and to the member's own task
-//! otherwise. It closes when too many members are due, when they work for long, or when the [`watchdog`] finds it stuck.
+//! Each [`guest`] still has a task of its own. A wake-up goes to the solo task while that is *open*, and to the guest's own task
+//! otherwise. It closes when too many guests are due, when they work for long, or when the [`watchdog`] finds it stuck.
 
-mod member;
+mod guest;
 #[cfg(test)]
 mod tests;
 mod watchdog;
@@ -26,19 +26,19 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio::task::coop::has_budget_remaining;
 
-use self::member::Member;
+use self::guest::Guest;
 use self::yields::{IS_IN_SOLO, may_block};
 pub(crate) use self::yields::{yield_to_network, yield_to_ready};
 use crate::sync::{Mutex, lock};
 
-/// If more members are due, other cores have enough to do.
-const MEMBERS_DUE_MAX: usize = 3;
-/// The longest time that members may work without a pause or a commit.
+/// If more guests are due, other cores have enough to do.
+const GUESTS_DUE_MAX: usize = 3;
+/// The longest time that guests may work without a pause or a commit.
 const WORK_MAX: Duration = Duration::from_millis(2);
 /// The most commits of a turn. No thread may be reading the network meanwhile.
 const COMMITS_MAX: usize = 4;
 
-/// Cheap to clone. The solo task ends with the last copy. By default there is none, and members are ordinary tasks.
+/// Cheap to clone. The solo task ends with the last copy. By default there is none, and guests are ordinary tasks.
 #[derive(Clone, Default)]
 pub(crate) struct Solo(Option<Arc<Running>>);
 
@@ -48,7 +48,7 @@ struct Running {
 }
 
 struct Shared {
-    /// Changes only under the lock of `state`. If it is false, no member is due.
+    /// Changes only under the lock of `state`. If it is false, no guest is due.
     is_open: AtomicBool,
     state: Mutex<State>,
     commits: Option<InlineCommits>,
@@ -57,7 +57,7 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    due: VecDeque<Arc<Member>>,
+    due: VecDeque<Arc<Guest>>,
     /// Set while the solo task sleeps.
     sleeper: Option<Waker>,
     /// How often the solo task has been woken.
@@ -84,14 +84,14 @@ impl Solo {
         Self(Some(Arc::new(Running { shared, task })))
     }
 
-    /// Makes `work` a member. The caller must spawn the result, which ends, panics and is cancelled as `work` would.
-    pub(crate) fn member(
+    /// Makes `work` a guest. The caller must spawn the result, which ends, panics and is cancelled as `work` would.
+    pub(crate) fn guest(
         &self,
         work: impl Future<Output = ()> + Send + 'static,
     ) -> BoxFuture<'static, ()> {
         let work = Box::pin(work);
         match &self.0 {
-            Some(running) => Box::pin(member::OwnTask::new(work, Arc::clone(&running.shared))),
+            Some(running) => Box::pin(guest::OwnTask::new(work, Arc::clone(&running.shared))),
             None => work,
         }
     }
@@ -104,18 +104,18 @@ impl Drop for Running {
 }
 
 impl Shared {
-    /// Has the solo task poll a member. Returns false if it is closed.
-    fn try_enqueue(&self, member: &Arc<Member>) -> bool {
+    /// Has the solo task poll a guest. Returns false if it is closed.
+    fn try_enqueue(&self, guest: &Arc<Guest>) -> bool {
         if !self.is_open.load(Ordering::Relaxed) {
             return false;
         }
         let mut state = lock(&self.state);
-        if !self.is_open.load(Ordering::Relaxed) || state.due.len() >= MEMBERS_DUE_MAX {
+        if !self.is_open.load(Ordering::Relaxed) || state.due.len() >= GUESTS_DUE_MAX {
             drop(state);
             self.close();
             return false;
         }
-        state.due.push_back(Arc::clone(member));
+        state.due.push_back(Arc::clone(guest));
         if let Some(sleeper) = state.sleeper.take() {
             state.turns += 1;
             self.wake_watchdog(&mut state);
@@ -133,7 +133,7 @@ impl Shared {
         let due = std::mem::take(&mut state.due);
         drop(state);
         self.commits.iter().for_each(InlineCommits::release);
-        due.iter().for_each(|member| member.wake_own_task());
+        due.iter().for_each(|guest| guest.wake_own_task());
     }
 
     fn wake_watchdog(&self, state: &mut State) {
@@ -172,11 +172,11 @@ impl Runner {
     fn poll_due(&self) {
         let (Self(shared), began) = (self, Instant::now());
         let next = || lock(&shared.state).due.pop_front();
-        while let Some(member) = next() {
+        while let Some(guest) = next() {
             IS_IN_SOLO.set(true);
-            member.poll();
+            guest.poll();
             IS_IN_SOLO.set(false);
-            // The members share the budget of this task. Without it, they could do nothing.
+            // The guests share the budget of this task. Without it, they could do nothing.
             if !has_budget_remaining() || began.elapsed() > WORK_MAX {
                 shared.close();
             }

@@ -35,22 +35,22 @@ async fn in_time<T>(work: impl Future<Output = T>) -> T {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_ends_or_panics_in_the_solo_task_ends_its_own_task() {
+async fn a_guest_that_ends_or_panics_in_the_solo_task_ends_its_own_task() {
     let solo = Solo::start(None);
     let is_in_solo = runs_in(&solo);
-    let panics = solo.member(async move {
+    let panics = solo.guest(async move {
         enter(is_in_solo).await;
         panic!("as asked");
     });
     assert!(in_time(tokio::spawn(panics)).await.unwrap_err().is_panic());
-    in_time(tokio::spawn(solo.member(enter(runs_in(&solo))))).await.unwrap();
+    in_time(tokio::spawn(solo.guest(enter(runs_in(&solo))))).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cancelled_member_is_dropped_although_it_holds_its_waker() {
+async fn a_cancelled_guest_is_dropped_although_it_holds_its_waker() {
     let (solo, (alive, dropped)) = (Solo::start(None), oneshot::channel::<()>());
     let (waiting, waits) = oneshot::channel();
-    let task = tokio::spawn(solo.member(async move {
+    let task = tokio::spawn(solo.guest(async move {
         let (_alive, (_sender, never)) = (alive, oneshot::channel::<()>());
         waiting.send(()).unwrap();
         never.await.unwrap();
@@ -61,15 +61,15 @@ async fn a_cancelled_member_is_dropped_although_it_holds_its_waker() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stuck_member_stops_neither_due_members_nor_timers() {
+async fn a_stuck_guest_stops_neither_due_guests_nor_timers() {
     let (solo, (go, goes), (done, is_done)) = (Solo::start(None), oneshot::channel(), channel());
-    tokio::spawn(solo.member(async move {
+    tokio::spawn(solo.guest(async move {
         goes.await.unwrap();
         tokio::time::sleep(Duration::from_millis(1)).await;
         done.send(()).unwrap();
     }));
     let is_in_solo = runs_in(&solo);
-    let stuck = solo.member(async move {
+    let stuck = solo.guest(async move {
         enter(is_in_solo).await;
         go.send(()).unwrap();
         // If the solo task has closed meanwhile, only this thread could run the task that it has woken last.
@@ -80,9 +80,9 @@ async fn a_stuck_member_stops_neither_due_members_nor_timers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_go_on_while_the_solo_task_waits_behind_a_stuck_task() {
+async fn guests_go_on_while_the_solo_task_waits_behind_a_stuck_task() {
     let (solo, (go, goes), (done, is_done)) = (Solo::start(None), oneshot::channel(), channel());
-    tokio::spawn(solo.member(async move {
+    tokio::spawn(solo.guest(async move {
         goes.await.unwrap();
         done.send(()).unwrap();
     }));
@@ -104,11 +104,11 @@ async fn members_go_on_while_the_solo_task_waits_behind_a_stuck_task() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_burst_goes_to_all_threads_and_the_solo_task_takes_over_afterwards() {
     let (solo, in_solo) = (Solo::start(None), Arc::<AtomicUsize>::default());
-    let (mut starts, mut members) = (Vec::new(), Vec::new());
-    for _ in 0..4 * MEMBERS_DUE_MAX {
+    let (mut starts, mut guests) = (Vec::new(), Vec::new());
+    for _ in 0..4 * GUESTS_DUE_MAX {
         let ((start, started), (waiting, waits)) = (oneshot::channel(), oneshot::channel());
         let (is_in_solo, in_solo) = (runs_in(&solo), Arc::clone(&in_solo));
-        members.push(tokio::spawn(solo.member(async move {
+        guests.push(tokio::spawn(solo.guest(async move {
             waiting.send(()).unwrap();
             started.await.unwrap();
             in_solo.fetch_add(is_in_solo().into(), Ordering::Relaxed);
@@ -117,13 +117,13 @@ async fn a_burst_goes_to_all_threads_and_the_solo_task_takes_over_afterwards() {
         starts.push(start);
     }
     let is_in_solo = runs_in(&solo);
-    tokio::spawn(solo.member(async move {
+    tokio::spawn(solo.guest(async move {
         enter(is_in_solo).await;
         starts.into_iter().for_each(|start| start.send(()).unwrap());
     }));
-    in_time(join_all(members)).await.into_iter().for_each(Result::unwrap);
-    assert!(in_solo.load(Ordering::Relaxed) < 4 * MEMBERS_DUE_MAX);
-    in_time(tokio::spawn(solo.member(enter(runs_in(&solo))))).await.unwrap();
+    in_time(join_all(guests)).await.into_iter().for_each(Result::unwrap);
+    assert!(in_solo.load(Ordering::Relaxed) < 4 * GUESTS_DUE_MAX);
+    in_time(tokio::spawn(solo.guest(enter(runs_in(&solo))))).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -131,13 +131,13 @@ async fn no_wake_up_is_lost_while_the_solo_task_opens_and_closes() {
     let solo = Solo::start(None);
     let pairs = [(); 3].map(|()| {
         let ((ping, mut pings), (pong, mut pongs)) = (mpsc::channel(1), mpsc::channel(1));
-        tokio::spawn(solo.member(async move {
+        tokio::spawn(solo.guest(async move {
             while pings.recv().await.is_some() {
                 pong.send(()).await.unwrap();
             }
         }));
         let shared = Arc::clone(shared(&solo));
-        tokio::spawn(solo.member(async move {
+        tokio::spawn(solo.guest(async move {
             for round in 0..20_000 {
                 if round % 7 == 0 {
                     let _state = lock(&shared.state);
@@ -154,13 +154,13 @@ async fn no_wake_up_is_lost_while_the_solo_task_opens_and_closes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_outlive_the_solo_task_and_its_watchdog_does_not() {
+async fn guests_outlive_the_solo_task_and_its_watchdog_does_not() {
     let (solo, (go, goes)) = (Solo::start(None), oneshot::channel());
-    let member = tokio::spawn(solo.member(async { goes.await.unwrap() }));
+    let guest = tokio::spawn(solo.guest(async { goes.await.unwrap() }));
     let shared = Arc::downgrade(shared(&solo));
     drop(solo);
     go.send(()).unwrap();
-    in_time(member).await.unwrap();
+    in_time(guest).await.unwrap();
     in_time(async {
         while shared.strong_count() > 0 {
             yield_now().await;
@@ -170,16 +170,16 @@ async fn members_outlive_the_solo_task_and_its_watchdog_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_yields_for_ever_leaves_the_solo_task() {
+async fn a_guest_that_yields_for_ever_leaves_the_solo_task() {
     let solo = Solo::start(None);
     let (is_in_solo, is_still_there) = (runs_in(&solo), runs_in(&solo));
-    let member = solo.member(async move {
+    let guest = solo.guest(async move {
         enter(is_in_solo).await;
         while is_still_there() {
             yield_to_ready().await;
         }
     });
-    in_time(tokio::spawn(member)).await.unwrap();
+    in_time(tokio::spawn(guest)).await.unwrap();
 }
 
 /// Commits an empty batch, and returns whether the solo task has answered it.
@@ -209,7 +209,7 @@ async fn the_solo_task_commits_unless_a_task_has_yielded_and_it_keeps_no_batch_o
         (Solo::start(store.inline_commits()), store.open_epoch(0, None).await.unwrap());
     let (store, id) = (Arc::new(store), solo.0.as_ref().unwrap().task.id());
     let own = Arc::clone(&store);
-    let member = solo.member(async move {
+    let guest = solo.guest(async move {
         while !commit(&*own, epoch, id).await {}
         let mut yielding = Box::pin(yield_to_network());
         assert!(futures_util::future::poll_immediate(&mut yielding).await.is_none());
@@ -218,6 +218,6 @@ async fn the_solo_task_commits_unless_a_task_has_yielded_and_it_keeps_no_batch_o
             assert!(!commit(&*own, epoch, id).await);
         }
     });
-    in_time(tokio::spawn(member)).await.unwrap();
+    in_time(tokio::spawn(guest)).await.unwrap();
     in_time(commit(&*store, epoch, id)).await;
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Poll;
 
 thread_local! {
-    /// Whether the solo task is polling a member on this thread.
+    /// Whether the solo task is polling a guest on this thread.
     pub(super) static IS_IN_SOLO: Cell<bool> = const { Cell::new(false) };
 }
 

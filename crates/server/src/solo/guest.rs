@@ -13,7 +13,7 @@ use futures_util::task::AtomicWaker;
 use super::Shared;
 use crate::sync::{Mutex, lock};
 
-// The bits of a member's state. Only a wake-up that finds none of them asks a task for a poll.
+// The bits of a guest's state. Only a wake-up that finds none of them asks a task for a poll.
 /// It was woken since its last poll has begun.
 const WOKEN: u8 = 1;
 /// A task polls it.
@@ -21,7 +21,7 @@ const RUNNING: u8 = 2;
 /// It has returned or panicked.
 const ENDED: u8 = 4;
 
-pub(super) struct Member {
+pub(super) struct Guest {
     state: AtomicU8,
     work: Mutex<Work>,
     own_task: AtomicWaker,
@@ -34,7 +34,7 @@ enum Work {
     Gone,
 }
 
-impl Member {
+impl Guest {
     /// Polls the work, unless it is not woken or another task has been faster.
     pub(super) fn poll(self: &Arc<Self>) {
         if self.state.compare_exchange(WOKEN, RUNNING, Ordering::AcqRel, Ordering::Relaxed).is_err()
@@ -73,7 +73,7 @@ impl Member {
     }
 }
 
-impl Wake for Member {
+impl Wake for Guest {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
@@ -85,13 +85,13 @@ impl Wake for Member {
     }
 }
 
-/// The future of a member's own task. Dropping it drops the work, even if wakers keep the member alive.
-pub(super) struct OwnTask(Arc<Member>);
+/// The future of a guest's own task. Dropping it drops the work, even if wakers keep the guest alive.
+pub(super) struct OwnTask(Arc<Guest>);
 
 impl OwnTask {
     pub(super) fn new(work: BoxFuture<'static, ()>, solo: Arc<Shared>) -> Self {
         let (work, own_task) = (Mutex::new(Work::Pending(work)), AtomicWaker::new());
-        Self(Arc::new(Member { state: WOKEN.into(), work, own_task, solo }))
+        Self(Arc::new(Guest { state: WOKEN.into(), work, own_task, solo }))
     }
 
     fn take_work(&self) -> Work {
