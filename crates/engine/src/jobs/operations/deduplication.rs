@@ -60,7 +60,7 @@ impl Transaction<'_> {
             _ if rule.replace => return Ok(Some(holder.job_id)),
             _ => {}
         }
-        // Only a job that is still there can hold an id without an end. A job that waits for the holder must not expire.
+        // Never remove the expiry: the holder's job may be gone. Never add one while a job waits in the holder: it would be lost.
         if rule.extend && !rule.replace && own.expires_at.is_some() && holder.next.is_none() {
             holder.expires_at = own.expires_at;
             self.set_holder(queue, &rule.id, &holder)?;
