@@ -119,6 +119,11 @@ impl Values {
     }
 }
 
+/// What a browser sends for a hidden field with this text (HTML standard: "preprocessing the input stream", "converting an entry list").
+pub(crate) fn as_submitted(text: &str) -> String {
+    text.replace("\r\n", "\n").replace(['\r', '\n'], "\r\n").replace('\0', "\u{fffd}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

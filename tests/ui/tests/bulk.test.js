@@ -45,6 +45,29 @@ test('without a selection, nothing is affected', async () => {
   await close();
 });
 
+test('no link makes an action affect more than its preview shows', async () => {
+  const { page, close } = await openList('Trap', 3);
+  const [one, all] = ["WorkflowId = 'Trap-0'", "WorkflowType = 'Trap'"];
+  const bystander = (await s.start('Trap-bystander', { type: 'Trap' })).firstExecutionRunId;
+  for (const selection of [
+    [['all', '1'], ['query', `${one} OR (${all} AND WorkflowId < '\0')`]],
+    [['all', '1'], ['query', `(${one} --\r OR ${all}\n)`]],
+    [['all', ''], ['query', one], ['run', bystander]],
+    [['about', ''], ['about', 'activities'], ['all', '1'], ['query', one]],
+  ]) {
+    await page.goto(`${UI}${s.path(`start-batch-operation?action=terminate&count=1&${new URLSearchParams(selection)}`)}`);
+    const heading = await page.innerText('h1');
+    const examples = await page.locator('main table').last().locator('a.id').allInnerTexts();
+    assert.equal(await page.inputValue('[name=count]'), '');
+    // The form is incomplete, so the next page shows what it has selected.
+    await page.click('button.go');
+    await page.waitForSelector('#count-error');
+    assert.deepEqual([await page.innerText('h1'), await page.locator('main table').last().locator('a.id').allInnerTexts()], [heading, examples]);
+    assert.ok(examples.includes('Trap-0'), heading);
+  }
+  await close();
+});
+
 test('selected workflows are terminated after the number is typed', async () => {
   const { page, close } = await openList('Kill', 4);
   await select(page, 'Kill-1', 'Kill-2');

@@ -67,13 +67,15 @@ test('an operator retries, promotes, removes, pauses and adds', async () => {
   await call('mail', 'addMany', { jobs: Array(250).fill({ name: 'later', delayMs: 3_600_000 }) });
   const counts = async () => (({ waiting, delayed, failed }) => [waiting, delayed, failed])((await call('mail', 'describe')).counts);
   const { page, close } = await open(`${QUEUES}/mail?state=failed`);
-  const confirm = async (name, role = 'link') => {
+  const confirm = async (name, role = 'link', ids = []) => {
     await page.getByRole(role, { name: `${name}…` }).click();
+    await page.getByRole('button', { name, exact: true }).waitFor();
+    assert.deepEqual((await page.locator('#jobs a').allInnerTexts()).sort(), ids);
     await page.getByRole('button', { name, exact: true }).click();
     await page.waitForURL(/\/mail$/);
   };
   for (const id of ['a', 'b']) await page.getByLabel(`Select ${id}`, { exact: true }).check();
-  await confirm('Retry', 'button');
+  await confirm('Retry', 'button', ['a', 'b']);
   assert.deepEqual(await counts(), [2, 250, 1]);
   await confirm('Run all delayed now');
   assert.deepEqual(await counts(), [252, 0, 1]);
@@ -88,7 +90,7 @@ test('an operator retries, promotes, removes, pauses and adds', async () => {
   await page.getByLabel('Data').fill('[1]');
   await page.getByRole('button', { name: 'Add' }).click();
   await page.waitForURL(/jobs\/254$/);
-  await confirm('Remove');
+  await confirm('Remove', 'link', ['254']);
   assert.deepEqual(await counts(), [252, 0, 1]);
   await close();
 });

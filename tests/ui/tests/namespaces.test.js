@@ -35,6 +35,8 @@ test('a namespace is created, changed and deleted', async () => {
 
   await page.locator('tr', { hasText: name }).getByRole('link', { name: 'Settings…' }).click();
   await page.getByRole('link', { name: 'Delete…' }).click();
+  await page.goto(`${page.url()}?name=${name}`);
+  assert.equal(await page.getByLabel(`Type ${name} to confirm`).inputValue(), '');
   await page.getByLabel(`Type ${name} to confirm`).fill('default');
   await page.getByRole('button', { name: 'Delete the namespace' }).click();
   assert.match(await text(page, '.err'), /Nothing was deleted/);

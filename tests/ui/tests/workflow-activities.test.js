@@ -44,7 +44,7 @@ test("an activity's timeouts and task queue are changed", async () => {
   await page.getByLabel('Time for all attempts').fill('3 h');
   await page.getByRole('button', { name: 'Change' }).click();
   await page.getByText('3 h in total').first().waitFor();
-  await page.goto(`${form}?only=queue&queue=other`);
+  await page.goto(`${form}?only=queue&queue=other&total=1s`);
   assert.equal(await page.locator('main input:visible').count(), 1);
   await page.getByRole('button', { name: 'Change' }).click();
   const changed = await until(handle, (raw) => activity(raw).activityOptions.taskQueue.name === 'other');

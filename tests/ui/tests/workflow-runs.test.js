@@ -35,7 +35,9 @@ test('reset: earlier steps are kept, and the chosen one runs again', async () =>
 test('start again: an open run is replaced, but only the one that the form names', async () => {
   const mistyped = () => client.workflow.start('Echo', { taskQueue: 'mistyped', workflowId: randomUUID() });
   const [first, second] = [await mistyped(), await mistyped()];
-  const { page, close } = await open(`/namespaces/default/start-workflow?from=${first.workflowId}&queue=${taskQueue}`);
+  const { page, close } = await open(`/namespaces/default/start-workflow?from=${first.workflowId}&queue=${taskQueue}&delay=1h`);
+  // A link cannot hide a value: only a visible field can be cleared.
+  await page.getByLabel('Begin after').clear();
   const replace = page.getByRole('button', { name: 'Terminate it and start again' });
   await page.getByLabel('Workflow id').fill(second.workflowId);
   await replace.click();

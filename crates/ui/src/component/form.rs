@@ -159,10 +159,6 @@ impl Typed {
         self.errors.is_empty()
     }
 
-    pub(crate) fn is_wrong(&self, name: &str) -> bool {
-        self.error(name).is_some()
-    }
-
     pub(super) fn error(&self, name: &str) -> Option<&str> {
         let mut errors = self.errors.iter().filter(|(field, _)| *field == name);
         errors.next().map(|(_, message)| message.as_str())

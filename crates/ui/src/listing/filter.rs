@@ -11,6 +11,7 @@ pub(crate) struct Filter {
 
 impl Filter {
     pub(crate) fn read(text: &str) -> Self {
+        let text = &without_comments(text);
         let mut conditions = Vec::new();
         let (mut start, mut or, mut between) = (0, false, false);
         let mut order = "";
@@ -98,6 +99,37 @@ impl Filter {
     }
 }
 
+/// A comment could hide an OR from [`pieces`], or a later condition from the server.
+fn without_comments(mut text: &str) -> String {
+    let mut kept = String::new();
+    while let Some(first) = text.chars().next() {
+        let (length, is_comment) = match first {
+            '-' if text.starts_with("--") => (text.find('\n').unwrap_or(text.len()), true),
+            '/' if text.starts_with("/*") => {
+                text[2..].find("*/").map_or((text.len(), false), |end| (end + 4, true))
+            }
+            '\'' | '"' | '`' => (quoted_length(text, first), false),
+            _ => (first.len_utf8(), false),
+        };
+        kept += if is_comment { " " } else { &text[..length] };
+        text = &text[length..];
+    }
+    kept
+}
+
+/// The bytes of the string or name with which `text` begins, with both quotes. A name in backticks has no escapes.
+fn quoted_length(text: &str, quote: char) -> usize {
+    let mut inside = text.char_indices().skip(1);
+    while let Some((at, character)) = inside.next() {
+        if character == quote {
+            return at + 1;
+        } else if character == '\\' && quote != '`' {
+            inside.next();
+        }
+    }
+    text.len()
+}
+
 /// A condition that has an OR must be in parentheses beside others.
 fn in_parentheses(condition: &str) -> String {
     let mut words = top_words(condition);
@@ -125,21 +157,11 @@ fn pieces(text: &str) -> Vec<(usize, std::ops::Range<usize>)> {
     let mut characters = text.char_indices().peekable();
     while let Some((start, character)) = characters.next() {
         match character {
-            '\'' | '"' => {
-                while let Some((_, inner)) = characters.next() {
-                    if inner == '\\' {
-                        characters.next();
-                    } else if inner == character {
-                        break;
-                    }
-                }
-            }
-            // A name in backticks is one word, whatever it contains.
-            '`' => {
-                let end = characters
-                    .find(|(_, inner)| *inner == '`')
-                    .map_or(text.len(), |(end, _)| end + 1);
-                found.push((depth, start..end));
+            '\'' | '"' | '`' => {
+                let end = start + quoted_length(&text[start..], character);
+                while characters.next_if(|(at, _)| *at < end).is_some() {}
+                // A name in backticks is one word, whatever it contains.
+                found.extend((character == '`').then_some((depth, start..end)));
             }
             '(' => depth += 1,
             ')' => depth = depth.saturating_sub(1),
@@ -296,6 +318,19 @@ mod tests {
         let filter = Filter::read("A = 1 OR B = 2").and("C = 3");
         assert_eq!(filter.text(), "(A = 1 OR B = 2) AND C = 3");
         assert_eq!(filter.without(1).text(), "A = 1 OR B = 2");
+    }
+
+    #[test]
+    fn a_comment_changes_no_other_condition() {
+        for (text, expected) in [
+            ("A /*'*/OR B", "(A  OR B) AND C"),
+            ("A --(\nOR B", "(A  \nOR B) AND C"),
+            ("A -- AND B", "A AND C"),
+            (r"`--\` = '\'/* */'", r"`--\` = '\'/* */' AND C"),
+            ("A /*/ no end", "A /*/ no end AND C"),
+        ] {
+            assert_eq!(Filter::read(text).and("C").text(), expected);
+        }
     }
 
     #[test]

@@ -17,7 +17,7 @@ pub(crate) fn routes() -> Routes {
     Routes::new().form(
         "/namespaces/{namespace}/start-batch-operation",
         WRITE,
-        page::show,
+        page::form,
         page::start,
     )
 }

@@ -101,7 +101,12 @@ async fn request(
     })
 }
 
-pub(super) async fn show(view: View, mut typed: Typed) -> Result<Response, Failure> {
+/// A link must not type the confirmation for the visitor.
+pub(super) async fn form(view: View, values: Values) -> Result<Response, Failure> {
+    show(view, values.without(&["count"]).into()).await
+}
+
+async fn show(view: View, mut typed: Typed) -> Result<Response, Failure> {
     let view = &view;
     let (action, mut selection) = asked(&typed)?;
     // Without a condition on the time, the server has these numbers at hand.
@@ -178,8 +183,8 @@ pub(super) async fn show(view: View, mut typed: Typed) -> Result<Response, Failu
 /// The selection with another action, without what was typed for this one.
 fn with_action(values: &Values, action: Action) -> Values {
     const KEPT: [&str; 4] = ["about", "query", "run", "all"];
-    let kept = values.pairs().filter(|(name, _)| KEPT.contains(name));
-    let kept = kept.fold(Values::default(), |kept, (name, value)| kept.with(name, value));
+    // Also empty values, because they change the selection.
+    let kept = Values::of(values.pairs().filter(|(name, _)| KEPT.contains(name)));
     kept.with("action", action.name())
 }
 

@@ -11,7 +11,7 @@ use crate::api::Failure;
 use crate::component::{condition, payload};
 use crate::listing::STUCK;
 use crate::listing::filter::{Filter, quoted};
-use crate::values::Values;
+use crate::values::{Values, as_submitted};
 use crate::view::View;
 use crate::words::{counted, number};
 
@@ -43,6 +43,8 @@ impl Selection {
             true => format!("RunId IN ({})", runs.join(", ")),
             false => values.get("query").to_owned(),
         };
+        // The preview must count what the form will send.
+        let query = as_submitted(&query);
         Self { about, query, is_named, until: values.get("until").to_owned() }
     }
 

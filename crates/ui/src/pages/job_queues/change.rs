@@ -115,6 +115,14 @@ async fn confirmation(view: &View, change: Change, typed: &Typed) -> Response {
         } @else {
             form.box.flow method="post" action={ (back) "/change" } {
                 (typed.hidden(&["act", "id"]))
+                @if change.is_of_jobs() {
+                    p #jobs {
+                        @for (index, id) in typed.all("id").enumerate() {
+                            @if index > 0 { ", " }
+                            a.id href=(calls::job_address(view, &queue_name(view), id)) { (name::shown(id, 200)) }
+                        }
+                    }
+                }
                 p { (effect) }
                 (buttons(change.class(), verb, &back))
             }

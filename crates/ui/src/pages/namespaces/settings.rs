@@ -88,7 +88,12 @@ async fn page(view: &View, typed: &Typed) -> Result<Response, Failure> {
     Ok(Page::new(Place::Namespaces, title, main).show(view).await)
 }
 
-pub(super) async fn ask(view: View, typed: Typed) -> Result<Response, Failure> {
+/// A link must not type the confirmation for the visitor.
+pub(super) async fn ask(view: View) -> Result<Response, Failure> {
+    confirmation(view, Typed::default()).await
+}
+
+async fn confirmation(view: View, typed: Typed) -> Result<Response, Failure> {
     let view = &view;
     describe(view).await?;
     let running = count(view, "ExecutionStatus = 'Running'").await?;
@@ -125,12 +130,12 @@ pub(super) async fn ask(view: View, typed: Typed) -> Result<Response, Failure> {
 pub(super) async fn delete(view: View, mut typed: Typed) -> Result<Response, Failure> {
     if typed.raw("name") != view.namespace {
         typed.wrong("name", "This is not the name of the namespace. Nothing was deleted.");
-        return ask(view, typed).await;
+        return confirmation(view, typed).await;
     }
     let request =
         DeleteNamespaceRequest { namespace: view.namespace.clone(), ..Default::default() };
     match typed.send(&view, request, Typed::refused).await {
         Some(_) => Ok(Redirect::to("/namespaces").into_response()),
-        None => ask(view, typed).await,
+        None => confirmation(view, typed).await,
     }
 }

@@ -26,6 +26,7 @@ use crate::pages::action::Action;
 use crate::pages::workflow::load;
 use crate::pages::workflow::steps;
 use crate::pages::workflow::target::{ActivityId, Target};
+use crate::values::Values;
 use crate::view::{IDENTITY, View, encoded};
 use crate::words::{counted, span, time};
 
@@ -149,7 +150,18 @@ fn limit(wire: Option<&proto::Duration>) -> String {
     span_field(wire.filter(|wire| !span(Some(*wire)).is_zero()))
 }
 
+/// A link may only fill in the task queue, because the form can hide the other fields.
 pub(super) async fn options_form(
+    view: View,
+    target: Target,
+    id: ActivityId,
+    values: Values,
+) -> Result<Response, Failure> {
+    let linked = values.pairs().filter(|(name, _)| ["only", "queue"].contains(name));
+    show_options(view, target, id, Values::of(linked).into()).await
+}
+
+async fn show_options(
     view: View,
     target: Target,
     id: ActivityId,
@@ -277,7 +289,7 @@ pub(super) async fn options(
     if is_same || typed.send(&view, request, Typed::refused).await.is_some() {
         return Ok(back(&view, &target, &id.0));
     }
-    options_form(view, target, id, typed).await
+    show_options(view, target, id, typed).await
 }
 
 pub(super) async fn complete_form(

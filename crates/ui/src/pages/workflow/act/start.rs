@@ -85,7 +85,7 @@ async fn show(view: &View, source: &Source, typed: &Typed) -> Response {
         Some(target) => target.address(view),
         None => view.link(["workflows"]),
     };
-    let is_open = ["timeout", "delay"].iter().any(|name| typed.is_wrong(name));
+    let is_open = ["timeout", "delay"].iter().any(|name| !typed.get(name).is_empty());
     let title = if source.target.is_some() { "Start again" } else { "Start a workflow" };
     let running = open_run(view, typed.get("id")).await;
     let form = html! {
