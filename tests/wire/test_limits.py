@@ -129,3 +129,17 @@ def test_history_of_too_many_events(w):
     assert history.event_name(last) == "WorkflowExecutionTerminated"
     attributes = history.attributes(last)
     assert (attributes.reason, attributes.identity) == (message, "history-service")
+
+
+def test_a_signal_with_start_that_overfills_the_history_is_refused(w):
+    w.start(workflow_task_timeout=seconds(120))
+    markers = [c.marker("m") for _ in range(10_000)]
+    for _ in range(5):
+        w.complete(w.poll(), *markers, force_create_new_workflow_task=True, timeout=60)
+    w.complete(w.poll(), *markers[:1170], timeout=60)
+    answered = 0
+    with refused("INVALID_ARGUMENT", "Workflow history count exceeds limit."):
+        for _ in range(30):
+            w.signal_with_start()
+            answered += 1
+    assert history.names(w.events()).count("WorkflowExecutionSignaled") == answered

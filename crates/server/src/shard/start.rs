@@ -76,10 +76,11 @@ impl Shard {
             }
         };
         let StartOutcome { current: transition, new_run, reply } = outcome;
-        let mut commit = seen;
+        let (mut reply, mut commit) = (Ok(reply), seen);
         if let (Some(run_id), Some(transition)) = (current, transition) {
-            // The reply is the start's own.
-            let (_, written) = self.settle(namespace, run_id, first_event_id, transition, time);
+            let (taken, written) = self.settle(namespace, run_id, first_event_id, transition, time);
+            // A full history terminates the run, which then lacks what the start has brought, such as a signal.
+            reply = taken.map_err(CallError::Rejected).and(reply);
             commit = commit.max(written);
         }
         if let Some(new_run) = new_run {
@@ -88,7 +89,7 @@ impl Shard {
         if let Some(run_id) = current {
             self.after_step(run_id, commit);
         }
-        (Ok(reply), commit)
+        (reply, commit)
     }
 
     pub(super) fn message(&mut self, target: &Target, run_id: Option<Uuid>, call: MessageCall) {
