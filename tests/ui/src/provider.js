@@ -33,13 +33,14 @@ async function interact(provider, request, response) {
 }
 
 /// Listens, but breaks off all connections until `open` is called. `accounts` has the claims of each login. The claims
-/// in `lies` replace those of the next ID tokens. `accessTokens` are all that the provider has given out.
+/// in `lies` replace those of the next ID tokens. `accessTokens` are all that the provider has given out. `stall` may return a
+/// promise, for which the answer to that code waits.
 export async function startProvider(accounts) {
   let serve = (request) => request.destroy();
   const server = createServer((request, response) => serve(request, response));
   await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
   // Another site than the web UI, as in real life.
-  const state = { issuer: `http://localhost:${server.address().port}`, lies: undefined, accessTokens: [] };
+  const state = { issuer: `http://localhost:${server.address().port}`, lies: undefined, stall: undefined, accessTokens: [] };
   const open = (callback) => {
     const provider = new Provider(state.issuer, {
       clients: [{ client_id: CLIENT.id, client_secret: CLIENT.secret, redirect_uris: [callback] }],
@@ -53,6 +54,7 @@ export async function startProvider(accounts) {
     });
     provider.use(async (context, next) => {
       await next();
+      if (context.path === '/token') await state.stall?.(context.oidc.params.code);
       if (!context.body?.id_token) return;
       state.accessTokens.push(context.body.access_token);
       if (state.lies) context.body.id_token = changed(context.body.id_token, state.lies);

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import test, { after } from 'node:test';
 import { promisify } from 'node:util';
@@ -213,6 +214,22 @@ test('the answer of the provider works once, and only in the browser that asked'
   await refused(other, await atProvider(other, 'banned'), /access_denied/);
   const logged = JSON.stringify(await server.audit({ action: 'SignIn', outcome: REFUSED }));
   assert.ok(logged.includes('not begun in this browser') && !logged.includes(code));
+});
+
+test('a stranger who floods the provider with wrong codes does not delay visitors from other addresses', async () => {
+  const stranger = visitor();
+  const callback = (await atProvider(stranger, 'mallory')).replace(/code=[^&]+/, 'code=wrong');
+  const cookie = [...stranger.cookies].map((pair) => pair.join('=')).join('; ');
+  let [stalled, answered, release] = [0, 0, undefined];
+  const released = new Promise((resolve) => (release = resolve));
+  provider.stall = (code) => code === 'wrong' && ++stalled && released;
+  const send = (done) => get(callback, { localAddress: '127.0.0.2', headers: { cookie } }, (answer) => done(answer.resume(), ++answered));
+  const flood = Array.from({ length: 20 }, () => new Promise(send));
+  await until(() => stalled >= 12, 'the flood');
+  await withSso('grace');
+  assert.equal(answered, 0);
+  release();
+  await Promise.all(flood);
 });
 
 test('a browser has up to three sign-ins under way, and a person may have many groups', async () => {

@@ -22,9 +22,10 @@ use crate::hosts::network;
 use crate::peers::{Kind, PeerRequest};
 use crate::sync::{Mutex, lock};
 
-/// Allowances share this many places, by a hash that callers cannot predict. So strangers can neither make the table grow
-/// nor push an entry out of it.
+/// The allowances of one kind share this many places, by a hash that callers cannot predict. So strangers can neither make the table
+/// grow nor push an entry out of it.
 const PLACES: usize = 1 << 16;
+const KINDS: usize = 5;
 
 /// Who tries a password.
 #[derive(Debug, Clone, Copy)]
@@ -90,6 +91,17 @@ impl Spent {
 }
 
 impl Allowance<'_> {
+    /// Its part of the table. In a shared place, one that grows back slowly would keep a faster one empty.
+    fn kind(self) -> usize {
+        match self {
+            Self::NameFromNetwork(..) => 0,
+            Self::Name(_) => 1,
+            Self::Network(_) => 2,
+            Self::Browser(_) => 3,
+            Self::SignIns(_) => 4,
+        }
+    }
+
     /// How many guesses it has, and after how many seconds one grows back. One network alone cannot use up that of a name.
     fn size(self) -> (u32, u32) {
         match self {
@@ -164,11 +176,11 @@ impl Guesses {
 
 impl<H: BuildHasher> Guesses<H> {
     fn with(start: Instant, hasher: H) -> Self {
-        Self { start, hasher, whole_at: Mutex::new(vec![0; PLACES]) }
+        Self { start, hasher, whole_at: Mutex::new(vec![0; KINDS * PLACES]) }
     }
 
     fn place(&self, allowance: Allowance<'_>) -> usize {
-        self.hasher.hash_one(allowance) as usize % PLACES
+        allowance.kind() * PLACES + self.hasher.hash_one(allowance) as usize % PLACES
     }
 
     /// Takes a guess before the password is checked, so that guesses at the same time count, too.
@@ -229,7 +241,7 @@ impl<H: BuildHasher> Guesses<H> {
 
 #[cfg(test)]
 mod tests {
-    use std::hash::{BuildHasherDefault, DefaultHasher};
+    use std::hash::{BuildHasherDefault, DefaultHasher, Hasher};
 
     use super::*;
 
@@ -254,6 +266,27 @@ mod tests {
             assert_eq!(guesses.take(from("a", 2), at(599)), Ok(()));
             guesses.give_back(from("a", 2));
         }
+    }
+
+    #[test]
+    fn allowances_of_different_kinds_never_share_a_place() {
+        #[derive(Default)]
+        struct Colliding;
+
+        impl Hasher for Colliding {
+            fn write(&mut self, _: &[u8]) {}
+
+            fn finish(&self) -> u64 {
+                0
+            }
+        }
+
+        let now = Instant::now();
+        let guesses = Guesses::with(now, BuildHasherDefault::<Colliding>::new());
+        let taken = |guesser| (0..99).filter(|_| guesses.take(guesser, now).is_ok()).count();
+        assert_eq!(taken(from("a", 1)), 5);
+        assert_eq!(taken(Guesser { known_browser: Some("b"), ..from("a", 1) }), 5);
+        assert_eq!((0..99).filter(|_| guesses.take_sign_in("user:a", now).is_ok()).count(), 30);
     }
 
     #[test]

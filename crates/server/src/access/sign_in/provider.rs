@@ -2,6 +2,7 @@
 //! (docs/sign-in.md#single-sign-on).
 
 use std::collections::VecDeque;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,6 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use super::attempt::{ATTEMPT_TIME, Attempt};
@@ -28,7 +28,8 @@ use crate::access::principal::{SSO, Unknown, normal_name};
 use crate::access::secret::Secret;
 use crate::clock::wall_time;
 use crate::digest::Digest;
-use crate::hosts::is_protected;
+use crate::fair_semaphore::FairSemaphore;
+use crate::hosts::{is_protected, network};
 use crate::letters::is_invisible;
 use crate::sync::{Mutex, lock};
 use crate::web_client::WebClient;
@@ -42,6 +43,8 @@ const DISCOVERY_TIME: Duration = Duration::from_secs(300);
 const DISCOVERY_PAUSE: Duration = Duration::from_secs(1);
 /// Strangers can make the server send a code to the provider. It sends this many at a time.
 const EXCHANGES_MAX: usize = 16;
+/// Of these, one network gets so many. That is most of them, because behind a proxy all visitors have one address.
+const EXCHANGES_OF_NETWORK_MAX: usize = 12;
 /// How many finished attempts the server remembers. Beyond that, it relies on the provider to accept a code only once.
 const FINISHED_MAX: usize = 10_000;
 /// In bytes.
@@ -138,7 +141,7 @@ pub(crate) struct Provider {
     web: WebClient,
     /// The last discovery, and until when it counts. It is locked while the next one runs.
     discovery: tokio::sync::Mutex<Option<(Instant, Discovery)>>,
-    exchanges: Semaphore,
+    exchanges: Arc<FairSemaphore<Option<IpAddr>>>,
     /// The states of the attempts that have succeeded, with their times, oldest first.
     finished: Mutex<VecDeque<(Instant, Digest)>>,
 }
@@ -155,7 +158,7 @@ impl Provider {
             options,
             web: WebClient::new(ANSWER_MAX),
             discovery: tokio::sync::Mutex::default(),
-            exchanges: Semaphore::new(EXCHANGES_MAX),
+            exchanges: FairSemaphore::new(EXCHANGES_OF_NETWORK_MAX, EXCHANGES_MAX),
             finished: Mutex::default(),
         })
     }
@@ -239,13 +242,14 @@ impl Provider {
         attempt: &Attempt,
         Authorization { code, issuer }: Authorization<'_>,
         callback: &str,
+        visitor: Option<IpAddr>,
     ) -> Result<(Credential, Option<Secret>), SsoError> {
         let state = attempt.state();
         // Providers take back their tokens when they see a code again.
         if lock(&self.finished).iter().any(|(_, other)| *other == state) {
             return Err(SsoError::Replayed);
         }
-        let _turn = self.exchanges.acquire().await;
+        let _turn = self.exchanges.take(visitor.map(network)).await;
         let Discovered { description, keys } = &*self.discover().await?;
         let names_itself = description.authorization_response_iss_parameter_supported;
         if issuer.is_empty() && names_itself {

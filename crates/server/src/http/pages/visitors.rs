@@ -1,6 +1,7 @@
 //! Finds out who asks for a page, and signs visitors in and out (docs/sign-in.md). Only the pages read the cookie of a
 //! session: it opens neither the API nor the Nexus routes.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -186,12 +187,12 @@ impl Visitors {
                 Some(format!("{USER}{name}")).filter(|user| access.accounts().get(user).is_some());
             self.refuse(visitor, user.as_deref().unwrap_or(&self.name(visitor)), code, message)
         };
-        let address = match visitor.extensions.get() {
-            Some(Caller::Client(address, ..)) => Some(address.ip()),
-            _ => None,
-        };
-        let guesser =
-            Guesser::new(access, name, address, self.cookies.get(&visitor.headers, BROWSER));
+        let guesser = Guesser::new(
+            access,
+            name,
+            address(visitor),
+            self.cookies.get(&visitor.headers, BROWSER),
+        );
         if let Err(wait) = self.guesses.take(guesser, Instant::now()) {
             let message = too_many("wrong passwords", wait);
             return Err(refuse(Code::ResourceExhausted, message));
@@ -262,7 +263,7 @@ impl Visitors {
         }
         let callback = self.callback(&visitor.headers);
         let authorization = Authorization { code: answer.code, issuer: answer.issuer };
-        let finished = provider.finish(&attempt, authorization, &callback).await;
+        let finished = provider.finish(&attempt, authorization, &callback, address(visitor)).await;
         let (credential, access_token) = finished.map_err(refuse)?;
         let cookies = self.cookies.remove(name).into_iter().collect();
         Ok(Proven {
@@ -345,6 +346,13 @@ fn too_many(what: &str, wait: Duration) -> String {
 fn attempt_cookie(cookies: Cookies, headers: &HeaderMap) -> &'static str {
     let began = |name: &&str| cookies.get(headers, name).and_then(Attempt::began);
     ATTEMPTS.into_iter().min_by_key(began).unwrap_or(ATTEMPTS[0])
+}
+
+fn address(visitor: &Visitor) -> Option<IpAddr> {
+    match visitor.extensions.get() {
+        Some(Caller::Client(address, ..)) => Some(address.ip()),
+        _ => None,
+    }
 }
 
 fn browser(headers: &HeaderMap) -> Browser {
