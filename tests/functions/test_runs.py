@@ -183,6 +183,10 @@ def test_a_caller_with_roles_in_several_namespaces_must_name_one(guarded):
         assert reply.status == 400 and "INNGEST_ENV" in reply.text, reply.text
     assert guarded.request("POST", f"/e/{key}", {"name": "e"}, {"x-inngest-env": "default"}).status == 200
     assert len(guarded.api("events")["events"]) == 1
+    guarded.steadfast("access", "revoke", "key:both", "other:write")
+    assert guarded.request("POST", f"/e/{key}", {"name": "e"}, {"x-inngest-env": "other"}).status == 400
+    assert "SendEvents" in guarded.steadfast("audit", "-n", "other", "--outcome", "refused")
+    assert len(guarded.api("events")["events"]) == 1
 
 
 def test_nobody_can_own_the_key_that_sdks_send_if_they_have_none(guarded):

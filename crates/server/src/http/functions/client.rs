@@ -19,6 +19,7 @@ use uuid::Uuid;
 
 use crate::access::changes::KEY;
 use crate::access::{Place, Principal, Unknown};
+use crate::audit::Event;
 use crate::error::WireError;
 use crate::grpc::{Caller, Frontend, Metadata, STEADFAST_SERVICE};
 use crate::http::api::forwarded;
@@ -32,6 +33,8 @@ pub(super) struct Client {
     pub(super) metadata: Metadata,
     /// Empty if the caller must name one.
     pub(super) namespace: String,
+    /// The environment that it has named.
+    wanted: String,
     /// The principal of the signing key that it has presented. Empty for any other credential.
     pub(super) signing_key: String,
 }
@@ -90,7 +93,7 @@ impl Client {
         )
     }
 
-    /// `wanted` is the environment that the SDK names. Some hosts set it to the name of a branch, so it only counts if it is a namespace.
+    /// `wanted` is the environment that the SDK names. Some hosts set it to the name of a branch, so an app's key ignores it.
     pub(super) async fn identify(
         frontend: &Arc<Frontend>,
         caller: Caller,
@@ -118,7 +121,8 @@ impl Client {
             .filter(|_| purpose == KeyPurpose::Signing)
             .map(|key| key.principal)
             .unwrap_or_default();
-        Self { frontend: Arc::clone(frontend), metadata, namespace, signing_key }
+        let wanted = wanted.to_owned();
+        Self { frontend: Arc::clone(frontend), metadata, namespace, wanted, signing_key }
     }
 
     /// The id of the namespace that has its name now.
@@ -132,6 +136,14 @@ impl Client {
         request: impl FnOnce(String) -> R,
     ) -> Result<R::Response, Refusal> {
         if self.namespace.is_empty() {
+            if !self.wanted.is_empty() {
+                let event = Event {
+                    namespace: self.wanted.as_str().into(),
+                    detail: "the caller has no role in this namespace".to_owned(),
+                    ..self.metadata.audit_event(R::METHOD)
+                };
+                self.frontend.audit_refusal(event, self.metadata.principal.is_authenticated());
+            }
             return Err(Refusal::invalid(format!(
                 "name a namespace in which the caller has a role, in INNGEST_ENV or in the header {NAMESPACE_HEADER}"
             )));
@@ -203,7 +215,8 @@ fn namespace_of_roles(frontend: &Frontend, principal: &Principal, wanted: &str) 
     match own.len() {
         // The call will be refused.
         0 if principal.grants.is_empty() => Some(DEFAULT.to_owned()),
-        1 => own.pop_first(),
+        // A caller that has lost its role in `wanted` must not send its events to another namespace.
+        1 if wanted.is_empty() => own.pop_first(),
         _ => None,
     }
 }
