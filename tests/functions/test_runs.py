@@ -295,6 +295,14 @@ def test_a_request_that_finds_nothing_to_change_has_no_audit_entry(guarded):
     assert log() == before
 
 
+@pytest.mark.parametrize("repeats", [0, 1, 300, 1000])
+def test_new_events_have_one_audit_entry_however_many_repeats_come_first(guarded, repeats):
+    key = guarded.steadfast("access", "create-key", "sender", "--role", "default:write").strip()
+    guarded.send_all([repeat := {"name": "old", "id": "1"}])
+    assert guarded.request("POST", f"/e/{key}", [repeat] * repeats + [{"name": "new"}] * 300, {}).status == 200
+    assert guarded.steadfast("audit", "--principal", "key:sender").count("SendEvents") == 1
+
+
 def test_a_run_that_is_canceled_while_it_waits_for_a_worker_runs_no_step(shop, tmp_path):
     app, release = shop.open(connects=True), tmp_path / "release"
     busy = shop.send_all([{"name": "held", "data": {"until": str(release)}}] * 5)

@@ -166,6 +166,9 @@ def test_an_endpoint_is_only_for_the_namespaces_on_its_list(secured, ours, endpo
         else:
             with refused("NOT_FOUND", contains="could not find Nexus endpoint", detail="any"):
                 start(ours)
+    refusals = {"outcome": "AUDIT_OUTCOME_REFUSED", "subject": endpoint.name}
+    assert [entry["action"] for entry in secured.admin.own("GET", "audit", **refusals)["entries"]][0] == "CallNexusEndpoint"
+    assert not ours.own("GET", f"namespaces/{ours.namespace}/audit", **refusals).get("entries")
 
 
 def test_a_reset_does_not_repeat_an_operation_after_its_namespace_has_left_the_list(ours, endpoint):
@@ -195,6 +198,8 @@ def test_a_reset_does_not_repeat_an_operation_after_its_namespace_has_left_the_l
     with refused("PERMISSION_DENIED", contains="would repeat a Nexus operation", detail="any"):
         reset(during, **without_answer)
     assert resets_of_a_batch() == 0
+    refusals = ours.own("GET", f"namespaces/{ours.namespace}/audit", outcome="AUDIT_OUTCOME_REFUSED")["entries"]
+    assert {(entry["action"], entry["subject"]) for entry in refusals} == {("ResetWorkflowExecution", f"Workflow {w.id}")}
     reset(during)
     reset(before, **without_answer)
 

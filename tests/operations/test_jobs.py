@@ -154,6 +154,15 @@ def test_a_worker_cannot_advance_a_scheduler_that_the_server_advances(secured, o
     assert (advanced.status, advanced.json.get("id")) == (200, None)
 
 
+def test_a_worker_cannot_use_a_fake_clock(secured, ours):
+    worker = ours.create_key(f"{ours.namespace}:worker")
+    with connect(f"ws://{secured.http_address}/jobs/v1/{ours.namespace}/connect", additional_headers=worker.headers) as socket:
+        socket.send(json.dumps({"now": 1, "calls": [{"id": 1, "queue": "q", "op": "take", "args": {"token": "t"}}]}))
+        assert json.loads(socket.recv())[0]["error"]["code"] == "permission-denied"
+    [entry] = ours.own("GET", f"namespaces/{ours.namespace}/audit", outcome="AUDIT_OUTCOME_REFUSED")["entries"]
+    assert entry["action"] == "UseFakeClock"
+
+
 def test_a_writer_cannot_hide_a_change_from_the_audit_log():
     with serving("--in-memory", "--audit") as server:
         log = lambda: steadfast("audit", "--address", server.address)

@@ -229,7 +229,8 @@ impl State {
                 Ok(Progress::Done(Response { ids, cancellation })) => {
                     task.response.ids.extend(ids);
                     task.response.cancellation = cancellation;
-                    round.advanced.writers.extend((task.done == 0).then_some(task.ticket));
+                    // The round of an earlier part may have written nothing, and so left the audit entry.
+                    round.advanced.writers.push(task.ticket);
                     (task.done, task.since) = (task.done + 1, 0);
                 }
                 Err(Undone::Missing) => {

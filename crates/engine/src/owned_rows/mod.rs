@@ -50,7 +50,7 @@ pub trait RowOwner {
 pub struct Advanced<A> {
     /// Rows to write with the next commit. `None` removes a row.
     pub writes: Vec<(Bytes, Option<Bytes>)>,
-    /// The requests that have caused them.
+    /// The requests that may have caused them. A ticket can occur more than once.
     pub writers: Vec<Ticket>,
     /// For the callers, when all writes so far are durable.
     pub answers: Vec<(Ticket, A)>,

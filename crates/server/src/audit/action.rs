@@ -21,6 +21,8 @@ actions! {
     ATTACH_CALLBACK = "AttachCallback";
     ELSEWHERE = "CommandInOtherNamespace";
     ATTEND_AS_WORKER = "AttendAsWorker";
+    USE_FAKE_CLOCK = "UseFakeClock";
+    CALL_NEXUS_ENDPOINT = "CallNexusEndpoint";
     CONNECT = "Connect";
     SUBSCRIBE_REALTIME = "SubscribeRealtime";
 }

@@ -4,13 +4,15 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::execution::Reset;
+use engine::execution::{Kind, Reset};
 use engine::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
 use engine::rejection::Rejection;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderValue};
+use proto::Request as _;
 use proto::temporal::api::common::v1::Callback;
 use proto::temporal::api::common::v1::callback::Variant;
+use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
@@ -19,6 +21,7 @@ use super::about::About;
 use super::call::{Caller, Metadata};
 use super::rule::{ATTACH_CALLBACK, Access, Rule, Scope};
 use crate::access::{LastCaller, Principal, Role, Target, TokenHolder, Unknown, role_name};
+use crate::audit::{Event, action};
 use crate::clock::wall_time;
 use crate::connections::MayPoll;
 use crate::error::WireError;
@@ -302,6 +305,27 @@ impl Frontend {
         self.may_call(&metadata.principal, from, &endpoint)?.then_some(endpoint)
     }
 
+    /// As [`Self::endpoint`], for a caller that starts an operation. The audit log gets a refusal.
+    pub(super) fn admit_to_endpoint(
+        &self,
+        metadata: &Metadata,
+        from: &Namespace,
+        name: &str,
+    ) -> Option<Arc<Endpoint>> {
+        let endpoint = self.node.nexus.endpoints.named(name)?;
+        if self.may_call(&metadata.principal, from, &endpoint)? {
+            return Some(endpoint);
+        }
+        // The entry has no namespace, because the admins of `from` must not learn that the endpoint exists.
+        let event = Event {
+            subject: format!("NexusEndpoint {name}"),
+            detail: format!("the namespace {} is not among its callers", from.name),
+            ..metadata.audit_event(action::CALL_NEXUS_ENDPOINT)
+        };
+        self.audit_refusal(event, metadata.principal.is_authenticated());
+        None
+    }
+
     /// `None` if the namespace of its handlers is deleted.
     fn may_call(
         &self,
@@ -328,6 +352,7 @@ impl Frontend {
         &self,
         metadata: &Metadata,
         namespace: &Namespace,
+        workflow_id: &str,
         reset: &Reset,
     ) -> Result<(), Rejection> {
         if !self.access.is_on() {
@@ -338,13 +363,15 @@ impl Frontend {
         let principal = if is_batch { &Principal::anonymous() } else { &metadata.principal };
         let ids = reset.called_endpoints()?;
         let mut endpoints = ids.iter().filter_map(|id| self.node.nexus.endpoints.get(id));
-        match endpoints.all(|it| self.may_call(principal, namespace, &it) != Some(false)) {
-            true => Ok(()),
-            false => Err(Rejection::PermissionDenied(
-                "The new run would repeat a Nexus operation whose endpoint this namespace may not call. Reset to a point before that operation."
-                    .to_owned(),
-            )),
+        if endpoints.all(|it| self.may_call(principal, namespace, &it) != Some(false)) {
+            return Ok(());
         }
+        let reason = "The new run would repeat a Nexus operation whose endpoint this namespace may not call. Reset to a point before that operation.";
+        let about = About::Execution(Kind::Workflow, workflow_id);
+        let event = metadata.audit_event(ResetWorkflowExecutionRequest::METHOD);
+        let event = Event { detail: reason.to_owned(), ..event.about(Some(namespace), &about) };
+        self.audit_refusal(event, metadata.principal.is_authenticated());
+        Err(Rejection::PermissionDenied(reason.to_owned()))
     }
 
     /// Whether this server gave the token of a Nexus callback to this caller.

@@ -12,7 +12,7 @@ use engine::time::Timestamp;
 use proto::steadfast::api::v1::{self as own, JobsResponse};
 use tokio::time::sleep;
 
-use super::rule::{ATTEND_AS_WORKER, Access};
+use super::rule::{ATTEND_AS_WORKER, Access, USE_FAKE_CLOCK};
 use super::{About, Call, Frontend, Metadata};
 use crate::access::Target;
 use crate::error::{CallError, WireError};
@@ -78,8 +78,9 @@ async fn carry_out(
     let mut batch = batch.unwrap_or_default();
     check(&batch, allowed)?;
     // With another time, a worker could run delayed jobs, or move a scheduler far into the future.
-    if batch.now.is_some() && !metadata.principal.may(Access::Write, Target::Namespace(namespace)) {
-        return Err(WireError::invalid("a client with a fake clock needs the role write"));
+    if batch.now.is_some() {
+        let about = About::JobQueue(&batch.operations[0].queue);
+        frontend.authorize(metadata, USE_FAKE_CLOCK, Target::Namespace(namespace), &about)?;
     }
     if batch.session.starts_with(OWN_SESSION) {
         batch.session = format!("{OWN_SESSION}{:?}{}", metadata.principal.name, batch.session);

@@ -39,6 +39,8 @@ pub(crate) const COMPLETE_NEXUS_OPERATION: Rule =
 pub(crate) const METRICS: Rule = Rule::new(action::METRICS, Scope::Cluster, Access::Read);
 pub(crate) const ATTEND_AS_WORKER: Rule =
     Rule::new(action::ATTEND_AS_WORKER, Scope::Namespace, Access::Worker);
+pub(crate) const USE_FAKE_CLOCK: Rule =
+    Rule::new(action::USE_FAKE_CLOCK, Scope::Namespace, Access::Write);
 /// The socket of a worker that has registered its apps.
 pub(crate) const CONNECT: Rule = Rule::new(action::CONNECT, Scope::Namespace, Access::Write);
 pub(crate) const ATTACH_CALLBACK: Rule =

@@ -19,7 +19,7 @@ pub(crate) async fn handle(
     >,
 ) -> Result<api::StartNexusOperationExecutionResponse, WireError> {
     check(&mut request, &namespace, &frontend.limits)?;
-    let endpoint = frontend.endpoint(&metadata, &namespace, &request.endpoint);
+    let endpoint = frontend.admit_to_endpoint(&metadata, &namespace, &request.endpoint);
     let endpoint = endpoint.ok_or_else(|| endpoints::unknown(&request.endpoint))?;
     check_policies(&mut request)?;
     let start = Start { request, endpoint_id: endpoint.id.clone() };

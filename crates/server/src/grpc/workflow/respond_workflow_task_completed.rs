@@ -100,7 +100,7 @@ fn nexus_endpoints(
         Some(Attributes::ScheduleNexusOperationCommandAttributes(a)) => Some(&a.endpoint),
         _ => None,
     });
-    let found = names.filter_map(|name| frontend.endpoint(metadata, namespace, name));
+    let found = names.filter_map(|name| frontend.admit_to_endpoint(metadata, namespace, name));
     found.map(|e| (e.name.clone(), e.id.clone())).collect()
 }
 
