@@ -46,6 +46,8 @@ impl Step<'_> {
         };
         self.undo_all();
         self.force_terminate(reason);
+        // This step may have acknowledged a message, and nothing else would send it again.
+        self.send_all_messages();
         Some(reason)
     }
 

@@ -27,9 +27,9 @@ impl Step<'_> {
         let reply = self.refusal.take().map_or(Ok(reply), Err);
         let reply = match (self.enforce_history_limits(), reply) {
             (None, reply) => reply,
-            // The message had no effect: its changes were dropped with the rest.
+            // The message had no effect. Its repeat finds a closed run, which keeps the result of a Nexus operation for a reset.
             (Some(_), Ok(Reply::MessageAnswer(_))) => {
-                Ok(Reply::MessageAnswer(MessageAnswer::NotFound(())))
+                Ok(Reply::MessageAnswer(MessageAnswer::TooEarly(())))
             }
             (Some(reason), _) => Err(Rejection::invalid(reason)),
         };
