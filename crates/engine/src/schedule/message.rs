@@ -42,7 +42,6 @@ pub(super) fn answered(step: &mut Step<'_>, seq: u64, answer: MessageAnswer) {
 
 fn started(step: &mut Step<'_>, number: u64, run_id: String) {
     let mut requested = step.state.core.requested.iter();
-    // The end of the action may have arrived before.
     let Some(requested) = requested.find(|requested| requested.start.number == number) else {
         return;
     };
@@ -57,9 +56,10 @@ fn refused(step: &mut Step<'_>, number: u64, overlaps: bool) {
 /// The workflow that an action started has closed, with all its runs.
 pub(super) fn closed(step: &mut Step<'_>, closed: ActionClosed) {
     let number = closed.number;
-    // The end may arrive before the answer to the start. The answer then changes nothing.
-    let mut requested = step.state.core.requested.iter();
-    if requested.any(|requested| requested.start.number == number) {
+    // The end may arrive before the answer to the start. That answer may be lost, and the start cannot be sent again after this step.
+    let mut outbox = step.state.core.outbox.iter();
+    if let Some(start) = outbox.find(|queued| queued.number == number && queued.stop.is_none()) {
+        step.change(ChangeKind::Acknowledged(start.seq));
         started(step, number, closed.first_execution_run_id);
     }
     let core = &step.state.core;

@@ -525,3 +525,13 @@ fn exclusions_that_hide_many_times() {
     world.pass(2 * 86_400);
     assert_eq!(world.take_log(), ["start 11:00:00", "start 11:00:00"]);
 }
+
+#[test]
+fn the_end_of_an_action_replaces_the_lost_answer_to_its_start() {
+    let mut world = World::with_patch(every(3600, Overlap::Skip), Some(trigger(Overlap::Skip)));
+    let start = world.sent.pop_front().unwrap();
+    world.take(start);
+    world.finish(Status::Completed);
+    assert_eq!(world.counts().0, 1);
+    assert!(world.state().core.outbox.is_empty());
+}
