@@ -221,6 +221,32 @@ def test_a_batch_operation_waits_instead_of_failing(ours):
     assert "refused" not in status(ours)
 
 
+@pytest.mark.parametrize(
+    "operation, event",
+    [
+        ({"termination_operation": {}}, "terminated"),
+        ({"cancellation_operation": {}}, "cancel_requested"),
+        ({"signal_operation": {"signal": "s"}}, "signaled"),
+    ],
+)
+def test_a_batch_operation_reaches_a_workflow_that_continues_as_new_while_it_waits(ours, operation, event):
+    execution = start(ours)
+    eventually(lambda: count(ours) == 1)
+    job = {"job_id": "job", "reason": "r", "visibility_query": "WorkflowType = 'T'", **operation}
+    name = ours.namespace.replace("-", "_")
+    labels = f'namespace="{name}",service_name="frontend",operation="DescribeWorkflowExecution"'
+    described = lambda: labels in ours.server.admin.http("GET", "/metrics").text
+    limit(ours, requestsPerSecond=1)
+    ours("StartBatchOperation", **job)
+    eventually(described, 30)
+    limit(ours, requestsPerSecond=ONCE)
+    complete(ours, continue_as_new_workflow_execution={})
+    limit(ours)
+    eventually(lambda: ours("DescribeBatchOperation", job_id="job").HasField("close_time"), 30)
+    events = ours("GetWorkflowExecutionHistory", execution=execution).history.events
+    assert any(it.HasField(f"workflow_execution_{event}_event_attributes") for it in events)
+
+
 def test_only_people_see_the_pages_of_a_namespace_whose_quota_is_used_up(secured, ours):
     execution = start(ours)
     limit(ours, requestsPerSecond=ONCE)

@@ -22,7 +22,7 @@ mod validate;
 
 pub use index_row::info;
 pub use job::{Job, Listed, Page, Progress};
-pub use operation::{Call, Outcome, Target, filter, is_about_activities, outcome};
+pub use operation::{Call, CalledRun, Outcome, Target, filter, is_about_activities, outcome};
 pub use record::ChangeKind;
 pub use reset_point::{ResetPoint, reset_point};
 pub use reset_target::{names_later_run, replaced};

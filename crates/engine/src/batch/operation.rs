@@ -19,6 +19,20 @@ pub struct Call {
     pub request: Vec<u8>,
 }
 
+/// The run that gets a call.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CalledRun {
+    pub run_id: String,
+    /// The id of the first run, if the call is for whichever run of that chain is current. Otherwise it is empty.
+    pub chain: String,
+}
+
+impl CalledRun {
+    pub fn exactly(run_id: &str) -> Self {
+        Self { run_id: run_id.to_owned(), chain: String::new() }
+    }
+}
+
 /// The result for one target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
@@ -78,18 +92,23 @@ impl Call {
         Self { method, request: request.encode_to_vec() }
     }
 
-    /// The call for one target. It goes to the run `run_id`, which may be a later one than the run that the query found.
+    /// The call for one target. It goes to `run`, which may be a later one than the run that the query found.
     /// Its request id depends on the target alone. A reset goes back to the event `reset_to`.
     pub fn new(
         job: &StartBatchOperationRequest,
         operation: &Operation,
         target: &Target,
-        run_id: &str,
+        run: &CalledRun,
         reset_to: i64,
     ) -> Self {
         let namespace = job.namespace.clone();
         let id = target.id.clone();
-        let run_id = run_id.to_owned();
+        let (run_id, first_execution_run_id) = (run.run_id.clone(), run.chain.clone());
+        // These calls follow the chain, so they also reach a workflow that continues as new at this moment.
+        let current_of_chain = || {
+            let run_id = if run.chain.is_empty() { run.run_id.clone() } else { String::new() };
+            Some(WorkflowExecution { workflow_id: target.id.clone(), run_id })
+        };
         let execution = || {
             let run_id = run_id.clone();
             Some(WorkflowExecution { workflow_id: id.clone(), run_id })
@@ -99,7 +118,8 @@ impl Call {
                 "TerminateWorkflowExecution",
                 &api::TerminateWorkflowExecutionRequest {
                     namespace,
-                    workflow_execution: execution(),
+                    workflow_execution: current_of_chain(),
+                    first_execution_run_id,
                     reason: job.reason.clone(),
                     details: given.details.clone(),
                     identity: given.identity.clone(),
@@ -123,7 +143,8 @@ impl Call {
                 "RequestCancelWorkflowExecution",
                 &api::RequestCancelWorkflowExecutionRequest {
                     namespace,
-                    workflow_execution: execution(),
+                    workflow_execution: current_of_chain(),
+                    first_execution_run_id,
                     identity: given.identity.clone(),
                     request_id: request_id(job, "cancel", target),
                     reason: job.reason.clone(),

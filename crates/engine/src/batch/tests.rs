@@ -120,7 +120,7 @@ fn a_call_for_the_same_target_has_the_same_request_id() {
     let operation = job.operation.clone().unwrap();
     let call = |id: &str, run_id: &str| {
         let target = Target { id: id.into(), run_id: run_id.into() };
-        let call = Call::new(&job, &operation, &target, &target.run_id, 0);
+        let call = Call::new(&job, &operation, &target, &CalledRun::exactly(run_id), 0);
         assert_eq!(call.method, "SignalWorkflowExecution");
         api::SignalWorkflowExecutionRequest::decode(call.request.as_slice()).unwrap()
     };
@@ -129,7 +129,7 @@ fn a_call_for_the_same_target_has_the_same_request_id() {
     assert_eq!(first, call("w", "r"));
     assert_ne!(first.request_id, call("w", "s").request_id);
     // The id is the same if the workflow has continued in another run since it was listed.
-    let later = Call::new(&job, &operation, &target("w", "r"), "s", 0);
+    let later = Call::new(&job, &operation, &target("w", "r"), &CalledRun::exactly("s"), 0);
     let later = api::SignalWorkflowExecutionRequest::decode(later.request.as_slice()).unwrap();
     assert_eq!(later.workflow_execution.as_ref().unwrap().run_id, "s");
     assert_eq!(later.request_id, first.request_id);
@@ -147,11 +147,11 @@ fn every_operation_has_a_request_that_its_method_reads() {
         ..Default::default()
     });
     let target = Target { id: "w".into(), run_id: "r".into() };
-    let call = Call::new(&request(reset.clone()), &reset, &target, "r", 4);
+    let call = Call::new(&request(reset.clone()), &reset, &target, &CalledRun::exactly("r"), 4);
     let sent = api::ResetWorkflowExecutionRequest::decode(call.request.as_slice()).unwrap();
     assert_eq!(sent.workflow_task_finish_event_id, 4);
     assert_eq!((sent.identity.as_str(), sent.reason.as_str()), ("me", "r"));
-    let call = Call::new(&request(terminate()), &terminate(), &target, "r", 0);
+    let call = Call::new(&request(terminate()), &terminate(), &target, &CalledRun::exactly("r"), 0);
     let sent = api::TerminateWorkflowExecutionRequest::decode(call.request.as_slice()).unwrap();
     assert_eq!((sent.identity.as_str(), sent.reason.as_str()), ("me", "r"));
     assert_eq!(ResetPoint::of(&reset), Some(ResetPoint::LastWorkflowTask));

@@ -9,8 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use engine::Namespace;
 use engine::batch::{
-    Call, ChangeKind, Input, Job, Listed, Outcome, Page, Progress, ResetPoint, Target, filter,
-    is_about_activities, names_later_run, outcome, replaced, reset_point,
+    Call, CalledRun, ChangeKind, Input, Job, Listed, Outcome, Page, Progress, ResetPoint, Target,
+    filter, is_about_activities, names_later_run, outcome, replaced, reset_point,
 };
 use engine::execution::{Execution, Kind};
 use engine::time::Timestamp;
@@ -28,6 +28,7 @@ use proto::temporal::api::workflowservice::v1::start_batch_operation_request::Op
 use store::ExecutionKey;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, Interval, MissedTickBehavior};
+use tonic::Code;
 use uuid::Uuid;
 
 use crate::error::{CallError, WireError};
@@ -300,23 +301,28 @@ impl Driver {
         let (Some(request), Some(operation)) = (&self.job.request, self.job.operation()) else {
             return Err(WireError::invalid("a job without an operation"));
         };
-        let call = match ResetPoint::of(operation) {
-            None => {
-                let run_id = self.current_or_found(operation, target).await?;
-                Call::new(request, operation, target, &run_id, 0)
-            }
-            Some(point) => {
-                let mut base = match self.run_to_reset(target).await? {
-                    ControlFlow::Continue(run) => run,
-                    ControlFlow::Break(outcome) => return Ok(outcome),
-                };
-                let reset_to = self.reset_point(&mut base, point).await?;
-                // Two runs on the page may lead to the same run. They share a request id, so it is reset once.
-                let workflow = Target { id: target.id.clone(), run_id: String::new() };
-                Call::new(request, operation, &workflow, &base.run_id, reset_to)
-            }
+        let send = async |call: Call| {
+            self.invoke(call.method, Bytes::from(call.request)).await.map(|_| Outcome::Done)
         };
-        self.invoke(call.method, Bytes::from(call.request)).await.map(|_| Outcome::Done)
+        let Some(point) = ResetPoint::of(operation) else {
+            let run = self.current_or_found(operation, target).await?;
+            let sent = send(Call::new(request, operation, target, &run, 0)).await;
+            let is_gone = sent.as_ref().is_err_and(|error| error.code == Code::NotFound);
+            // The workflow may have continued as new just before the call.
+            if is_gone && self.current_or_found(operation, target).await? != run {
+                return Ok(Outcome::Again);
+            }
+            return sent;
+        };
+        let mut base = match self.run_to_reset(target).await? {
+            ControlFlow::Continue(run) => run,
+            ControlFlow::Break(outcome) => return Ok(outcome),
+        };
+        let reset_to = self.reset_point(&mut base, point).await?;
+        // Two runs on the page may lead to the same run. They share a request id, so it is reset once.
+        let workflow = Target { id: target.id.clone(), run_id: String::new() };
+        send(Call::new(request, operation, &workflow, &CalledRun::exactly(&base.run_id), reset_to))
+            .await
     }
 
     /// The run to call. If the workflow has continued as new since the query found it, this is its current run.
@@ -324,19 +330,20 @@ impl Driver {
         &self,
         operation: &Operation,
         target: &Target,
-    ) -> Result<String, WireError> {
+    ) -> Result<CalledRun, WireError> {
         let is_about_runs = matches!(operation, Operation::DeletionOperation(_));
         if !self.named.is_empty() || is_about_runs || is_about_activities(operation) {
-            return Ok(target.run_id.clone());
+            return Ok(CalledRun::exactly(&target.run_id));
         }
         let current = self.describe_current(target).await?;
         let run_id = current.execution.unwrap_or_default().run_id;
-        if run_id == target.run_id {
-            return Ok(run_id);
+        if run_id != target.run_id {
+            let found = self.describe(target).await?.workflow_execution_info.unwrap_or_default();
+            if found.first_run_id != current.first_run_id {
+                return Ok(CalledRun::exactly(&target.run_id));
+            }
         }
-        let found = self.describe(target).await?.workflow_execution_info.unwrap_or_default();
-        let is_same_chain = found.first_run_id == current.first_run_id;
-        Ok(if is_same_chain { run_id } else { target.run_id.clone() })
+        Ok(CalledRun { run_id, chain: current.first_run_id })
     }
 
     /// The run to reset, or the outcome for a target that is not reset.
