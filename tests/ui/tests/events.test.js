@@ -42,6 +42,15 @@ assert.ok(registered.ok);
 const shows = (page, words) => until(async () => (await page.goto(page.url()), words.test(await text(page))));
 const click = (page, role, name) => page.getByRole(role, { name }).first().click();
 
+test('an app whose name ends with a space is not mistaken for another one', async () => {
+  const body = JSON.stringify({ appName: 'shop ', url: `${url}/other`, sdk: 'js:v4.24.0', functions: [define('other')] });
+  assert.ok((await fetch(`http://${HTTP}/fn/register`, { method: 'POST', headers: { 'x-inngest-env': s.namespace }, body })).ok);
+  const { page, close } = await open(`${BASE}/apps/remove?name=shop%20`);
+  await click(page, 'button', 'Remove');
+  await page.getByText('shop-points').first().waitFor();
+  await close();
+});
+
 test('an event shows what it did, and a run why it waits', async () => {
   const { page, close } = await open(`${BASE}/events`);
   await click(page, 'link', 'Send an event…');

@@ -38,6 +38,7 @@ test('start again: an open run is replaced, but only the one that the form names
   const { page, close } = await open(`/namespaces/default/start-workflow?from=${first.workflowId}&queue=${taskQueue}&delay=1h`);
   // A link cannot hide a value: only a visible field can be cleared.
   await page.getByLabel('Begin after').clear();
+  assert.equal((await fetch(page.url().replace('delay=', `delay=${'+'.repeat(200)}`))).status, 400);
   const replace = page.getByRole('button', { name: 'Terminate it and start again' });
   await page.getByLabel('Workflow id').fill(second.workflowId);
   await replace.click();

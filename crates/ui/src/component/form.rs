@@ -4,7 +4,8 @@ use std::ops::Deref;
 use std::str::FromStr;
 
 use axum::extract::{self, FromRequest};
-use axum::response::Response;
+use axum::http::Method;
+use axum::response::{IntoResponse as _, Response};
 use jiff::civil::DateTime;
 use jiff::{SpanRelativeTo, Timestamp};
 use maud::{Markup, Render, html};
@@ -43,8 +44,21 @@ impl<S: Send + Sync> FromRequest<S> for Typed {
     type Rejection = Response;
 
     async fn from_request(request: extract::Request, state: &S) -> Result<Self, Self::Rejection> {
-        Values::from_request(request, state).await.map(Self::from)
+        let is_link = request.method() != Method::POST;
+        let values = Values::from_request(request, state).await?;
+        // A filter may be indented, and no form sends one unseen.
+        if is_link && values.pairs().any(|(name, value)| name != "query" && is_padded(value)) {
+            let message = "this link has a value with so many spaces that a form could hide it";
+            return Err(Failure::new(Failure::INVALID_ARGUMENT, message).into_response());
+        }
+        Ok(values.into())
     }
+}
+
+/// Whether the shortest field could look empty with this value, or look as if the value ended earlier.
+fn is_padded(value: &str) -> bool {
+    const SPACES_MAX: usize = 5;
+    value.split(|it: char| !it.is_whitespace()).any(|spaces| spaces.chars().count() > SPACES_MAX)
 }
 
 impl From<Values> for Typed {

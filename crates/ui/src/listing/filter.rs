@@ -26,7 +26,7 @@ impl Filter {
                     conditions.push(&text[start..word.start]);
                     start = word.end;
                 }
-            } else if is("OR") || piece == "||" {
+            } else if may_be_or(piece) {
                 or = true;
             } else if is("ORDER") || is("GROUP") {
                 order = &text[word.start..];
@@ -132,13 +132,16 @@ fn quoted_length(text: &str, quote: char) -> usize {
 
 /// A condition that has an OR must be in parentheses beside others.
 fn in_parentheses(condition: &str) -> String {
-    let mut words = top_words(condition);
-    if words
-        .any(|word| condition[word.clone()].eq_ignore_ascii_case("OR") || &condition[word] == "||")
-    {
+    if top_words(condition).any(|word| may_be_or(&condition[word])) {
         return format!("({condition})");
     }
     condition.to_owned()
+}
+
+/// The server needs no space after a number, so it finds an OR in `1OR`.
+fn may_be_or(word: &str) -> bool {
+    let mut letters = word.split(|it: char| !it.is_alphabetic() && it != '_');
+    word == "||" || (!word.starts_with('`') && letters.any(|it| it.eq_ignore_ascii_case("OR")))
 }
 
 /// The words and operators of a filter, without the quoted texts.
@@ -318,6 +321,9 @@ mod tests {
         let filter = Filter::read("A = 1 OR B = 2").and("C = 3");
         assert_eq!(filter.text(), "(A = 1 OR B = 2) AND C = 3");
         assert_eq!(filter.without(1).text(), "A = 1 OR B = 2");
+        for text in ["A=1OR B=2", "A=1.or B=2", "A=-1e5OR B=2", "A=1||B=2"] {
+            assert_eq!(Filter::read(text).and("C").text(), format!("({text}) AND C"));
+        }
     }
 
     #[test]

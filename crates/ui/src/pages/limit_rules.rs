@@ -70,7 +70,7 @@ fn period(rule: &LimitRule) -> Option<String> {
 }
 
 async fn form(view: View, values: Values) -> Result<Response, Failure> {
-    let known = all(&view).await?.into_iter().find(|rule| rule.name == values.get("name"));
+    let known = all(&view).await?.into_iter().find(|rule| rule.name == values.raw("name"));
     let rule = known.unwrap_or_default();
     let count = |count: u32| if count == 0 { String::new() } else { count.to_string() };
     let exact = rule.rate_period.map(|period| format!("{} ms", span(Some(&period)).as_millis()));
@@ -136,7 +136,7 @@ async fn set(view: View, mut typed: Typed) -> Response {
 async fn confirm(view: View, typed: Typed) -> Response {
     let back = view.link(["limit-rules"]);
     let main = html! {
-        h1 { "Delete the limit " (name::shown(typed.get("name"), 200)) }
+        h1 { "Delete the limit " (name::shown(typed.raw("name"), 200)) }
         form.box.flow method="post" action={ (back) "/delete" } {
             (typed.problem())
             (typed.hidden(&["name"]))
@@ -148,7 +148,7 @@ async fn confirm(view: View, typed: Typed) -> Response {
 }
 
 async fn delete(view: View, mut typed: Typed) -> Response {
-    let name = typed.get("name").to_owned();
+    let name = typed.raw("name").to_owned();
     let request = DeleteLimitRuleRequest { namespace: view.namespace.clone(), name };
     match typed.send(&view, request, Typed::refused).await {
         Some(_) => Redirect::to(&view.link(["limit-rules"])).into_response(),

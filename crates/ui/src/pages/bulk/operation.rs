@@ -171,7 +171,7 @@ mod tests {
     fn a_wrong_field_is_named() {
         let mut typed = Typed::default();
         operation(Action::Signal, &Selection::read(&typed), &mut typed, None, String::new());
-        assert!(typed.is_wrong("signal"));
+        assert!(typed.text("signal", "", "").into_string().contains("signal-error"));
     }
 
     #[test]

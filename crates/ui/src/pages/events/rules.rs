@@ -52,7 +52,7 @@ fn row(path: &str, rule: &EventRule) -> Markup {
 }
 
 pub(super) async fn form(view: View, values: Values) -> Result<Response, Failure> {
-    let known = all(&view).await?.into_iter().find(|rule| rule.name == values.get("name"));
+    let known = all(&view).await?.into_iter().find(|rule| rule.name == values.raw("name"));
     let rule = known.unwrap_or_default();
     let typed = Typed::new([
         ("name", rule.name),
@@ -108,7 +108,7 @@ pub(super) async fn set(view: View, mut typed: Typed) -> Response {
 pub(super) async fn confirm(view: View, typed: Typed) -> Response {
     let back = view.link(["event-rules"]);
     let main = html! {
-        h1 { "Delete the rule " (name::shown(typed.get("name"), 200)) }
+        h1 { "Delete the rule " (name::shown(typed.raw("name"), 200)) }
         form.box.flow method="post" action={ (back) "/delete" } {
             (typed.problem())
             (typed.hidden(&["name"]))
@@ -120,7 +120,7 @@ pub(super) async fn confirm(view: View, typed: Typed) -> Response {
 }
 
 pub(super) async fn delete(view: View, mut typed: Typed) -> Response {
-    let name = typed.get("name").to_owned();
+    let name = typed.raw("name").to_owned();
     let request = DeleteEventRuleRequest { namespace: view.namespace.clone(), name };
     match typed.send(&view, request, Typed::refused).await {
         Some(_) => Redirect::to(&view.link(["event-rules"])).into_response(),

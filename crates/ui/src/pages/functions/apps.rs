@@ -31,7 +31,7 @@ pub(super) async fn sync(view: View, mut typed: Typed) -> Response {
 
 pub(super) async fn confirm(view: View, typed: Typed) -> Response {
     let main = html! {
-        h1 { "Remove the app " (name::shown(typed.get("name"), 200)) }
+        h1 { "Remove the app " (name::shown(typed.raw("name"), 200)) }
         form.box.flow method="post" action=(view.link(["apps", "remove"])) {
             (typed.problem())
             (typed.hidden(&["name"]))
@@ -43,7 +43,7 @@ pub(super) async fn confirm(view: View, typed: Typed) -> Response {
 }
 
 pub(super) async fn remove(view: View, mut typed: Typed) -> Response {
-    let name = typed.get("name").to_owned();
+    let name = typed.raw("name").to_owned();
     let request = DeleteAppRequest { namespace: view.namespace.clone(), name };
     match typed.send(&view, request, Typed::refused).await {
         Some(_) => Redirect::to(&view.link(["functions"])).into_response(),

@@ -84,7 +84,12 @@ async fn until_it_exists(view: &View, id: &str) {
     }
 }
 
-pub(super) async fn confirm_cancel_all(view: View, typed: Typed) -> Response {
+/// A link must not choose the condition: the field shows only its beginning.
+pub(super) async fn confirm_cancel_all(view: View) -> Response {
+    cancel_all_form(view, Typed::default()).await
+}
+
+async fn cancel_all_form(view: View, typed: Typed) -> Response {
     let body = html! {
         p { "The runs that are open now end, and begin no further step. Later events start new runs." }
         (typed.text("condition", "Only if", "An expression over the event of a run, such as event.data.shop == 'north'. Empty: all."))
@@ -101,6 +106,6 @@ pub(super) async fn cancel_all(view: View, mut typed: Typed) -> Response {
     let request = CreateCancellationRequest { namespace: view.namespace.clone(), cancellation };
     match typed.send(&view, request, Typed::refused).await {
         Some(_) => Redirect::to(&view.link(["functions", &view.part(3)])).into_response(),
-        None => confirm_cancel_all(view, typed).await,
+        None => cancel_all_form(view, typed).await,
     }
 }
