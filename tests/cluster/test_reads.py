@@ -6,6 +6,7 @@ import re
 import signal
 
 import commands as c
+from client import eventually
 from http_api import request
 from members import PATIENCE, patiently
 from scene import Scene
@@ -103,3 +104,12 @@ def test_the_workers_of_a_lost_node_are_unknown_and_not_gone(cluster):
             # After half a minute, the worker counts as gone, in words that leave room for doubt.
             explanation = patiently(lambda: why(node, id))
             assert "has not polled since the cluster lost a node" in json.dumps(explanation)
+
+
+def test_a_node_without_its_database_makes_no_token_for_other_nodes(cluster):
+    [node] = cluster.start(1)
+    status = lambda: request("POST", "/v1/realtime/token", [{"channel": "c", "name": "t"}], address=node.http_address).status
+    assert status() == 200
+    cluster.postgres.sql(f"ALTER DATABASE {cluster.database} ALLOW_CONNECTIONS false")
+    cluster.postgres.sql(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{cluster.database}'")
+    eventually(lambda: status() == 503, 30)

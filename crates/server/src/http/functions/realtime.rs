@@ -70,6 +70,10 @@ pub(super) async fn token(client: Client, body: Body) -> Answer {
     }
     // Who may read the namespace may read its channels.
     client.call(|namespace| own::ListEventRulesRequest { namespace }).await?;
+    // The token works on all nodes, but a node without its database may have missed a revocation.
+    if let Some(peers) = &client.frontend.node.peers {
+        peers.confirm().await.map_err(WireError::from)?;
+    }
     let token = Token {
         namespace: client.namespace_id().unwrap_or_default().to_string(),
         topics,
