@@ -42,6 +42,7 @@ pub(super) fn answered(step: &mut Step<'_>, seq: u64, answer: MessageAnswer) {
 
 fn started(step: &mut Step<'_>, number: u64, run_id: String) {
     let mut requested = step.state.core.requested.iter();
+    // At the end of an action, its start is usually known.
     let Some(requested) = requested.find(|requested| requested.start.number == number) else {
         return;
     };
@@ -60,8 +61,8 @@ pub(super) fn closed(step: &mut Step<'_>, closed: ActionClosed) {
     let mut outbox = step.state.core.outbox.iter();
     if let Some(start) = outbox.find(|queued| queued.number == number && queued.stop.is_none()) {
         step.change(ChangeKind::Acknowledged(start.seq));
-        started(step, number, closed.first_execution_run_id);
     }
+    started(step, number, closed.first_execution_run_id);
     let core = &step.state.core;
     let mut running = core.running.iter();
     let follows = running.any(|running| running.number == number);

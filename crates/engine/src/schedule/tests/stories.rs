@@ -10,7 +10,7 @@ use proto::temporal::api::schedule::v1::{
 };
 
 use super::world::{NOON, SECOND, World, every};
-use crate::machine::{self, ExecutionState, Journaled};
+use crate::machine::{self, ExecutionState, Journaled, MessageAnswer};
 use crate::rejection::Rejection;
 use crate::schedule::Input;
 use crate::schedule::spec::Spec;
@@ -534,4 +534,15 @@ fn the_end_of_an_action_replaces_the_lost_answer_to_its_start() {
     world.finish(Status::Completed);
     assert_eq!(world.counts().0, 1);
     assert!(world.state().core.outbox.is_empty());
+}
+
+#[test]
+fn a_refused_job_counts_as_a_failed_action_and_blocks_no_later_one() {
+    let mut world = World::with_patch(every(3600, Overlap::Skip), Some(trigger(Overlap::Skip)));
+    let start = world.sent.pop_front().unwrap();
+    world.input(Input::MessageAnswered(start.seq, MessageAnswer::JobRefused("no".into()))).unwrap();
+    let recent = world.describe().info.unwrap().recent_actions;
+    assert_eq!(recent[0].start_workflow_status(), Status::Failed);
+    world.pass(3600);
+    assert_eq!(world.running.len(), 1);
 }
