@@ -23,7 +23,7 @@ pub struct Call {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CalledRun {
     pub run_id: String,
-    /// The id of the first run, if the call is for whichever run of that chain is current. Otherwise it is empty.
+    /// The id of its chain's first run, or empty. With it, a termination or cancellation goes to whichever run of the chain is current.
     pub chain: String,
 }
 
@@ -104,11 +104,6 @@ impl Call {
         let namespace = job.namespace.clone();
         let id = target.id.clone();
         let (run_id, first_execution_run_id) = (run.run_id.clone(), run.chain.clone());
-        // These calls follow the chain, so they also reach a workflow that continues as new at this moment.
-        let current_of_chain = || {
-            let run_id = if run.chain.is_empty() { run.run_id.clone() } else { String::new() };
-            Some(WorkflowExecution { workflow_id: target.id.clone(), run_id })
-        };
         let execution = || {
             let run_id = run_id.clone();
             Some(WorkflowExecution { workflow_id: id.clone(), run_id })
@@ -118,7 +113,7 @@ impl Call {
                 "TerminateWorkflowExecution",
                 &api::TerminateWorkflowExecutionRequest {
                     namespace,
-                    workflow_execution: current_of_chain(),
+                    workflow_execution: execution(),
                     first_execution_run_id,
                     reason: job.reason.clone(),
                     details: given.details.clone(),
@@ -143,7 +138,7 @@ impl Call {
                 "RequestCancelWorkflowExecution",
                 &api::RequestCancelWorkflowExecutionRequest {
                     namespace,
-                    workflow_execution: current_of_chain(),
+                    workflow_execution: execution(),
                     first_execution_run_id,
                     identity: given.identity.clone(),
                     request_id: request_id(job, "cancel", target),
