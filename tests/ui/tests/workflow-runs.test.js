@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import test from 'node:test';
-import { open } from '../src/browser.js';
+import { open, UI } from '../src/browser.js';
 import { address, choose, client, loan, start, taskQueue } from '../src/stage.js';
 
 test('reset: earlier steps are kept, and the chosen one runs again', async () => {
@@ -39,6 +39,10 @@ test('start again: an open run is replaced, but only the one that the form names
   // A link cannot hide a value: only a visible field can be cleared.
   await page.getByLabel('Begin after').clear();
   assert.equal((await fetch(page.url().replace('delay=', `delay=${'+'.repeat(200)}`))).status, 400);
+  const indented = encodeURIComponent('[\r\n        1]');
+  for (const path of [`workflows/${first.workflowId}/${first.firstExecutionRunId}/query?more=1&input=`, 'workflows?q=', 'schedules?q=']) {
+    assert.ok((await fetch(`${UI}/namespaces/default/${path}${indented}`, { redirect: 'manual' })).status < 400, path);
+  }
   const replace = page.getByRole('button', { name: 'Terminate it and start again' });
   await page.getByLabel('Workflow id').fill(second.workflowId);
   await replace.click();

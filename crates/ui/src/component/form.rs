@@ -40,6 +40,7 @@ pub(crate) struct Typed {
     errors: Vec<(String, String)>,
 }
 
+/// Refuses a link whose values a form could hide. A page that only searches or reads should take [`Values`] instead.
 impl<S: Send + Sync> FromRequest<S> for Typed {
     type Rejection = Response;
 

@@ -102,8 +102,8 @@ async fn request(
 }
 
 /// A link must not type the confirmation for the visitor, nor name a batch operation that exists.
-pub(super) async fn form(view: View, values: Values) -> Result<Response, Failure> {
-    show(view, values.without(&["count", "job"]).into()).await
+pub(super) async fn form(view: View, typed: Typed) -> Result<Response, Failure> {
+    show(view, typed.without(&["count", "job"]).into()).await
 }
 
 async fn show(view: View, mut typed: Typed) -> Result<Response, Failure> {

@@ -91,7 +91,8 @@ impl<'a> Choice<'a> {
     }
 }
 
-pub(super) async fn list(view: View, typed: Typed) -> Result<Response, Failure> {
+pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure> {
+    let typed = Typed::from(values);
     let choice = Choice::read(&view, &typed);
     let request = ListSchedulesRequest {
         namespace: view.namespace.clone(),

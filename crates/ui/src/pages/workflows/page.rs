@@ -28,6 +28,7 @@ use crate::listing::list::List;
 use crate::listing::{STUCK, from_hex, in_words, pager, range, to_hex};
 use crate::pages::bulk;
 use crate::pages::namespaces::attributes::{self, Attributes};
+use crate::values::Values;
 use crate::view::View;
 use crate::words::number;
 
@@ -48,7 +49,8 @@ pub(super) struct Known {
     pub(super) stuck: Option<i64>,
 }
 
-pub(super) async fn workflows(view: View, values: Typed) -> Result<Response, Failure> {
+pub(super) async fn workflows(view: View, values: Values) -> Result<Response, Failure> {
+    let values = Typed::from(values);
     if values.has("q") {
         return Ok(Redirect::to(&find::find(&view, values.get("q")).await).into_response());
     }

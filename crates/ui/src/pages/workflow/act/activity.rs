@@ -155,9 +155,9 @@ pub(super) async fn options_form(
     view: View,
     target: Target,
     id: ActivityId,
-    values: Values,
+    typed: Typed,
 ) -> Result<Response, Failure> {
-    let linked = values.pairs().filter(|(name, _)| ["only", "queue"].contains(name));
+    let linked = typed.pairs().filter(|(name, _)| ["only", "queue"].contains(name));
     show_options(view, target, id, Values::of(linked).into()).await
 }
 

@@ -305,7 +305,9 @@ async fn queue_without_worker(view: &View, target: &Target) -> Option<String> {
 }
 
 /// The answer to a query, and buttons for others. A reload asks again.
-pub(super) async fn query(view: View, target: Target, mut typed: Typed) -> Response {
+pub(super) async fn query(view: View, target: Target, values: Values) -> Response {
+    // A query changes nothing, so its address may have indented JSON.
+    let mut typed = Typed::from(values);
     let name = typed.get("name").to_owned();
     let is_asked = !name.is_empty() && !typed.has("more");
     let arguments = if is_asked { typed.payloads(&view, &[]).await } else { None };
