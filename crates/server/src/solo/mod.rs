@@ -73,12 +73,15 @@ impl Solo {
         if Handle::current().metrics().num_workers() < 2 {
             return Self::default();
         }
-        let (state, watchdog) = Default::default();
-        let shared = Arc::new(Shared { is_open: true.into(), state, commits, watchdog });
+        let shared = Arc::new(Shared::new(commits));
         if let Err(error) = watchdog::start(Arc::clone(&shared)) {
             tracing::warn!(%error, "a thread cannot be started, so a light load needs more CPU");
             return Self::default();
         }
+        Self::spawn(shared)
+    }
+
+    fn spawn(shared: Arc<Shared>) -> Self {
         let runner = Runner(Arc::clone(&shared));
         let task = tokio::spawn(poll_fn(move |context| runner.turn(context)));
         Self(Some(Arc::new(Running { shared, task })))
@@ -104,6 +107,11 @@ impl Drop for Running {
 }
 
 impl Shared {
+    fn new(commits: Option<InlineCommits>) -> Self {
+        let (state, watchdog) = Default::default();
+        Self { is_open: true.into(), state, commits, watchdog }
+    }
+
     /// Has the solo task poll a guest. Returns false if it is closed.
     fn try_enqueue(&self, guest: &Arc<Guest>) -> bool {
         if !self.is_open.load(Ordering::Relaxed) {

@@ -9,6 +9,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::{self, yield_now};
 
 use super::*;
+use crate::clock::SystemClock;
+use crate::connections::{Connections, Port};
 use crate::test_folder::Folder;
 
 /// A test that fails would otherwise hang.
@@ -28,6 +30,11 @@ async fn enter(is_in_solo: impl Fn() -> bool) {
     while !is_in_solo() {
         yield_now().await;
     }
+}
+
+/// Nothing closes it from outside, and nothing opens it again.
+fn without_watchdog() -> Solo {
+    Solo::spawn(Arc::new(Shared::new(None)))
 }
 
 async fn in_time<T>(work: impl Future<Output = T>) -> T {
@@ -170,13 +177,32 @@ async fn guests_outlive_the_solo_task_and_its_watchdog_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_guest_that_yields_for_ever_leaves_the_solo_task() {
-    let solo = Solo::start(None);
-    let (is_in_solo, is_still_there) = (runs_in(&solo), runs_in(&solo));
+async fn a_guest_that_yields_for_ever_closes_the_solo_task() {
+    let solo = without_watchdog();
+    let shared = Arc::clone(shared(&solo));
     let guest = solo.guest(async move {
-        enter(is_in_solo).await;
-        while is_still_there() {
+        while shared.is_open.load(Ordering::Relaxed) {
             yield_to_ready().await;
+        }
+    });
+    in_time(tokio::spawn(guest)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_connection_takes_its_turn_within_one_turn_of_the_solo_task() {
+    let solo = Solo::start(None);
+    let (is_in_solo, shared) = (runs_in(&solo), Arc::clone(shared(&solo)));
+    let guard = Connections::new(6, Arc::new(SystemClock::default())).open(Port::Http);
+    let guest = solo.guest(async move {
+        // The first request needs no turn.
+        let _calls = [guard.connection().call(), guard.connection().call()];
+        loop {
+            enter(&is_in_solo).await;
+            let turns = lock(&shared.state).turns;
+            guard.connection().turn().await;
+            if is_in_solo() && lock(&shared.state).turns == turns {
+                break;
+            }
         }
     });
     in_time(tokio::spawn(guest)).await.unwrap();
