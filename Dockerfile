@@ -1,15 +1,34 @@
 # syntax=docker/dockerfile:1
 # The server's image (docs/deployment.md#the-image): docker build --tag steadfast:0.1.0 .
 
-# Both stages have the same Debian release, because the program uses its C library.
-FROM rust:1.95-slim-bookworm AS build
+# `release`, or `trained` for a program that needs less CPU (docs/performance.md#a-trained-build).
+ARG BUILD=release
+
+# All stages have the same Debian release, because the program uses its C library.
+FROM rust:1.95-slim-bookworm AS toolchain
 WORKDIR /source
+RUN mkdir -p /out/data
+
+FROM toolchain AS release
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
     cargo build --locked --release --package steadfast \
-    && mkdir -p /out/data \
     && cp target/release/steadfast /out/
+
+FROM toolchain AS trained
+# Debian's Node.js is too old for the BullMQ client.
+COPY --from=node:22-bookworm-slim /usr/local /usr/local
+RUN rustup component add llvm-tools \
+    && apt-get update \
+    && apt-get install -y --no-install-recommends postgresql python3 redis-server
+COPY . .
+RUN --mount=type=cache,target=/usr/local/cargo/registry \
+    --mount=type=cache,target=/source/target \
+    bench/build-trained \
+    && cp target/trained/steadfast /out/
+
+FROM $BUILD AS build
 
 # It has the C library and the public CAs, and no shell.
 FROM gcr.io/distroless/cc-debian12:nonroot

@@ -53,14 +53,14 @@ jobs:
           - { runner: ubuntu-24.04, target: x86_64-unknown-linux-gnu }
           - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 150
     env:
       TARGET: ${{ matrix.target }}
     steps:
       - uses: actions/checkout@v5
       - name: Build the image
         run: |
-          docker build --tag "steadfast:$TARGET" \
+          docker build --build-arg BUILD=trained --tag "steadfast:$TARGET" \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
             --label "org.opencontainers.image.revision=$GITHUB_SHA" .
       - name: Start it
