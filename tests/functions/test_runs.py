@@ -178,13 +178,13 @@ def test_a_caller_with_roles_in_several_namespaces_must_name_one(guarded):
     day = {"seconds": 86400}
     guarded.server.client("RegisterNamespace", namespace="other", workflow_execution_retention_period=day, metadata=[*guarded.headers.items()])
     key = guarded.steadfast("access", "create-key", "both", "--role", "other:write", "--role", "default:write").strip()
-    for headers in ({}, {"x-inngest-env": "a-branch"}):
+    for headers, status in [({}, 400), ({"x-inngest-env": "a-branch"}, 403)]:
         reply = guarded.request("POST", f"/e/{key}", {"name": "e"}, headers)
-        assert reply.status == 400 and "INNGEST_ENV" in reply.text, reply.text
+        assert reply.status == status and "INNGEST_ENV" in reply.text, reply.text
     assert guarded.request("POST", f"/e/{key}", {"name": "e"}, {"x-inngest-env": "default"}).status == 200
     assert len(guarded.api("events")["events"]) == 1
     guarded.steadfast("access", "revoke", "key:both", "other:write")
-    assert guarded.request("POST", f"/e/{key}", {"name": "e"}, {"x-inngest-env": "other"}).status == 400
+    assert guarded.request("POST", f"/e/{key}", {"name": "e"}, {"x-inngest-env": "other"}).status == 403
     assert "SendEvents" in guarded.steadfast("audit", "-n", "other", "--outcome", "refused")
     assert len(guarded.api("events")["events"]) == 1
 

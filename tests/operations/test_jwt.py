@@ -162,8 +162,8 @@ def test_the_admin_of_another_namespace_cannot_divert_the_events_of_a_token(serv
         secret = token(sub="shop", permissions=permissions)
         return Caller(server, secret).http("POST", f"/e/{secret}", {"name": "e"}, {"x-inngest-env": environment}).status
 
-    assert [send(["default:write"], environment) for environment in ("", "a-branch", "default")] == [200, 400, 200]
-    assert [send([], environment) for environment in ("", "a-branch", "default")] == [400] * 3
+    assert [send(["default:write"], environment) for environment in ("", "a-branch", "default")] == [200, 403, 200]
+    assert [send([], environment) for environment in ("", "a-branch", "default")] == [400, 403, 403]
     assert not stolen()
     assert send([], "thief") == 200 and stolen()
 

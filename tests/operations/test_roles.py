@@ -220,16 +220,15 @@ def test_every_path_for_inngest_with_every_role(secured):
     for verb, template, access, body in INNGEST_ROUTES:
         for (role, where), caller in world.callers.items():
             is_known = where not in ("no key", "wrong key")
-            allowed = is_known and (access == "signed in" or role in ALLOWS[access])
+            allowed = is_known and (access == "signed in" or (where != "elsewhere" and role in ALLOWS[access]))
             status = send(caller, verb, template, body).status
             if (status if status in (401, 403) else None) != (None if allowed else 403 if is_known else 401):
                 wrong.append((verb, template, role, where, status))
     assert wrong == []
 
-    # A key of another namespace works in its own one, whatever it asks for.
     [event] = send(world.callers["write", "here"], "POST", "/e/{key}", {"name": "a", "data": {}}).json["ids"]
     found = {where: send(world.callers["admin", where], "GET", f"/v1/events/{event}").status for where in ("here", "elsewhere")}
-    assert found == {"here": 200, "elsewhere": 404}
+    assert found == {"here": 200, "elsewhere": 403}
 
 
 def test_the_paths_outside_the_api(secured):

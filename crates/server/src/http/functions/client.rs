@@ -130,23 +130,29 @@ impl Client {
         self.frontend.namespaces.by_name(&self.namespace).map(|entry| entry.namespace.id)
     }
 
+    fn refuse_without_namespace(&self, method: &'static str) -> Refusal {
+        let message = format!(
+            "name a namespace in which the caller has a role, in INNGEST_ENV or in the header {NAMESPACE_HEADER}"
+        );
+        if self.wanted.is_empty() {
+            return Refusal::invalid(message);
+        }
+        let event = Event {
+            namespace: self.wanted.as_str().into(),
+            detail: "the caller has no role in this namespace".to_owned(),
+            ..self.metadata.audit_event(method)
+        };
+        self.frontend.audit_refusal(event, self.metadata.principal.is_authenticated());
+        Refusal { status: StatusCode::FORBIDDEN, message }
+    }
+
     /// Calls the API with the caller's present roles. `request` gets the name of the namespace.
     pub(super) async fn call<R: proto::Request>(
         &self,
         request: impl FnOnce(String) -> R,
     ) -> Result<R::Response, Refusal> {
         if self.namespace.is_empty() {
-            if !self.wanted.is_empty() {
-                let event = Event {
-                    namespace: self.wanted.as_str().into(),
-                    detail: "the caller has no role in this namespace".to_owned(),
-                    ..self.metadata.audit_event(R::METHOD)
-                };
-                self.frontend.audit_refusal(event, self.metadata.principal.is_authenticated());
-            }
-            return Err(Refusal::invalid(format!(
-                "name a namespace in which the caller has a role, in INNGEST_ENV or in the header {NAMESPACE_HEADER}"
-            )));
+            return Err(self.refuse_without_namespace(R::METHOD));
         }
         let metadata = Metadata { received: Instant::now(), ..self.metadata.clone() };
         let (_, reply) = self
