@@ -10,7 +10,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
-from client import Client, eventually
+from client import Client, eventually, payloads
 from moved import Deployment, serving, steadfast
 from postgres import program
 from runbook import ROOT
@@ -131,3 +131,13 @@ def test_the_drill_for_postgres(tmp_path, postgres):
         assert deployment.shown(server) == before
         check_load(*loaded, server)
         deployment.finish(server)
+
+
+def test_the_log_warns_if_a_long_read_lets_the_wal_grow(tmp_path):
+    file = tmp_path / "steadfast.db"
+    with serving("--db-filename", file) as server, closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as reader:
+        reader.executescript("BEGIN; SELECT count(*) FROM sqlite_master")
+        client, large = Client(server.address), payloads("x" * 1_900_000)
+        while Path(f"{file}-wal").stat().st_size < 270 << 20:
+            Scene(client).start(input=large)
+        eventually(lambda: Path(f"/proc/self/fd/{server.log.fileno()}").read_text().count("-wal file has grown") == 1)

@@ -33,6 +33,9 @@ const WAL_PAGES: u32 = WAL_BYTES / PAGE_SIZE;
 /// The length of the WAL at which lists must pause for a checkpoint.
 const LONG_WAL_PAGES: u32 = 4 * WAL_PAGES;
 
+/// The length of the WAL at which the operator gets a warning, and again each time it has doubled.
+const HUGE_WAL_PAGES: u32 = 16 * WAL_PAGES;
+
 /// How long the process waits for stderr before it ends without its message.
 const MESSAGE_WAIT: Duration = Duration::from_secs(1);
 
@@ -42,6 +45,8 @@ pub(super) struct Checkpointer {
     wal_pages: Arc<AtomicU32>,
     /// The number of pages with which the next checkpoint starts.
     due_at: u32,
+    /// The number of pages with which the next warning comes.
+    warns_at: u32,
     running: bool,
     /// Set when the thread has copied its part.
     copied: Arc<AtomicBool>,
@@ -69,7 +74,16 @@ impl Checkpointer {
             .name("store-checkpoint".into())
             .spawn(move || copier.run(&woken))
             .map_err(|cause| rusqlite::Error::UserFunctionError(Box::new(cause)))?;
-        Ok(Self { wal_pages, due_at: WAL_PAGES, running: false, copied, lists, wake, thread })
+        Ok(Self {
+            wal_pages,
+            due_at: WAL_PAGES,
+            warns_at: HUGE_WAL_PAGES,
+            running: false,
+            copied,
+            lists,
+            wake,
+            thread,
+        })
     }
 
     /// Lets the writer's connection report the length of the WAL.
@@ -90,7 +104,13 @@ impl Checkpointer {
         }
         let pages = self.wal_pages.load(Ordering::Relaxed);
         if pages < WAL_PAGES {
-            self.due_at = WAL_PAGES;
+            (self.due_at, self.warns_at) = (WAL_PAGES, HUGE_WAL_PAGES);
+        } else if pages >= self.warns_at {
+            self.warns_at = pages.saturating_mul(2);
+            tracing::warn!(
+                "the database's -wal file has grown to {} MiB; it grows while a read is open, such as that of a backup or another program",
+                pages / ((1 << 20) / PAGE_SIZE)
+            );
         }
         if pages >= self.due_at && !self.running {
             self.running = self.wake.send(()).is_ok();
