@@ -229,7 +229,7 @@ impl State {
                 Ok(Progress::Done(Response { ids, cancellation })) => {
                     task.response.ids.extend(ids);
                     task.response.cancellation = cancellation;
-                    // The round of an earlier part may have written nothing, and so left the audit entry.
+                    // For each part, because the shard takes the audit entry only in a round that writes.
                     round.advanced.writers.push(task.ticket);
                     (task.done, task.since) = (task.done + 1, 0);
                 }

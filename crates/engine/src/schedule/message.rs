@@ -42,7 +42,7 @@ pub(super) fn answered(step: &mut Step<'_>, seq: u64, answer: MessageAnswer) {
 
 fn started(step: &mut Step<'_>, number: u64, run_id: String) {
     let mut requested = step.state.core.requested.iter();
-    // At the end of an action, its start is usually known.
+    // `closed` also calls this, usually after the answer to the start.
     let Some(requested) = requested.find(|requested| requested.start.number == number) else {
         return;
     };
