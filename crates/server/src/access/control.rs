@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use engine::rejection::Rejection;
 use engine::time::Timestamp;
+use futures_util::{Stream, stream};
 use http::HeaderValue;
 use store::StoreError;
 use uuid::Uuid;
@@ -17,7 +18,7 @@ use super::first_admin::{FirstAdmin, NewAdmin};
 use super::jwt::{JwtOptions, Token, Tokens};
 use super::passwords::Passwords;
 use super::principal::{Principal, Unknown};
-use super::revision::{NextRevision, Revision, Revisions};
+use super::revision::{Revision, Revisions};
 use crate::clock::wall_time;
 use crate::digest::Digest;
 use crate::error::WireError;
@@ -309,7 +310,16 @@ impl AccessControl {
     }
 
     /// Waits for the next change of an account, or until a provider withdraws a key.
-    pub(crate) fn revision_after(&self, seen: Revision) -> NextRevision<'_> {
-        self.revisions.after(seen)
+    pub(crate) async fn revision_after(&self, seen: Revision) -> Revision {
+        self.revisions.after(seen).await
+    }
+
+    /// Has an item after each later change of the revision. Several changes may share one.
+    pub(crate) fn changes(&self) -> impl Stream<Item = ()> + use<> {
+        let start = (Arc::clone(&self.revisions), self.revision());
+        stream::unfold(start, |(revisions, seen)| async move {
+            let seen = revisions.after(seen).await;
+            Some(((), (revisions, seen)))
+        })
     }
 }

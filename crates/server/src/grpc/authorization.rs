@@ -1,12 +1,15 @@
 //! Compares the roles of a caller with what its call needs (docs/access-control.md#roles). All refusals are made here.
 
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 
 use engine::Namespace;
 use engine::execution::{Kind, Reset};
 use engine::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
 use engine::rejection::Rejection;
+use futures_util::future::Either;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderValue};
 use proto::Request as _;
@@ -20,7 +23,9 @@ use super::Frontend;
 use super::about::About;
 use super::call::{Caller, Metadata};
 use super::rule::{ATTACH_CALLBACK, Access, Rule, Scope};
-use crate::access::{LastCaller, Principal, Role, Target, TokenHolder, Unknown, role_name};
+use crate::access::{
+    LastCaller, Principal, Revision, Role, Target, TokenHolder, Unknown, role_name,
+};
 use crate::audit::{Event, action};
 use crate::clock::wall_time;
 use crate::connections::MayPoll;
@@ -95,7 +100,7 @@ impl Frontend {
         metadata
     }
 
-    /// As [`Self::identify`], for a connection that remembers its last caller.
+    /// As [`Self::identify`], for a gRPC connection. It remembers its last caller, and wakes its calls when an account changes.
     pub(super) async fn identify_cached(
         &self,
         last: &LastCaller,
@@ -108,6 +113,7 @@ impl Frontend {
             self.update_principal(&mut metadata);
             return metadata;
         }
+        metadata.is_woken_by_changes = true;
         // A request has few headers, so this is faster than a search by hash.
         let header = headers.iter().find(|(name, _)| **name == AUTHORIZATION).map(|(_, it)| it);
         metadata.revision = self.access.revision();
@@ -256,10 +262,18 @@ impl Frontend {
             });
         }
         // Most calls end during this wait, and never need the larger future below.
-        if metadata.principal.expires.is_none() {
-            self.access.revision_after(metadata.revision).await;
+        if metadata.is_woken_by_changes && metadata.principal.expires.is_none() {
+            self.notice_change(metadata.revision).await;
         }
         Box::pin(self.check_after_each_change(metadata, rule, namespace)).await
+    }
+
+    /// Waits for another revision, but registers no waker. Only for calls with [`Metadata::is_woken_by_changes`].
+    fn notice_change(&self, seen: Revision) -> impl Future<Output = Revision> {
+        poll_fn(move |_| match self.access.revision() {
+            current if current == seen => Poll::Pending,
+            current => Poll::Ready(current),
+        })
     }
 
     async fn check_after_each_change(
@@ -271,7 +285,10 @@ impl Frontend {
         let (mut seen, mut expires) = (metadata.revision, metadata.principal.expires);
         loop {
             let end = expires.and_then(|end| Instant::now().checked_add(end.since(wall_time())));
-            let changed = self.access.revision_after(seen);
+            let changed = match metadata.is_woken_by_changes {
+                true => Either::Left(self.notice_change(seen)),
+                false => Either::Right(self.access.revision_after(seen)),
+            };
             // Most calls end earlier, and need no timer.
             seen = match end.filter(|end| metadata.deadline.is_none_or(|deadline| *end < deadline))
             {

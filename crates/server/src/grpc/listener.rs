@@ -60,6 +60,9 @@ async fn connection(
     let (client, peers) = (counted.client().clone(), frontend.node.peers.clone());
     let caller = Caller::Client(stream.peer(), counted.client().clone());
     let last_caller = Arc::<LastCaller>::default();
+    if frontend.access.is_on() {
+        executor.wake_all_after(frontend.access.changes());
+    }
     let mut builder = hyper::server::conn::http2::Builder::new(executor);
     builder
         .timer(TokioTimer::new())

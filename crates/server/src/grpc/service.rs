@@ -204,6 +204,8 @@ impl Frontend {
         let started = Instant::now();
         let span = self.begin_span(&mut metadata, service, method, "http");
         let mut counted = CountedCall::new(&self.node.metrics, operation(found, &message), started);
+        // A handler may make this call in a task or a set of futures that its connection does not wake.
+        metadata.is_woken_by_changes = false;
         self.update_principal(&mut metadata);
         let answer = call_handler(self, found, &Arc::new(metadata), message, &mut counted).await;
         let (namespace, result) = end_call(counted, span, found, started.elapsed(), answer);
