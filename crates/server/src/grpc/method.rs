@@ -72,6 +72,8 @@ pub(super) type Handler = Box<
 >;
 
 pub(super) struct Method {
+    /// Its place in the table, counted from 0.
+    pub(super) row: usize,
     pub(super) service: &'static str,
     pub(super) rule: Rule,
     handler: Handler,
@@ -184,6 +186,7 @@ impl<A: Encode, F: Future<Output = Result<A, WireError>>> Future for Framed<F> {
 impl Method {
     pub(super) fn new(service: &'static str, rule: Rule, handler: Handler) -> Self {
         Self {
+            row: 0,
             service,
             rule,
             handler,

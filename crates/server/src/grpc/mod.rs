@@ -76,6 +76,7 @@ pub(crate) use admission::In;
 pub(crate) use call::SERVER_VERSION;
 pub(crate) use call::{Call, Caller, Metadata};
 pub(crate) use listener::serve;
+pub(crate) use operation::nexus_operation;
 pub(crate) use proto::temporal::api::workflowservice::v1 as api;
 pub(crate) use quota::Claim;
 pub(crate) use rule::{COMPLETE_NEXUS_OPERATION, CONNECT, DISPATCH_NEXUS_TASK, METRICS, Rule};

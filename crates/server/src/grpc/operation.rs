@@ -3,6 +3,7 @@
 use prost::Message;
 
 use super::method::Method;
+use super::rule::{DISPATCH_NEXUS_TASK, Rule};
 use super::table::{OPERATOR_SERVICE, STEADFAST_SERVICE};
 use crate::metrics::Operation;
 
@@ -13,6 +14,17 @@ struct HistoryRequest {
     wait_new_event: bool,
 }
 
+/// The operations that are no rows of the table have the first indexes.
+const FIRST_ROW: usize = 3;
+const POLL_HISTORY: Operation =
+    Operation { index: 0, prefix: "", name: "PollWorkflowExecutionHistory", waits: true };
+
+/// The operation of one of the two rules for Nexus over HTTP.
+pub(crate) fn nexus_operation(rule: Rule) -> Operation {
+    let index = if rule.method == DISPATCH_NEXUS_TASK.method { 1 } else { 2 };
+    Operation { index, prefix: "", name: rule.method, waits: true }
+}
+
 /// The operation of an encoded request.
 pub(super) fn operation(method: &Method, request: &[u8]) -> Operation {
     let prefix = match method.service {
@@ -20,11 +32,11 @@ pub(super) fn operation(method: &Method, request: &[u8]) -> Operation {
         STEADFAST_SERVICE => "Steadfast",
         _ => "",
     };
-    let (mut name, mut waits) = (method.rule.method, method.waits);
+    let name = method.rule.method;
     if name == "GetWorkflowExecutionHistory"
         && HistoryRequest::decode(request).is_ok_and(|request| request.wait_new_event)
     {
-        (name, waits) = ("PollWorkflowExecutionHistory", true);
+        return POLL_HISTORY;
     }
-    Operation { prefix, name, waits }
+    Operation { index: FIRST_ROW + method.row, prefix, name, waits: method.waits }
 }

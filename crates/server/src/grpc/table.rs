@@ -285,7 +285,8 @@ pub(super) struct Table(HashMap<&'static str, HashMap<&'static str, Method>>);
 impl Table {
     pub(super) fn new() -> Self {
         let mut services: HashMap<_, HashMap<_, _>> = HashMap::default();
-        for method in served().into_iter().chain(not_served()) {
+        for (row, mut method) in served().into_iter().chain(not_served()).enumerate() {
+            method.row = row;
             services.entry(method.service).or_default().insert(method.rule.method, method);
         }
         Self(services)

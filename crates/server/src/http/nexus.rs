@@ -22,9 +22,8 @@ use crate::call_context::CallContext;
 use crate::error::WireError;
 use crate::grpc::{
     About, COMPLETE_NEXUS_OPERATION, Caller, DISPATCH_NEXUS_TASK, Frontend, In, Metadata,
-    NEXUS_SERVICE as SERVICE, Rule,
+    NEXUS_SERVICE as SERVICE, Rule, nexus_operation,
 };
-use crate::metrics::Operation;
 use crate::namespaces::Entry;
 use crate::traces::ServerSpan;
 
@@ -73,8 +72,7 @@ async fn refuse_unread(
 
 /// The answer to a request that access control has refused. The metrics count it like the refusal of a call.
 fn unauthorized(frontend: &Frontend, rule: Rule, refusal: &WireError) -> Refused {
-    let operation = Operation { prefix: "", name: rule.method, waits: true };
-    frontend.node.metrics.refused(operation, refusal);
+    frontend.node.metrics.refused(nexus_operation(rule), refusal);
     match refusal.code {
         // The caller may succeed with its next token, or when the server has read the keys.
         Code::Unavailable => Refused::new("UNAVAILABLE", refusal.message.clone()),

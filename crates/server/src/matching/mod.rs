@@ -393,7 +393,7 @@ impl Matching {
         let _polling = connection.map(ClientConnection::poll);
         let delivery = queue.poll(poll, &has_left, now_ns).await?;
         if delivery.is_none() && !poll.sticky && poll.visit.is_none() {
-            self.shared.context.metrics.poll_timed_out(namespace, (kind.task_queue_type(), name));
+            queue.counts.poll_timed_out((kind.task_queue_type(), name));
         }
         Ok(delivery)
     }

@@ -25,7 +25,7 @@ use crate::background::restarting;
 use crate::clock::Clock;
 use crate::connections::ClientConnection;
 use crate::hash::HashMap;
-use crate::metrics::Metrics;
+use crate::metrics::{Counts, Metrics};
 use crate::statistics::Statistics;
 use crate::sync::{Mutex, lock};
 use crate::task_queues::{TaskQueueConfigs, rate_of};
@@ -49,6 +49,7 @@ pub(super) struct Context {
 pub(super) struct Queue {
     inner: Mutex<Inner>,
     context: Arc<Context>,
+    pub(super) counts: Arc<Counts>,
     name: QueueName,
     /// Only workers of this version have its tasks. `None` stands for workers without a version.
     version: Option<Version>,
@@ -199,7 +200,8 @@ impl Queue {
             withdrawn_ns: None,
             unloaded: false,
         };
-        Arc::new(Self { inner: Mutex::new(inner), context, name, version, sticky })
+        let counts = context.metrics.of(name.namespace);
+        Arc::new(Self { inner: Mutex::new(inner), context, counts, name, version, sticky })
     }
 
     /// Lets tasks go to workers from now on: see [`Matcher::hold`].
@@ -224,19 +226,19 @@ impl Queue {
     pub(super) fn count_added(&self, offer: &Offer, is_recovering: bool, now_ns: i64) {
         if let (Task::Execution(_), Some(queue)) = (&offer.task, self.counted_as(offer)) {
             let polled = is_recovering || self.recent_poller(NO_POLLER_AFTER, now_ns);
-            self.context.metrics.task_added(self.name.namespace, queue, polled);
+            self.counts.task_added(queue, polled);
         }
     }
 
     /// Counts a task that a worker has got.
     fn count_accepted(&self, offer: &Offer, waited: Duration) {
-        let Context { clock, statistics, metrics, .. } = &*self.context;
+        let Context { clock, statistics, .. } = &*self.context;
         let waited = matches!(offer.task, Task::Execution(_)).then_some(waited);
         if let Some(waited) = waited {
             statistics.task_left(self.name.namespace, waited, clock.now());
         }
         if let Some(queue) = self.counted_as(offer) {
-            metrics.poll_succeeded(self.name.namespace, queue, waited);
+            self.counts.poll_succeeded(queue, waited);
         }
     }
 

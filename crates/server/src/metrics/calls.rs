@@ -38,20 +38,21 @@ const ACTIONS: [&str; 12] = [
 /// What a call does. Its label is the prefix and the name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Operation {
+    /// A small number that no other operation has.
+    pub index: usize,
     pub name: &'static str,
     pub prefix: &'static str,
     /// Whether it may wait for a task, an event or a worker. Then its duration says nothing about the server.
     pub waits: bool,
 }
 
-/// In the order of their first calls. Clients use few operations, so a search is faster than a hash.
+/// By the indexes of the operations. `None` if there was no such call.
 #[derive(Clone, Default)]
-pub(super) struct Calls(Vec<(Operation, Box<OfOperation>)>);
+pub(super) struct Calls(Vec<Option<Box<(Operation, OfOperation)>>>);
 
 #[derive(Clone, Default)]
 struct OfOperation {
     begun: u64,
-    succeeded: u64,
     /// Of all calls that have ended.
     took: Histogram,
     /// Errors that are not the caller's fault.
@@ -67,8 +68,8 @@ pub(crate) struct CountedCall<'m> {
     metrics: &'m Metrics,
     operation: Operation,
     started: Instant,
-    /// Those of its namespace, and the index of its operation there.
-    counts: Option<(Arc<Counts>, usize)>,
+    /// Those of its namespace.
+    counts: Option<Arc<Counts>>,
     is_answered: bool,
 }
 
@@ -86,22 +87,22 @@ impl<'m> CountedCall<'m> {
         self.end(took, error);
     }
 
-    fn counts(&mut self, namespace: Option<Uuid>) -> &(Arc<Counts>, usize) {
+    fn counts(&mut self, namespace: Option<Uuid>) -> &Counts {
         self.counts.get_or_insert_with(|| {
             let counts = self.metrics.count_in(namespace, Arc::clone);
-            let index = lock(&counts.calls).begin(self.operation);
-            (counts, index)
+            lock(&counts.calls).of(self.operation).begun += 1;
+            counts
         })
     }
 
     fn end(&mut self, took: Duration, error: Option<&WireError>) {
         self.is_answered = true;
-        let (counts, index) = self.counts(None);
-        let counts = &mut lock(&counts.calls).0[*index].1;
+        let operation = self.operation;
+        let mut calls = lock(&self.counts(None).calls);
+        let counts = calls.of(operation);
         counts.took.add(took);
-        match error {
-            None => counts.succeeded += 1,
-            Some(error) => counts.failed(error),
+        if let Some(error) = error {
+            counts.failed(error);
         }
     }
 }
@@ -138,6 +139,8 @@ impl OfOperation {
 fn error_type(error: &WireError) -> String {
     let detail = error.details.as_ref().and_then(|detail| detail.type_url.rsplit('.').next());
     match (detail, error.code) {
+        // Alerts count `Unavailable` as a failure of the server, but tokens expire all the time.
+        _ if error.is_callers_fault => "CredentialExpired".to_owned(),
         (Some(detail), _) => detail.trim_end_matches("Failure").to_owned(),
         (None, Code::Cancelled) => "Canceled".to_owned(),
         // `WireError::internal` has this code.
@@ -149,27 +152,29 @@ fn error_type(error: &WireError) -> String {
 }
 
 impl Calls {
-    /// Counts a new call. Returns the index of its operation, which never changes.
-    fn begin(&mut self, operation: Operation) -> usize {
-        let index = self.0.iter().position(|(known, _)| *known == operation).unwrap_or_else(|| {
-            self.0.push((operation, Box::default()));
-            self.0.len() - 1
-        });
-        self.0[index].1.begun += 1;
-        index
+    fn of(&mut self, operation: Operation) -> &mut OfOperation {
+        if self.0.len() <= operation.index {
+            self.0.resize(operation.index + 1, None);
+        }
+        let new = || Box::new((operation, OfOperation::default()));
+        &mut self.0[operation.index].get_or_insert_with(new).1
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &(Operation, OfOperation)> {
+        self.0.iter().filter_map(Option::as_deref)
     }
 
     /// For each operation: how many calls have ended, and how many of them the server has failed. The calls that a stranger can
     /// make do not count, because they would make the share of failures small.
     pub(super) fn totals(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.0.iter().filter(|(operation, _)| operation.name != PUBLIC).map(|(_, counts)| {
+        self.iter().filter(|(operation, _)| operation.name != PUBLIC).map(|(_, counts)| {
             let denied = counts.errors.get("PermissionDenied").unwrap_or(&0);
             (counts.took.count() - denied, counts.failures)
         })
     }
 
     pub(super) fn expose(&self, namespace: &Labels, out: &mut Exposition) {
-        for (Operation { prefix, name, waits }, counts) in &self.0 {
+        for (Operation { prefix, name, waits, .. }, counts) in self.iter() {
             let labels = namespace.of("frontend", &format!("{prefix}{name}"));
             out.count(&names::SERVICE_REQUESTS, &labels, counts.begun);
             let pending = counts.begun - counts.took.count();
@@ -181,7 +186,8 @@ impl Calls {
             }
             if ACTIONS.contains(name) {
                 let action = labels.with("action_type", &format!("grpc_{name}"));
-                out.count(&names::ACTION, &action, counts.succeeded);
+                let succeeded = counts.took.count() - counts.errors.values().sum::<u64>();
+                out.count(&names::ACTION, &action, succeeded);
             }
             counts.expose_errors(&labels, out);
         }
@@ -219,7 +225,7 @@ mod tests {
     #[test]
     fn a_malformed_request_is_no_failure_of_the_server_and_those_of_strangers_do_not_count() {
         let metrics = Metrics::new();
-        let operation = Operation { prefix: "", name: "ListNamespaces", waits: false };
+        let operation = Operation { index: 0, prefix: "", name: "ListNamespaces", waits: false };
         for error in [
             WireError::malformed("unexpected EOF"),
             WireError::unavailable("no room"),
@@ -228,9 +234,13 @@ mod tests {
             let call = CountedCall::new(&metrics, operation, Instant::now());
             call.answered(Duration::ZERO, Some(&error));
         }
-        let public =
-            CountedCall::new(&metrics, Operation { name: PUBLIC, ..operation }, Instant::now());
-        public.answered(Duration::ZERO, None);
+        let public = Operation { index: 1, name: PUBLIC, ..operation };
+        CountedCall::new(&metrics, public, Instant::now()).answered(Duration::ZERO, None);
         assert_eq!(metrics.calls_and_failures(), (2, 1));
+    }
+
+    #[test]
+    fn an_expired_token_has_no_type_that_the_alert_rules_count() {
+        assert_eq!(error_type(&WireError::credential_expired()), "CredentialExpired");
     }
 }

@@ -18,7 +18,7 @@ pub(crate) struct Histogram {
 impl Histogram {
     pub(crate) fn add(&mut self, took: Duration) {
         let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
-        let bucket = BOUNDS_MS.partition_point(|bound| u64::from(*bound) * 1_000_000 < nanos);
+        let bucket = BOUNDS_MS.iter().take_while(|ms| u64::from(**ms) * 1_000_000 < nanos).count();
         self.buckets[bucket] += 1;
         self.sum = self.sum.saturating_add(took);
     }

@@ -54,9 +54,9 @@ pub(crate) struct Metrics {
     started: Timestamp,
 }
 
-/// What is counted in one namespace.
+/// What is counted in one namespace. Those who count often keep it, which saves the lookup.
 #[derive(Default)]
-struct Counts {
+pub(crate) struct Counts {
     calls: Mutex<Calls>,
     executions: Mutex<Executions>,
     queues: Mutex<Queues>,
@@ -75,24 +75,8 @@ impl Metrics {
         self.count_in(Some(namespace), |counts| lock(&counts.executions).observe(observation));
     }
 
-    /// A task has come to a queue.
-    pub(crate) fn task_added(&self, namespace: Uuid, queue: (TaskQueueType, &str), polled: bool) {
-        self.count_in(Some(namespace), |counts| lock(&counts.queues).task_added(queue, polled));
-    }
-
-    /// A poll has got a task. `waited` is the time since the task was ready, if it belongs to an execution.
-    pub(crate) fn poll_succeeded(
-        &self,
-        namespace: Uuid,
-        queue: (TaskQueueType, &str),
-        waited: Option<Duration>,
-    ) {
-        self.count_in(Some(namespace), |counts| lock(&counts.queues).poll_succeeded(queue, waited));
-    }
-
-    /// A poll has ended without a task.
-    pub(crate) fn poll_timed_out(&self, namespace: Uuid, queue: (TaskQueueType, &str)) {
-        self.count_in(Some(namespace), |counts| lock(&counts.queues).poll_timed_out(queue));
+    pub(crate) fn of(&self, namespace: Uuid) -> Arc<Counts> {
+        self.count_in(Some(namespace), Arc::clone)
     }
 
     /// The JSON API has called this service and method.
@@ -155,6 +139,21 @@ impl Metrics {
 }
 
 impl Counts {
+    /// A task has come to a queue.
+    pub(crate) fn task_added(&self, queue: (TaskQueueType, &str), polled: bool) {
+        lock(&self.queues).task_added(queue, polled);
+    }
+
+    /// A poll has got a task. `waited` is the time since the task was ready, if it belongs to an execution.
+    pub(crate) fn poll_succeeded(&self, queue: (TaskQueueType, &str), waited: Option<Duration>) {
+        lock(&self.queues).poll_succeeded(queue, waited);
+    }
+
+    /// A poll has ended without a task.
+    pub(crate) fn poll_timed_out(&self, queue: (TaskQueueType, &str)) {
+        lock(&self.queues).poll_timed_out(queue);
+    }
+
     fn expose_calls(&self, namespace: &Labels, out: &mut Exposition) {
         let calls = lock(&self.calls).clone();
         calls.expose(namespace, out);
