@@ -176,7 +176,7 @@ pub(super) fn signed_out(request: &own::EndSessionsRequest) -> About<'_> {
 }
 
 /// The namespace of these roles. Empty if they are in several or in all.
-fn one_namespace(grants: &[own::Grant]) -> &str {
+pub(super) fn one_namespace(grants: &[own::Grant]) -> &str {
     let first = grants.first().map_or("", |grant| &grant.namespace);
     let is_one = first != ALL && grants.iter().all(|grant| grant.namespace == first);
     if is_one { first } else { "" }

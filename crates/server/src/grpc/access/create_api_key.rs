@@ -9,7 +9,7 @@ use super::grants::{author, created, stored};
 use crate::access::changes::{self, KEY};
 use crate::access::{Role, Secret, Target};
 use crate::call_context::CallContext;
-use crate::grpc::about::new_key;
+use crate::grpc::about::{new_key, one_namespace};
 use crate::grpc::{Call, WireError};
 
 pub(crate) async fn handle(
@@ -23,7 +23,12 @@ pub(crate) async fn handle(
     }
     let grants = request.grants.iter().map(|grant| stored(frontend, grant));
     let grants = grants.collect::<Result<Vec<_>, _>>()?;
-    let owner = namespace.as_ref().filter(|_| !metadata.principal.has(Role::Admin, Target::Server));
+    let owner = match namespace {
+        _ if metadata.principal.has(Role::Admin, Target::Server) => None,
+        Some(namespace) => Some(namespace),
+        // A token may have a role for a name, whose namespace has come after the admission. The key must not belong to the server.
+        None => return Err(WireError::namespace_not_found(one_namespace(&request.grants))),
+    };
     let name = match &owner {
         Some(owner) => format!("{KEY}{}/{}", owner.record.name, request.name),
         None => format!("{KEY}{}", request.name),
@@ -45,4 +50,33 @@ pub(crate) async fn handle(
     change_accounts(&call, new_key, |all| changes::create(all, record.clone())).await?;
     let principal = created(frontend, metadata, &record.name);
     Ok(CreateApiKeyResponse { principal, key: key.expose().to_owned() })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use proto::steadfast::api::v1 as own;
+    use tonic::Code;
+
+    use super::*;
+    use crate::access::{Grant, Place, Principal};
+    use crate::grpc::{Caller, Metadata};
+
+    #[tokio::test]
+    async fn the_admin_of_a_name_gets_no_key_of_the_server_if_the_namespace_comes_late() {
+        let (env, name, role) = (crate::grpc::tests::env().await, "default", Role::Admin);
+        let principal =
+            Principal::known("jwt:a".into(), vec![Grant { place: Place::Name(name.into()), role }]);
+        let grants = vec![own::Grant { namespace: name.into(), role: role.into() }];
+        let call = Call {
+            frontend: Arc::clone(&env.frontend),
+            request: CreateApiKeyRequest { name: "ci".into(), grants, ..Default::default() },
+            metadata: Arc::new(Metadata { principal, ..Metadata::of(Caller::Program) }),
+            // The admission has not found it.
+            namespace: None,
+        };
+        assert!(env.frontend.namespaces.by_name(name).is_some());
+        assert_eq!(handle(call).await.unwrap_err().code, Code::NotFound);
+    }
 }
