@@ -103,6 +103,18 @@ def test_work_in_progress_ends_though_every_limit_is_reached(ours):
     assert status(ours)["usage"]["openExecutions"] == "1"
 
 
+def test_workers_for_jobs_and_apps_get_what_they_need_but_readers_do_not(ours):
+    worker, reader = (ours.create_key(f"{ours.namespace}:{role}") for role in ("worker", "read"))
+    limit(ours, requestsPerSecond=ONCE)
+    count(ours)
+    attend = lambda caller, **client: caller.http("POST", f"/jobs/v1/{ours.namespace}/q/attend", {"client": {"id": "a", **client}}).status
+    assert [attend(worker, isWorker=True), attend(worker), attend(reader, isWorker=True)] == [200, 429, 429]
+    run = "01ARZ3NDEKTSV4RRFFQ69G5FAV"
+    for path in [f"/v0/runs/{run}/actions", f"/v0/runs/{run}/batch"]:
+        assert [caller.http("GET", path).status for caller in (worker, reader)] == [404, 429]
+    assert worker.http("GET", f"/v1/runs/{run}").status == 429
+
+
 def test_a_refused_call_uses_up_no_share(secured, ours):
     reader = secured.admin.create_key(f"{ours.namespace}:read")
     limit(ours, requestsPerSecond=ONCE)

@@ -106,6 +106,8 @@ pub(crate) struct Metadata {
     pub(crate) deadline: Option<Instant>,
     /// Whether a page of the web UI makes the call for a person. Unlike the name of a client, no header can claim this.
     pub(crate) is_person: bool,
+    /// Whether an app reads the state of a run that the server has called it for. Quotas treat that as a worker's replay.
+    pub(crate) is_replay: bool,
     /// The caller's span. The server only reads it if traces are on.
     pub(crate) trace_parent: Option<Arc<TraceParent>>,
     /// Set if the call is traced.
@@ -148,6 +150,7 @@ impl Metadata {
             follows_next_run_id: false,
             deadline: None,
             is_person: false,
+            is_replay: false,
             trace_parent: None,
             trace: None,
             forwarded: None,

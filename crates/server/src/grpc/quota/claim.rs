@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::Kind;
+use engine::jobs::api::operation;
+use proto::steadfast::api::v1::ReadJobsRequest;
 use proto::temporal::api::enums::v1::ResourceExhaustedCause;
 
 use crate::access::{Role, Target};
@@ -60,6 +62,18 @@ fn is_replay(request: &dyn Any, caller: &Caller) -> bool {
         && caller.connection().is_some_and(ClientConnection::has_polled)
 }
 
+/// Whether a worker for jobs or an app needs the call for its work, although the method is also for readers.
+fn is_for_work(request: &dyn Any, metadata: &Metadata, entry: Option<&Entry>) -> bool {
+    let batch = request.downcast_ref::<ReadJobsRequest>().and_then(|read| read.batch.as_ref());
+    let is_heartbeat = match batch.and_then(|batch| batch.operations.first()?.kind.as_ref()) {
+        Some(operation::Kind::Attend(it)) => it.client.as_ref().is_some_and(|it| it.is_worker),
+        _ => false,
+    };
+    let may_work =
+        |it: &Entry| metadata.principal.has(Role::Worker, Target::Namespace(&it.namespace));
+    (is_heartbeat || metadata.is_replay) && entry.is_some_and(may_work)
+}
+
 impl Frontend {
     /// `None` if no quota can refuse the call.
     pub(in crate::grpc) fn claim(
@@ -77,6 +91,7 @@ impl Frontend {
             || metadata.forwarded.is_some()
             || matches!(caller, Caller::Batch { .. })
             || is_replay(request, caller)
+            || is_for_work(request, metadata, entry)
         {
             return None;
         }

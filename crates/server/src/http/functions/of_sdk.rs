@@ -127,10 +127,17 @@ impl Client {
             .run
             .unwrap_or_default())
     }
+
+    /// For an app that needs a run which was too large for the server's call.
+    async fn run_to_replay(mut self, function_run_id: String) -> Result<own::FunctionRun, Refusal> {
+        self.metadata.is_replay = true;
+        self.run(function_run_id).await
+    }
 }
 
 pub(super) async fn steps(client: Client, Path(run): Path<String>) -> Answer {
-    let ended = client.run(run).await?.steps.into_iter().filter(|step| step.end_time.is_some());
+    let ended =
+        client.run_to_replay(run).await?.steps.into_iter().filter(|step| step.end_time.is_some());
     Ok(json_text(format!(
         "{{{}}}",
         Vec::from_iter(ended.map(|step| format!("{}:{}", quoted(&step.id), step.result_json)))
@@ -139,7 +146,7 @@ pub(super) async fn steps(client: Client, Path(run): Path<String>) -> Answer {
 }
 
 pub(super) async fn events(client: Client, Path(run): Path<String>) -> Answer {
-    Ok(json_text(client.run(run).await?.events_json))
+    Ok(json_text(client.run_to_replay(run).await?.events_json))
 }
 
 pub(super) async fn not_served() -> Refusal {
