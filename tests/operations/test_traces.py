@@ -169,6 +169,20 @@ def test_spans_come_over_tls_and_after_a_refusal(traced, tmp_path):
     assert collector.asked >= 2
 
 
+def test_a_new_ca_needs_no_restart(traced, tmp_path):
+    old, new = (certificates.authority(tmp_path, name) for name in ("old", "new"))
+    server, collector = traced("grpc", env={"SSL_CERT_FILE": str(old.cert)}, certificate=new.issue("collector", "IP:127.0.0.1"))
+
+    def has_refused():
+        server.answers()
+        server.log.seek(0)
+        return b"UnknownIssuer" in server.log.read() or None
+
+    eventually(has_refused, 60)
+    old.cert.write_bytes(new.cert.read_bytes())
+    eventually(lambda: (server.answers(), collector.asked or None)[1], 60)
+
+
 def test_a_collector_that_hangs_delays_neither_calls_nor_the_stop(traced):
     server, collector = traced(env={"OTEL_EXPORTER_OTLP_TIMEOUT": "600000"})
     collector.is_open.clear()

@@ -3,7 +3,7 @@
 
 use std::error::Error;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use percent_encoding::percent_decode_str;
 use tokio::net::TcpStream;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
 use tower_service::Service;
 
 use crate::hosts::is_loopback;
@@ -35,6 +37,8 @@ const PING_AFTER: Duration = Duration::from_secs(30);
 /// Web servers close idle connections after two seconds or more. A call that meets such a close would fail.
 const APP_IDLE_MAX: Duration = Duration::from_millis(1500);
 const APP_CONNECT_MAX: Duration = Duration::from_secs(5);
+/// The least time between two readings of the trusted certificates. A user can cause them with the address of an app.
+const REREAD_AFTER: Duration = Duration::from_secs(5);
 
 /// The header `Via` of the requests whose addresses users choose.
 pub(crate) const VIA_APP_CLIENT: &str = "1.1 steadfast";
@@ -43,8 +47,8 @@ pub(crate) const VIA_APP_CLIENT: &str = "1.1 steadfast";
 #[derive(Debug, Clone)]
 pub(crate) struct WebClient {
     plain: Client<Connector, Full<Bytes>>,
-    /// Created for the first https address, because this reads all certificates of the system.
-    secure: Arc<OnceLock<Secure>>,
+    /// Created for the first https address, because this reads all certificates of the system. Stored with the time of that reading.
+    secure: Arc<Mutex<Option<(Secure, Instant)>>>,
     settings: Settings,
 }
 
@@ -133,7 +137,11 @@ impl WebClient {
         } else {
             self.plain.request(request)
         };
-        answer.await.map_err(|error| {
+        let answer = answer.await;
+        if answer.as_ref().is_err_and(|error| is_about_certificate(error)) {
+            self.reread_certificates().await;
+        }
+        answer.map_err(|error| {
             if error.is_connect() {
                 SendError::NotSent(whole_error(&error))
             } else {
@@ -170,14 +178,40 @@ impl WebClient {
     }
 
     async fn secure(&self) -> Result<Secure, String> {
-        if let Some(client) = self.secure.get() {
-            return Ok(client.clone());
+        match &mut *self.secure.lock().await {
+            Some((client, _)) => Ok(client.clone()),
+            none => Ok(none.insert((self.new_secure().await?, Instant::now())).0.clone()),
         }
+    }
+
+    /// The operator may have added a CA. If the file cannot be read now, the old CAs stay.
+    async fn reread_certificates(&self) {
+        match &mut *self.secure.lock().await {
+            Some((_, read)) if read.elapsed() >= REREAD_AFTER => *read = Instant::now(),
+            _ => return,
+        }
+        // Without the lock, so that other calls go on meanwhile.
+        if let Ok(client) = self.new_secure().await {
+            *self.secure.lock().await = Some((client, Instant::now()));
+        }
+    }
+
+    async fn new_secure(&self) -> Result<Secure, String> {
         let settings = self.settings;
         let made = tokio::task::spawn_blocking(move || secure(settings)).await;
-        let made = made.map_err(|error| error.to_string())??;
-        Ok(self.secure.get_or_init(|| made).clone())
+        made.map_err(|error| error.to_string())?
     }
+}
+
+/// Whether TLS has refused the certificate of the other server.
+fn is_about_certificate(error: &(dyn Error + 'static)) -> bool {
+    // The `source` of an I/O error skips the error that it wraps.
+    let cause = match error.downcast_ref::<std::io::Error>() {
+        Some(error) => error.get_ref().map(|wrapped| wrapped as &dyn Error),
+        None => error.source(),
+    };
+    matches!(error.downcast_ref(), Some(rustls::Error::InvalidCertificate(_)))
+        || cause.is_some_and(is_about_certificate)
 }
 
 /// Reads a URL that the operator has given. A user and a password in it become a value for `Authorization`.

@@ -27,7 +27,9 @@ pub(crate) enum SmtpSecurity {
 /// An SMTP server, and the sender's address.
 #[derive(Clone)]
 pub(crate) struct Mailer {
-    transport: SmtpTransport,
+    server: (String, u16),
+    security: SmtpSecurity,
+    login: Option<Credentials>,
     from: Mailbox,
 }
 
@@ -42,18 +44,26 @@ impl Mailer {
         login: Option<(&str, &str)>,
         from: Mailbox,
     ) -> Result<Self, String> {
-        let parameters = || TlsParameters::new(host.to_owned()).map_err(|error| error.to_string());
-        let tls = match security {
+        let login = login.map(|(user, password)| Credentials::new(user.into(), password.into()));
+        let mailer = Self { server: (host.to_owned(), port), security, login, from };
+        mailer.transport().map(|_| mailer)
+    }
+
+    /// Each message gets a new one, because the trusted certificates may have changed.
+    fn transport(&self) -> Result<SmtpTransport, String> {
+        let (host, port) = &self.server;
+        let parameters = || TlsParameters::new(host.clone()).map_err(|error| error.to_string());
+        let tls = match self.security {
             SmtpSecurity::Starttls => Tls::Required(parameters()?),
             SmtpSecurity::Tls => Tls::Wrapper(parameters()?),
             SmtpSecurity::None => Tls::None,
         };
         let mut builder =
-            SmtpTransport::builder_dangerous(host).port(port).tls(tls).timeout(Some(PATIENCE));
-        if let Some((user, password)) = login {
-            builder = builder.credentials(Credentials::new(user.to_owned(), password.to_owned()));
+            SmtpTransport::builder_dangerous(host).port(*port).tls(tls).timeout(Some(PATIENCE));
+        if let Some(login) = &self.login {
+            builder = builder.credentials(login.clone());
         }
-        Ok(Self { transport: builder.build(), from })
+        Ok(builder.build())
     }
 
     pub(super) async fn send(&self, to: &Mailbox, message: &Message) -> Result<(), String> {
@@ -68,9 +78,9 @@ impl Mailer {
             .header(ContentType::TEXT_PLAIN)
             .body(message.text())
             .map_err(|error| error.to_string())?;
-        let transport = self.transport.clone();
+        let mailer = self.clone();
+        let send = move || mailer.transport()?.send(&mail).map_err(|error| error.to_string());
         // The caller waits for the end, so each recipient holds at most one thread.
-        let sent = tokio::task::spawn_blocking(move || transport.send(&mail)).await;
-        sent.map_err(|error| error.to_string())?.map(drop).map_err(|error| error.to_string())
+        tokio::task::spawn_blocking(send).await.map_err(|error| error.to_string())?.map(drop)
     }
 }
