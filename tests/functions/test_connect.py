@@ -43,6 +43,17 @@ def test_the_server_does_not_read_a_large_greeting_of_a_stranger(guarded):
         receive(socket)
 
 
+def test_the_socket_with_every_role(guarded):
+    day = {"seconds": 86400}
+    guarded.server.client("RegisterNamespace", namespace="other", workflow_execution_retention_period=day, metadata=[*guarded.headers.items()])
+    for place in ["default", "other"]:
+        for role in ["read", "worker", "write", "admin"]:
+            key = guarded.steadfast("access", "create-key", f"{place}-{role}", "--role", f"{place}:{role}").strip()
+            is_allowed = place == "default" and role in ("write", "admin")
+            with greeted(guarded.server, key) as socket:
+                assert receive(socket).kind == (wire.GATEWAY_CONNECTION_READY if is_allowed else wire.SYNC_FAILED), (place, role)
+
+
 def test_a_worker_that_loses_its_role_gets_no_more_calls(guarded):
     key = guarded.steadfast("access", "create-key", "app", "--role", "default:write", "--role", "default:worker").strip()
     with greeted(guarded.server, key) as socket:

@@ -222,6 +222,17 @@ def test_a_refusal_does_not_show_whether_an_endpoint_exists(secured, ours, endpo
     assert ask(secured.admin, uuid.uuid4()).status == 404
 
 
+@pytest.mark.parametrize("role", ["read", "worker", "write", "admin"])
+def test_the_paths_of_an_endpoint_with_every_role(ours, theirs, endpoint, role):
+    of_caller, of_handler = (admin.create_key(f"{admin.namespace}:{role}") for admin in (ours, theirs))
+    may_write = role in ("write", "admin")
+    # A GET is a bad request, once the caller is admitted.
+    ask = lambda caller: caller.http("GET", f"/nexus/endpoints/{endpoint.id}/services/s/o").status
+    token = endpoint.started().request.start_operation.callback_header["temporal-callback-token"]
+    assert (ask(of_caller), ask(of_handler)) == (403, 400 if may_write else 403)
+    assert complete(of_caller, token) == (200 if may_write else 403)
+
+
 def forgeries(token):
     """A token without its signature, and with it for another workflow and for another holder."""
     fields = json.loads(token)
