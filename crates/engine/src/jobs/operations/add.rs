@@ -14,6 +14,8 @@ use crate::jobs::transaction::{Decided, Queue, Transaction, job_event};
 enum Added {
     /// It exists with this id, perhaps from before.
     As(String),
+    /// It exists with this id, has failed, and is a child now.
+    FailedChild(String),
     /// The job with this id stands for it.
     Deduplicated(String),
 }
@@ -27,7 +29,7 @@ impl Transaction<'_> {
         let own_queue = &self.operation.queue;
         // The parents that were not added. Their children are not, either.
         let mut left_out = BTreeSet::new();
-        let mut parents = BTreeSet::new();
+        let (mut parents, mut failed) = (BTreeSet::new(), Vec::new());
         let ids = self.each(jobs, |this, job| {
             let queue = job.queue.as_ref().unwrap_or(own_queue);
             let parent = job.parent.as_ref().map(|parent| (&parent.queue, &parent.id));
@@ -38,12 +40,18 @@ impl Transaction<'_> {
             parents.extend(parent);
             Ok(match added {
                 Added::As(id) => id,
+                Added::FailedChild(id) => {
+                    failed.push((queue, id.clone()));
+                    id
+                }
                 Added::Deduplicated(id) => {
                     left_out.extend(job.id.as_ref().map(|id| (queue, id)));
                     id
                 }
             })
         })?;
+        // Only now, so that no parent wakes before it has all its children.
+        self.each(failed, |this, (queue, id)| this.tell_parent_of_old_failure(queue, &id))?;
         // All children of a parent may have completed before, or were deduplicated.
         for (queue, id) in parents {
             if let Some(mut parent) = self.find_in(queue, id)? {
@@ -68,7 +76,8 @@ impl Transaction<'_> {
                 self.save(&mut existing);
             }
             self.emit(queue, &job_event("duplicated", &id));
-            return Ok(Added::As(id));
+            let is_failed_child = new.parent.is_some() && existing.state() == JobState::Failed;
+            return Ok(if is_failed_child { Added::FailedChild(id) } else { Added::As(id) });
         }
         if let Some(holder) = self.deduplicate(queue, (number, &id), new)? {
             return Ok(Added::Deduplicated(holder));

@@ -28,6 +28,8 @@ impl Transaction<'_> {
         };
         let needs_job = rule.replace || rule.reschedule || rule.keep_last_if_active;
         let job = if needs_job { self.find(queue, &holder.job_id)? } else { None };
+        // The holder may outlive its job, and another job may have taken that id.
+        let job = job.filter(|job| job.deduplication_id.as_ref() == Some(&rule.id));
         match job.map(|job| (job.state(), job)) {
             Some((JobState::Delayed, mut job)) if rule.replace => {
                 self.take_out(&mut job)?;

@@ -8,7 +8,7 @@ use proto::steadfast::jobs::v1::{
 use crate::formats::queue_set::Link;
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::refusal::Refusal;
-use crate::jobs::transaction::{Decided, Transaction};
+use crate::jobs::transaction::{Decided, PAGE, Transaction, decode};
 
 impl OpenJob {
     pub(super) fn child_counts(&self) -> ChildCounts {
@@ -34,7 +34,8 @@ impl Transaction<'_> {
         }
     }
 
-    /// Makes a job a child. One that has completed does not count as pending.
+    /// Makes a job a child. One that has completed does not count as pending. For one that has failed, the caller must
+    /// [tell the parent](Self::tell_parent_of_old_failure).
     pub(super) fn adopt(&mut self, child: &mut OpenJob, wanted: &Parent) -> Decided<()> {
         let missing =
             || Refusal::ParentNotFound { queue: wanted.queue.clone(), id: wanted.id.clone() };
@@ -44,9 +45,17 @@ impl Transaction<'_> {
             .filter(|job| !is_child(job))
             .ok_or_else(missing)?;
         match self.parent_of(child)? {
-            Some(before) if (before.queue, before.number) == (parent.queue, parent.number) => {}
+            Some(before) if (before.queue, before.number) == (parent.queue, parent.number) => {
+                // The flow is added again, and the parent has already dealt with this failure.
+                if child.state() == JobState::Failed
+                    && child.child_state() != Some(ChildState::Pending)
+                {
+                    return Ok(());
+                }
+            }
             Some(_) => return Err(Refusal::ParentTaken(child.id.clone()).into()),
             None => {
+                self.forget_failure_of_namesake(child, &mut parent)?;
                 child.stored.link =
                     Some(Link { queue: self[parent.queue].number, job: parent.number, state: None })
             }
@@ -62,6 +71,24 @@ impl Transaction<'_> {
             &mut parent,
             Some(if is_completed { ChildState::Completed } else { ChildState::Pending }),
         );
+        Ok(())
+    }
+
+    /// A failed child was removed, and this job has its id. The old failure would keep the parent from completing for ever.
+    /// Each child of a flow comes here, so this only searches one page of failures.
+    fn forget_failure_of_namesake(&mut self, child: &OpenJob, parent: &mut OpenJob) -> Decided<()> {
+        if parent.child_counts().failed == 0 {
+            return Ok(());
+        }
+        let failed = self.keys(parent.queue).children_in(parent.number, ChildState::Failed);
+        let of_queue = failed.number(self[child.queue].number.into()).range();
+        for (key, row) in self.rows.scan(of_queue, PAGE)? {
+            if decode::<Child>(row)?.id == child.id {
+                self.remove(key);
+                let count = count_of(parent.children.get_or_insert_default(), ChildState::Failed);
+                *count = count.saturating_sub(1);
+            }
+        }
         Ok(())
     }
 
@@ -89,6 +116,15 @@ impl Transaction<'_> {
             (JobState::Failed, OnFailure::Fail | OnFailure::Continue, _) => self.wake(&mut parent),
             _ => self.wake_if_childless(&mut parent),
         }
+    }
+
+    /// Tells a parent that it has adopted a job that had failed before. Unlike the others, this saves the child.
+    pub(super) fn tell_parent_of_old_failure(&mut self, queue: &str, id: &str) -> Decided<()> {
+        if let Some(mut child) = self.find_in(queue, id)? {
+            self.tell_parent(&mut child, JobState::Failed)?;
+            self.save(&mut child);
+        }
+        Ok(())
     }
 
     /// A finished child runs again.

@@ -63,7 +63,7 @@ impl Transaction<'_> {
     }
 
     fn discard_unless_scheduled(&mut self, job: OpenJob) -> Decided<bool> {
-        if job.finished_at.is_none() && self.is_next_of_scheduler(&job)? {
+        if self.is_next_of_scheduler(&job)? {
             return Ok(false);
         }
         self.discard(job).map(|()| true)

@@ -75,6 +75,25 @@ fn kept_time(before: &Scheduler, wanted: &Scheduler, now: i64) -> Option<i64> {
     before.next_at.filter(|at| has_same_pattern && (is_late || *at <= now))
 }
 
+/// The time of the last job of an interval, from which an upsert goes on. `None` if the scheduler begins anew.
+fn continued_time(before: &Scheduler, wanted: &Scheduler, now: i64) -> Option<i64> {
+    let every = wanted.every_ms.filter(|_| before.every_ms == wanted.every_ms)?;
+    let last = before.next_at.filter(|_| !is_start_moved(before, wanted, now))?;
+    Some(match wanted.offset_ms.filter(|offset| *offset > 0 && Some(*offset) != before.offset_ms) {
+        // The job stays in its interval, so that no interval gets two jobs or none.
+        Some(offset) => later(last - last.rem_euclid(every.cast_signed()), offset % every),
+        None => last,
+    })
+}
+
+/// Whether an upsert postpones the start of an interval, or takes that back. A small change does not count: a program may ask for
+/// a start one interval from now whenever it starts, and that must not delay the job for ever.
+fn is_start_moved(before: &Scheduler, wanted: &Scheduler, now: i64) -> bool {
+    let is_far = |at: i64| wanted.every_ms.is_some_and(|ms| at > later(now, ms.saturating_mul(2)));
+    before.start_at != wanted.start_at
+        && (wanted.start_at.is_some_and(is_far) || before.start_at.is_some_and(is_far))
+}
+
 impl Transaction<'_> {
     pub(super) fn upsert_scheduler(&mut self, wanted: &Scheduler) -> Decided<Scheduled> {
         let (queue, now) = (self.queue_or_new(&self.operation.queue)?, self.time.of_jobs);
@@ -91,10 +110,8 @@ impl Transaction<'_> {
             Some(before) => self.remove_next_job(queue, before, is_replaced)?,
             None => false,
         };
-        let last = before
-            .as_ref()
-            .filter(|before| before.every_ms == wanted.every_ms)
-            .and_then(|before| before.next_at);
+        let is_moved = before.as_ref().is_some_and(|before| is_start_moved(before, wanted, now));
+        let last = before.as_ref().and_then(|before| continued_time(before, wanted, now));
         let mut scheduler =
             Scheduler { count: before.as_ref().map_or(1, |before| before.count), ..wanted.clone() };
         let options = scheduler.next_options.as_mut().map(std::mem::take);
@@ -142,8 +159,9 @@ impl Transaction<'_> {
         }
         if let Some(every) = wanted.every_ms.filter(|_| wanted.offset_ms.unwrap_or(0) == 0) {
             let own = at.rem_euclid(every.cast_signed()).cast_unsigned();
-            scheduler.offset_ms =
-                before.filter(|_| has_removed).map_or(Some(own), |before| before.offset_ms);
+            scheduler.offset_ms = before
+                .filter(|_| has_removed && !is_moved)
+                .map_or(Some(own), |before| before.offset_ms);
         }
         let free = self.free_time(queue, &scheduler, at)?;
         if free.is_none_or(|(in_id, _)| in_id != at) && wanted.every_ms.is_none() && !has_removed {
@@ -292,8 +310,7 @@ impl Transaction<'_> {
 
     /// Without such a job, its scheduler would never add another one.
     pub(super) fn is_next_of_scheduler(&mut self, job: &OpenJob) -> Decided<bool> {
-        Ok(self
-            .scheduler_of(job)?
-            .is_some_and(|scheduler| last_job_id(&scheduler).as_ref() == Some(&job.id)))
+        let is_its_last = |scheduler: Scheduler| last_job_id(&scheduler).as_ref() == Some(&job.id);
+        Ok(job.finished_at.is_none() && self.scheduler_of(job)?.is_some_and(is_its_last))
     }
 }

@@ -82,6 +82,8 @@ impl Transaction<'_> {
             if let Some(error) = job.deferred_error.clone().filter(|_| !take.takes_deferred_errors)
             {
                 job.error = Some(error);
+                self.follow_up(&job)?;
+                self.note_next_chance(queue);
                 self.finish_job(job, End::of(JobState::Failed))?;
                 steps += 1;
                 continue;
@@ -131,10 +133,16 @@ impl Transaction<'_> {
         if self[queue].next_group.is_some_and(|at| at <= now) {
             self.end_group_limits(queue)?;
         }
-        let head = &self[queue];
-        let due = head.next_due.filter(|_| self.time.of_jobs == now);
-        self.again_at = [due, head.next_group, head.next_stall].into_iter().flatten().min();
+        self.note_next_chance(queue);
         Ok(())
+    }
+
+    /// Notes when time alone may make a job ready.
+    fn note_next_chance(&mut self, queue: Queue) {
+        let head = &self[queue];
+        let due = head.next_due.filter(|_| self.time.of_jobs == self.time.now);
+        let times = [self.again_at, due, head.next_group, head.next_stall];
+        self.again_at = times.into_iter().flatten().min();
     }
 
     pub(super) fn promote_due(&mut self, queue: Queue) -> Decided<()> {

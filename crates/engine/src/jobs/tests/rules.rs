@@ -276,6 +276,57 @@ fn a_missed_time_costs_one_interval_also_after_it_was_shortened() {
 }
 
 #[test]
+fn an_upsert_moves_an_interval_to_a_new_offset_or_a_much_later_start() {
+    let mut world = World::new();
+    world.pass((HOUR - world.now_ms() % HOUR).cast_unsigned());
+    let now = world.now_ms();
+    for (passing, start, offset, delay) in [
+        (0, now + 1000, 0, 1000),
+        (0, now + HOUR, 0, 1000),
+        (0, now - HOUR, 5000, 5000),
+        (0, now - HOUR, 5000, 5000),
+        (0, now + 9 * HOUR, 0, 9 * HOUR),
+        (0, now + HOUR, 0, HOUR),
+        // The job has become due while its program was down. The program's clock is a little fast, and its offset is random.
+        (3 * HOUR, now + 4 * HOUR + 1000, 7000, 0),
+    ] {
+        world.pass(passing.cast_unsigned());
+        let scheduler =
+            json!({"id": "s", "everyMs": HOUR, "job": {}, "startAt": start, "offsetMs": offset});
+        let outcome = world.call(&format!("q upsertScheduler {scheduler}"));
+        assert_eq!(outcome["delayMs"], delay, "{scheduler}");
+    }
+}
+
+#[test]
+fn a_new_offset_does_not_repeat_an_interval() {
+    let mut world = World::new();
+    world.pass((HOUR - world.now_ms() % HOUR).cast_unsigned());
+    let upsert = |offset| {
+        let scheduler = json!({"id": "s", "everyMs": HOUR, "job": {}, "offsetMs": offset});
+        format!("q upsertScheduler {scheduler}")
+    };
+    world.call(&upsert(5000));
+    world.pass(10_000);
+    assert_ne!(ids(&world.call(TAKE)), "");
+    assert_eq!(world.call(&upsert(20_000))["delayMs"], HOUR + 10_000);
+}
+
+#[test]
+fn the_last_job_of_a_scheduler_can_be_removed_once_it_has_ended() {
+    let mut world = World::new();
+    let upsert = r#"q upsertScheduler {"id": "s", "everyMs": 1000, "limit": 1, "job": {}}"#;
+    let id = world.call(upsert)["id"].clone();
+    let (remove, get) = (format!(r#"q remove {{"id": {id}}}"#), "q describe");
+    assert_eq!(world.call(&remove)["code"], "of-scheduler");
+    world.call(TAKE);
+    world.call(&format!(r#"q complete {{"id": {id}, "token": "t"}}"#));
+    assert_eq!(world.call(get)["counts"]["completed"], 1);
+    world.call(&remove);
+    assert_eq!(world.call(get)["counts"]["completed"], 0);
+}
+
+#[test]
 fn a_scheduler_goes_on_when_a_promoted_job_has_the_id_of_its_next_one() {
     let mut world = World::new();
     let upsert = |pattern| {
@@ -415,4 +466,53 @@ fn a_parent_that_its_child_has_failed_does_not_count_for_the_rate_of_its_group()
     let limits = json!({"rateLimit": {"max": 1, "durationMs": HOUR}});
     let take = format!("q take {}", json!({"token": "t", "count": 9, "groupLimits": limits}));
     assert_eq!(ids(&world.call(&take)), "a1");
+}
+
+#[test]
+fn a_job_that_only_has_the_id_of_a_holder_does_not_hold_its_deduplication() {
+    let mut world = World::new();
+    let rule = r#""deduplication": {"id": "d", "ttlMs": 1000, "keepLastIfActive": true}"#;
+    let run = |world: &mut World, while_it_runs: &str| {
+        world.call(TAKE);
+        world.call(while_it_runs);
+        world.call(r#"q complete {"id": "x", "token": "t", "keep": {"count": 0}}"#);
+    };
+    world.call(r#"q add {"id": "x", "deduplication": {"id": "d", "ttlMs": 1000}}"#);
+    run(&mut world, "q describe");
+    world.call(r#"q add {"id": "x"}"#);
+    run(&mut world, &format!(r#"q add {{"id": "y", {rule}}}"#));
+    world.pass(1000);
+    assert_eq!(world.call(&format!(r#"q add {{"id": "z", {rule}}}"#))["id"], "z");
+}
+
+#[test]
+fn a_parent_can_complete_after_its_failed_child_was_replaced() {
+    let mut world = World::new();
+    let add_child =
+        r#"c add {"id": "c", "parent": {"queue": "q", "id": "p", "onFailure": "fail"}}"#;
+    world.call(r#"q add {"id": "p", "waitsForChildren": true}"#);
+    for end in ["fail", "complete"] {
+        world.call(r#"c remove {"id": "c"}"#);
+        world.call(add_child);
+        world.call(r#"c take {"token": "t"}"#);
+        world.call(&format!(r#"c {end} {{"id": "c", "token": "t"}}"#));
+    }
+    assert_eq!(ids(&world.call(TAKE)), "");
+    world.call(r#"q retry {"id": "p", "state": "failed"}"#);
+    assert_eq!(ids(&world.call(TAKE)), "p");
+    world.call(r#"q complete {"id": "p", "token": "t"}"#);
+    assert_eq!(world.call("q describe")["counts"]["completed"], 1);
+}
+
+#[test]
+fn a_scheduler_goes_on_when_a_child_fails_its_job() {
+    let mut world = World::new();
+    let job = world.call(r#"q upsertScheduler {"id": "s", "everyMs": 1000, "job": {}}"#);
+    let parent = json!({"queue": "q", "id": job["id"], "onFailure": "fail"});
+    world.call(&format!("c add {}", json!({"id": "c", "parent": parent})));
+    world.call(r#"c take {"token": "t"}"#);
+    world.call(r#"c fail {"id": "c", "token": "t"}"#);
+    let ticket = world.begin(WAIT);
+    world.pass(1000);
+    assert_eq!(ids(&world.answer(ticket).unwrap()[0]), format!("repeat:s:{}", world.now_ms()));
 }
