@@ -47,8 +47,10 @@ class Base extends EventEmitter {
 
   parseNodeKey(key) {
     const parts = key.split(':');
-    const [queueName, id] = parts.splice(-2);
-    return { prefix: parts.join(':'), queueName, id };
+    // A prefix may have any number of colons, and an id none or two. If both readings fit, this backend's prefix decides.
+    const hasLongId = parts.length > 4 && parts.slice(0, -4).join(':') === this.prefix;
+    const [queueName, ...id] = parts.splice(hasLongId ? -4 : -2);
+    return { prefix: parts.join(':'), queueName, id: id.join(':') };
   }
 
   clientName(suffix = '') {

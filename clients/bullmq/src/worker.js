@@ -18,6 +18,8 @@ const FAKE_WAIT_MS = 10;
 const RECOVERED_MAX = 200;
 /** With this token, BullMQ skips the check of the lock. */
 const ANY_TOKEN = '0';
+/** The tokens that a worker makes for itself. Other processes can use them after `ALIAS_MS`. */
+const WORKER_TOKEN = /^[\da-f-]{36}:\d+$/;
 const NOTHING = { jobs: [], limitedMs: 0 };
 const ignore = () => undefined;
 
@@ -93,16 +95,24 @@ class WorkerBackend extends Getters {
       // A worker that closes must not wait for a server that is away.
       return nextJobData(await (this.connection.isOpen ? this.call('take', take) : this.wait('take', take, this.#giveBack(take.token))));
     }
-    for (const { id } of waited.taken.jobs) this.#alias(id, text(token), waited.token);
+    for (const { id } of waited.taken.jobs) {
+      // The caller of `getNextJob` may hand its token to another process.
+      if (WORKER_TOKEN.test(token)) this.#alias(id, token, waited.token);
+      else await this.#relock(id, text(token), waited.token);
+    }
     return nextJobData({ jobs: waited.taken.jobs, limitedMs: 0 });
+  }
+
+  /** If the lock is lost, the job's report says so. */
+  #relock(id, token, own) {
+    return this.call('extend', { locks: [{ id, token: own, newToken: token }] }).catch(ignore);
   }
 
   #alias(id, token, own) {
     const key = this.toKey(id);
     const relock = () => {
       this.connection.aliases.delete(key);
-      // If the lock is lost, the job's report says so.
-      this.call('extend', { locks: [{ id, token: own, newToken: token }] }).catch(ignore);
+      this.#relock(id, token, own);
     };
     clock.clearTimeout(this.connection.aliases.get(key)?.timer);
     this.connection.aliases.set(key, { token, own, timer: clock.setTimeout(relock, ALIAS_MS).unref() });

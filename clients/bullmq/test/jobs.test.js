@@ -85,6 +85,37 @@ test('a flow over two queues gives its results and failures to the parent', asyn
   assert.equal((await failed)[0].failedReason, `child ${key('fatal')} failed`);
 });
 
+test('a flow that is added again, or with an old child, does not wait for a child that has failed', async (t) => {
+  const { name, queue, worker, flows } = scene(t);
+  const [producer, children] = [flows(), worker(null, { queue: `${name}-child` })];
+  const child = (jobId, opts) => ({ name: 'child', queueName: `${name}-child`, opts: { jobId, ...opts } });
+  const take = () => children.getNextJob('token', { block: false });
+  for (const option of ['ignoreDependencyOnFailure', 'removeDependencyOnFailure']) {
+    for (const first of ['flow', 'flow without the option', 'child']) {
+      const id = `${option}, ${first}`;
+      const flowWith = (opts) => ({ name: 'parent', queueName: name, opts: { jobId: id }, children: [child(`${id}-bad`, opts), child(`${id}-good`)] });
+      const flow = flowWith({ [option]: true });
+      await producer.add({ flow, 'flow without the option': flowWith({}), child: child(`${id}-bad`) }[first]);
+      await (await take()).moveToFailed(new Error('bad'), 'token');
+      await producer.add(flow);
+      assert.equal(await queue.getJobState(id), 'waiting-children');
+      await (await take()).moveToCompleted(1, 'token', false);
+      assert.equal(await queue.getJobState(id), 'waiting', id);
+    }
+  }
+});
+
+test('a flow can be read although its ids and its prefix have colons', async (t) => {
+  const { name, flows } = scene(t);
+  for (const prefix of ['bull', 'a:b:c']) {
+    const children = ['plain', 'x:y:z'].map((jobId) => ({ name: 'child', queueName: name, opts: { jobId } }));
+    const producer = flows({ prefix });
+    const { job } = await producer.add({ name: 'parent', queueName: name, children });
+    const flow = await producer.getFlow({ id: job.id, queueName: name, prefix });
+    assert.deepEqual(flow.children.map((child) => child.job.id).sort(), ['plain', 'x:y:z']);
+  }
+});
+
 test('a job can wait for a time and for children that it adds', async (t) => {
   const { queue, worker } = scene(t);
   const stepping = worker(async (job, token) => {
@@ -166,8 +197,15 @@ test('the token of a job that was pushed works in another process, too', async (
   await waiting.getNextJob('none');
   const [taken] = await Promise.all([waiting.getNextJob('token'), queue.add('a', {})]);
   const elsewhere = await scene(t).queueOf(name).getJob(taken.id);
-  await eventually(() => elsewhere.extendLock('token', 60_000));
   await elsewhere.moveToCompleted(1, 'token', false);
+});
+
+test("the token of a worker's long job works in another process, too", async (t) => {
+  const { name, queue, worker } = scene(t);
+  const elsewhere = scene(t).queueOf(name);
+  const working = worker((job, token) => eventually(async () => (await elsewhere.getJob(job.id)).extendLock(token, 60_000)));
+  await next(working, 'drained');
+  await Promise.all([next(working, 'completed'), queue.add('a', {})]);
 });
 
 test('a worker that closes keeps no job', async (t) => {

@@ -23,7 +23,7 @@ function scene(t, backend = steadfast({ url })) {
     queue: queueOf(name),
     worker: (handle, options) => keep(new bullmq.Worker(options?.queue ?? name, handle, { connection: {}, ...options }, backend)),
     events: (options) => keep(new bullmq.QueueEvents(name, { connection: {}, ...options }, backend)),
-    flows: () => keep(new bullmq.FlowProducer({ connection: {} }, backend)),
+    flows: (options) => keep(new bullmq.FlowProducer({ connection: {}, ...options }, backend)),
   };
 }
 
