@@ -45,7 +45,7 @@ pub(in crate::sqlite) fn absence(database: &Path, conn: &Connection) -> Option<S
     (is_in_use(conn) == Ok(true) && !file::is_whole(database)).then(|| {
         let path = file::path_of(database);
         format!(
-            "{} is missing or too short, so the last commits before the crash may be lost",
+            "{} is missing or too short, so the last commits before the crash may be lost; if you copied the database after the crash, also copy its -redo and -wal files",
             path.display()
         )
     })
