@@ -48,6 +48,7 @@ use crate::tls::{self, Tls};
 pub use crate::tls::{TlsError, TlsOptions, TlsPort};
 pub use crate::traces::TraceOptions;
 use crate::traces::{Exporter, Tracer};
+pub use crate::web_client::AppTransport;
 
 /// How to run a server.
 pub struct Options {
@@ -180,6 +181,15 @@ impl Server {
     /// Starts a server on the current runtime, which must have several threads. No other server may use the store,
     /// unless all have [`Options::cluster`].
     pub async fn start(options: Options, store: Arc<dyn Store>) -> Result<Self, StartError> {
+        Self::start_with(options, store, None).await
+    }
+
+    /// As [`Self::start`]. With `app_transport`, the server calls apps through it, and not over the network.
+    pub async fn start_with(
+        options: Options,
+        store: Arc<dyn Store>,
+        app_transport: Option<Arc<dyn AppTransport>>,
+    ) -> Result<Self, StartError> {
         let Options { settings, namespaces, search_attributes, time_skipping, ports, .. } = options;
         let codec = options.codec.map(|codec| {
             CodecServer::new(&codec.endpoint, codec.pass_access_token).map_err(StartError::Codec)
@@ -222,6 +232,7 @@ impl Server {
                 format!("{origin}/namespaces/{{namespace}}/nexus/callback")
             }),
             callback_tokens: access.callback_tokens().cloned(),
+            app_transport,
             ..NodeOptions::default()
         };
         let node = Node::start(node_options, &registries, namespaces.clone()).await?;

@@ -2,6 +2,7 @@
 //! that `SSL_CERT_FILE` names, and it follows `HTTPS_PROXY` and `NO_PROXY`.
 
 use std::error::Error;
+use std::fmt::Debug;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -31,6 +32,7 @@ use tokio::time::Instant;
 use tower_service::Service;
 
 use crate::hosts::is_loopback;
+use crate::peers::TransportError;
 
 /// How long an HTTP/2 connection with an open request may be silent.
 const PING_AFTER: Duration = Duration::from_secs(30);
@@ -43,6 +45,15 @@ const REREAD_AFTER: Duration = Duration::from_secs(5);
 /// The header `Via` of the requests whose addresses users choose.
 pub(crate) const VIA_APP_CLIENT: &str = "1.1 steadfast";
 
+/// Carries the calls of apps in place of the network, for example in a simulation.
+pub trait AppTransport: Debug + Send + Sync {
+    /// Sends a request at most once, and returns the whole response. Dropping the future closes the connection.
+    fn send(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> BoxFuture<'static, Result<Response<Collected<Bytes>>, TransportError>>;
+}
+
 /// A client with a pool of connections.
 #[derive(Debug, Clone)]
 pub(crate) struct WebClient {
@@ -50,6 +61,8 @@ pub(crate) struct WebClient {
     /// Created for the first https address, because this reads all certificates of the system. Stored with the time of that reading.
     secure: Arc<Mutex<Option<(Secure, Instant)>>>,
     settings: Settings,
+    /// Replaces the network for [`Self::fetch`] and [`Self::try_fetch`].
+    transport: Option<Arc<dyn AppTransport>>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -111,7 +124,12 @@ impl WebClient {
             plain: builder(settings).build(Connector { proxies: None, settings }),
             secure: Arc::default(),
             settings,
+            transport: None,
         }
+    }
+
+    pub(crate) fn over(self, transport: Option<Arc<dyn AppTransport>>) -> Self {
+        Self { transport, ..self }
     }
 
     /// Returns the head of the answer as soon as it is there.
@@ -168,6 +186,12 @@ impl WebClient {
         request: Request<Full<Bytes>>,
         size_max: usize,
     ) -> Result<Response<Collected<Bytes>>, SendError> {
+        if let Some(transport) = &self.transport {
+            return transport.send(request).await.map_err(|error| match error {
+                TransportError::Unreachable(why) => SendError::NotSent(why),
+                TransportError::Broken(why) => SendError::Broken(why),
+            });
+        }
         let (head, body) = self.try_send(request).await?.into_parts();
         match Limited::new(body, size_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body)),

@@ -26,7 +26,7 @@ use self::outages::Outages;
 pub(crate) use self::over_http::{Registration, may_have_credentials, sync};
 use self::realtime::Realtime;
 use crate::registry::Registries;
-use crate::web_client::WebClient;
+use crate::web_client::{AppTransport, WebClient};
 
 pub(crate) struct Functions {
     pub(crate) apps: Apps,
@@ -39,7 +39,10 @@ pub(crate) struct Functions {
 }
 
 impl Functions {
-    pub(crate) async fn open(registries: &Registries) -> Result<Arc<Self>, StoreError> {
+    pub(crate) async fn open(
+        registries: &Registries,
+        transport: Option<Arc<dyn AppTransport>>,
+    ) -> Result<Arc<Self>, StoreError> {
         let (outages, workers, replies, realtime) = Default::default();
         Ok(Arc::new(Self {
             apps: Apps::open(registries).await?,
@@ -47,7 +50,7 @@ impl Functions {
             workers,
             replies,
             realtime,
-            web: WebClient::for_apps(),
+            web: WebClient::for_apps().over(transport),
             web_for_steps: WebClient::for_steps(),
         }))
     }

@@ -69,6 +69,7 @@ use crate::solo::Solo;
 use crate::statistics::Statistics;
 use crate::sync::{Mutex, lock};
 use crate::task_queues::TaskQueueConfigs;
+use crate::web_client::AppTransport;
 
 /// The default of [`NodeOptions::poll_hold_max`] (docs/behaviour.md#long-polls).
 pub(crate) const POLL_HOLD_MAX: Duration = Duration::from_secs(60);
@@ -96,6 +97,8 @@ pub(crate) struct NodeOptions {
     pub recovery_wait_max: Duration,
     /// The quota of each namespace, as long as the store has none for `*`.
     pub namespace_quota: Option<Quota>,
+    /// Without it, the calls of apps go over the network.
+    pub app_transport: Option<Arc<dyn AppTransport>>,
 }
 
 impl Default for NodeOptions {
@@ -113,6 +116,7 @@ impl Default for NodeOptions {
             poll_hold_max: POLL_HOLD_MAX,
             recovery_wait_max: Duration::from_secs(2),
             namespace_quota: None,
+            app_transport: None,
         }
     }
 }
@@ -185,7 +189,7 @@ impl Node {
         let endpoints = Arc::new(Endpoints::open(registries).await?);
         let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
         let saved_views = SavedViews::open(registries).await?;
-        let functions = Functions::open(registries).await?;
+        let functions = Functions::open(registries, options.app_transport.clone()).await?;
         let quotas = Quotas::open(registries, options.namespace_quota).await?;
         let deployments = Arc::new(Deployments::open(registries).await?);
         let statistics = Statistics::new(Arc::clone(&options.clock));
