@@ -23,6 +23,7 @@ pub(crate) fn all() -> Result<(), String> {
     let server = Server::start()?;
     let mut failures = end_to_end(&server, "not quirk and not pending");
     failures.extend(failures_of([
+        ("lints and types of JavaScript, Python and shell", Command::new("tests/lint/run")),
         ("access control, monitoring and the runbooks", Command::new("tests/operations/run")),
         ("the configuration file, the chart and the unit", Command::new("tests/deploy/run")),
         ("a rolling restart and bad starts of a cluster", Command::new("tests/cluster/run")),
