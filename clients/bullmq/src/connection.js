@@ -5,6 +5,7 @@ const { randomUUID } = require('node:crypto');
 const WebSocket = require('ws');
 const clock = require('./clock');
 const { Refusal, closed, unreachable } = require('./errors');
+const { Patience } = require('./patience');
 
 /** The server takes frames of 4 MiB, and adds a little to each call. */
 const CALL_BYTES_MAX = (4 << 20) - (16 << 10);
@@ -14,8 +15,11 @@ const TICK_MS = 1000;
 /** The server pings every 10 seconds. */
 const SILENT_TICKS_MAX = 25;
 const PAUSE_MS = { first: 25, max: 1000 };
-/** The server keeps a session for an hour. A later repeat could take effect twice. */
-const TIMEOUT_MAX_MS = 30 * 60_000;
+/** The server keeps a session for an hour. A later repeat could add a job twice. */
+const REPEAT_MAX_MS = 30 * 60_000;
+const ADDS = ['add', 'addMany'];
+/** These reads compare the time with deadlines that the server has set by its own clock. */
+const IN_REAL_TIME = ['describe', 'deduplication', 'groups'];
 
 class Connection {
   /** The backends that are open. The socket closes with the last one. */
@@ -39,26 +43,36 @@ class Connection {
   #silentTicks = 0;
   #pauseMs = PAUSE_MS.first;
   #failure;
+  /** From the loss of the socket, or the first attempt that fails, until it is open. */
+  #isAway = false;
+  #hasBeenOpen = false;
+  #isSandbox;
+  #lastKey;
 
-  constructor({ url, namespace, apiKey, tls, timeoutMs }) {
+  constructor({ url, namespace, apiKey, tls, timeoutMs, isSandbox = false }) {
     if (!/^(http|ws)s?:\/\//.test(url)) throw new Error(`Steadfast's url must begin with http:// or https://, but is ${url}`);
     this.url = `${url.replace(/\/+$/, '')}/jobs/v1/${encodeURIComponent(namespace)}/connect?session=${this.#session}`;
     this.origin = new URL(url).origin;
     // Not enumerable, so that it stays out of logs.
     Object.defineProperty(this, 'credentials', { value: { apiKey, tls } });
-    this.timeoutMs = Math.min(timeoutMs, TIMEOUT_MAX_MS);
+    this.timeoutMs = timeoutMs;
+    /** For calls that no option of BullMQ applies to. */
+    this.patience = new Patience({}, timeoutMs ?? 30_000);
+    this.#isSandbox = isSandbox;
     /** The tokens that the server has in place of BullMQ's own, by the keys of their jobs (see worker.js). */
     this.aliases = new Map();
   }
 
   join(user) {
     this.#users.add(user);
+    if (this.#isAway) this.#countAttempts(user.patience);
     if (this.#ticker) return;
     this.#ticker = clock.setInterval(() => this.#tick(), TICK_MS);
     this.#connect();
   }
 
   leave(user) {
+    user.patience.stop();
     if (!this.#users.delete(user) || this.#users.size > 0) return;
     this.#flush();
     clock.clearInterval(this.#ticker);
@@ -68,7 +82,7 @@ class Connection {
       socket.close();
       clock.setTimeout(() => socket.terminate(), TICK_MS).unref();
     } else socket?.terminate();
-    [this.#ticker, this.#socket, this.#isOpen, this.#failure] = [undefined, undefined, false, undefined];
+    [this.#ticker, this.#socket, this.#isOpen, this.#isAway, this.#failure] = [undefined, undefined, false, false, undefined];
     this.#giveUp(closed);
   }
 
@@ -76,15 +90,23 @@ class Connection {
     return this.#isOpen;
   }
 
+  /** What can be sent to another process or thread: the last key in place of a function, and no functions or handles of TLS. */
+  plainCredentials() {
+    const { apiKey, tls } = this.credentials;
+    const isPlain = ([name, value]) => typeof value !== 'function' && name !== 'secureContext';
+    return { apiKey: typeof apiKey === 'function' ? this.#lastKey : apiKey, tls: tls && Object.fromEntries(Object.entries(tls).filter(isPlain)) };
+  }
+
   /** Resolves when the socket is open. */
-  ready() {
+  ready(patience = this.patience) {
     if (this.#isOpen || !this.#ticker) return Promise.resolve();
-    return new Promise((resolve, reject) => this.#waiters.add({ resolve, reject, awayTicks: 0 }));
+    return new Promise((resolve, reject) => this.#waiters.add({ resolve, reject, patience, awayTicks: 0 }));
   }
 
   /** `args` is JSON. `waits` says that the call waits for a job or an event. */
-  call(queue, op, args, waits = false) {
+  call(queue, op, args, waits = false, patience = this.patience) {
     if (!this.#ticker) return Promise.reject(closed());
+    if (this.#isAway && patience.refusesOffline) return Promise.reject(this.#offline());
     if (args.length * 3 > CALL_BYTES_MAX && Buffer.byteLength(args) > CALL_BYTES_MAX) {
       const message = `the call has ${Buffer.byteLength(args)} bytes, but at most ${CALL_BYTES_MAX} are allowed`;
       return Promise.reject(new Refusal({ code: 'too-large', message }));
@@ -92,12 +114,19 @@ class Connection {
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId;
       const text = `"id":${id},"queue":${JSON.stringify(queue.toWellFormed())},"op":"${op}","args":${args}}`;
-      const now = clock.isFake() ? Math.floor(Date.now()) : undefined;
-      const call = { op, text, now, resolve, reject, isSent: false, isRepeat: false, awayTicks: 0, unavailableSince: undefined };
+      const now = clock.isFake() && !IN_REAL_TIME.includes(op) ? Math.floor(Date.now()) : undefined;
+      const call = { op, text, now, resolve, reject, patience, isSent: false, isRepeat: false, awayTicks: 0, unavailableSince: undefined, timer: undefined };
+      const { commandTimeoutMs } = patience;
+      if (commandTimeoutMs) call.timer = clock.setTimeout(() => this.#end(id).reject(new Error('Command timed out')), commandTimeoutMs);
       this.#calls.set(id, call);
       if (!waits) this.#unconfirmed.add(id);
       this.#send(call);
     });
+  }
+
+  /** The open calls with this patience no longer wait for ever, or only those of them with one of these operations. */
+  hurry(patience, operations) {
+    for (const call of this.#calls.values()) if (call.patience === patience && (operations?.includes(call.op) ?? true)) call.patience = this.patience;
   }
 
   #send(call) {
@@ -127,6 +156,8 @@ class Connection {
       const call = this.#calls.get(id);
       if (!call) continue;
       if (error?.code === 'unavailable' || (error?.code === 'quota' && call.isRepeat)) this.#repeatLater(id, call, error.message);
+      // A worker asks again at once, whatever the refusal is.
+      else if (error && call.op === 'take') clock.setTimeout(this.#end(id).reject, PAUSE_MS.max, new Refusal(error));
       else if (error) this.#end(id).reject(new Refusal(error));
       // Tests often await `add`, and only then listen to their worker. With Redis, the worker is never faster than that.
       else if (call.op === 'take' && answers.length > 1) clock.setImmediate(this.#end(id).resolve, result);
@@ -136,6 +167,7 @@ class Connection {
 
   #end(id) {
     const call = this.#calls.get(id);
+    if (call.timer) clock.clearTimeout(call.timer);
     this.#calls.delete(id);
     this.#unconfirmed.delete(id);
     return call;
@@ -143,7 +175,7 @@ class Connection {
 
   #repeatLater(id, call, why) {
     call.unavailableSince ??= clock.realNow();
-    if (clock.realNow() - call.unavailableSince >= this.timeoutMs) return this.#end(id).reject(unreachable(why));
+    if (clock.realNow() - call.unavailableSince >= this.#limitMs(call, this.#runsJobs())) return this.#end(id).reject(unreachable(why));
     const socket = this.#socket;
     clock.setTimeout(() => socket === this.#socket && this.#calls.has(id) && this.#send(call), PAUSE_MS.max).unref();
   }
@@ -154,6 +186,7 @@ class Connection {
     try {
       const key = typeof apiKey === 'function' ? await apiKey() : apiKey;
       if (ticker !== this.#ticker) return;
+      this.#lastKey = key;
       const headers = { 'client-name': 'steadfast-bullmq', ...(key && { authorization: `Bearer ${key}` }) };
       socket = this.#socket = new WebSocket(this.url, { ...tls, headers, handshakeTimeout: 10_000, perMessageDeflate: false });
     } catch (error) {
@@ -171,8 +204,10 @@ class Connection {
     on('unexpected-response', async (_, response) => {
       const refusal = await readRefusal(response);
       failure = refusal.message;
-      // A call that was sent may have taken effect, so it waits for its answer.
-      if (response.statusCode < 500 && socket === this.#socket) this.#giveUp(() => new Refusal(refusal), (waiting) => !waiting.isSent);
+      // A call that was sent may have taken effect, so it waits for its answer. A proxy may answer anything while the server is away.
+      const mayPass = ['unavailable', 'quota'].includes(refusal.code);
+      const isDue = ({ isSent, patience }) => !isSent && !(mayPass && (this.#hasBeenOpen || patience.limitMs(false) === Infinity));
+      if (response.statusCode < 500 && socket === this.#socket) this.#giveUp(() => new Refusal(refusal), isDue);
       socket.terminate();
     });
     on('close', (_, reason) => this.#lost(failure ?? (reason.toString() || 'the connection broke')));
@@ -180,6 +215,8 @@ class Connection {
 
   #opened() {
     [this.#isOpen, this.#failure, this.#pauseMs, this.#silentTicks] = [true, undefined, PAUSE_MS.first, 0];
+    [this.#isAway, this.#hasBeenOpen] = [false, true];
+    for (const { patience } of this.#users) patience.stop();
     this.#outbox = [];
     this.#flushAt = Infinity;
     for (const call of this.#calls.values()) {
@@ -198,7 +235,40 @@ class Connection {
     [this.#isOpen, this.#socket] = [false, undefined];
     this.#reconnect = clock.setTimeout(() => this.#connect(), this.#pauseMs * (0.5 + Math.random()));
     this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MS.max);
+    if (!this.#isAway) {
+      this.#isAway = true;
+      this.#giveUp(() => this.#offline(), ({ op, isSent, patience }) => op && !isSent && patience.refusesOffline);
+      for (const { patience } of this.#users) this.#countAttempts(patience);
+    }
     if (isNews) for (const user of [...this.#users]) user.report(unreachable(this.#failure));
+  }
+
+  #countAttempts(patience) {
+    const why = (hasEnded) => (hasEnded ? 'The retryStrategy has given up' : 'Reached the max retries per request limit');
+    patience.count((hasEnded) =>
+      this.#giveUp(
+        () => unreachable(`${why(hasEnded)}: ${this.#why()}`),
+        (waiting) => waiting.patience === patience && (hasEnded || waiting.op),
+      ),
+    );
+  }
+
+  #why() {
+    return this.#failure ?? `Steadfast at ${this.origin} does not answer`;
+  }
+
+  /** It begins with the text of ioredis, which programs match on. */
+  #offline() {
+    return unreachable(`Stream isn't writeable and enableOfflineQueue options is false, or the retryStrategy has given up: ${this.#why()}`);
+  }
+
+  /** Whether any call may be that of a running job. */
+  #runsJobs() {
+    return this.#isSandbox || [...this.#users].some((user) => user.isWorker);
+  }
+
+  #limitMs({ op, isSent, patience }, runsJobs) {
+    return Math.min(patience.limitMs(runsJobs), isSent && ADDS.includes(op) ? REPEAT_MAX_MS : Infinity);
   }
 
   /** Counts ticks and not time, because a job may keep this thread busy for long. */
@@ -207,10 +277,10 @@ class Connection {
       if (++this.#silentTicks > SILENT_TICKS_MAX) this.#socket.terminate();
       return;
     }
-    const why = this.#failure ?? `Steadfast at ${this.origin} does not answer`;
+    const runsJobs = this.#runsJobs();
     this.#giveUp(
-      () => unreachable(why),
-      (waiting) => waiting.awayTicks++ * TICK_MS >= this.timeoutMs,
+      () => unreachable(this.#why()),
+      (waiting) => waiting.awayTicks++ * TICK_MS >= this.#limitMs(waiting, runsJobs),
     );
   }
 

@@ -3,6 +3,8 @@
 
 const PREFIX = 'bull';
 const COUNT_MAX = 2 ** 32 - 1;
+/** The server keeps the metrics of a year at most. */
+const METRICS_MINUTES_MAX = 366 * 24 * 60;
 
 const ON_FAILURE = { fpof: 'fail', cpof: 'continue', idof: 'ignore', rdof: 'forget' };
 
@@ -31,15 +33,31 @@ function keepOf(remove) {
 }
 
 const removeOf = (keep) => keep && { count: keep.count, age: keep.ageMs && keep.ageMs / 1000 };
-const rateLimitOf = (limit) => (limit ? { max: whole(limit.max), durationMs: whole(limit.duration) } : undefined);
+
+/** As on Redis: without a number for both, or without a duration, there is no limit, and each window lets at least one job begin. */
+function rateLimitOf(limit) {
+  const [max, durationMs] = [Math.ceil(parseFloat(limit?.max)), Math.floor(Math.abs(limit?.duration))];
+  return max < Infinity && durationMs > 0 ? { max: whole(max) || 1, durationMs: whole(durationMs) } : undefined;
+}
+
 const limitsOf = (group) => group && { concurrency: wholeIfSet(group.concurrency), rateLimit: rateLimitOf(group.limit) };
+/** The server refuses a worker with a concurrency of 0, which is what an unset variable gives. */
+const workerLimitsOf = (group) => limitsOf(group && { ...group, concurrency: whole(group.concurrency) || undefined });
+const metricsMinutesOf = (metrics) => wholeIfSet(metrics?.maxDataPoints, METRICS_MINUTES_MAX);
+/** On Redis, a job with a negative priority is a prioritized one, and goes before the other prioritized ones. */
+const priorityOf = (priority) => (priority < 0 ? 1 : whole(priority, COUNT_MAX));
+
+const hasInfinity = (value) => value === Infinity || (typeof value === 'object' && value !== null && !value.toJSON && Object.values(value).some(hasInfinity));
+const toFinite = (_, value) => (value === Infinity ? Number.MAX_SAFE_INTEGER : value);
+/** The options of a job as they are stored. JSON would turn `Infinity` into `null`, which means none. */
+const storable = (options) => (hasInfinity(options) ? JSON.parse(JSON.stringify(options, toFinite)) : options);
 
 /** What the server must know of a job's options. Workers in other languages follow these, too. */
 function rulesOf(options) {
   const { priority, lifo, attempts, backoff, group, then } = options;
   const { type, delay, jitter } = typeof backoff === 'number' ? { delay: backoff } : (backoff ?? {});
   return {
-    priority: whole(priority, COUNT_MAX) || undefined,
+    priority: priorityOf(priority) || undefined,
     lifo: lifo ? true : undefined,
     attempts: whole(attempts, COUNT_MAX) || undefined,
     backoff: delay ? { delayMs: whole(delay), exponential: type === 'exponential', jitter } : undefined,
@@ -48,7 +66,7 @@ function rulesOf(options) {
     group: group?.id === undefined ? undefined : text(group.id),
     groupSizeMax: wholeIfSet(group?.maxSize),
     then,
-    options,
+    options: storable(options),
   };
 }
 
@@ -92,6 +110,9 @@ function withSchedule(options, { id, schedulerId, addedAt }) {
   return { ...options, jobId: id, delay: whole(at - addedAt), ...(options.prevMillis && { prevMillis: at }) };
 }
 
+/** Options that were stored with `attempts: Infinity` have `null` there. */
+const withAttempts = (options, { attempts }) => (options.attempts === null && attempts === COUNT_MAX ? { ...options, attempts: Number.MAX_SAFE_INTEGER } : options);
+
 /** BullMQ's `JobJson`. The protocol leaves out a value that is `null`. */
 function jobJson(job) {
   const { parent, options } = job;
@@ -100,7 +121,7 @@ function jobJson(job) {
     id: job.id,
     name: job.name,
     data: JSON.stringify(job.data ?? (options ? null : {})),
-    opts: options ? withSchedule(options, job) : optionsOf(job),
+    opts: options ? withSchedule(withAttempts(options, job), job) : optionsOf(job),
     progress: job.progress ?? 0,
     delay: job.delayMs,
     priority: job.priority,
@@ -151,6 +172,6 @@ function schedulerFields({ job, count, limit, startAt, endAt, timeZone, pattern,
 }
 
 module.exports = {
-  COUNT_MAX, PREFIX, eventFields, jobJson, keepOf, keyOf, limitsOf, newJob, queueOf, rateLimitOf, rulesOf, schedulerFields, text,
-  whole, wholeIfSet, withJson,
+  COUNT_MAX, PREFIX, eventFields, jobJson, keepOf, keyOf, limitsOf, metricsMinutesOf, newJob, priorityOf, queueOf, rateLimitOf, rulesOf,
+  schedulerFields, storable, text, whole, wholeIfSet, withJson, workerLimitsOf,
 };

@@ -2,6 +2,7 @@
 // The part of a backend that only reads.
 const { Base } = require('./base');
 const { eventFields, jobJson, keyOf, schedulerFields, text, whole } = require('./convert');
+const { endless } = require('./patience');
 
 const PAGE = 1000;
 const WAIT_MAX_MS = 60_000;
@@ -75,10 +76,15 @@ class Getters extends Base {
   }
 
   async isFinished(id, withValue = false) {
-    const job = await this.job(id);
+    if (!withValue) return this.#endOf(id, await this.job(id))[0];
+    // `waitUntilFinished` asks so. It waits as long as its events do, and would leave a rejection unhandled.
+    const found = this.connection.call(this.queue, 'get', JSON.stringify({ ids: [text(id)] }), false, endless());
+    return found.then(({ jobs }) => this.#endOf(id, jobs[0]), (error) => [-1, error.message]);
+  }
+
+  #endOf(id, job) {
     const ends = { completed: [1, JSON.stringify(job?.result ?? null)], failed: [2, job?.error] };
-    const answer = job ? (ends[job.state] ?? [0]) : [-1, `Missing key for job ${this.toKey(id)}. isFinished`];
-    return withValue ? answer : answer[0];
+    return job ? (ends[job.state] ?? [0]) : [-1, `Missing key for job ${this.toKey(id)}. isFinished`];
   }
 
   async getCounts(types, dueBefore) {

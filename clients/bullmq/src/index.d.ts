@@ -10,7 +10,10 @@ export interface SteadfastOptions {
   apiKey?: string | (() => string | Promise<string>);
   /** For an `https` URL: `ca`, and `cert` and `key` for mutual TLS. */
   tls?: TlsOptions;
-  /** How long a call waits for a server that is away. Default: 30,000. At most half an hour. */
+  /**
+   * How long a call of a `Queue` or `FlowProducer` waits for a server that is away. Default: 30,000, or 5 minutes in a process that
+   * runs jobs. Workers and `QueueEvents` wait without a limit.
+   */
   timeoutMs?: number;
 }
 
@@ -34,6 +37,12 @@ export interface SteadfastBackend extends IQueueBackend {
 
 /** The argument for BullMQ's `setDefaultBackendFactory`. All its queues and workers share one connection. */
 export function steadfast(options?: SteadfastOptions): BackendFactory<SteadfastBackend, any>;
+
+/**
+ * Makes Steadfast the default of each copy of `bullmq` in this thread, also of those that are loaded later. A library that only knows
+ * Redis then throws when it makes a queue. `node --import steadfast-bullmq/register` calls it without options.
+ */
+export function register(options?: SteadfastOptions): void;
 
 /**
  * A processor that gives `handle` up to `size` jobs at a time. The worker's `concurrency` must be at least `size`. A smaller batch

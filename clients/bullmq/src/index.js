@@ -2,21 +2,43 @@
 const { Backend } = require('./backend');
 const { inBatches } = require('./batches');
 const { Connection } = require('./connection');
+const { Databases } = require('./databases');
+const { isDefault, preload, refusesRedis } = require('./preload');
+const { handDown, inherited } = require('./sandbox');
 
-/** See index.d.ts. */
-function steadfast({
-  url = process.env.STEADFAST_JOBS_URL ?? 'http://127.0.0.1:7243',
-  namespace = process.env.STEADFAST_JOBS_NAMESPACE ?? 'default',
-  apiKey = process.env.STEADFAST_API_KEY,
-  tls,
-  timeoutMs = 30_000,
-} = {}) {
-  const connection = new Connection({ url, namespace, apiKey, tls, timeoutMs });
-  return (name, options, { withBlockingConnection = false } = {}) => {
+/** `isForAll` says whether the factory that this returns is BullMQ's default. Only then do sandboxes get the same. */
+function factoryOf(
+  {
+    url = process.env.STEADFAST_JOBS_URL ?? 'http://127.0.0.1:7243',
+    namespace = process.env.STEADFAST_JOBS_NAMESPACE ?? 'default',
+    apiKey = process.env.STEADFAST_API_KEY,
+    tls,
+    timeoutMs,
+  },
+  isForAll,
+) {
+  const connection = new Connection({ url, namespace, apiKey, tls, timeoutMs, isSandbox: inherited !== undefined });
+  const databases = new Databases();
+  const inheritance = () => ({ options: { url, namespace, timeoutMs, ...connection.plainCredentials() }, refusesRedis: refusesRedis() });
+  const factory = (name, options, { withBlockingConnection = false, blocking = false } = {}) => {
     const backend = new Backend(connection, name, options);
-    backend.open({ isWorker: withBlockingConnection });
+    if (name) databases.note(backend.qualifiedName, options.connection);
+    if (withBlockingConnection && isForAll(factory)) handDown(options, inheritance);
+    backend.open({ isWorker: withBlockingConnection, readsEvents: blocking });
     return backend;
   };
+  return factory;
 }
 
-module.exports = { inBatches, steadfast };
+/** See index.d.ts. */
+const steadfast = (options = {}) => factoryOf(options, isDefault);
+
+/** See index.d.ts. */
+function register(options) {
+  let factory;
+  // Only the first queue reads the environment, because the program may still load its `.env`.
+  const lazy = (...args) => (factory ??= factoryOf(options ?? inherited?.options ?? {}, () => true))(...args);
+  preload(lazy, options !== undefined || (inherited?.refusesRedis ?? true));
+}
+
+module.exports = { inBatches, register, steadfast };

@@ -3,6 +3,7 @@ const { spawn } = require('node:child_process');
 const { randomUUID } = require('node:crypto');
 const { once } = require('node:events');
 const { mkdtempSync, rmSync } = require('node:fs');
+const net = require('node:net');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
@@ -51,4 +52,29 @@ async function startRedis(...options) {
   return { path, pid: child.pid, stop };
 }
 
-module.exports = { eventually, next, scene, startRedis, url };
+/** A TCP proxy for the server. After `cut`, it breaks its connections and turns new ones away, with `answer` if there is one, until `mend`. */
+async function startProxy(t) {
+  const { hostname, port } = new URL(url);
+  const sockets = new Set();
+  const proxy = { turnedAway: 0, isCut: false, isMute: false, answer: undefined };
+  const server = net.createServer((client) => {
+    client.on('error', () => {});
+    if (proxy.isCut) {
+      proxy.turnedAway++;
+      return proxy.answer ? client.once('data', () => client.end(proxy.answer)) : client.destroy();
+    }
+    const upstream = net.connect(port, hostname).on('error', () => {});
+    client.pipe(upstream);
+    upstream.on('data', (data) => proxy.isMute || client.write(data));
+    for (const socket of [client, upstream]) sockets.add(socket.on('close', () => [client, upstream].map((it) => it.destroy())));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const cut = (answer) => {
+    Object.assign(proxy, { isCut: true, isMute: false, turnedAway: 0, answer });
+    for (const socket of sockets) socket.destroy();
+  };
+  t.after(() => (cut(), server.close()));
+  return Object.assign(proxy, { url: `http://127.0.0.1:${server.address().port}`, cut, mend: () => (proxy.isCut = false) });
+}
+
+module.exports = { eventually, next, scene, startProxy, startRedis, url };

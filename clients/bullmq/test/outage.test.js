@@ -1,0 +1,135 @@
+'use strict';
+// Who waits for a server that is away, and who fails fast.
+const assert = require('node:assert/strict');
+const { describe, test } = require('node:test');
+const Redis = require('ioredis');
+const { steadfast } = require('..');
+const { Patience } = require('../src/patience');
+const { eventually, next, scene, startProxy } = require('./support');
+
+const quiet = (emitter) => emitter.on('error', () => {});
+
+/** A scene behind a proxy. `outlast` returns when a call that has begun before it would have met a `timeoutMs` of 0. */
+async function behindProxy(t, options) {
+  const proxy = await startProxy(t);
+  const made = scene(t, steadfast({ url: proxy.url, ...options }));
+  await quiet(made.queue).waitUntilReady();
+  const cut = async (answer) => {
+    const noticed = next(made.queue, 'error');
+    proxy.cut(answer);
+    await noticed;
+  };
+  const outlast = () => assert.rejects(made.queue.count(), /cannot be reached/);
+  return { ...made, proxy, cut, outlast };
+}
+
+function gate() {
+  let open;
+  return Object.assign(new Promise((resolve) => (open = resolve)), { open });
+}
+
+describe('an outage', { concurrency: true }, () => {
+  for (const [name, answer] of [['is away', undefined], ['is behind a proxy that says 404', 'HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n']]) {
+    test(`the calls of a running job wait while the server ${name}`, async (t) => {
+      const { queue, worker, proxy, cut, outlast } = await behindProxy(t, { timeoutMs: 0 });
+      const { id } = await queue.add('a', {});
+      const away = gate();
+      const handle = async (job) => {
+        await away;
+        const all = [job.updateProgress(50), job.log('half'), job.updateData({ step: 2 }), job.getChildrenValues(), job.getState()];
+        return (await Promise.all(all)).at(-1);
+      };
+      const working = quiet(worker(handle, { lockDuration: 600_000, connection: { enableOfflineQueue: false, maxRetriesPerRequest: 0 } }));
+      await next(working, 'active');
+      await cut(answer);
+      away.open();
+      await outlast();
+      await outlast();
+      proxy.mend();
+      await Promise.race([next(working, 'completed'), next(working, 'failed')]);
+      const { progress, data, returnvalue, attemptsStarted } = await queue.getJob(id);
+      assert.deepEqual([progress, data, returnvalue, attemptsStarted], [50, { step: 2 }, 'active', 1]);
+      assert.deepEqual((await queue.getJobLogs(id)).logs, ['half']);
+    });
+  }
+
+  test('a worker and a listener that are made meanwhile become ready, and `waitUntilFinished` gets the result', async (t) => {
+    const { queue, worker, events, proxy, cut, outlast } = await behindProxy(t, { timeoutMs: 0 });
+    const job = await queue.add('a', {});
+    await cut();
+    const ready = next(quiet(worker(async () => 'done')), 'ready');
+    const finished = job.waitUntilFinished(quiet(events()));
+    await outlast();
+    await outlast();
+    proxy.mend();
+    assert.equal(await finished, 'done');
+    await ready;
+  });
+
+  test('`waitUntilFinished` waits, although its queue fails fast', async (t) => {
+    const { name, queueOf, worker, events, proxy, cut, outlast } = await behindProxy(t, { timeoutMs: 0 });
+    const listener = quiet(events());
+    const job = await quiet(queueOf(name, { connection: { enableOfflineQueue: false } })).add('a', {});
+    await listener.waitUntilReady();
+    await cut();
+    const finished = job.waitUntilFinished(listener);
+    await outlast();
+    proxy.mend();
+    worker(async () => 'done');
+    assert.equal(await finished, 'done');
+  });
+
+  test('an idle worker closes, also if it has just asked for a job', async (t) => {
+    const { worker, events, proxy, cut } = await behindProxy(t, { timeoutMs: 0 });
+    const [idle, listener] = [quiet(worker(async () => {})), quiet(events())];
+    await Promise.all([next(idle, 'drained'), listener.waitUntilReady()]);
+    proxy.isMute = true;
+    const closed = Promise.all([idle.close(), quiet(worker(async () => {})).close(), listener.close()]);
+    await cut();
+    await closed;
+    assert.equal(idle.isRunning(), false);
+  });
+
+  const failingFast = [
+    [{ enableOfflineQueue: false }, /^Stream isn't writeable and enableOfflineQueue options is false/],
+    [new Redis({ lazyConnect: true, enableOfflineQueue: false }), /^Stream isn't writeable/],
+    [{ maxRetriesPerRequest: 1 }, /^Reached the max retries per request limit/],
+    [{ retryStrategy: (attempt) => (attempt < 3 ? 10 : null) }, /retryStrategy has given up/],
+    [{ retryStrategy: null }, /retryStrategy has given up/],
+  ];
+  for (const [index, [connection, message]] of failingFast.entries()) {
+    test(`a producer with the options of ioredis fails fast, and works again afterwards (${index + 1})`, async (t) => {
+      const { name, queue, queueOf, flows, proxy, cut } = await behindProxy(t, { timeoutMs: 600_000 });
+      const [fast, producer] = [quiet(queueOf(name, { connection })), flows({ connection })];
+      await fast.add('before', {});
+      await cut();
+      const patient = queue.add('patient', {});
+      await Promise.all([fast.add('refused', {}), producer.add({ name: 'refused', queueName: name })].map((it) => assert.rejects(it, { message })));
+      proxy.mend();
+      await patient;
+      await fast.add('after', {});
+      assert.deepEqual((await queue.getWaiting()).map((job) => job.name), ['before', 'patient', 'after']);
+    });
+  }
+
+  test('a producer without an offline queue waits for its first connection', async (t) => {
+    const { name, queueOf } = scene(t);
+    assert.equal((await queueOf(name, { connection: { enableOfflineQueue: false } }).add('a', {})).id, '1');
+  });
+
+  test('`commandTimeout` ends a call that gets no answer', async (t) => {
+    const { name, queueOf, proxy } = await behindProxy(t);
+    proxy.isMute = true;
+    await assert.rejects(queueOf(name, { connection: { commandTimeout: 50 } }).count(), { message: 'Command timed out' });
+    proxy.cut();
+    await eventually(() => proxy.turnedAway > 0);
+  });
+});
+
+test('how long a producer waits', () => {
+  const limits = (options, timeoutMs) => [false, true].map((runsJobs) => new Patience(options, timeoutMs).limitMs(runsJobs));
+  assert.deepEqual(limits({}), [30_000, 300_000]);
+  assert.deepEqual(limits({ maxRetriesPerRequest: 20 }), [30_000, 300_000]);
+  assert.deepEqual(limits({ maxRetriesPerRequest: null }), [Infinity, Infinity]);
+  assert.deepEqual(limits({ maxRetriesPerRequest: null }, 2000), [2000, 2000]);
+});

@@ -1,0 +1,104 @@
+'use strict';
+// Programs that have installed the package: no queue of theirs may go to Redis unnoticed.
+const assert = require('node:assert/strict');
+const { execFile } = require('node:child_process');
+const fs = require('node:fs');
+const { tmpdir } = require('node:os');
+const { join } = require('node:path');
+const { after, test } = require('node:test');
+const { promisify } = require('node:util');
+const { scene, url } = require('./support');
+
+const PACKAGE = join(__dirname, '..');
+const folder = fs.mkdtempSync(join(tmpdir(), 'preload-'));
+after(() => fs.rmSync(folder, { recursive: true }));
+
+fs.mkdirSync(join(folder, 'node_modules'));
+fs.symlinkSync(PACKAGE, join(folder, 'node_modules/steadfast-bullmq'));
+for (const name of fs.readdirSync(join(PACKAGE, 'node_modules'))) fs.symlinkSync(join(PACKAGE, 'node_modules', name), join(folder, 'node_modules', name));
+for (const part of ['package.json', 'dist/cjs']) {
+  fs.cpSync(join(PACKAGE, 'node_modules/bullmq', part), join(folder, 'node_modules/second', part), { recursive: true });
+}
+
+/** No Redis is there, and a queue that looks for it fails at once. */
+const CONNECTION = `{ path: ${JSON.stringify(join(folder, 'no-redis'))}, retryStrategy: null }`;
+const LINE = `require('bullmq').setDefaultBackendFactory(require('steadfast-bullmq').steadfast({ url: '${url}', apiKey: async () => undefined }));`;
+
+function write(name, text) {
+  fs.writeFileSync(join(folder, name), text);
+  return join(folder, name);
+}
+
+const run = (args, env) => promisify(execFile)(process.execPath, args, { cwd: folder, env: { ...process.env, STEADFAST_JOBS_URL: url, ...env } });
+const names = async (queue) => (await queue.getWaiting()).map((job) => job.name).sort();
+
+write('early.mjs', `import { Queue } from 'bullmq'; export const early = new Queue(process.argv[2], { connection: ${CONNECTION} });`);
+const COPIES = write(
+  'copies.mjs',
+  `import { createRequire } from 'node:module';
+  import { early } from './early.mjs';
+  const second = new (createRequire(import.meta.url)('second').Queue)(early.name, { connection: ${CONNECTION} });
+  await Promise.all([early.add('early', {}), second.add('second', {})]);
+  await Promise.all([early.close(), second.close()]);`,
+);
+
+for (const flag of ['--import', '--require']) {
+  test(`${flag} reaches a queue that a module makes at once, and a second copy of BullMQ`, async (t) => {
+    const { name, queue } = scene(t);
+    await run([flag, 'steadfast-bullmq/register', COPIES, name]);
+    assert.deepEqual(await names(queue), ['early', 'second']);
+  });
+}
+
+const PROCESSOR = write(
+  'processor.mjs',
+  `import { Queue } from 'bullmq';
+  const next = new Queue(process.env.NEXT, { connection: ${CONNECTION} });
+  export default async (job) => void (await next.add(job.name, {}));`,
+);
+const sandboxes = (setup) => `${setup}
+  const { Queue, Worker } = require('bullmq');
+  const kinds = { process: {}, thread: { useWorkerThreads: true }, 'own flags': { workerForkOptions: { execArgv: [], env: { NEXT: process.env.NEXT } } } };
+  Promise.all(Object.entries(kinds).map(async ([kind, options]) => {
+    await new Queue(process.env.NEXT + kind, { connection: {} }).add(kind, {});
+    const worker = new Worker(process.env.NEXT + kind, ${JSON.stringify(PROCESSOR)}, { connection: {}, lockDuration: 600000, ...options });
+    await new Promise((resolve, reject) => worker.on('completed', resolve).on('failed', (_, error) => reject(error)));
+    await worker.close();
+  })).then(() => process.exit());`;
+
+test('the line alone reaches sandboxes, with its options', async (t) => {
+  const { name, queue } = scene(t);
+  await run([write('line.cjs', sandboxes(LINE))], { NEXT: name, STEADFAST_JOBS_URL: 'wrong' });
+  assert.deepEqual(await names(queue), ['own flags', 'process', 'thread']);
+});
+
+test('the module reaches sandboxes, and reads the environment only when it needs it', async (t) => {
+  const { name, queue } = scene(t);
+  const program = write('module.cjs', sandboxes(`process.env.STEADFAST_JOBS_URL = '${url}';`));
+  await run(['--import', 'steadfast-bullmq/register', program], { NEXT: name, STEADFAST_JOBS_URL: 'wrong' });
+  assert.deepEqual(await names(queue), ['own flags', 'process', 'thread']);
+});
+
+test('a worker with a backend of its own leaves its sandboxes alone', (t) => {
+  assert.equal(scene(t).worker(PROCESSOR, { autorun: false }).opts.workerForkOptions, undefined);
+});
+
+test('a library that only knows Redis fails, unless Redis is allowed', async () => {
+  const program = write(
+    'old.cjs',
+    `const [old, Bull, connection] = [require('bullmq5'), require('bull'), ${CONNECTION}];
+    const makers = [() => new old.Queue('q', { connection }), () => new old.FlowProducer({ connection }), () => Bull('q', { redis: connection })];
+    for (const make of makers) try { make(); console.log('made'); } catch (error) { console.log(error.message.split(',')[0]); }
+    process.exit();`,
+  );
+  const lines = async (env) => (await run(['--require', 'steadfast-bullmq/register', program], env)).stdout.trim().split('\n');
+  assert.deepEqual(await lines(), ['BullMQ before version 6', 'BullMQ before version 6', 'Bull'].map((it) => `${it} cannot use Steadfast`));
+  assert.deepEqual(await lines({ STEADFAST_JOBS_ALLOW_REDIS: '1' }), ['made', 'made', 'made']);
+});
+
+test('each file of the package can be named', () => {
+  const { resolve } = require('node:module').createRequire(join(folder, 'program.cjs'));
+  const files = { '': 'src/index.js', '/src': 'src/index.js', '/src/convert': 'src/convert.js', '/src/convert.js': 'src/convert.js', '/package': 'package.json' };
+  for (const file of ['package.json', 'README.md', 'src/index.d.ts']) files[`/${file}`] = file;
+  for (const [path, file] of Object.entries(files)) assert.equal(resolve(`steadfast-bullmq${path}`), fs.realpathSync(join(PACKAGE, file)));
+});
