@@ -124,6 +124,11 @@ class Connection {
     });
   }
 
+  /** Says that handlers begin the jobs with these tokens. It is on its way before one of them can block the thread. */
+  begin(tokens) {
+    if (this.#isOpen) this.#socket.send(`{"begun":${JSON.stringify(tokens)},"calls":[]}`);
+  }
+
   /** The open calls with this patience no longer wait for ever, or only those of them with one of these operations. */
   hurry(patience, operations) {
     for (const call of this.#calls.values()) if (call.patience === patience && (operations?.includes(call.op) ?? true)) call.patience = this.patience;
