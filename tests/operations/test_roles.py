@@ -178,6 +178,7 @@ def test_every_http_route_with_every_role(secured, methods):
     assert wrong == []
 
 
+SPAN = {"spanId": "1", "attributes": [{"key": "sdk.run.id", "value": {"stringValue": "1"}}]}
 # Inngest's paths, each with the access that it needs and a request that gets as far as the check.
 INNGEST_ROUTES = [
     ("POST", "/e/{key}", "write", {"name": "a", "data": {}}),
@@ -193,18 +194,23 @@ INNGEST_ROUTES = [
     ("POST", "/v1/cancellations", "write", {"function_id": "f"}),
     ("DELETE", "/v1/cancellations/{id}", "write", None),
     ("POST", "/v1/checkpoint/{run}/async", "worker", {"qi_id": "t", "steps": []}),
+    ("POST", "/v1/checkpoint", "write", {"run_id": "1"}),
+    ("POST", "/v1/checkpoint/{run}/steps", "worker", {"steps": []}),
     ("GET", "/v1/events", "read", None),
     ("GET", "/v1/events/{id}", "read", None),
     ("GET", "/v1/events/{id}/runs", "read", None),
     ("POST", "/v1/realtime/publish?channel=c&topic=t", "worker", {}),
+    ("POST", "/v1/realtime/publish/tee?channel=1", "worker", b":\n\n"),
     ("POST", "/v1/realtime/token", "read", [{"channel": "c", "name": "t"}]),
     ("GET", "/v1/runs/{run}", "read or worker", None),
     ("DELETE", "/v1/runs/{run}", "write", None),
     ("GET", "/v1/runs/{run}/jobs", "read or worker", None),
+    ("POST", "/v1/runs/{run}/metadata", "worker", {"metadata": []}),
     ("POST", "/v1/signals", "write", {"signal": "s"}),
+    ("POST", "/v1/traces/userland", "worker", {"resourceSpans": [{"scopeSpans": [{"spans": [SPAN]}]}]}),
 ]
-# `tests/functions` tries the two sockets. The other paths are not served.
-OTHER_INNGEST_PATHS = {"/v0/connect", "/v1/realtime/connect", "/v1/checkpoint", "/v1/runs/{run}/metadata"}
+# `tests/functions` tries the two sockets, and the paths that take the token of a run.
+OTHER_INNGEST_PATHS = {"/v0/connect", "/v1/realtime/connect", "/v1/realtime/sse", "/v1/http/runs/{run}/output"}
 
 
 def test_every_path_for_inngest_with_every_role(secured):

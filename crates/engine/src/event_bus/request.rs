@@ -134,6 +134,9 @@ impl Transaction<'_> {
         since: i64,
     ) -> Decided<Option<i64>> {
         let (key, number) = (Table::Runs.row(run_id), first + part as u64);
+        if let Some(Kind::Opened(opened)) = &requests[part].kind {
+            return self.adopt_run(run_id, opened).map(|()| None);
+        }
         // Without its row, the run has sent its last request, so this is a repeat.
         let Some(mut run) = self.get::<Run>(&key)?.filter(|run| run.applied < number) else {
             return Ok(None);
@@ -175,7 +178,7 @@ impl Transaction<'_> {
                 return self.run_closed(run_id, &mut run, true).map(|()| None);
             }
             Some(Kind::Closed(false)) => self.run_closed(run_id, &mut run, false)?,
-            None => {}
+            Some(Kind::Opened(_)) | None => {}
         }
         self.put(key, &Run { applied: number, ..run });
         Ok(None)

@@ -11,8 +11,8 @@ use super::gates::FIRST_CLAIM;
 use super::keys::{self, Table};
 use super::transaction::{Decided, Transaction, entry};
 use crate::formats::event_bus::gate_use::Limit;
-use crate::formats::event_bus::{GateUse, Run};
-use crate::formats::functions::{Cancel, CancelOn, Resume, Start, StepOfRun, news};
+use crate::formats::event_bus::{EventId, GateUse, Run};
+use crate::formats::functions::{Cancel, CancelOn, Opened, Resume, Start, StepOfRun, news};
 use crate::functions::json::{self, wrapped};
 use crate::functions::{Event, Expression, Function, Work, new_id};
 use crate::machine::Message;
@@ -131,6 +131,18 @@ impl Transaction<'_> {
         }
         self.put(Table::Runs.row(&run_id), &run);
         Ok(Some(run_id))
+    }
+
+    /// Takes on the run of a durable endpoint, which has started by itself. Its event shows whether this is a repeat.
+    pub(super) fn adopt_run(&mut self, run_id: &str, opened: &Opened) -> Decided {
+        let Opened { function_id, event } = opened;
+        if self.get::<EventId>(&Table::EventIds.row(&event.id))?.is_none() {
+            let stored = Event { time: self.store(event.clone())?.time, ..Event::default() };
+            self.note_run(&stored, function_id, run_id, OutcomeKind::Started);
+            let run = Run { function_id: function_id.clone(), applied: 1, ..Run::default() };
+            self.put(Table::Runs.row(run_id), &run);
+        }
+        Ok(())
     }
 
     /// The run has closed. If it `is_gone`, it sends nothing more.

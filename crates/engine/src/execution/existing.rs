@@ -196,7 +196,9 @@ impl Input {
             ),
             Self::FunctionRun(input) => matches!(
                 input,
-                function_run::Input::Answered(..) | function_run::Input::Checkpoint(..)
+                function_run::Input::Answered(..)
+                    | function_run::Input::Checkpoint(..)
+                    | function_run::Input::InlineCheckpoint(_)
             ),
             Self::Schedule(_) | Self::BatchOperation(_) => false,
             Self::Deadline | Self::Message(_) | Self::MessageAnswered(..) | Self::Delete => false,

@@ -12,6 +12,7 @@ use super::existing::of_another_kind;
 use super::{Execution, Record, Transition};
 use crate::Env;
 use crate::formats::functions::Start;
+use crate::function_run::endpoint::EndpointStart;
 use crate::functions::BUS_ID;
 use crate::ids::Now;
 use crate::machine::{Effect, Kind, Message, MessageAnswer, UpdateStage, WorkflowTask};
@@ -33,6 +34,7 @@ pub enum StartInput {
     /// Its run id. The namespace must have no bus yet.
     EventBus(Uuid),
     FunctionRun(Box<Start>),
+    EndpointRun(Box<EndpointStart>),
 }
 
 /// A new execution with its first record applied.
@@ -72,7 +74,7 @@ impl StartInput {
             Self::BatchOperation(_) => Kind::BatchOperation,
             Self::QueueSet(..) => Kind::QueueSet,
             Self::EventBus(_) => Kind::EventBus,
-            Self::FunctionRun(_) => Kind::FunctionRun,
+            Self::FunctionRun(_) | Self::EndpointRun(_) => Kind::FunctionRun,
         }
     }
 
@@ -87,6 +89,7 @@ impl StartInput {
             Self::QueueSet(id, _) => (**id).into(),
             Self::EventBus(_) => BUS_ID.into(),
             Self::FunctionRun(start) => start.run_id.as_str().into(),
+            Self::EndpointRun(start) => start.run_id().into(),
         }
     }
 
@@ -238,6 +241,11 @@ pub fn start(
         }
         StartInput::FunctionRun(start) => {
             let outcome = function_run::start(current.map(|run| run.run_id()), *start, now, env)?;
+            Ok(StartOutcome::of(outcome, |state| Execution::FunctionRun(Box::new(state))))
+        }
+        StartInput::EndpointRun(start) => {
+            let current = current.map(|run| run.run_id());
+            let outcome = function_run::start_endpoint(current, *start, now, env)?;
             Ok(StartOutcome::of(outcome, |state| Execution::FunctionRun(Box::new(state))))
         }
         StartInput::EventBus(run_id) => {

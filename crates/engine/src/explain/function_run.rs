@@ -157,6 +157,18 @@ fn of_call(
                 .text(".");
             Finding::new(Condition::Running, Reason::FunctionRuns, sentence).since(since)
         }
+        (CallPhase::Due(at), _) if call.is_inline => {
+            let sentence = say("Nothing is wrong. ")
+                .strong()
+                .text("The app ")
+                .code(&run.app)
+                .text(" runs the endpoint in the request of its client.");
+            let takeover = say("If the app reports nothing until ")
+                .time(at)
+                .text(", the server calls it to go on.");
+            Finding::new(Condition::Running, Reason::FunctionRuns, sentence)
+                .know(Level::Info, takeover)
+        }
         (CallPhase::Due(at), _) if !run.has_started && own_try.is_none() => {
             let sentence = say("It starts at ").time(at).text(", the time of its event.").strong();
             Finding::new(Condition::Waiting, Reason::NotStartedYet, sentence)

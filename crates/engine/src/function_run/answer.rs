@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
+use super::annotations::{self, Update};
 use crate::formats::function_run::Fetch;
 use crate::functions::event::NAME_MAX;
 use crate::functions::json::{self, well_formed};
@@ -18,6 +19,8 @@ use crate::machine::error::cut;
 pub const RESULT_MAX: usize = 4 << 20;
 /// The most operations in an answer: more than a run may have steps. In memory, each needs some hundred bytes.
 const OPERATIONS_MAX: usize = 20_000;
+/// The SHA-1 of "complete". The SDK gives this id to the end of the function, if other operations go with it.
+const END_ID: &str = "0737c22d3bfae812339732d14d8c7dbd6dc4e09c";
 
 #[derive(Clone, Debug)]
 pub struct Answer {
@@ -140,6 +143,10 @@ pub struct Operation {
     pub(super) name: String,
     pub(super) races: bool,
     pub(super) kind: OperationKind,
+    /// What the step's code has attached, or why that cannot be read.
+    pub(super) metadata: Result<Vec<Update>, String>,
+    /// Whether the app goes on by itself after it has reported this in a checkpoint.
+    pub(super) goes_on: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -172,10 +179,21 @@ pub(super) enum OperationKind {
     Fetch(Box<Fetch>),
     /// The function has returned: its result, or why the server cannot take that.
     Complete(Result<Bytes, String>),
+    /// The function itself has failed.
+    Threw {
+        error: Bytes,
+        is_final: bool,
+    },
+    /// With its options as JSON.
+    Defer(String),
+    /// With its options as JSON.
+    AbortDefer(String),
     /// The app wants another call.
     Discover,
-    /// It needs no action, or the server does not know it.
-    Other,
+    /// It needs no action.
+    Nothing,
+    /// With the error for the run.
+    Unknown(String),
 }
 
 /// The SDKs send many more fields.
@@ -193,6 +211,8 @@ struct Written<'j> {
     data: Option<&'j RawValue>,
     #[serde(borrow)]
     error: Option<&'j RawValue>,
+    #[serde(borrow)]
+    metadata: Option<&'j RawValue>,
 }
 
 #[derive(Default, Deserialize)]
@@ -215,6 +235,11 @@ struct Options<'j> {
     body: Option<&'j RawValue>,
     auth_key: Option<String>,
     format: Option<String>,
+    #[serde(rename = "experimentName")]
+    experiment: Option<String>,
+    variant: Option<String>,
+    #[serde(rename = "selectionStrategy")]
+    strategy: Option<String>,
 }
 
 impl Operation {
@@ -239,7 +264,14 @@ impl Operation {
             false => serde_json::from_str(&json).map(|one| vec![one]),
         };
         let written = written.map_err(unreadable)?;
-        written.into_iter().map(Self::read).collect()
+        let mut all = written.into_iter().map(Self::read).collect::<Result<Vec<_>, _>>()?;
+        // Nothing counts after the end of a run, but the SDK reports a `defer` after the operation that it goes with.
+        all.sort_by_key(|operation| match operation.kind {
+            OperationKind::Defer(_) | OperationKind::AbortDefer(_) => 0,
+            OperationKind::Complete(_) | OperationKind::Threw { .. } => 2,
+            _ => 1,
+        });
+        Ok(all)
     }
 
     fn read(written: Written<'_>) -> Result<Self, String> {
@@ -254,13 +286,23 @@ impl Operation {
         let options = options
             .map(Option::unwrap_or_default)
             .map_err(|error| format!("its options cannot be read: {error}"));
+        let variant = options.as_ref().ok().and_then(|options| {
+            let (variant, strategy) = (options.variant.as_deref(), options.strategy.as_deref());
+            Some(Update::of_variant(options.experiment.as_deref()?, variant, strategy))
+        });
+        let metadata = annotations::read_of_step(written.metadata, variant);
+        let goes_on = written.error.is_none()
+            && ["Step", "StepRun", "DeferAdd", "DeferAbort", "None"].contains(&&*written.op);
         let kind = kind_of(&written, options).unwrap_or_else(|why| OperationKind::Failed {
             error: json::error("InvalidStep", &why).into(),
             is_final: true,
         });
         let is_step = !matches!(
             kind,
-            OperationKind::Complete(_) | OperationKind::Discover | OperationKind::Other
+            OperationKind::Complete(_)
+                | OperationKind::Discover
+                | OperationKind::Nothing
+                | OperationKind::Unknown(_)
         );
         let Written { id, display_name, name, .. } = written;
         // An id is a hash. It goes into the query of a URL as it is.
@@ -272,12 +314,25 @@ impl Operation {
             return Err(format!("the app has reported a step with the id {:?}", cut(&id, 100)));
         }
         let name = cut(display_name.or(name).as_ref().unwrap_or(&id), 200);
-        Ok(Self { id, name, races, kind })
+        let metadata = if is_step { metadata } else { Ok(Vec::new()) };
+        Ok(Self { id, name, races, kind, metadata, goes_on })
     }
 
-    /// Whether a step has ended with it for good.
-    pub(super) fn is_result(&self) -> bool {
-        matches!(self.kind, OperationKind::Ran(_) | OperationKind::Failed { is_final: true, .. })
+    /// Whether it counts in the checkpoint of a call. The app reports all others again in its answer.
+    pub(super) fn is_for_checkpoint(&self) -> bool {
+        matches!(
+            self.kind,
+            OperationKind::Ran(_)
+                | OperationKind::Failed { is_final: true, .. }
+                | OperationKind::Defer(_)
+                | OperationKind::AbortDefer(_)
+                | OperationKind::Unknown(_)
+        )
+    }
+
+    /// The error with which it fails its run, if the server does not know it.
+    pub fn unknown(&self) -> Option<&str> {
+        if let OperationKind::Unknown(why) = &self.kind { Some(why) } else { None }
     }
 }
 
@@ -303,7 +358,14 @@ fn kind_of(
             .filter(|name| (1..=NAME_MAX).contains(&name.len()));
         name.ok_or_else(|| format!("it needs a name of at most {NAME_MAX} bytes"))
     };
+    let raw_options = || written.opts.map_or("{}", RawValue::get).to_owned();
+    // A step of the user that is called "complete" has a name.
+    let is_end = written.id == END_ID && written.name.is_none() && written.display_name.is_none();
     Ok(match written.op.as_str() {
+        op @ ("StepError" | "StepFailed") if is_end => OperationKind::Threw {
+            error: error().unwrap_or_else(|why| Failure::of_server(&why).error),
+            is_final: op == "StepFailed",
+        },
         "Step" | "StepRun" if written.error.is_none() => OperationKind::Ran(value(written.data)?),
         "Step" | "StepRun" | "StepError" => {
             OperationKind::Failed { error: error()?, is_final: false }
@@ -341,9 +403,15 @@ fn kind_of(
         }
         "Gateway" => OperationKind::Fetch(Box::new(fetch(options?)?)),
         "AIGateway" => OperationKind::Fetch(Box::new(inference(options?)?)),
-        "RunComplete" => OperationKind::Complete(value(written.data)),
+        "RunComplete" | "SyncRunComplete" => OperationKind::Complete(value(written.data)),
         "DiscoveryRequest" => OperationKind::Discover,
-        _ => OperationKind::Other,
+        "DeferAdd" => OperationKind::Defer(raw_options()),
+        "DeferAbort" => OperationKind::AbortDefer(raw_options()),
+        "None" | "StepNotFound" => OperationKind::Nothing,
+        op => OperationKind::Unknown(format!(
+            "the app has reported the operation {:?}, which this server does not know; its SDK may be newer than the server",
+            cut(op, 100)
+        )),
     })
 }
 

@@ -174,7 +174,7 @@ pub(super) fn checkpoint(
     }
     record_start(step, &running);
     let had_failed = !call.failure.is_empty();
-    let results = operations.into_iter().filter(Operation::is_result).collect();
+    let results = operations.into_iter().filter(Operation::is_for_checkpoint).collect();
     if !steps::carry_out(step, &mut call, running.began, results, &Failure::default())
         .ended
         .is_empty()
@@ -240,6 +240,48 @@ pub(super) fn answered(
         Outcome::Unreachable(_) => {}
     }
     Ok(())
+}
+
+/// Takes a checkpoint of a durable endpoint that still runs in the request of its client. At an operation that needs the server, the app
+/// answers its client, and the server takes over.
+///
+/// # Errors
+/// The run has ended, or the app was silent for so long that the server has taken over.
+pub(super) fn inline_checkpoint(
+    step: &mut Step<'_>,
+    operations: Vec<Operation>,
+) -> Result<(), Rejection> {
+    // The app can only repeat its last checkpoint.
+    if step.state.stored.has_request_ended {
+        return Ok(());
+    }
+    let (now, state) = (step.time(), &*step.state);
+    let is_inline = |call: &&Call| {
+        call.is_inline && matches!(state.phase(call), CallPhase::Due(at) if at > now)
+    };
+    let call = state.stored.calls.get(DISCOVERY).filter(is_inline).filter(|_| state.is_open());
+    // Its `due` is not when the app began to work.
+    let mut call = Call { due: 0, ..call.ok_or_else(stale)?.clone() };
+    let (began, goes_on) =
+        (Timestamp(state.stored.started), operations.iter().all(|operation| operation.goes_on));
+    let done = steps::carry_out(step, &mut call, began, operations, &Failure::default());
+    if goes_on {
+        step.change(ChangeKind::Call(inline(now)));
+        return Ok(());
+    }
+    step.change(ChangeKind::RequestEnded(true));
+    if step.state.is_open() {
+        let running =
+            Running { token: Uuid::nil(), began, has_checkpoint: true, is_outdated: false };
+        after_operations(step, call, &running, done);
+    }
+    Ok(())
+}
+
+/// The call that goes on with a durable endpoint if its app reports nothing more after `now`.
+pub(super) fn inline(now: Timestamp) -> Call {
+    let due = now.after(CALL_TIME_MAX).0;
+    Call { step_id: DISCOVERY.to_owned(), due, is_inline: true, ..Call::default() }
 }
 
 fn after_operations(step: &mut Step<'_>, call: Call, running: &Running, mut done: steps::Done) {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use proto::steadfast::api::v1::FunctionRunStatus as Status;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
 
+use super::defer;
 use super::request::{depth, events_json};
 use super::state::{ChangeKind, Step};
 use crate::formats::function_run::Closed;
@@ -50,6 +51,7 @@ pub(super) fn close(step: &mut Step<'_>, status: Status, output: Bytes) {
     step.change(Request::Closed(false));
     answer_parents(step, status, &output);
     announce(step, status, &output);
+    defer::send_all(step);
     // Otherwise the end of the last call sends the last request.
     if step.state.stored.calls.is_empty() {
         step.change(Request::Closed(true));

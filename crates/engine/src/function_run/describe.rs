@@ -4,7 +4,8 @@ use proto::steadfast::api::v1 as api;
 
 use super::request::events_json;
 use super::state::State;
-use crate::formats::function_run::FunctionStep;
+use crate::formats::function_run::{FunctionStep, Metadata};
+use crate::functions::json::quoted;
 use crate::machine::{ExecutionState as _, Machine as _};
 use crate::time::Timestamp;
 
@@ -16,10 +17,23 @@ fn text(json: &[u8]) -> String {
     String::from_utf8_lossy(json).into_owned()
 }
 
+fn describe_metadata(metadata: &Metadata) -> api::FunctionMetadata {
+    let values = metadata.values.iter().map(|(name, value)| format!("{}:{value}", quoted(name)));
+    api::FunctionMetadata {
+        step_id: metadata.step_id.clone(),
+        span_id: metadata.span_id.clone(),
+        kind: metadata.kind.clone(),
+        values_json: format!("{{{}}}", Vec::from_iter(values).join(",")),
+        update_time: time(metadata.time),
+    }
+}
+
 impl State {
     pub fn describe(&self) -> api::FunctionRun {
         let mut steps = Vec::from_iter(self.stored.steps.values());
         steps.sort_unstable_by_key(|step| step.number);
+        let mut spans = Vec::from_iter(self.stored.spans.values().cloned());
+        spans.sort_by_key(|span| span.start_time.map(|time| (time.seconds, time.nanos)));
         api::FunctionRun {
             id: self.id.to_string(),
             function_id: self.start().function_id.clone(),
@@ -37,6 +51,11 @@ impl State {
                 .unwrap_or_default(),
             steps: steps.into_iter().map(|step| self.describe_step(step)).collect(),
             events_json: text(&events_json(self)),
+            deferred: self.stored.deferred.iter().map(|it| it.shown.clone()).collect(),
+            metadata: self.stored.metadata.values().map(describe_metadata).collect(),
+            spans,
+            warnings: self.stored.warnings.clone(),
+            is_endpoint: self.stored.created.endpoint.is_some(),
         }
     }
 

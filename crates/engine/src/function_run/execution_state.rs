@@ -161,8 +161,13 @@ impl ExecutionState for State {
     fn weight(&self) -> usize {
         let events = self.start().events.iter().map(|event| event.json.len()).sum::<usize>();
         let output = self.stored.closed.as_ref().map_or(0, |closed| closed.output.len());
+        let stored = &self.stored;
+        let deferred = stored.deferred.iter().map(|it| it.event.len() + STEP_BYTES).sum::<usize>();
         STATE_BYTES
             + events
+            + stored.created.endpoint.as_ref().map_or(0, |endpoint| endpoint.body.len())
+            + deferred
+            + (stored.metadata_size + stored.spans_size + stored.stream_size) as usize
             + output
             + self.stored.size as usize
             + self.stored.steps.len() * STEP_BYTES

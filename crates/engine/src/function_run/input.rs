@@ -3,9 +3,11 @@
 use proto::steadfast::api::v1::FunctionRunStatus;
 use uuid::Uuid;
 
+use super::annotations::{self, Annotations};
 use super::answer::{Answer, Operation};
 use super::state::{ChangeKind, State, Step};
-use super::{calls, close, steps};
+use super::{calls, close, steps, stream};
+use crate::formats::function_run::StreamPart;
 use crate::formats::functions::{Cancel, Event, News, news};
 use crate::functions::{Expression, Variables, Work};
 use crate::machine::{ExecutionState as _, Machine, MessageAnswer, Reply};
@@ -19,6 +21,10 @@ pub enum Input {
     Answered(Uuid, Box<Answer>),
     /// The app reports steps during the call with this token.
     Checkpoint(Uuid, Vec<Operation>),
+    /// The app reports steps of a durable endpoint during the request of its client.
+    InlineCheckpoint(Vec<Operation>),
+    Annotate(Box<Annotations>),
+    Stream(StreamPart),
     /// With the reason.
     Cancel(String),
     News(Box<News>),
@@ -49,6 +55,9 @@ impl Machine for State {
             }
             Input::Answered(token, answer) => calls::answered(step, token, *answer)?,
             Input::Checkpoint(token, operations) => calls::checkpoint(step, token, operations)?,
+            Input::InlineCheckpoint(operations) => calls::inline_checkpoint(step, operations)?,
+            Input::Annotate(given) => annotations::add(step, *given)?,
+            Input::Stream(part) => stream::append(step, part)?,
             Input::Cancel(_) if !step.state.is_open() => {
                 return Err(Rejection::FailedPrecondition("The run has ended.".to_owned()));
             }

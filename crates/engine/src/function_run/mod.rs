@@ -5,20 +5,28 @@
 //! - [`input`]: the inputs, and what follows each of them. [`calls`]: when the app is called, and again.
 //! - [`request`]: the body of a call. [`answer`]: what the app says. [`steps`]: what its operations do.
 //! - [`start`], [`close`]: the two ends of a run.
+//! - [`defer`]: functions that start after it. [`annotations`]: its metadata and spans. [`prices`]: what its models cost.
+//! - [`endpoint`]: a run that an HTTP request has started. [`stream`]: what its client reads.
 
+pub mod annotations;
 pub mod answer;
 mod calls;
 mod close;
+mod defer;
 mod describe;
+pub mod endpoint;
 mod execution_state;
 mod input;
+mod prices;
 mod request;
 mod start;
 mod state;
 mod steps;
+mod stream;
 
 pub use self::calls::CALL_TIME_MAX;
 pub use self::input::Input;
-pub(crate) use self::start::start;
+pub(crate) use self::start::{start, start_endpoint};
 pub use self::state::State;
 pub(crate) use self::state::{CallPhase, DISCOVERY};
+pub use crate::formats::function_run::StreamPart;

@@ -41,6 +41,15 @@ fn steps_json(state: &State) -> Vec<u8> {
     json
 }
 
+/// Tells the SDK what it need not report again. Empty, or a field with a comma after it.
+fn defers_field(state: &State) -> String {
+    let known =
+        Vec::from_iter(state.stored.deferred.iter().map(|it| {
+            format!(r#"{}:{{"abortable":{}}}"#, quoted(&it.shown.id), !it.event.is_empty())
+        }));
+    if known.is_empty() { String::new() } else { format!(r#""defers":{{{}}},"#, known.join(",")) }
+}
+
 fn ended(state: &State) -> impl Iterator<Item = &StepEnded> {
     state.stored.steps.values().filter_map(|step| step.ended.as_ref())
 }
@@ -48,6 +57,23 @@ fn ended(state: &State) -> impl Iterator<Item = &StepEnded> {
 pub(super) fn make(state: &State, call: &Call, token: Uuid, now: Timestamp) -> FunctionCall {
     if let Some(fetch) = state.open_step(&call.step_id).and_then(|step| step.fetch.as_deref()) {
         return FunctionCall::Fetch(fetch.clone());
+    }
+    // The SDK would run a step that is open if it found no other one.
+    let only_plans = call.step_id != DISCOVERY || state.open_steps().next().is_some();
+    let app_call = |body, endpoint| {
+        let (version, depth) = (state.stored.version, depth(state, now));
+        FunctionCall::App(AppCall {
+            body,
+            version,
+            attempt: call.attempt,
+            depth,
+            only_plans,
+            endpoint,
+        })
+    };
+    if let Some(endpoint) = &state.stored.created.endpoint {
+        // The app fetches the event and the steps.
+        return app_call(endpoint.body.clone(), Some(endpoint.clone()));
     }
     let start = state.start();
     let event = start.events.first().map_or(&b"{}"[..], |event| &event.json);
@@ -59,13 +85,11 @@ pub(super) fn make(state: &State, call: &Call, token: Uuid, now: Timestamp) -> F
     let mut stack = Vec::from_iter(ended(state));
     stack.sort_unstable_by_key(|ended| ended.order);
     let stack = Vec::from_iter(stack.into_iter().map(|ended| quoted(&ended.id)));
-    // The SDK would run a step that is open if it found no other one.
-    let only_plans = call.step_id != DISCOVERY || state.open_steps().next().is_some();
     let head = format!(
         concat!(
             r#"{{"version":{version},"use_api":{uses_api},"ctx":{{"run_id":"{run_id}","fn_id":{function_id},"step_id":{step_id},"#,
             r#""qi_id":"{token}","attempt":{attempt},"max_attempts":{attempts_max},"disable_immediate_execution":{only_plans},"#,
-            r#""use_api":{uses_api},"stack":{{"stack":[{stack}],"current":{current}}}}},"event":"#,
+            r#""use_api":{uses_api},"stack":{{"stack":[{stack}],"current":{current}}}}},{defers}"event":"#,
         ),
         version = state.stored.version.unwrap_or(-1),
         uses_api = uses_api,
@@ -78,13 +102,9 @@ pub(super) fn make(state: &State, call: &Call, token: Uuid, now: Timestamp) -> F
         only_plans = only_plans,
         stack = stack.join(","),
         current = stack.len(),
+        defers = defers_field(state),
     );
     let body =
         [head.as_bytes(), event, br#","events":"#, &events, br#","steps":"#, &steps, b"}"].concat();
-    FunctionCall::App(AppCall {
-        body: body.into(),
-        version: state.stored.version,
-        attempt: call.attempt,
-        depth: depth(state, now),
-    })
+    app_call(body.into(), None)
 }

@@ -8,13 +8,18 @@ use prost::{EncodeError, Message as _};
 use uuid::Uuid;
 
 pub(super) use crate::formats::function_run::change::Kind as ChangeKind;
-use crate::formats::function_run::{Call, Change, FunctionStep, StepEnded, Stored};
+use crate::formats::function_run::{
+    Call, Change, FunctionStep, Metadata, MetadataChanged, StepEnded, Stored,
+};
 use crate::formats::functions::{Request, Start, request};
 use crate::machine::Journaled;
 use crate::time::Timestamp;
 
 /// The step id of the call that finds out what comes next.
 pub(crate) const DISCOVERY: &str = "step";
+
+/// What each change of metadata, each span and each part of a stream counts besides its bytes.
+const ENTRY_BYTES: u64 = 64;
 
 pub(super) type Step<'a> = crate::machine::Step<'a, State>;
 
@@ -100,6 +105,30 @@ impl Start {
     }
 }
 
+/// What an entry counts against the limit of its kind.
+pub(super) fn size_of_entry(entry: &impl prost::Message) -> u64 {
+    entry.encoded_len() as u64 + ENTRY_BYTES
+}
+
+impl Metadata {
+    /// Its key in the state. Ids have no spaces.
+    pub(super) fn key(&self) -> String {
+        format!("{} {} {}", self.step_id, self.span_id, self.kind)
+    }
+}
+
+impl Stored {
+    fn change_metadata(&mut self, changed: MetadataChanged) {
+        self.metadata_size += size_of_entry(&changed);
+        let MetadataChanged { set, removed } = changed;
+        let entry = self.metadata.entry(set.key()).or_default();
+        let mut values = std::mem::take(&mut entry.values);
+        removed.iter().for_each(|name| drop(values.remove(name)));
+        values.extend(set.values);
+        *entry = Metadata { values, ..set };
+    }
+}
+
 impl From<ChangeKind> for Change {
     fn from(kind: ChangeKind) -> Self {
         Self { kind: Some(kind) }
@@ -160,6 +189,24 @@ impl Journaled for State {
             }
             ChangeKind::Closed(closed) => stored.closed = Some(closed),
             ChangeKind::Deleting(is_deleting) => stored.is_deleting = is_deleting,
+            ChangeKind::Deferred(new) => {
+                match stored.deferred.iter_mut().find(|known| known.shown.id == new.shown.id) {
+                    Some(known) => *known = *new,
+                    None => stored.deferred.push(*new),
+                }
+            }
+            ChangeKind::MetadataChanged(changed) => stored.change_metadata(*changed),
+            ChangeKind::Span(span) => {
+                stored.spans_size += size_of_entry(&*span);
+                stored.spans.insert(span.id.clone(), *span);
+            }
+            ChangeKind::Warning(warning) => stored.warnings.push(warning),
+            ChangeKind::RequestEnded(has_ended) => stored.has_request_ended = has_ended,
+            ChangeKind::Streamed(part) => {
+                stored.stream_size += size_of_entry(&part);
+                stored.stream_writers.insert(part.writer, part.number);
+                stored.stream.push(part.text);
+            }
         }
     }
 

@@ -8,6 +8,7 @@ use super::answer::{Failure, Operation, OperationKind};
 use super::close::close;
 use super::request::depth;
 use super::state::{ChangeKind, DISCOVERY, State, Step};
+use super::{annotations, defer};
 use crate::formats::function_run::{Call, FunctionStep, StepEnded};
 use crate::formats::functions::request::Kind as Request;
 use crate::formats::functions::{Event, Resume, StepOfRun, Wait};
@@ -45,7 +46,7 @@ pub(super) fn carry_out(
     headers: &Failure,
 ) -> Done {
     let (mut done, mut own_event) = (Done::default(), OwnEvent::default());
-    for Operation { id, name, races, kind } in operations {
+    for Operation { id, name, races, kind, metadata, .. } in operations {
         let known = step.state.stored.steps.get(&id);
         let (is_new, has_ended) = (known.is_none(), known.is_some_and(|step| step.ended.is_some()));
         let new = FunctionStep {
@@ -56,13 +57,18 @@ pub(super) fn carry_out(
             begin_time: step.time().0,
             ..FunctionStep::default()
         };
+        // Only its own call may end a step that is open.
+        let is_repeat = has_ended || !is_new && id != call.step_id;
+        if !is_repeat {
+            annotations::attach_to_step(step, &new, metadata);
+        }
         let is_last = headers.is_final || call.attempt + 1 >= step.state.start().attempts_max;
         let (result, has_failed) = match kind {
             OperationKind::Complete(Ok(output)) => {
                 close(step, Status::Completed, output);
                 break;
             }
-            OperationKind::Complete(Err(why)) => {
+            OperationKind::Complete(Err(why)) | OperationKind::Unknown(why) => {
                 close(step, Status::Failed, Failure::of_server(&why).error);
                 break;
             }
@@ -70,8 +76,19 @@ pub(super) fn carry_out(
                 done.wants_discovery = true;
                 continue;
             }
-            // Only its own call may end a step that is open.
-            _ if has_ended || !is_new && id != call.step_id => continue,
+            OperationKind::Threw { error, is_final } => {
+                done.failure = Some(Failure { error, is_final, ..headers.clone() });
+                break;
+            }
+            OperationKind::Defer(options) => {
+                done.has_begun |= defer::add(step, id, new.name, &options);
+                continue;
+            }
+            OperationKind::AbortDefer(options) => {
+                done.has_begun |= defer::abort(step, new.name, &options);
+                continue;
+            }
+            _ if is_repeat => continue,
             OperationKind::Ran(data) => (wrapped("data", &data), false),
             OperationKind::Failed { error, is_final } if is_final || is_last => {
                 (wrapped("error", &error), true)
@@ -80,7 +97,7 @@ pub(super) fn carry_out(
                 done.failure = Some(Failure { error, step: new.name, ..headers.clone() });
                 continue;
             }
-            OperationKind::Other => continue,
+            OperationKind::Nothing => continue,
             _ if !is_new => continue,
             kind => match begin(step, new.clone(), kind, &mut own_event) {
                 Ok(()) => {

@@ -131,7 +131,7 @@ impl Written<'_> {
         Ok(Event { function_id: function_id.to_owned(), ..written.into_event(id, now)? })
     }
 
-    fn into_event(self, id: String, now: Timestamp) -> Result<Event, String> {
+    pub(crate) fn into_event(self, id: String, now: Timestamp) -> Result<Event, String> {
         if !(1..=NAME_MAX).contains(&self.name.len()) {
             return Err(format!("it needs a name of at most {NAME_MAX} bytes"));
         }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-pub use crate::formats::function_run::Fetch;
+pub use crate::formats::function_run::{Endpoint, Fetch};
 
 /// A call that is ready. A run may offer it more than once.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,7 +24,7 @@ pub enum FunctionCall {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct AppCall {
-    /// JSON.
+    /// JSON, except for a durable endpoint.
     pub body: Bytes,
     /// Of the protocol. `None` until the app has chosen one.
     pub version: Option<i32>,
@@ -32,4 +32,8 @@ pub struct AppCall {
     pub attempt: u32,
     /// The depth of the events that the app sends during this call.
     pub depth: u32,
+    /// Whether the app must not run a step that it finds, unless the call is for that step.
+    pub only_plans: bool,
+    /// The request to repeat, for a durable endpoint.
+    pub endpoint: Option<Box<Endpoint>>,
 }

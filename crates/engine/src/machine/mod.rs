@@ -33,7 +33,7 @@ pub use call::{
 };
 pub use client_request::{Attached, ClientRequest};
 pub use effect::{ActivityTaskOffer, Effect, Priority, WorkflowTaskOffer};
-pub use function_call::{AppCall, Fetch, FunctionCall, FunctionOffer};
+pub use function_call::{AppCall, Endpoint, Fetch, FunctionCall, FunctionOffer};
 pub use index_row::IndexRow;
 pub(crate) use index_row::typed_attributes;
 pub(crate) use job::json_payloads;

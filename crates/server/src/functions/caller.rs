@@ -122,6 +122,11 @@ impl Caller {
         expected: &mut Option<Expected<'c>>,
     ) -> Answer {
         let functions = &self.functions;
+        if let Some(endpoint) = &call.endpoint {
+            let (url, signing_key) = (endpoint.url.clone(), endpoint.signing_key.clone());
+            let invocation = Invocation { run_id: &key.id, offer, token, call };
+            return self.call_over_http(key.namespace, &url, &signing_key, invocation).await;
+        }
         let catalog = functions.apps.catalogs.of(key.namespace);
         let found = catalog.function(&offer.function_id).and_then(|function| {
             Some((function, functions.apps.get(key.namespace, &function.app)?))
@@ -147,22 +152,39 @@ impl Caller {
                 .call(self.peers.as_deref(), key.namespace, invocation, expected, is_wanted)
                 .await;
         }
-        let name = registered.app.signing_key.as_str();
+        self.call_over_http(key.namespace, &function.url, &registered.app.signing_key, invocation)
+            .await
+    }
+
+    /// `name` is that of the key that signs the call, or empty.
+    async fn call_over_http(
+        &self,
+        namespace: Uuid,
+        url: &str,
+        name: &str,
+        invocation: Invocation<'_>,
+    ) -> Answer {
+        let web = &self.functions.web;
         if name.is_empty() {
-            return over_http::call(&functions.web, &function.url, None, invocation).await;
+            return over_http::call(web, url, None, invocation).await;
         }
         let present_secret = || {
-            let mut keys = self.access.signing_keys(key.namespace).into_iter();
+            let mut keys = self.access.signing_keys(namespace).into_iter();
             keys.find_map(|(known, secret)| (known == name).then_some(secret))
         };
         let Some(secret) = present_secret() else {
+            // An endpoint does not register, so its run would wait for ever.
+            if invocation.call.endpoint.is_some() {
+                let why =
+                    format!("the signing key {name} of its request is revoked or has expired");
+                return Failure::of_server(&why).into();
+            }
             let why = format!(
                 "its signing key {name} is revoked or has expired; let the app register with another one"
             );
             return Outcome::Unreachable(why).into();
         };
-        let answer =
-            over_http::call(&functions.web, &function.url, Some(secret.clone()), invocation).await;
+        let answer = over_http::call(web, url, Some(secret.clone()), invocation).await;
         // A call can take hours.
         if present_secret() != Some(secret) {
             let why = format!("the signing key {name} was revoked or has expired during the call");

@@ -4,10 +4,12 @@
 //! - [`caller`]: makes the calls that runs offer. [`outages`]: holds them back while an app cannot be reached.
 //! - [`over_http`]: a call or a sync of an app. [`signature`]: signs them. [`fetch`]: a request for a step.
 //! - [`connect`]: workers that dial in. [`realtime`]: subscribers of channels.
+//! - [`endpoint`]: what a call to a durable endpoint needs besides.
 
 mod apps;
 mod caller;
 pub(crate) mod connect;
+mod endpoint;
 mod fetch;
 mod outages;
 mod over_http;

@@ -15,7 +15,7 @@ use serde_json::value::RawValue;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::signature;
+use super::{endpoint, signature};
 use crate::access::Secret;
 use crate::offload;
 use crate::web_client::{SendError, WebClient, web_address};
@@ -39,6 +39,12 @@ impl Invocation<'_> {
     /// The TypeScript SDK passes this value of `tracestate` on with the events that a step sends. So the server finds loops.
     pub(super) fn trace_state(&self) -> String {
         format!("steadfast={}", self.call.depth)
+    }
+
+    /// Without it, the SDK exports no spans. All calls of a run are in one trace.
+    pub(super) fn trace_parent(&self) -> String {
+        let trace_id = engine::functions::id_bits(self.run_id).unwrap_or(self.token);
+        format!("00-{}-{:016x}-01", trace_id.simple(), self.token.as_u64_pair().1)
     }
 
     /// The same for all attempts.
@@ -125,11 +131,17 @@ async fn send(
 ) -> Result<Arrived, SendError> {
     let (address, login) =
         web_address(url).map_err(|why| SendError::NotSent(format!("its address {why}")))?;
-    let mut request = request.uri(address).header(CONTENT_TYPE, "application/json");
+    // The call to a durable endpoint may bring its own.
+    let [has_type, is_signed] = [CONTENT_TYPE.as_str(), signature::HEADER]
+        .map(|name| request.headers_ref().is_some_and(|headers| headers.contains_key(name)));
+    let mut request = request.uri(address);
+    if !has_type {
+        request = request.header(CONTENT_TYPE, "application/json");
+    }
     if let Some(login) = login {
         request = request.header(http::header::AUTHORIZATION, login);
     }
-    if let Some(key) = key.cloned() {
+    if let Some(key) = key.filter(|_| !is_signed).cloned() {
         let body = body.clone();
         let header = offload::JSON.run(body.len(), move || signature::sign(&key, &body)).await;
         request = request.header(signature::HEADER, header.map_err(SendError::Broken)?);
@@ -154,7 +166,7 @@ pub(crate) fn may_have_credentials(url: &str) -> bool {
     address.contains('@') || !query.split_terminator('&').all(is_of_sdk)
 }
 
-/// `url` is that of the function. It has the query `stepId=step`.
+/// `url` is that of the function, with the query `stepId=step`, or that of a durable endpoint.
 pub(super) async fn call(
     web: &WebClient,
     url: &str,
@@ -175,19 +187,16 @@ pub(super) async fn call(
         .header("x-run-id", invocation.run_id)
         .header("x-request-id", invocation.token.to_string())
         .header("x-inngest-job-id", invocation.job_id())
+        .header("traceparent", invocation.trace_parent())
         .header("tracestate", invocation.trace_state());
     if let Some(version) = invocation.call.version {
         request = request.header("x-inngest-req-version", version);
     }
-    match send(
-        web,
-        request,
-        &format!("{base}?{}", query.join("&")),
-        key.as_ref(),
-        invocation.call.body,
-    )
-    .await
-    {
+    let (address, (request, body)) = match &invocation.call.endpoint {
+        Some(it) => (url.to_owned(), endpoint::repeat(request, it, &invocation, key.as_ref())),
+        None => (format!("{base}?{}", query.join("&")), (request, invocation.call.body)),
+    };
+    match send(web, request, &address, key.as_ref(), body).await {
         Ok(mut arrived) => {
             // Readers see the beginning of such an answer, and the page of a proxy may repeat the URL.
             if arrived.header("x-inngest-sdk").is_empty() && may_have_credentials(url) {

@@ -35,8 +35,13 @@ pub(super) fn sign(key: &Secret, json: &[u8]) -> Result<String, String> {
     let mut canonical = Vec::with_capacity(json.len());
     let written = write_canonical(json, DEPTH_MAX, &mut canonical);
     written.map_err(|error| format!("the call cannot be signed: {error}"))?;
+    Ok(of_text(key, &canonical))
+}
+
+/// The header for exactly these bytes.
+pub(super) fn of_text(key: &Secret, text: &[u8]) -> String {
     let time = (wall_time().millis() / 1000).to_string();
-    Ok(format!("t={time}&s={}", mac(key, &canonical, &time)))
+    format!("t={time}&s={}", mac(key, text, &time))
 }
 
 /// Writes the canonical form. A large text is taken apart first, because its tree could take a hundred times its memory.

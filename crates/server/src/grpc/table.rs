@@ -153,6 +153,10 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(cancellations::list,                              Namespace,  nothing,             Read),
         rpc(cancellations::delete,                            Namespace,  nothing,             Write),
         rpc(of_sdk::checkpoint,                               Namespace,  function_run_id,     Worker).report(),
+        rpc(of_sdk::annotate,                                 Namespace,  function_run_id,     Worker),
+        rpc(durable_endpoints::start,                         Namespace,  function_run_id,     Write).starts(),
+        rpc(durable_endpoints::append,                        Namespace,  function_run_id,     Worker).report(),
+        rpc(durable_endpoints::poll,                          Namespace,  function_run_id,     Read).small(),
         rpc(of_sdk::respond,                                  Namespace,  function_run_id,     Worker).report(),
         rpc(of_sdk::publish,                                  Namespace,  nothing,             Worker).on_all_nodes(),
 

@@ -24,7 +24,9 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use uuid::Uuid;
 
 use self::departures::Departures;
-pub(crate) use self::network::{AUTH, Contact, EVENTS_LEVEL, Endpoint, JOBS_LEVEL};
+pub(crate) use self::network::{
+    AUTH, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
+};
 pub(crate) use self::request::{Kind, Look, PeerRequest, Received, Status, id_of, refusal};
 pub use self::transport::{PeerHandler, Transport, TransportError};
 use crate::sync::{Mutex, lock};

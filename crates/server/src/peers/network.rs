@@ -70,6 +70,8 @@ pub(crate) struct Contact {
 pub(crate) const JOBS_LEVEL: u32 = 1;
 /// The level of a node that also knows event buses and function runs.
 pub(crate) const EVENTS_LEVEL: u32 = 2;
+/// The level of a node that also knows durable endpoints, and the metadata and spans of function runs.
+pub(crate) const ENDPOINTS_LEVEL: u32 = 3;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -110,7 +112,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: EVENTS_LEVEL,
+            level: ENDPOINTS_LEVEL,
         }
         .encode_to_vec()
         .into()

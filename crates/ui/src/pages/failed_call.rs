@@ -246,7 +246,9 @@ fn place(address: &str) -> Place {
         ["namespaces", _, "activities", ..] => Place::Activities,
         ["namespaces", _, "job-queues", ..] => Place::JobQueues,
         ["namespaces", _, "events" | "event-rules", ..] => Place::Events,
-        ["namespaces", _, "functions" | "function-runs" | "apps", ..] => Place::Functions,
+        ["namespaces", _, "functions" | "function-runs" | "durable-endpoints" | "apps", ..] => {
+            Place::Functions
+        }
         ["namespaces", _, "limit-rules", ..] => Place::LimitRules,
         ["namespaces", _, "schedules", ..] => Place::Schedules,
         ["namespaces", _, "batch-operations", ..] => Place::Batches,

@@ -172,7 +172,7 @@ impl Workers {
             step_id: Some(offer.step_id.clone()),
             payload: call.body.clone(),
             user_trace_context:
-                serde_json::json!({ "traceparent": "", "tracestate": invocation.trace_state() })
+                serde_json::json!({ "traceparent": invocation.trace_parent(), "tracestate": invocation.trace_state() })
                     .to_string()
                     .into(),
             run_id: (*run_id).to_owned(),

@@ -144,6 +144,7 @@ describers! { |r, to, frontend|
     own::DeleteAppRequest => to.of("App", &r.name);
     own::CancelFunctionRunRequest => to.detail.text("reason", &r.reason);
     own::RerunFunctionRequest => to.of("FunctionRun", &r.function_run_id);
+    own::StartEndpointRunRequest => to.of("FunctionRun", &r.function_run_id).text("signing key", &r.signing_key);
     own::SignalFunctionRunRequest => to.of("FunctionSignal", "");
     own::CreateCancellationRequest => to.of("Function", r.cancellation.as_ref().map_or("", |it| &it.function_id));
     own::DeleteCancellationRequest => to.of("Cancellation", &r.id);

@@ -10,10 +10,11 @@ use engine::functions::read_functions;
 use prost::Message as _;
 use proto::Request as _;
 use proto::steadfast::api::v1::{self as own, FunctionRunStatus};
-use store::{Column, Value};
+use store::{Column, Filter, Value};
 use tokio::time::sleep;
 
-use super::ask_bus;
+use super::function_runs::of_endpoints;
+use super::{ask_bus, check_signing_key};
 use crate::functions::{self, Registered, may_have_credentials};
 use crate::grpc::{Call, Frontend, WireError};
 use crate::offload;
@@ -34,15 +35,7 @@ pub(crate) async fn register(
             "An app needs a name. Its name, URL and version may have {TEXT_MAX} bytes."
         )));
     }
-    if !app.signing_key.is_empty()
-        && !frontend
-            .access
-            .signing_keys(namespace.id)
-            .iter()
-            .any(|(name, _)| *name == app.signing_key)
-    {
-        return Err(WireError::invalid("The namespace has no such signing key."));
-    }
+    check_signing_key(&frontend, &namespace, &app.signing_key)?;
     let read = move || {
         read_functions(&app.name, &app.functions_json)
             .map(|functions| Registered { app, functions })
@@ -157,10 +150,13 @@ pub(crate) async fn list(
                 .into_iter()
                 .for_each(|function| function.held_back = Some(held_back));
         }
+        // The names of durable endpoints may contain ids, so they would make too many groups.
+        let of_functions =
+            Filter::And(vec![kind_is(Kind::FunctionRun), Filter::Not(Box::new(of_endpoints()))]);
         let counted = count_groups(
             node.store.as_ref(),
             namespace.id,
-            &kind_is(Kind::FunctionRun),
+            &of_functions,
             &[Column::WorkflowType, Column::Status],
         )
         .await?;

@@ -85,11 +85,10 @@ async fn described(
     let started = Vec::from_iter(outcomes.filter(|outcome| outcome.kind() == OutcomeKind::Started));
     let mut statuses = BTreeMap::new();
     for some in started.chunks(VALUES_MAX) {
-        let values =
-            some.iter().filter_map(|outcome| id_bits(&outcome.run_id)).map(Value::Uuid).collect();
+        let values = some.iter().map(|outcome| Value::Text(outcome.run_id.clone())).collect();
         let filter = Filter::And(vec![
             kind_is(Kind::FunctionRun),
-            Filter::In { column: Column::RunId, values },
+            Filter::In { column: Column::WorkflowId, values },
         ]);
         let page = frontend.node.store.list(namespace.id, &filter, &[], None, some.len()).await?;
         statuses.extend(page.rows.into_iter().map(|(key, row)| (key.id, row.status)));

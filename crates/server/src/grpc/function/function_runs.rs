@@ -7,6 +7,7 @@ use engine::event_bus::{Request, read};
 use engine::execution::Kind;
 use engine::explain::{self, Surroundings};
 use engine::function_run::answer::RESULT_MAX;
+use engine::function_run::endpoint::SCHEMES;
 use engine::function_run::{Input, State};
 use engine::functions::id_bits;
 use engine::functions::json::well_formed;
@@ -21,10 +22,18 @@ use super::ask_bus;
 use crate::grpc::{Call, Frontend, WireError, validate};
 use crate::visibility::{self, kind_is, text_is};
 
+/// The run id to ask a shard for: none, because an id has only one run. That of a durable endpoint does not follow from its id.
 pub(super) fn run_id(id: &str) -> Result<Option<Uuid>, WireError> {
-    id_bits(id).map(Some).ok_or_else(|| {
+    id_bits(id).map(|_| None).ok_or_else(|| {
         WireError::not_found("There is no such function run. Its id must be a ULID.")
     })
+}
+
+/// Matches the runs of durable endpoints. Their app is an origin.
+pub(super) fn of_endpoints() -> Filter {
+    let begins =
+        |scheme: &str| Filter::StartsWith { column: Column::TaskQueue, prefix: scheme.to_owned() };
+    Filter::Or(SCHEMES.map(begins).into())
 }
 
 async fn read<T: Send + 'static>(
@@ -55,7 +64,12 @@ pub(crate) async fn list(
         value: Value::Int(request.status.into()),
     });
     let filter = Filter::And(
-        [kind_is(Kind::FunctionRun)].into_iter().chain(of_function).chain(of_status).collect(),
+        [kind_is(Kind::FunctionRun)]
+            .into_iter()
+            .chain(of_function)
+            .chain(of_status)
+            .chain(request.only_endpoints.then(of_endpoints))
+            .collect(),
     );
     let show = |key: &ExecutionKey, row: Row| own::FunctionRun {
         id: key.id.to_string(),
@@ -130,6 +144,11 @@ pub(crate) async fn rerun(
         .map_err(WireError::internal)?
         .run
         .unwrap_or_default();
+    if run.is_endpoint {
+        return Err(WireError::failed_precondition(
+            "Only a new request runs a durable endpoint again.",
+        ));
+    }
     if frontend.node.functions.apps.catalogs.of(namespace.id).function(&run.function_id).is_none() {
         return Err(WireError::failed_precondition("The app no longer has this function."));
     }

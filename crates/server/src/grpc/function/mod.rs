@@ -2,6 +2,7 @@
 
 pub(super) mod apps;
 pub(super) mod cancellations;
+pub(super) mod durable_endpoints;
 pub(super) mod event_rules;
 pub(super) mod events;
 pub(super) mod function_runs;
@@ -15,6 +16,20 @@ use engine::event_bus::{Request, Response};
 
 use super::{Frontend, WireError};
 use crate::peers::EVENTS_LEVEL;
+
+/// `name` is the principal of the key that signs the calls of an app, or empty.
+fn check_signing_key(
+    frontend: &Frontend,
+    namespace: &Namespace,
+    name: &str,
+) -> Result<(), WireError> {
+    let is_known =
+        || frontend.access.signing_keys(namespace.id).iter().any(|(known, _)| known == name);
+    match name.is_empty() || is_known() {
+        true => Ok(()),
+        false => Err(WireError::invalid("The namespace has no such signing key.")),
+    }
+}
 
 async fn ask_bus(
     frontend: &Frontend,

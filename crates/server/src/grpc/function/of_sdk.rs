@@ -1,9 +1,10 @@
-//! CheckpointFunctionRun, RespondConnectCall and PublishRealtime: what an SDK sends during a call.
+//! CheckpointFunctionRun, AnnotateFunctionRun, RespondConnectCall and PublishRealtime: what an SDK sends during a call.
 
 use std::collections::BTreeMap;
 
 use engine::execution::Kind;
 use engine::function_run::Input;
+use engine::function_run::annotations::Annotations;
 use engine::function_run::answer::Operation;
 use prost::Message as _;
 use proto::steadfast::api::v1 as own;
@@ -13,6 +14,7 @@ use super::function_runs::run_id;
 use crate::functions::connect::wire::Reply;
 use crate::grpc::{Call, WireError};
 use crate::offload;
+use crate::peers::ENDPOINTS_LEVEL;
 use crate::shard::CallError;
 
 const TOPICS_MAX: usize = 100;
@@ -20,23 +22,41 @@ const TOPICS_MAX: usize = 100;
 pub(crate) async fn checkpoint(
     Call { frontend, request, namespace, .. }: Call<own::CheckpointFunctionRunRequest>,
 ) -> Result<own::CheckpointFunctionRunResponse, WireError> {
-    let own::CheckpointFunctionRunRequest { function_run_id: id, token, steps_json, .. } = request;
+    let own::CheckpointFunctionRunRequest {
+        function_run_id: id, token, steps_json, is_inline, ..
+    } = request;
     let operations = offload::JSON
         .run(steps_json.len(), move || Operation::read_all(&steps_json))
         .await
         .map_err(WireError::invalid)?;
-    // No call has the nil token.
-    frontend
-        .node
-        .shards
-        .step(
-            &namespace,
-            &*id,
-            run_id(&id)?,
-            Input::Checkpoint(token.parse().unwrap_or_default(), operations),
-        )
-        .await?;
-    Ok(own::CheckpointFunctionRunResponse {})
+    let known = check_known(&operations);
+    let input = match is_inline {
+        true => Input::InlineCheckpoint(operations),
+        // No call has the nil token.
+        false => Input::Checkpoint(token.parse().unwrap_or_default(), operations),
+    };
+    frontend.node.shards.step(&namespace, &*id, run_id(&id)?, input).await?;
+    known.map(|()| own::CheckpointFunctionRunResponse {})
+}
+
+/// An operation that the server does not know fails its run. The error makes the app stop, too.
+pub(super) fn check_known(operations: &[Operation]) -> Result<(), WireError> {
+    match operations.iter().find_map(Operation::unknown) {
+        Some(why) => Err(WireError::failed_precondition(format!("The run has failed: {why}."))),
+        None => Ok(()),
+    }
+}
+
+pub(crate) async fn annotate(
+    Call { frontend, request, namespace, .. }: Call<own::AnnotateFunctionRunRequest>,
+) -> Result<own::AnnotateFunctionRunResponse, WireError> {
+    frontend.node.check_level(ENDPOINTS_LEVEL, "metadata of runs")?;
+    let size = request.encoded_len();
+    let own::AnnotateFunctionRunRequest { function_run_id: id, metadata_json, spans, .. } = request;
+    let read = offload::JSON.run(size, move || Annotations::read(&metadata_json, spans));
+    let input = Input::Annotate(Box::new(read.await.map_err(WireError::invalid)?));
+    frontend.node.shards.step(&namespace, &*id, run_id(&id)?, input).await?;
+    Ok(own::AnnotateFunctionRunResponse {})
 }
 
 pub(crate) async fn respond(

@@ -125,6 +125,17 @@ impl Client {
         Self { frontend: Arc::clone(frontend), metadata, namespace, wanted, signing_key }
     }
 
+    /// The server itself, for the holder of a token that it has checked. `None` if the namespace is gone.
+    pub(super) fn own(frontend: &Arc<Frontend>, namespace: Uuid) -> Option<Self> {
+        Some(Self {
+            frontend: Arc::clone(frontend),
+            metadata: Metadata::of(Caller::Program),
+            namespace: frontend.namespaces.by_id(namespace)?.record.name.clone(),
+            wanted: String::new(),
+            signing_key: String::new(),
+        })
+    }
+
     /// The id of the namespace that has its name now.
     pub(super) fn namespace_id(&self) -> Option<Uuid> {
         self.frontend.namespaces.by_name(&self.namespace).map(|entry| entry.namespace.id)

@@ -1,6 +1,8 @@
 //! The three queries of Inngest's GraphQL API that test tools use. This is no GraphQL server: it finds the query by its name, and answers
 //! with all fields that it has.
 
+use std::collections::BTreeMap;
+
 use axum::http::StatusCode;
 use engine::json_tree;
 use proto::steadfast::api::v1::{self as own, FunctionRunStatus as Status};
@@ -16,6 +18,10 @@ use crate::error::WireError;
 const QUERY: &str =
     r#"\b(run|runTraceSpanOutputByID|eventV2)\s*\(\s*\w+\s*:\s*(?:\$(\w+)|"([^"]*)")"#;
 const QUERY_MAX: usize = 16 << 10;
+/// The span in which the SDK wraps a whole call.
+const CALL_SPAN: &str = "inngest.execution";
+/// Deeper spans are shown at this depth.
+const DEPTH_MAX: usize = 32;
 
 #[derive(Deserialize)]
 struct Asked {
@@ -55,7 +61,65 @@ pub(super) async fn answer(client: Client, body: Body) -> Answer {
     }
 }
 
+/// The metadata and the spans of a run, by the id of what they belong to. That of the run itself is empty.
+struct Attached<'r> {
+    metadata: BTreeMap<&'r str, Vec<Value>>,
+    spans: BTreeMap<&'r str, Vec<&'r own::FunctionSpan>>,
+}
+
+impl<'r> Attached<'r> {
+    fn to(run: &'r own::FunctionRun) -> Self {
+        let mut attached = Self { metadata: BTreeMap::new(), spans: BTreeMap::new() };
+        for entry in &run.metadata {
+            let (owner, scope) = match (&*entry.span_id, &*entry.step_id) {
+                ("", "") => ("", "run"),
+                ("", step) => (step, "step"),
+                (span, _) => (span, "extended_trace"),
+            };
+            let values =
+                json_tree::parse::<Value>(entry.values_json.as_bytes()).unwrap_or_default();
+            let shown = json!({ "scope": scope, "kind": entry.kind, "values": values, "updatedAt": date(entry.update_time.as_ref()) });
+            attached.metadata.entry(owner).or_default().push(shown);
+        }
+        let own = || run.spans.iter().filter(|span| span.name != CALL_SPAN);
+        let steps = BTreeMap::from_iter(own().map(|span| (&span.id, &span.step_id)));
+        for span in own() {
+            let is_nested = steps.get(&span.parent_id).is_some_and(|step| **step == span.step_id);
+            let owner = if is_nested { &span.parent_id } else { &span.step_id };
+            attached.spans.entry(owner.as_str()).or_default().push(span);
+        }
+        attached
+    }
+
+    fn take_metadata(&mut self, owner: &str) -> Vec<Value> {
+        self.metadata.remove(owner).unwrap_or_default()
+    }
+
+    fn take_spans(&mut self, owner: &str, depth: usize) -> Vec<Value> {
+        let (mut left, mut shown) = (self.spans.remove(owner).unwrap_or_default(), Vec::new());
+        left.reverse();
+        while let Some(span) = left.pop() {
+            let mut children = Vec::new();
+            if depth < DEPTH_MAX {
+                children = self.take_spans(&span.id, depth + 1);
+            } else {
+                left.extend(self.spans.remove(&*span.id).into_iter().flatten().rev());
+            }
+            let mut node = json!({
+                "name": span.name, "status": if span.has_failed { "FAILED" } else { "COMPLETED" }, "stepID": null, "spanID": span.id,
+                "startedAt": date(span.start_time.as_ref()), "endedAt": date(span.end_time.as_ref()), "isUserland": true, "outputID": null,
+                "userlandSpan": { "spanName": span.name, "scopeName": span.scope, "spanAttrs": span.attributes_json },
+                "metadata": self.take_metadata(&span.id),
+            });
+            node["childrenSpans"] = children.into();
+            shown.push(node);
+        }
+        shown
+    }
+}
+
 fn shown_run(run: &own::FunctionRun) -> Value {
+    let mut attached = Attached::to(run);
     let word = |status| status_word(status).to_ascii_uppercase();
     let step = |step: &own::FunctionStep| {
         let status = match (step.end_time, step.has_failed) {
@@ -65,16 +129,19 @@ fn shown_run(run: &own::FunctionRun) -> Value {
         };
         json!({
             "name": step.name, "status": word(status), "stepID": step.id, "spanID": step.id, "attempts": step.failed_attempts,
-            "outputID": step.end_time.map(|_| format!("{}/{}", run.id, step.id)), "metadata": [], "childrenSpans": [],
+            "outputID": step.end_time.map(|_| format!("{}/{}", run.id, step.id)), "isUserland": false,
+            "metadata": attached.take_metadata(&step.id), "childrenSpans": attached.take_spans(&step.id, 0),
         })
     };
+    let mut children = Vec::from_iter(run.steps.iter().map(step));
+    children.extend(attached.take_spans("", 0));
     json!({
         "id": run.id,
         "status": word(run.status()),
         "output": run.close_time.map(|_| &run.output_json),
         "trace": {
             "name": run.function_id, "status": word(run.status()), "stepID": null, "spanID": run.id, "outputID": run.close_time.map(|_| &run.id),
-            "metadata": [], "childrenSpans": Vec::from_iter(run.steps.iter().map(step)),
+            "isUserland": false, "metadata": attached.take_metadata(""), "childrenSpans": children,
         },
     })
 }

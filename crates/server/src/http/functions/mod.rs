@@ -3,22 +3,26 @@
 //!
 //! - [`client`]: who calls, and in which namespace. [`of_sdk`]: what an SDK needs. [`rest`], [`graphql`]: what people and tools read.
 //! - [`connect`], [`realtime`]: the two WebSockets.
+//! - [`endpoints`]: durable endpoints and their clients. [`endpoint_streams`]: what they stream. [`traces`]: the spans of apps.
 
 mod client;
 mod connect;
+mod endpoint_streams;
+mod endpoints;
 mod graphql;
 mod of_sdk;
 mod realtime;
 mod rest;
+mod traces;
 
 use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
+use axum::http::request::Parts;
 use axum::routing::{delete, get, post};
 
 pub(super) use self::client::has_key;
-pub(super) use self::realtime::is_stream;
 use crate::grpc::Frontend;
 use crate::wire;
 
@@ -36,22 +40,34 @@ pub(super) fn router(frontend: Arc<Frontend>) -> Router {
         .route("/v0/runs/{run}/batch", get(of_sdk::events))
         .route("/v1/cancellations", get(rest::cancellations).post(rest::create_cancellation))
         .route("/v1/cancellations/{id}", delete(rest::delete_cancellation))
-        .route("/v1/checkpoint", post(of_sdk::not_served))
+        .route("/v1/checkpoint", post(endpoints::start))
         .route("/v1/checkpoint/{run}/async", post(of_sdk::checkpoint))
+        .route("/v1/checkpoint/{run}/steps", post(endpoints::checkpoint))
         .route("/v1/events", get(rest::events))
         .route("/v1/events/{id}", get(rest::event))
         .route("/v1/events/{id}/runs", get(rest::runs_of_event))
         .route(realtime::PUBLISH_PATH, post(realtime::publish))
+        .route(endpoint_streams::PUBLISH_PATH, post(endpoint_streams::publish))
         .route("/v1/realtime/token", post(realtime::token))
         .route("/v1/runs/{run}", get(rest::run).delete(rest::cancel))
         .route("/v1/runs/{run}/jobs", get(rest::jobs))
-        .route("/v1/runs/{run}/metadata", post(of_sdk::not_served))
+        .route("/v1/runs/{run}/metadata", post(of_sdk::metadata))
         .route("/v1/signals", post(of_sdk::signal))
+        .route("/v1/traces/userland", post(traces::export))
         .layer(DefaultBodyLimit::max(wire::RECEIVE_MAX))
         .with_state(frontend)
 }
 
+/// Whether the route of a request reads the body while it arrives.
+pub(super) fn is_stream(head: &Parts) -> bool {
+    realtime::is_stream(head) || head.uri.path() == endpoint_streams::PUBLISH_PATH
+}
+
 /// Pages of other sites subscribe here. With access control, their token is all that counts.
 pub(super) fn subscribers(frontend: Arc<Frontend>) -> Router {
-    Router::new().route("/v1/realtime/connect", get(realtime::accept)).with_state(frontend)
+    Router::new()
+        .route("/v1/realtime/connect", get(realtime::accept))
+        .route("/v1/realtime/sse", get(endpoint_streams::subscribe))
+        .route("/v1/http/runs/{run}/output", get(endpoints::output))
+        .with_state(frontend)
 }

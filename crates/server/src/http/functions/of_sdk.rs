@@ -1,7 +1,9 @@
-//! What an SDK calls by itself: events, registration, checkpoints, signals, and the parts of a call that is too large.
+//! What an SDK calls by itself: events, registration, checkpoints, signals, metadata, and the parts of a call that is too large.
 
 use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
+use axum::response::IntoResponse as _;
+use engine::functions::id_bits;
 use engine::functions::json::quoted;
 use proto::steadfast::api::v1 as own;
 use serde::Deserialize;
@@ -86,6 +88,7 @@ pub(super) async fn checkpoint(
             function_run_id,
             token,
             steps_json,
+            is_inline: false,
         })
         .await
     {
@@ -136,8 +139,10 @@ impl Client {
 }
 
 pub(super) async fn steps(client: Client, Path(run): Path<String>) -> Answer {
-    let ended =
-        client.run_to_replay(run).await?.steps.into_iter().filter(|step| step.end_time.is_some());
+    let mut steps = client.run_to_replay(run).await?.steps;
+    // The SDK of a durable endpoint decides races by this order.
+    steps.sort_by_key(|step| step.end_time.map(|time| (time.seconds, time.nanos)));
+    let ended = steps.into_iter().filter(|step| step.end_time.is_some());
     Ok(json_text(format!(
         "{{{}}}",
         Vec::from_iter(ended.map(|step| format!("{}:{}", quoted(&step.id), step.result_json)))
@@ -149,9 +154,28 @@ pub(super) async fn events(client: Client, Path(run): Path<String>) -> Answer {
     Ok(json_text(client.run_to_replay(run).await?.events_json))
 }
 
-pub(super) async fn not_served() -> Refusal {
-    Refusal {
-        status: StatusCode::NOT_IMPLEMENTED,
-        message: "this server has neither durable endpoints nor metadata of runs".to_owned(),
+pub(super) async fn metadata(client: Client, Path(run): Path<String>, body: Body) -> Answer {
+    let (function_run_id, metadata_json) = (run.clone(), body.text()?.to_owned());
+    if metadata_json.is_empty() {
+        return Err(Refusal::invalid("the request needs a body with the metadata"));
+    }
+    let stored = client.call(|namespace| own::AnnotateFunctionRunRequest {
+        namespace,
+        function_run_id,
+        metadata_json,
+        spans: Vec::new(),
+    });
+    match stored.await {
+        // An error would fail the run that gives a score, only because the retention of another one is over.
+        Err(missing) if missing.status == StatusCode::NOT_FOUND && id_bits(&run).is_some() => {
+            tracing::warn!(
+                namespace = client.namespace,
+                run,
+                "metadata is not stored: there is no such run"
+            );
+            let answer = json(&json!({ "data": { "stored": false }, "warning": missing.message }))?;
+            Ok((StatusCode::ACCEPTED, answer).into_response())
+        }
+        stored => stored.and_then(|_| json(&json!({ "data": { "stored": true } }))),
     }
 }

@@ -55,7 +55,7 @@ struct Topic {
 }
 
 /// Empty without access control: then everybody can get a token.
-fn signature(frontend: &Frontend, content: &str) -> String {
+pub(super) fn signature(frontend: &Frontend, content: &str) -> String {
     frontend
         .access
         .callback_tokens()
@@ -143,7 +143,7 @@ async fn deliver(
 }
 
 /// Whether a request publishes a stream. Its route reads the body while it arrives.
-pub(in crate::http) fn is_stream(head: &Parts) -> bool {
+pub(super) fn is_stream(head: &Parts) -> bool {
     head.uri.path() == PUBLISH_PATH && text(&head.headers, "content-type") == "text/stream"
 }
 

@@ -1,4 +1,4 @@
-//! One function: its triggers, its flow control and its runs.
+//! One function: its triggers, its flow control and its runs. And the runs of all durable endpoints.
 
 use axum::response::Response;
 use maud::{Markup, html};
@@ -42,10 +42,11 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         status: status.unwrap_or_default().into(),
         page_size: ROWS,
         next_page_token: from_hex(values.get("page")),
+        only_endpoints: false,
     };
     let found = view.call(request).await?;
     let function = list::read(&view).await?.functions.into_iter().find(|known| known.id == id);
-    let (path, token) = (view.link(["functions", &id]), to_hex(&found.next_page_token));
+    let path = view.link(["functions", &id]);
     let main = html! {
         p.crumb { a href=(view.link(["functions"])) { "Functions" } }
         div.row {
@@ -62,20 +63,50 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
                 Some(function) => { (facts(function)) (tabs(&path, function, status)) }
                 None => p.note { "No app has this function now." },
             }
-            @if found.runs.is_empty() {
-                (none("No such runs", "The server keeps a run that has ended for as long as the namespace says."))
-            } @else {
-                table.cards {
-                    thead { tr { th { "Status" } th { "Run" } th { "Created" } th.r { "Duration" } } }
-                    tbody { @for run in &found.runs { (row(&view, run)) } }
-                }
-            }
+            (runs(&view, &found.runs, false))
         }
-        @if !token.is_empty() {
-            p.row.pad { a.btn href=(values.without(&["page"]).with("page", token).after(&path)) { "More" } }
-        }
+        (more(&values, &path, &found.next_page_token))
     };
     Ok(Page::new(Place::Functions, name::cut(&id, 100), main).show(&view).await)
+}
+
+pub(super) async fn endpoints(view: View, values: Values) -> Result<Response, Failure> {
+    let request = ListFunctionRunsRequest {
+        namespace: view.namespace.clone(),
+        page_size: ROWS,
+        next_page_token: from_hex(values.get("page")),
+        only_endpoints: true,
+        ..ListFunctionRunsRequest::default()
+    };
+    let found = view.call(request).await?;
+    let main = html! {
+        p.crumb { a href=(view.link(["functions"])) { "Functions" } }
+        h1 { "Durable endpoints" }
+        div.flow id="runs" data-live { (runs(&view, &found.runs, true)) }
+        (more(&values, &view.link(["durable-endpoints"]), &found.next_page_token))
+    };
+    Ok(Page::new(Place::Functions, "Durable endpoints", main).show(&view).await)
+}
+
+fn runs(view: &View, runs: &[FunctionRun], has_names: bool) -> Markup {
+    html! {
+        @if runs.is_empty() {
+            (none("No such runs", "The server keeps a run that has ended for as long as the namespace says."))
+        } @else {
+            table.cards {
+                thead { tr { th { "Status" } th { "Run" } th { "Created" } th.r { "Duration" } } }
+                tbody { @for run in runs { (row(view, run, has_names)) } }
+            }
+        }
+    }
+}
+
+fn more(values: &Values, path: &str, token: &[u8]) -> Markup {
+    html! {
+        @if !token.is_empty() {
+            p.row.pad { a.btn href=(values.without(&["page"]).with("page", to_hex(token)).after(path)) { "More" } }
+        }
+    }
 }
 
 fn facts(function: &Function) -> Markup {
@@ -111,13 +142,16 @@ fn tabs(path: &str, function: &Function, current: Option<FunctionRunStatus>) -> 
     }
 }
 
-fn row(view: &View, run: &FunctionRun) -> Markup {
+fn row(view: &View, run: &FunctionRun, has_name: bool) -> Markup {
     let (look, created) =
         (look_of(run.status()), time(run.create_time.as_ref()).unwrap_or(view.now));
     html! {
         tr {
             td { (st(&look, look.word)) }
-            td.all { a.id href=(view.link(["function-runs", &run.id])) { (run.id) } }
+            td.all {
+                @if has_name { b { (name::shown(&run.function_id, 100)) } " " span.soft { (name::cut(&run.app, 100)) } " " }
+                a.id href=(view.link(["function-runs", &run.id])) { (run.id) }
+            }
             td.nw { (view.when(created)) }
             td.r.nw {
                 @match time(run.close_time.as_ref()) {

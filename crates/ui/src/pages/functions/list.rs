@@ -22,7 +22,13 @@ pub(super) async fn read(view: &View) -> Result<ListFunctionsResponse, Failure> 
 pub(super) async fn page(view: View) -> Result<Response, Failure> {
     let ListFunctionsResponse { apps, functions } = read(&view).await?;
     let main = html! {
-        div.row { h1 { "Functions" } div.row.end { a.btn href=(view.link(["apps", "sync"])) { "Add an app…" } } }
+        div.row {
+            h1 { "Functions" }
+            div.row.end {
+                a.btn href=(view.link(["durable-endpoints"])) { "Durable endpoints" }
+                a.btn href=(view.link(["apps", "sync"])) { "Add an app…" }
+            }
+        }
         div.flow id="functions" data-live {
             @if apps.is_empty() {
                 (none("No functions yet", "An app that uses an SDK of Inngest registers its functions here."))

@@ -1,6 +1,7 @@
 //! Apps, their functions, and the runs of these (docs/functions.md).
 
 mod apps;
+mod attached;
 mod change;
 mod function;
 mod list;
@@ -19,6 +20,7 @@ pub(crate) fn routes() -> Routes {
             change::confirm_cancel_all,
             change::cancel_all,
         )
+        .page("/namespaces/{namespace}/durable-endpoints", READ, function::endpoints)
         .page("/namespaces/{namespace}/function-runs/{id}", READ, run::page)
         .form(
             "/namespaces/{namespace}/function-runs/{id}/cancel",

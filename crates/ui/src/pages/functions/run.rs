@@ -8,6 +8,7 @@ use proto::steadfast::api::v1::{
     FunctionRunStatus, FunctionStep,
 };
 
+use super::attached;
 use crate::api::Failure;
 use crate::component::condition::of_status;
 use crate::component::count::{since, until};
@@ -50,7 +51,11 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let main = html! {
         p.crumb {
             a href=(view.link(["functions"])) { "Functions" } " / "
-            a href=(view.link(["functions", &run.function_id])) { (name::shown(&run.function_id, 200)) }
+            @if run.is_endpoint {
+                a href=(view.link(["durable-endpoints"])) { "Durable endpoints" }
+            } @else {
+                a href=(view.link(["functions", &run.function_id])) { (name::shown(&run.function_id, 200)) }
+            }
         }
         div.flow id="run" data-live {
             div.row {
@@ -58,12 +63,13 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
                 " " (st(&look, look.word))
                 span.row.end {
                     @if run.status() == FunctionRunStatus::Running { a.btn href={ (path) "/cancel" } { "Cancel…" } }
-                    a.btn href={ (path) "/rerun" } { "Run again…" }
+                    @if !run.is_endpoint { a.btn href={ (path) "/rerun" } { "Run again…" } }
                 }
             }
             @if let Some(explained) = &explained { (why(&view, explained, &[], Runbook::for_function(explained))) }
             (facts(&view, &run))
             @if !run.steps.is_empty() { (steps(&view, &path, &run)) }
+            (attached::sections(&view, &run))
             @for (title, json) in parts.into_iter().filter(|(_, json)| !json.is_empty()) {
                 (payload::figures(title, &[payload::json(json)], &format!("{path}?download={title}"), &room))
             }

@@ -1,0 +1,96 @@
+//! What an app has attached to a run: deferred functions, scores and other metadata, and spans.
+
+use std::collections::BTreeMap;
+
+use maud::{Markup, html};
+use proto::steadfast::api::v1::{Condition, DeferredFunction, FunctionRun, FunctionSpan};
+
+use crate::component::{Look, look, name, st};
+use crate::view::View;
+use crate::words::{span_between, time};
+
+/// Each table shows the first so many rows. The API has all.
+const ROWS_MAX: usize = 200;
+const JSON_CHARACTERS: usize = 300;
+
+/// The names of a run's steps, by their ids.
+struct Steps<'r>(BTreeMap<&'r str, &'r str>);
+
+impl Steps<'_> {
+    fn name(&self, id: &str) -> Markup {
+        match self.0.get(id) {
+            _ if id.is_empty() => html! { span.soft { "the run" } },
+            Some(known) => name::shown(known, 100),
+            None => html! { span.soft { "a step that the run has not reported" } },
+        }
+    }
+}
+
+pub(super) fn sections(view: &View, run: &FunctionRun) -> Markup {
+    let steps = Steps(run.steps.iter().map(|step| (&*step.id, &*step.name)).collect());
+    html! {
+        @for warning in &run.warnings { p.note { (warning) } }
+        @if !run.deferred.is_empty() {
+            (heading("Deferred functions", run.deferred.len()))
+            table.cards {
+                thead { tr { th { "Status" } th { "Name" } th { "Function" } } }
+                tbody { @for deferred in run.deferred.iter().take(ROWS_MAX) { (deferred_row(view, deferred)) } }
+            }
+        }
+        @if !run.metadata.is_empty() {
+            (heading("Scores and metadata", run.metadata.len()))
+            table.cards {
+                thead { tr { th { "Of" } th { "Kind" } th { "Values" } } }
+                tbody { @for entry in run.metadata.iter().take(ROWS_MAX) {
+                    tr {
+                        td.all { (steps.name(&entry.step_id)) @if !entry.span_id.is_empty() { " " span.soft { "span " (entry.span_id) } } }
+                        td.all { (name::shown(&entry.kind, 100)) }
+                        td.all { code { (name::cut(&entry.values_json, JSON_CHARACTERS)) } }
+                    }
+                } }
+            }
+        }
+        @if !run.spans.is_empty() {
+            (heading("Spans", run.spans.len()))
+            table.cards {
+                thead { tr { th { "Status" } th { "Span" } th { "Of" } th { "Attributes" } th.r { "Duration" } } }
+                tbody { @for span in run.spans.iter().take(ROWS_MAX) { (span_row(&steps, span)) } }
+            }
+        }
+    }
+}
+
+fn heading(title: &str, count: usize) -> Markup {
+    html! { h2 { (title) @if count > ROWS_MAX { " " span.soft { "the first " (ROWS_MAX) " of " (count) } } } }
+}
+
+fn deferred_row(view: &View, deferred: &DeferredFunction) -> Markup {
+    let (condition, word) = match deferred {
+        DeferredFunction { is_aborted: true, .. } => (Condition::Canceled, "Aborted"),
+        _ if !deferred.refusal.is_empty() => (Condition::Failed, "Refused"),
+        _ if deferred.event_id.is_empty() => (Condition::Waiting, "After this run"),
+        _ => (Condition::Completed, "Sent"),
+    };
+    let function = name::shown(&deferred.function_id, 100);
+    html! {
+        tr {
+            td { (st(&Look { word, ..look(condition) }, word)) }
+            td.all { b { (name::shown(&deferred.name, 100)) } " " span.soft { (deferred.refusal) } }
+            td.all { @if deferred.event_id.is_empty() { (function) } @else { a href=(view.link(["events", &deferred.event_id])) { (function) } } }
+        }
+    }
+}
+
+fn span_row(steps: &Steps<'_>, span: &FunctionSpan) -> Markup {
+    let look = look(if span.has_failed { Condition::Failed } else { Condition::Completed });
+    let times = time(span.start_time.as_ref()).zip(time(span.end_time.as_ref()));
+    html! {
+        tr {
+            td { (st(&look, look.word)) }
+            td.all { b { (name::shown(&span.name, 100)) } " " span.soft { (name::cut(&span.status_message, 200)) } }
+            td.all { (steps.name(&span.step_id)) @if span.attempt > 0 { " " span.soft { "attempt " (span.attempt.saturating_add(1)) } } }
+            td.all { code { (name::cut(&span.attributes_json, JSON_CHARACTERS)) } }
+            td.r.nw { @if let Some((began, ended)) = times { (span_between(began, ended)) } }
+        }
+    }
+}
