@@ -164,6 +164,7 @@ struct Keys<'s> {
     variable: Value,
     /// The amount of [`Work`] so far.
     spent: usize,
+    now: Timestamp,
 }
 
 impl<'s> Keys<'s> {
@@ -173,8 +174,8 @@ impl<'s> Keys<'s> {
     /// What a simple expression takes.
     const WORK_MIN: usize = 2048;
 
-    fn new(run: Limited<'s>) -> Self {
-        Self { run, variable: Value::Null, spent: 0 }
+    fn new(run: Limited<'s>, now: Timestamp) -> Self {
+        Self { run, variable: Value::Null, spent: 0, now }
     }
 
     fn of<'r>(
@@ -226,9 +227,10 @@ impl<'s> Keys<'s> {
             }
         }
         let has_room = self.spent < Self::WORK_MAX;
-        let mut work = if has_room { Work::default() } else { Work::with_room(Self::WORK_MIN) };
+        let work = Work::at(self.now);
+        let mut work = if has_room { work } else { work.with_room(Self::WORK_MIN) };
         let before = work.amount();
-        let key = rule.key.key(variable, &mut work);
+        let key = rule.key.id(variable, &mut work);
         self.spent += (work.amount() - before).max(Self::WORK_MIN);
         key.chars().take(KEY_CHARS_MAX).collect()
     }
@@ -285,7 +287,7 @@ impl Slots {
             let ticket = if slot == WHOLE && held_back.is_none() { 0 } else { ticket };
             SlotRequest { holder: run.holder(slot), ticket, ..SlotRequest::default() }
         }));
-        let mut keys_of_tasks = Keys::new(run);
+        let mut keys_of_tasks = Keys::new(run, now);
         for effect in effects {
             let Some((slot, priority, ready)) = run.slot_of(effect) else { continue };
             let Some(task) = run.task(slot) else { continue };

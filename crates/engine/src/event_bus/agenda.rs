@@ -75,6 +75,7 @@ impl Transaction<'_> {
         self.remove(timer.clone());
         // An event that is accepted from now on must be later than the timer, even if the clock stands still.
         self.head.last_time = self.head.last_time.max(signed_at(timer, 1));
+        self.moment = signed_at(timer, 1);
         let row = timer.slice(keys::TIMER_ROW_AT.min(timer.len())..);
         let is_in = |table: Table| table.has(&row);
         if is_in(Table::Events) {

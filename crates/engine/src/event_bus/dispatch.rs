@@ -24,6 +24,7 @@ const USES_MAX: usize = 8 * PAGE;
 impl Transaction<'_> {
     /// Goes on with the oldest event that has not reached all its receivers.
     pub(super) fn dispatch(&mut self, event: &Event) -> Decided {
+        self.moment = event.time;
         let parsed = LazyCell::new(|| event.parsed());
         let (around, uses_max) = (self.around, self.rows.uses + USES_MAX);
         let mut position = std::mem::take(&mut self.head.position);

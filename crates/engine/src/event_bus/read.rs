@@ -71,6 +71,8 @@ pub struct Search {
     pub request: api::ListEventsRequest,
     pub condition: Option<Expression>,
     pub count: usize,
+    /// What `now()` gives in the condition.
+    pub now: Timestamp,
 }
 
 impl Search {
@@ -82,7 +84,7 @@ impl Search {
         } else {
             event.name == *name
         };
-        let mut work = Work::default();
+        let mut work = Work::at(self.now);
         let matches = is_named
             && (event.id == *contains || String::from_utf8_lossy(&event.json).contains(contains))
             && self

@@ -102,7 +102,7 @@ impl Transaction<'_> {
         let priority = function
             .priority
             .as_ref()
-            .and_then(|priority| self.evaluate(|work| priority.value(parsed, work)).ok()?.as_f64())
+            .and_then(|priority| self.evaluate(|work| priority.number(parsed, work)))
             .unwrap_or_default();
         let due = events.iter().map(|event| event.not_before).min().unwrap_or_default().max(time);
         let start = Start {

@@ -19,6 +19,7 @@ use crate::limits::Limits;
 use crate::owned_rows::cache::{Missing, Rows};
 use crate::owned_rows::outbox::Outbox;
 use crate::steady_time::SteadyTime;
+use crate::time::Timestamp;
 
 /// How many rows or receivers one transaction deals with, if they may be many.
 pub(super) const PAGE: usize = if cfg!(test) { 3 } else { 32 };
@@ -43,6 +44,9 @@ pub(super) struct Transaction<'t> {
     pub(super) now: &'t mut Now,
     pub(super) around: &'t Surroundings<'t>,
     pub(super) head: Head,
+    /// What `now()` gives in expressions: the time of the event or the timer at hand. With the clock's time, each try of a transaction
+    /// could compute another key, and miss another row.
+    pub(super) moment: i64,
     /// The head as it was.
     stored: Head,
 }
@@ -62,7 +66,7 @@ impl<'t> Transaction<'t> {
             .get(&Table::Head.row([]))?
             .and_then(|row| Head::decode(row).ok())
             .unwrap_or_default();
-        Ok(Self { rows, now, around, stored: head.clone(), head })
+        Ok(Self { rows, now, around, moment: head.last_time, stored: head.clone(), head })
     }
 
     pub(super) fn finish(self) -> Finished {
@@ -109,7 +113,7 @@ impl<'t> Transaction<'t> {
 
     /// Runs expressions, which share one limit. Their work shortens the round, so that the shard serves its other executions.
     pub(super) fn evaluate<T>(&mut self, run: impl FnOnce(&mut Work) -> T) -> T {
-        let mut work = Work::default();
+        let mut work = Work::at(Timestamp(self.moment));
         let result = run(&mut work);
         self.rows.uses += work.amount() / WORK_OF_A_USE;
         result
@@ -187,5 +191,5 @@ pub(super) fn entry(to: &str, message: message::Kind) -> OutboxEntry {
 
 /// A time plus a span.
 pub(super) fn later(time: i64, by: Duration) -> i64 {
-    crate::time::Timestamp(time).after(by).0
+    Timestamp(time).after(by).0
 }

@@ -85,6 +85,7 @@ impl Transaction<'_> {
         let events: Vec<Event> = self.get_all(times.iter().copied().map(keys::event))?;
         let uses_max = self.rows.uses + WAIT_USES_MAX;
         for event in &events {
+            self.moment = event.time;
             if self.evaluate(|work| condition.accepts(|| event.parsed(), work)) {
                 self.satisfy(&stored, event);
                 return Ok(None);

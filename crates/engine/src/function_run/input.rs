@@ -94,7 +94,7 @@ fn hear(step: &mut Step<'_>, news: News) {
         Some(news::Kind::Cancel(Cancel { reason, condition })) => {
             let event = || step.state.start().events.first().map(Event::parsed).unwrap_or_default();
             let applies = Expression::optional(&condition, Variables::Event).and_then(|test| {
-                test.map_or(Ok(true), |test| test.matches(&event(), &mut Work::default()))
+                test.map_or(Ok(true), |test| test.matches(&event(), &mut Work::at(step.time())))
             });
             if applies == Ok(true) {
                 close::cancel(step, &reason);

@@ -71,10 +71,10 @@ impl Rule {
         work: &mut Work,
     ) -> Result<(String, Message), String> {
         let EventRule { name, workflow_type, task_queue, signal, .. } = &self.given;
-        let workflow_id = self
-            .workflow_id
-            .as_ref()
-            .map_or_else(|| format!("{name}-{}", event.id), |id| id.key(parsed, work));
+        let workflow_id = self.workflow_id.as_ref().map_or_else(
+            || format!("{name}-{}", event.id),
+            |expression| expression.id(parsed, work),
+        );
         if !(1..=limits.id_length_max).contains(&workflow_id.len()) {
             return Err(
                 "the expression for the workflow id gives none, or one that is too long".to_owned()

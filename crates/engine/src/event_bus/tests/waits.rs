@@ -8,6 +8,7 @@ use super::world::{DAY, World, story};
 use crate::event_bus::Request;
 use crate::event_bus::read::Search;
 use crate::functions::{Expression, Variables};
+use crate::time::Timestamp;
 
 const SAME_KEY: &str = "async.data.key == event.data.key";
 
@@ -37,6 +38,40 @@ fn the_first_event_that_matches_ends_a_wait() {
             world.is_clean();
         });
     }
+}
+
+#[test]
+fn the_index_finds_all_that_is_equal() {
+    let (null, missing) = (json!({"key": null}), json!({}));
+    for (own, unequal, equal) in [
+        (&null, &json!({"key": 0}), &null),
+        (&null, &json!({"key": ""}), &missing),
+        (&missing, &missing, &null),
+        (&json!({"key": 1}), &json!({"key": "1"}), &json!({"key": 1.0})),
+    ] {
+        story(&json!({"id": "f", "program": [wait(SAME_KEY)]}), |world| {
+            world.send_all(&json!({"name": "f", "data": own}));
+            world.send_all(&json!({"name": "paid", "data": unequal}));
+            assert_eq!(world.statuses("f"), [Running]);
+            world.send_all(&json!({"name": "paid", "data": equal}));
+            assert_eq!(world.statuses("f"), [Completed]);
+        });
+    }
+}
+
+#[test]
+fn now_is_the_time_at_which_the_event_came() {
+    let condition = "now() - date(event.ts) > duration('15s')";
+    story(&json!({"id": "f", "program": [wait(condition)]}), |world| {
+        world.app_is_down_while(|world| {
+            world.send("f", 0, "");
+            for n in [10, 20, 30] {
+                world.until(n.into());
+                world.send("paid", n, "");
+            }
+        });
+        assert_eq!(got(world), 20);
+    });
 }
 
 #[test]
@@ -162,7 +197,8 @@ fn a_costly_search_has_each_event_on_one_of_its_short_pages() {
         let condition =
             Expression::optional("!event.data.key.matches('a{400}b')", Variables::Event);
         let request = ListEventsRequest { name: name.to_owned(), ..ListEventsRequest::default() };
-        let mut search = Search { request, condition: condition.unwrap(), count: 100 };
+        let mut search =
+            Search { request, condition: condition.unwrap(), count: 100, now: Timestamp(0) };
         let mut found = Vec::new();
         loop {
             let (events, rest) = world.search(&search);

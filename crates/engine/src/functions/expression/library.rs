@@ -1,211 +1,415 @@
-//! The functions that expressions can call, and the conversion of their values.
+//! The operators and functions that need the values of all their operands.
 
-use std::cell::Cell;
-use std::collections::HashMap;
-use std::sync::Arc;
+use std::cmp::Ordering;
+use std::mem::discriminant;
 
-use cel::common::ast::{IdedExpr, operators};
-use cel::extractors::This;
-use cel::objects::Key;
-use cel::{Context, ExecutionError, ResolveResult, Value};
-use regex_lite::RegexBuilder;
+use base64::Engine as _;
+use base64::alphabet::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use jiff::SignedDuration;
 use serde_json::Value as Json;
 
-use super::Work;
+use super::failure::Failure;
+use super::number::{Arithmetic, Number};
+use super::pattern;
+use super::time::{self, Part, Time};
+use super::value::Value;
+use super::work::Work;
+use crate::cron::duration;
+use crate::machine::error::cut;
 
-/// No expression can name these: they are not identifiers.
-pub(super) const IS_TRUE: &str = "@isTrue";
-pub(super) const EITHER: &str = "@either";
+/// The work of a call that reads or writes a time, a number or JSON, whatever its size.
+const CONVERSION_WORK: usize = 256;
+/// The work of `date` if it tries all formats.
+const DATE_WORK: usize = 4096;
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true),
+);
 
-/// An operator, the function in its place, and what it does to numbers.
-type Arithmetic = (&'static str, &'static str, fn(f64, f64) -> f64);
-const ARITHMETIC: [Arithmetic; 4] = [
-    (operators::ADD, "@add", |one, other| one + other),
-    (operators::SUBSTRACT, "@subtract", |one, other| one - other),
-    (operators::MULTIPLY, "@multiply", |one, other| one * other),
-    (operators::DIVIDE, "@divide", |one, other| one / other),
+/// What a computation gives if an operand is missing or has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// A substitute, as on Inngest.
+    Lenient,
+    /// It fails, and `+` joins a missing field as `null`. With a substitute in its id, one workflow would get the events of many.
+    Strict,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Operation {
+    Equals,
+    NotEquals,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+    In,
+    Contains,
+    StartsWith,
+    EndsWith,
+    Matches,
+    Calculate(Arithmetic),
+    Negate,
+    Size,
+    Lowercase,
+    Uppercase,
+    DecodeBase64,
+    ParseJson,
+    Convert(Target),
+    Date,
+    Now,
+    NowPlus,
+    NowMinus,
+    Get(Part),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Target {
+    Bool,
+    Bytes,
+    Double,
+    Duration,
+    Dyn,
+    Int,
+    String,
+    Timestamp,
+    Type,
+    UInt,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Function {
+    /// As the parser calls it.
+    name: &'static str,
+    pub(super) operation: Operation,
+}
+
+const FUNCTIONS: [(&str, Operation); 46] = [
+    ("_==_", Operation::Equals),
+    ("_!=_", Operation::NotEquals),
+    ("_<_", Operation::Less),
+    ("_<=_", Operation::LessOrEqual),
+    ("_>_", Operation::Greater),
+    ("_>=_", Operation::GreaterOrEqual),
+    ("@in", Operation::In),
+    ("_+_", Operation::Calculate(Arithmetic::Add)),
+    ("_-_", Operation::Calculate(Arithmetic::Subtract)),
+    ("_*_", Operation::Calculate(Arithmetic::Multiply)),
+    ("_/_", Operation::Calculate(Arithmetic::Divide)),
+    ("_%_", Operation::Calculate(Arithmetic::Remainder)),
+    ("-_", Operation::Negate),
+    ("contains", Operation::Contains),
+    ("startsWith", Operation::StartsWith),
+    ("endsWith", Operation::EndsWith),
+    ("matches", Operation::Matches),
+    ("size", Operation::Size),
+    ("lowercase", Operation::Lowercase),
+    ("uppercase", Operation::Uppercase),
+    ("b64decode", Operation::DecodeBase64),
+    ("json_parse", Operation::ParseJson),
+    ("bool", Operation::Convert(Target::Bool)),
+    ("bytes", Operation::Convert(Target::Bytes)),
+    ("double", Operation::Convert(Target::Double)),
+    ("duration", Operation::Convert(Target::Duration)),
+    ("dyn", Operation::Convert(Target::Dyn)),
+    ("int", Operation::Convert(Target::Int)),
+    ("string", Operation::Convert(Target::String)),
+    ("timestamp", Operation::Convert(Target::Timestamp)),
+    ("type", Operation::Convert(Target::Type)),
+    ("uint", Operation::Convert(Target::UInt)),
+    ("date", Operation::Date),
+    ("now", Operation::Now),
+    ("now_plus", Operation::NowPlus),
+    ("now_minus", Operation::NowMinus),
+    ("getFullYear", Operation::Get(Part::FullYear)),
+    ("getMonth", Operation::Get(Part::Month)),
+    ("getDate", Operation::Get(Part::Date)),
+    ("getDayOfMonth", Operation::Get(Part::DayOfMonth)),
+    ("getDayOfWeek", Operation::Get(Part::DayOfWeek)),
+    ("getDayOfYear", Operation::Get(Part::DayOfYear)),
+    ("getHours", Operation::Get(Part::Hours)),
+    ("getMinutes", Operation::Get(Part::Minutes)),
+    ("getSeconds", Operation::Get(Part::Seconds)),
+    ("getMilliseconds", Operation::Get(Part::Milliseconds)),
 ];
-const NAMED: [&str; 15] = [
-    "bool",
-    "bytes",
-    "contains",
-    "double",
-    "dyn",
-    "endsWith",
-    "int",
-    "lowercase",
-    "matches",
-    "size",
-    "startsWith",
-    "string",
-    "type",
-    "uint",
-    "uppercase",
-];
-/// The sizes that a compiled pattern may have, in bytes.
-const PATTERN_SIZES: [usize; 6] = [1 << 9, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1 << 14];
 
-thread_local! {
-    static LIBRARY: Context<'static, 'static> = library();
-    /// The work of the expression that is running. The library cannot pass it to a function.
-    static WORK: Cell<Work> = Cell::default();
-}
-
-pub(super) fn knows(function: &str) -> bool {
-    let is_operator = function.contains(['@', '!', '-'])
-        || function.starts_with('_')
-            && function.contains(|c: char| c.is_ascii_punctuation() && c != '_');
-    is_operator || NAMED.contains(&function)
-}
-
-/// The function in the place of an arithmetic operator.
-pub(super) fn arithmetic(operator: &str) -> Option<&'static str> {
-    ARITHMETIC.iter().find(|(known, ..)| *known == operator).map(|(_, name, _)| *name)
-}
-
-pub(super) fn evaluate(
-    tree: &IdedExpr,
-    variables: impl Iterator<Item = (String, Value)>,
-    work: &mut Work,
-) -> ResolveResult {
-    WORK.set(*work);
-    let result = LIBRARY.with(|library| {
-        let mut scope = library.new_inner_scope();
-        variables.for_each(|(name, value)| scope.add_variable_from_value(name, value));
-        scope.resolve(tree)
-    });
-    *work = WORK.get();
-    result
-}
-
-fn library() -> Context<'static, 'static> {
-    let mut context = Context::default();
-    let mut added = vec![
-        context.add_function(IS_TRUE, is_true),
-        context.add_function(
-            EITHER,
-            |one: Value, other: Value| if is_true(one.clone()) { one } else { other },
-        ),
-        context.add_function("lowercase", |text: Arc<String>| {
-            count(text.len()).map(|()| Value::from(text.to_lowercase()))
-        }),
-        context.add_function("uppercase", |text: Arc<String>| {
-            count(text.len()).map(|()| Value::from(text.to_uppercase()))
-        }),
-        context.add_function("matches", matches),
-    ];
-    for row in ARITHMETIC {
-        added.push(
-            context.add_function(row.1, move |one: Value, other: Value| calculate(row, one, other)),
-        );
+impl Operation {
+    /// Whether it gives `true` or `false`.
+    pub(super) fn is_test(self) -> bool {
+        use Operation::*;
+        matches!(self, Equals | NotEquals | Less | LessOrEqual | Greater | GreaterOrEqual)
+            || matches!(self, In | Contains | StartsWith | EndsWith | Matches)
     }
-    debug_assert!(added.iter().all(Result::is_ok), "the standard library has one of these names");
-    context
-}
 
-pub(super) fn is_true(value: Value) -> bool {
-    match value {
-        Value::Bool(truth) => truth,
-        Value::Null => false,
-        Value::String(text) => !text.is_empty(),
-        other => number(&other) != Some(0.0),
+    /// The value if an operand is [`Value::Missing`].
+    pub(super) fn with_missing(self, operands: &[Value]) -> Value {
+        let has_null = operands.iter().any(|it| matches!(it, Value::Null));
+        let is_first = matches!(operands.first(), Some(Value::Missing));
+        match self {
+            Self::Equals => Value::Bool(has_null),
+            Self::NotEquals => Value::Bool(!has_null),
+            Self::Less | Self::LessOrEqual => Value::Bool(is_first),
+            Self::Greater | Self::GreaterOrEqual => Value::Bool(!is_first),
+            Self::Size => Value::int(0),
+            Self::Calculate(Arithmetic::Add) => {
+                let other = operands.iter().find(|it| !matches!(it, Value::Missing));
+                other.cloned().unwrap_or(Value::Bool(false))
+            }
+            _ => Value::Bool(false),
+        }
+    }
+
+    /// The value in the place of a failure, for the functions that have one.
+    pub(super) fn substitute(self) -> Option<Value> {
+        match self {
+            Self::Lowercase | Self::Uppercase | Self::DecodeBase64 => Some(Value::Text("".into())),
+            Self::ParseJson => Some(Value::map([])),
+            _ => None,
+        }
+    }
+
+    /// What it takes, by the sizes of the operands.
+    fn work(self, operands: &[Value]) -> usize {
+        let sizes = operands.iter().map(Value::size);
+        let all = sizes.clone().fold(0, usize::saturating_add);
+        match (self, operands) {
+            (Self::Equals | Self::NotEquals, _) => sizes.min().unwrap_or_default(),
+            (Self::In, [key, Value::Map(..)]) => key.size(),
+            (Self::In, [_, list]) => list.size(),
+            (Self::StartsWith | Self::EndsWith, [_, part]) => part.size(),
+            (Self::Size, [Value::List(..) | Value::Map(..)]) => 0,
+            (Self::Lowercase | Self::Uppercase, [Value::Text(text)]) if !text.is_ascii() => 8 * all,
+            (Self::ParseJson, [Value::Text(text)]) => {
+                let values = text.bytes().filter(|byte| b"[{,".contains(byte)).count();
+                CONVERSION_WORK * (values + 1) + 2 * all
+            }
+            (Self::Date, _) => all.saturating_mul(16).saturating_add(DATE_WORK),
+            (Self::Convert(_) | Self::Get(_) | Self::NowPlus | Self::NowMinus, _) => {
+                all.saturating_add(CONVERSION_WORK)
+            }
+            _ => all,
+        }
     }
 }
 
-fn number(value: &Value) -> Option<f64> {
-    match *value {
-        Value::Int(number) => Some(number as f64),
-        Value::UInt(number) => Some(number as f64),
-        Value::Float(number) => Some(number),
+impl Function {
+    pub(super) fn named(name: &str) -> Option<Self> {
+        let &(name, operation) = FUNCTIONS.iter().find(|(known, _)| *known == name)?;
+        Some(Self { name, operation })
+    }
+
+    /// The receiver of a method is its first operand.
+    pub(super) fn call(
+        self,
+        operands: &[Value],
+        mode: Mode,
+        work: &mut Work,
+    ) -> Result<Value, Failure> {
+        work.add(self.operation.work(operands))?;
+        let value = match (self.operation, operands) {
+            (Operation::Matches, [Value::Text(text), Value::Text(pattern)]) => {
+                Some(Value::Bool(pattern::matches(text, pattern, work)?))
+            }
+            (Operation::Calculate(Arithmetic::Add), [one, other]) if are_joined(one, other) => {
+                Some(Value::Text([one.to_text(work)?, other.to_text(work)?].concat().into()))
+            }
+            (
+                Operation::Convert(Target::String),
+                [time @ (Value::Time(_) | Value::Duration(_))],
+            ) => Some(Value::Text(time.to_text(work)?)),
+            (Operation::Now, []) => Some(Value::Time(Time::of(work.now))),
+            (operation, [one]) => of_one(operation, one, mode, Time::of(work.now)),
+            (operation, [one, other]) if operation.is_test() => {
+                test(operation, one, other).map(Value::Bool)
+            }
+            (operation, [one, other]) => of_two(operation, one, other),
+            _ => None,
+        };
+        value.ok_or_else(|| self.failure(operands))
+    }
+
+    fn failure(self, operands: &[Value]) -> Failure {
+        let shown = Vec::from_iter(operands.iter().map(|operand| match operand {
+            Value::Text(text) => format!("{:?}", cut(text, 40)),
+            Value::Number(number) => cut(&number.to_string(), 40),
+            Value::Null => "null".to_owned(),
+            other => other.type_name().to_owned(),
+        }));
+        let name = self.name.trim_matches(['_', '@']);
+        let why = format!("`{name}` is not defined for ({})", shown.join(", "));
+        match self.operation {
+            // Like a missing field, a date that cannot be read would be before all others.
+            Operation::Date | Operation::NowPlus | Operation::NowMinus => Failure::Fatal(why),
+            _ => Failure::Undefined(why),
+        }
+    }
+}
+
+/// Whether `+` joins the two as texts.
+fn are_joined(one: &Value, other: &Value) -> bool {
+    let is_time = |value: &Value| matches!(value, Value::Time(_) | Value::Duration(_));
+    matches!((one, other), (Value::Text(_), _) | (_, Value::Text(_)))
+        || discriminant(one) != discriminant(other) && !is_time(one) && !is_time(other)
+}
+
+fn test(operation: Operation, one: &Value, other: &Value) -> Option<bool> {
+    use Value::{List, Map, Text};
+    match (operation, one, other) {
+        (Operation::Equals, ..) => Some(one.equals(other)),
+        (Operation::NotEquals, ..) => Some(!one.equals(other)),
+        (Operation::Less, ..) => order(one, other).map(Ordering::is_lt),
+        (Operation::LessOrEqual, ..) => order(one, other).map(Ordering::is_le),
+        (Operation::Greater, ..) => order(one, other).map(Ordering::is_gt),
+        (Operation::GreaterOrEqual, ..) => order(one, other).map(Ordering::is_ge),
+        (Operation::In, _, List(items, _)) => Some(items.iter().any(|item| item.equals(one))),
+        (Operation::In, _, Map(..)) => Some(other.get(one).is_some()),
+        (Operation::Contains, Text(text), Text(part)) => Some(text.contains(part.as_str())),
+        (Operation::StartsWith, Text(text), Text(part)) => Some(text.starts_with(part.as_str())),
+        (Operation::EndsWith, Text(text), Text(part)) => Some(text.ends_with(part.as_str())),
         _ => None,
     }
 }
 
-/// JSON does not tell `2` from `2.0`.
-fn of_number(number: f64) -> Value {
-    const EXACT_MAX: f64 = (1_u64 << 53) as f64;
-    if number.fract() == 0.0 && number.abs() <= EXACT_MAX {
-        Value::Int(number as i64)
-    } else {
-        Value::Float(number)
-    }
-}
-
-fn calculate((operator, _, apply): Arithmetic, one: Value, other: Value) -> ResolveResult {
-    let text = |value: &Value| match to_json(value) {
-        Json::String(text) => text,
-        other => other.to_string(),
-    };
-    match (number(&one).zip(number(&other)), &one, &other) {
-        (Some((one, other)), ..) => Ok(of_number(apply(one, other))),
-        // Not with a list or a map: each round through JSON would double the escapes in a text.
-        (_, Value::String(_), part) | (_, part, Value::String(_))
-            if operator == operators::ADD && !matches!(part, Value::List(_) | Value::Map(_)) =>
-        {
-            Ok((text(&one) + &text(&other)).into())
+/// `null` counts as 0 beside a number, and as the empty text beside a text.
+fn order(one: &Value, other: &Value) -> Option<Ordering> {
+    match (one, other) {
+        (Value::Null, Value::Number(_)) => Value::int(0).compare(other),
+        (Value::Null, Value::Text(text)) => Some("".cmp(text.as_str())),
+        (Value::Number(_) | Value::Text(_), Value::Null) => {
+            order(other, one).map(Ordering::reverse)
         }
-        (_, Value::List(one), Value::List(other)) if operator == operators::ADD => {
-            Ok([&one[..], &other[..]].concat().into())
+        _ => one.compare(other),
+    }
+}
+
+fn of_one(operation: Operation, operand: &Value, mode: Mode, now: Time) -> Option<Value> {
+    use Value::{Bytes, Duration, List, Map, Null, Text};
+    let count = |count: usize| count.try_into().ok().map(Value::int);
+    let span = |text: &str| duration::parse_with_weeks(text).map(SignedDuration::from_nanos);
+    match (operation, operand) {
+        (Operation::Negate, Value::Number(number)) => number.negated().map(Value::Number),
+        (Operation::Negate, Duration(span)) => span.checked_neg().map(Duration),
+        (Operation::Size, Text(text)) => count(text.chars().count()),
+        (Operation::Size, Bytes(bytes)) => count(bytes.len()),
+        (Operation::Size, List(items, _)) => count(items.len()),
+        (Operation::Size, Map(map, _)) => count(map.len()),
+        (Operation::Lowercase, Text(text)) => Some(Text(lowercase(text, mode).into())),
+        (Operation::Uppercase, Text(text)) => Some(Text(uppercase(text, mode).into())),
+        (Operation::DecodeBase64, Text(text)) => decode_base64(text),
+        (Operation::ParseJson, Text(text)) => {
+            serde_json::from_str(text).ok().filter(Json::is_object).as_ref().map(Value::from_json)
         }
-        _ => Err(ExecutionError::UnsupportedBinaryOperator(operator.trim_matches('_'), one, other)),
-    }
-}
-
-/// Counts the work of a function before it is done.
-fn count(more: usize) -> Result<(), ExecutionError> {
-    let mut work = WORK.get();
-    let fits = work.try_add(more);
-    WORK.set(work);
-    let error = || ExecutionError::function_error("a function", "its arguments are too long");
-    if fits { Ok(()) } else { Err(error()) }
-}
-
-fn matches(This(text): This<Arc<String>>, pattern: Arc<String>) -> ResolveResult {
-    // A search takes the length of the text times the compiled size, which `a{400}` makes large. The library does not tell that
-    // size. It only refuses a pattern that exceeds a limit.
-    let mut refusal = String::new();
-    for size in PATTERN_SIZES {
-        count(64 * pattern.len() + 4 * size)?;
-        match RegexBuilder::new(&pattern).size_limit(size).build() {
-            Ok(regex) => {
-                count(text.len().saturating_mul(size / 4))?;
-                return Ok(regex.is_match(&text).into());
-            }
-            Err(error) => refusal = error.to_string(),
+        (_, Null) if mode == Mode::Lenient && operation.substitute().is_some() => {
+            operation.substitute()
         }
-    }
-    Err(ExecutionError::function_error("matches", refusal))
-}
-
-pub(super) fn from_json(json: &Json) -> Value {
-    match json {
-        Json::Null => Value::Null,
-        Json::Bool(truth) => Value::Bool(*truth),
-        Json::Number(number) => number
-            .as_i64()
-            .map_or_else(|| of_number(number.as_f64().unwrap_or_default()), Value::Int),
-        Json::String(text) => text.as_str().into(),
-        Json::Array(list) => Vec::from_iter(list.iter().map(from_json)).into(),
-        Json::Object(map) => HashMap::<_, _>::from_iter(
-            map.iter().map(|(key, value)| (key.clone(), from_json(value))),
-        )
-        .into(),
-    }
-}
-
-/// Values that JSON does not have become `null`.
-pub(super) fn to_json(value: &Value) -> Json {
-    match value {
-        Value::Bool(truth) => (*truth).into(),
-        Value::Int(number) => (*number).into(),
-        Value::UInt(number) => (*number).into(),
-        Value::Float(number) => (*number).into(),
-        Value::String(text) => text.as_str().into(),
-        Value::List(list) => list.iter().map(to_json).collect(),
-        Value::Map(map) => {
-            let field = |(key, value): (&Key, &Value)| (key.to_string(), to_json(value));
-            Json::Object(map.map.iter().map(field).collect())
+        (Operation::Convert(target), _) => convert(target, operand),
+        (Operation::Date, Text(text)) => Time::from_any_format(text).map(Value::Time),
+        (Operation::Date, Value::Number(count)) => {
+            Time::from_any_unit(count.truncated()?).map(Value::Time)
         }
-        _ => Json::Null,
+        (Operation::Date, Value::Time(_)) => Some(operand.clone()),
+        (Operation::NowPlus, Text(text)) => now.plus(span(text)?).map(Value::Time),
+        (Operation::NowMinus, Text(text)) => now.plus(-span(text)?).map(Value::Time),
+        (Operation::Get(part), Value::Time(time)) => time.part(part, "UTC").map(Value::int),
+        (Operation::Get(part), Duration(span)) => time::duration_in(part, *span).map(Value::int),
+        _ => None,
     }
+}
+
+fn of_two(operation: Operation, one: &Value, other: &Value) -> Option<Value> {
+    use Arithmetic::{Add, Subtract};
+    use Operation::{Calculate, Get};
+    use Value::{Bytes, Duration, List, Number, Text, Time};
+    match (operation, one, other) {
+        (Calculate(how), Number(one), Number(other)) => how.apply(*one, *other).map(Number),
+        (Calculate(Add), Bytes(one), Bytes(other)) => Some(Bytes([&**one, other].concat().into())),
+        (Calculate(Add), List(one, _), List(other, _)) => {
+            Some(Value::list(one.iter().chain(&**other).cloned()))
+        }
+        (Calculate(Add), Duration(one), Duration(other)) => one.checked_add(*other).map(Duration),
+        (Calculate(Add), Time(time), Duration(span))
+        | (Calculate(Add), Duration(span), Time(time)) => time.plus(*span).map(Time),
+        (Calculate(Subtract), Duration(one), Duration(other)) => {
+            one.checked_sub(*other).map(Duration)
+        }
+        (Calculate(Subtract), Time(time), Duration(span)) => {
+            time.plus(span.checked_neg()?).map(Time)
+        }
+        (Calculate(Subtract), Time(one), Time(other)) => {
+            one.since_epoch.checked_sub(other.since_epoch).map(Duration)
+        }
+        (Get(part), Time(time), Text(zone)) => time.part(part, zone).map(Value::int),
+        _ => None,
+    }
+}
+
+fn convert(target: Target, value: &Value) -> Option<Value> {
+    use Value::{Bool, Bytes, Duration, Text};
+    let uint = |number| Value::Number(Number::UInt(number));
+    let double = |number| Value::Number(Number::Double(number));
+    match (target, value) {
+        (Target::Type, _) => Some(Value::Type(value.type_name())),
+        (Target::Dyn, _)
+        | (Target::Bool, Bool(_))
+        | (Target::Bytes, Bytes(_))
+        | (Target::String, Text(_))
+        | (Target::Duration, Duration(_))
+        | (Target::Timestamp, Value::Time(_)) => Some(value.clone()),
+        (Target::Bool, Text(text)) => match text.as_str() {
+            "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(Bool(true)),
+            "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(Bool(false)),
+            _ => None,
+        },
+        (Target::Bytes, Text(text)) => Some(Bytes(text.as_bytes().into())),
+        (Target::Double, Value::Number(number)) => Some(double(number.as_f64())),
+        (Target::Double, Text(text)) => text.parse().ok().map(double),
+        (Target::Int, Value::Number(number)) => number.truncated().map(Value::int),
+        (Target::Int, Text(text)) => text.parse().ok().map(Value::int),
+        (Target::Int, Value::Time(time)) => Some(Value::int(time.seconds())),
+        (Target::Int, Duration(span)) => span.as_nanos().try_into().ok().map(Value::int),
+        (Target::UInt, Value::Number(number)) if number.as_f64() >= 0.0 => {
+            number.truncated().map(uint)
+        }
+        (Target::UInt, Text(text)) => text.parse().ok().map(uint),
+        (Target::String, Bool(truth)) => Some(Text(truth.to_string().into())),
+        (Target::String, Value::Number(number)) => Some(Text(number.to_string().into())),
+        (Target::String, Bytes(bytes)) => str::from_utf8(bytes).ok().map(|text| Text(text.into())),
+        (Target::Duration, Text(text)) => {
+            duration::parse(text).map(SignedDuration::from_nanos).map(Duration)
+        }
+        (Target::Timestamp, Text(text)) => Time::from_rfc_3339(text).map(Value::Time),
+        (Target::Timestamp, Value::Number(seconds)) => {
+            Time::from_seconds(seconds.integer()?).map(Value::Time)
+        }
+        _ => None,
+    }
+}
+
+/// Inngest replaces each character by one character, so `İ` becomes `i`. The ids of workflows follow Unicode's full rules.
+fn lowercase(text: &str, mode: Mode) -> String {
+    if mode == Mode::Strict || text.is_ascii() {
+        return text.to_lowercase();
+    }
+    text.chars().filter_map(|letter| letter.to_lowercase().next()).collect()
+}
+
+/// As [`lowercase`]: on Inngest, `ß` stays.
+fn uppercase(text: &str, mode: Mode) -> String {
+    if mode == Mode::Strict || text.is_ascii() {
+        return text.to_uppercase();
+    }
+    let single = |letter: char| Some(letter.to_uppercase()).filter(|it| it.len() == 1)?.next();
+    text.chars().map(|letter| single(letter).unwrap_or(letter)).collect()
+}
+
+/// A text, or bytes if they are not UTF-8.
+fn decode_base64(text: &str) -> Option<Value> {
+    let bytes = BASE64.decode(text.replace(['\r', '\n'], "")).ok()?;
+    Some(match String::from_utf8(bytes) {
+        Ok(text) => Value::Text(text.into()),
+        Err(other) => Value::Bytes(other.into_bytes().into()),
+    })
 }

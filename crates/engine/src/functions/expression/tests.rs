@@ -1,6 +1,7 @@
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::*;
+use super::{Expression, Variables, Work};
+use crate::time::Timestamp;
 
 fn event() -> Value {
     json!({"name": "shop/paid", "data": {
@@ -17,10 +18,10 @@ fn expressions_accept_what_javascript_would() {
     for (text, expected) in [
         ("event.data.total > 10 && event.data.id < 7.5", json!(true)),
         ("event.data.id == 7.0 && event.data.whole % 2 == 0", json!(true)),
-        ("event.data.id * 1.5 + 1 / 2", json!(11)),
+        ("event.data.id * 1.5 + event.data.id / 14 + 1 / 2", json!(11)),
         ("event.data.user + '-' + event.data.id", json!("Ada-7")),
         ("event.data.none.deeper == null && event.data.none != 'a'", json!(true)),
-        ("!event.data.none && event.data.user", json!(true)),
+        ("!event.data.none && event.data.user", json!("Ada")),
         ("event.data.none || event.data.other || 'nobody'", json!("nobody")),
         ("event.data.none == null || event.data.none.contains('a')", json!(true)),
         ("event.data.none ? 120 : event.data.vip ? -5 : 0", json!(-5)),
@@ -51,8 +52,7 @@ fn mistakes_are_named() {
         ("event.data.plan == pro", "names `pro`"),
         ("async.data.id == 1", "names `async`"),
         ("event.name.reverse()", "calls `reverse`"),
-        ("event.data.tags.all(a, event.data.tags.all(b, a == b))", "a loop in a loop"),
-        ("event.data.tags.map(a, [a, a]).map(a, [a, a])", "a loop in a loop"),
+        ("event.data.tags.all(a, true) && a", "names `a`"),
         (&deep, "levels"),
         (&brackets, "is not valid"),
     ] {
@@ -62,16 +62,101 @@ fn mistakes_are_named() {
 }
 
 #[test]
-fn costly_expressions_fail_before_they_run() {
-    let event = json!({"list": vec![1; 5000], "text": "a".repeat(1 << 20)});
-    let copies = format!("size([{}]) > 0", ["event"; 10].join(","));
-    let costly = ["event.list.all(item, item in event.list)", "event.text.matches('(a*)*b')"];
-    let cases = format!("{}event.text{}", "lowercase(".repeat(10), ")".repeat(10));
-    for text in costly.into_iter().chain(["size('' + ['' + [event.text]]) > 0", &copies, &cases]) {
-        let mut work = Work::default();
-        assert!(compile(text).matches(&event, &mut work).is_err(), "{text}");
-        assert!(work.amount() >= 40_000, "{text} has looked at the event for free");
+fn stored_expressions_that_can_never_match_still_compile() {
+    for text in ["tags.exists(tags, true)", "size()", "'a'.matches('(')", "contains(1, 2, 3)"] {
+        assert!(compile(text).matches(&event(), &mut Work::default()).is_err(), "{text}");
     }
+}
+
+#[test]
+fn a_condition_says_why_it_has_not_matched() {
+    for (text, expected) in [
+        ("int(event.data.user) == 1", r#"`int` is not defined for ("Ada")"#),
+        ("!(event.data.user > 3)", r#"`>` is not defined for ("Ada", 3)"#),
+        ("date(event.data.user) < now() || false", r#"`date` is not defined for ("Ada")"#),
+        ("event.data.none.all(it, it)", "needs a list or a map, not a missing field"),
+        ("event.name.matches('[a')", "a class is not closed"),
+        ("event.name.matches('a{999}') != true", "is too large"),
+    ] {
+        let error = compile(text).matches(&event(), &mut Work::default()).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+    let is_ordinary = compile("event.data.none.startsWith('a')");
+    assert_eq!(is_ordinary.matches(&event(), &mut Work::default()), Ok(false));
+}
+
+#[test]
+fn a_key_is_a_text_unless_there_is_none() {
+    for (text, expected) in [
+        ("event.data.none", None),
+        ("event.data.vip ? false : event.data.user", None),
+        ("'user-' + int(event.data.user)", None),
+        ("lowercase(event.data.id)", None),
+        ("null", Some("null")),
+        ("''", Some(r#""""#)),
+        ("double(event.data.id)", Some("7")),
+        ("event.data.none || event.data.user + event.data.id", Some("Ada7")),
+        ("event.data.vip && event.data.user", Some("Ada")),
+        ("event.data.user + event.data.none + event.data.tags", Some(r#"Ada["a","b"]"#)),
+        ("int(event.data.total) / 5", Some("2")),
+        ("date('2020-05-01') + duration('90m')", Some("2020-05-01T01:30:00Z")),
+    ] {
+        let key = compile(text).key_if_any(&event(), &mut Work::default());
+        assert_eq!(key.as_deref(), expected, "{text}");
+    }
+}
+
+#[test]
+fn the_id_of_a_workflow_gets_no_substitutes() {
+    for (text, expected) in [
+        ("'order-' + string(event.data.none)", ""),
+        ("'order-' + lowercase(event.data.none)", ""),
+        ("event.data.none + '-' + event.data.user", "null-Ada"),
+        ("event.data.none < 3 ? 'low' : 'high'", "low"),
+        ("uppercase('ß')", "SS"),
+    ] {
+        assert_eq!(compile(text).id(&event(), &mut Work::default()), expected, "{text}");
+    }
+}
+
+#[test]
+fn the_time_is_an_argument() {
+    let work = &mut Work::at(Timestamp::from_millis(86_400_500));
+    let times = compile("[now(), now_plus('1w'), now_minus('1d')]").value(&event(), work);
+    let expected = ["1970-01-02T00:00:00.5Z", "1970-01-09T00:00:00.5Z", "1970-01-01T00:00:00.5Z"];
+    assert_eq!(times, Ok(json!(expected)));
+}
+
+#[test]
+fn costly_expressions_use_up_their_work_and_fail() {
+    let event = json!({"list": Vec::from_iter(0..5000), "text": "a".repeat(1 << 20)});
+    let doubled = |step: &str| format!("['ab']{}", format!(".map(a, {step})").repeat(32));
+    for text in [
+        "event.list.all(item, item in event.list)",
+        "event.list.all(a, event.list.all(b, event.list.all(c, true)))",
+        "event.list.exists(a, event.list.exists(b, int('x') > 1))",
+        "event.list.exists(a, event.list.exists(b, date('x') && date('y')))",
+        "event.list.all(a, json_parse(event.text) != 1)",
+        "event.list.all(a, 'é'.matches('(?i)\\\\pL'))",
+        "event.text.matches('(a*)*b') != true",
+        &format!("{}event.text{}", "lowercase(".repeat(10), ")".repeat(10)),
+        &doubled("a + a"),
+        &doubled("'' + [a]"),
+        &doubled("[a, a]"),
+        &format!("{0} == {0}", doubled("{1: a, 2: a}")),
+    ] {
+        let mut work = Work::default();
+        let error = compile(text).value(&event, &mut work).unwrap_err();
+        assert!(error.contains("too much data"), "{error}");
+        assert_eq!(work.amount(), 8 << 20, "{text}");
+    }
+}
+
+#[test]
+fn a_macro_may_run_over_thousands_of_items() {
+    let event = json!({"items": vec![json!({"sku": "x", "count": 1}); 10_000]});
+    let text = "event.items.filter(it, it.gift != true).all(it, it.count > 0)";
+    assert_eq!(compile(text).matches(&event, &mut Work::default()), Ok(true));
 }
 
 #[test]
@@ -79,16 +164,6 @@ fn a_loop_may_run_over_the_longest_list_of_ids() {
     let ids = Vec::from_iter((0..280).map(|id| format!("'user-{id:06}'")));
     let text = format!("[{}, 'Ada'].exists(id, id == event.data.user)", ids.join(","));
     assert_eq!(compile(&text).matches(&event(), &mut Work::default()), Ok(true));
-}
-
-/// With our own `+`, each pass would copy the result so far.
-#[test]
-fn a_macro_collects_its_result_with_the_operator_of_the_library() {
-    for text in ["[1].map(x, x)", "[1].filter(x, x)", "[1].map(x, x > 0, x)"] {
-        assert!(!format!("{:?}", compile(text).tree).contains("@add"), "{text}");
-    }
-    let text = "[1, 2].map(x, x + 0.5) + [[1, 2].exists_one(x, x == 2)]";
-    assert_eq!(compile(text).value(&event(), &mut Work::default()), Ok(json!([1.5, 2.5, true])));
 }
 
 #[test]
@@ -108,7 +183,7 @@ fn a_pattern_costs_its_compiled_size_each_time() {
     let repeated = ["event.short.matches('a{400}b')"; 3].join("||");
     let in_a_loop = format!("[{}].exists(n, 'a'.matches('a{{400}}b'))", ["1"; 100].join(","));
     for text in ["event.text.matches('a{400}b')", &repeated, &in_a_loop] {
-        assert!(run(text).unwrap_err().contains("too long"), "{text}");
+        assert!(run(text).unwrap_err().contains("too much data"), "{text}");
     }
 }
 
@@ -121,6 +196,8 @@ fn the_index_gets_a_term_that_all_accepted_events_have() {
             Some(("/data/who", json!("Ada"))),
         ),
         ("async.data.key == 'order-' + event.data.id", Some(("/data/key", json!("order-7")))),
+        ("async.data.none == event.data.none", Some(("/data/none", json!(null)))),
+        ("async.data.day == now().getDate()", None),
         ("async.data.id == 1 || async.data.id == 2", None),
         ("!(async.data.id == 1)", None),
         ("async.data.id == async.data.other", None),

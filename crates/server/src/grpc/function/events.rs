@@ -47,7 +47,8 @@ pub(crate) async fn list(
 ) -> Result<own::ListEventsResponse, WireError> {
     let condition =
         Expression::optional(&request.condition, Variables::Event).map_err(WireError::invalid)?;
-    let search = read::Search { count: page_size(request.page_size, PAGE_MAX), condition, request };
+    let (count, now) = (page_size(request.page_size, PAGE_MAX), frontend.node.clock.read().wall());
+    let search = read::Search { request, condition, count, now };
     let (events, next) =
         frontend.node.shards.read_bus(&namespace, |found| search.page(found)).await?;
     let events = described(&frontend, &namespace, &events, search.request.includes_large).await?;

@@ -1,0 +1,320 @@
+//! An expression whose names are checked and resolved.
+//!
+//! Each constant path into an event is one node. So only the values that an expression reads are converted, a wait stores only those,
+//! and the bus can index them.
+
+use cel::common::ast::{
+    CallExpr, ComprehensionExpr, EntryExpr, Expr, IdedExpr, LiteralValue, SelectExpr, operators,
+};
+use cel::parser::PrattParser;
+
+use super::library::{Function, Operation};
+use super::number::Number;
+use super::value::{DURATION_TYPE, TIMESTAMP_TYPE, Value};
+
+/// The parser and the evaluation need stack for each level.
+const DEPTH_MAX: u16 = 40;
+/// CEL's names for types, without those that have dots.
+const TYPES: [&str; 10] =
+    ["bool", "bytes", "double", "int", "list", "map", "null_type", "string", "type", "uint"];
+
+/// Which events an expression may name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Variables {
+    Event,
+    /// `event` has started the run, and `async` is the event that it waits for.
+    EventAndAsync,
+    /// `task` takes the place of `event`.
+    Task,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Tree {
+    pub(super) root: Node,
+    pub(super) reads: Vec<Read>,
+}
+
+/// A path into an event.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Read {
+    pub(super) is_async: bool,
+    /// A JSON pointer.
+    pub(super) pointer: String,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Node {
+    Constant(Value),
+    /// By its index in [`Tree::reads`].
+    Field(usize),
+    HasField(usize),
+    /// The item of a macro, by the number of macros around that one.
+    Item(usize),
+    /// A list or a map, and an index or a key.
+    Index(Box<[Node; 2]>),
+    Has(Box<[Node; 2]>),
+    List(Vec<Node>),
+    Map(Vec<[Node; 2]>),
+    Not(Box<Node>),
+    And(Box<[Node; 2]>),
+    Or(Box<[Node; 2]>),
+    Conditional(Box<[Node; 3]>),
+    Call(Function, Vec<Node>),
+    /// A list or a map, and the test of each item.
+    Quantified(Quantifier, Box<[Node; 2]>),
+    /// `map` and `filter`: a list or a map, the test of each item, and what becomes of those that pass.
+    Mapped(Box<[Node; 3]>),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Quantifier {
+    All,
+    Exists,
+    ExistsOne,
+}
+
+impl Tree {
+    /// # Errors
+    /// The end of a sentence that begins with the expression.
+    pub(super) fn parse(text: &str, variables: Variables) -> Result<Self, String> {
+        let parsed = PrattParser::new().max_recursion_depth(DEPTH_MAX).parse(text);
+        let parsed = parsed.map_err(|errors| match errors.errors.first() {
+            Some(first) => {
+                let (line, column) = first.pos;
+                format!("is not valid at line {line}, column {column}: {}", first.msg)
+            }
+            None => "is not valid".to_owned(),
+        })?;
+        let mut builder =
+            Builder { variables, reads: Vec::new(), items: Vec::new(), coming: None, depth: 0 };
+        Ok(Self { root: builder.node(&parsed)?, reads: builder.reads })
+    }
+}
+
+impl Node {
+    /// Whether the test holds for this node, or for one below it.
+    pub(super) fn any(&self, test: &impl Fn(&Self) -> bool) -> bool {
+        let children = match self {
+            Self::Constant(_) | Self::Field(_) | Self::HasField(_) | Self::Item(_) => &[],
+            Self::Not(one) => std::slice::from_ref(&**one),
+            Self::Index(two) | Self::Has(two) | Self::And(two) | Self::Or(two) => &two[..],
+            Self::Quantified(_, two) => &two[..],
+            Self::Conditional(three) | Self::Mapped(three) => &three[..],
+            Self::List(nodes) | Self::Call(_, nodes) => nodes,
+            Self::Map(entries) => entries.as_flattened(),
+        };
+        test(self) || children.iter().any(|child| child.any(test))
+    }
+
+    pub(super) fn reads_time(&self) -> bool {
+        use Operation::{Now, NowMinus, NowPlus};
+        matches!(self, Self::Call(Function { operation: Now | NowPlus | NowMinus, .. }, _))
+    }
+
+    /// Fields, each with what it must equal for this node to be true.
+    pub(super) fn equalities(&self) -> Vec<(usize, &Self)> {
+        match self {
+            Self::And(terms) => terms.iter().rev().flat_map(Self::equalities).collect(),
+            Self::Call(Function { operation: Operation::Equals, .. }, sides) => {
+                let both_ways = sides.iter().zip(sides.iter().rev());
+                Vec::from_iter(both_ways.filter_map(|(one, other)| match one {
+                    Self::Field(index) => Some((*index, other)),
+                    _ => None,
+                }))
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+struct Builder<'p> {
+    variables: Variables,
+    reads: Vec<Read>,
+    /// The names of the items of the macros around the node, from the outside in.
+    items: Vec<&'p str>,
+    /// The name of the item of the macro whose list is being built.
+    coming: Option<&'p str>,
+    depth: u16,
+}
+
+impl<'p> Builder<'p> {
+    fn node(&mut self, parsed: &'p IdedExpr) -> Result<Node, String> {
+        if self.depth > DEPTH_MAX {
+            return Err(format!("has more than {DEPTH_MAX} levels"));
+        }
+        if let Some(read) = self.path(parsed) {
+            let index = self.reads.iter().position(|it| *it == read).unwrap_or(self.reads.len());
+            self.reads.extend((index == self.reads.len()).then_some(read));
+            let is_test = matches!(&parsed.expr, Expr::Select(select) if select.test);
+            return Ok(if is_test { Node::HasField(index) } else { Node::Field(index) });
+        }
+        self.depth += 1;
+        let node = match &parsed.expr {
+            Expr::Literal(literal) => Node::Constant(constant(literal)),
+            Expr::Ident(name) => self.name(name)?,
+            Expr::Select(select) => self.select(select)?,
+            Expr::Call(call) => self.call(call)?,
+            Expr::Comprehension(expanded) => self.r#macro(expanded)?,
+            Expr::List(list) => self::list(self.nodes(&list.elements)?),
+            Expr::Map(map) => {
+                let entries = map.entries.iter().map(|entry| match &entry.expr {
+                    EntryExpr::MapEntry(it) => Ok([self.node(&it.key)?, self.node(&it.value)?]),
+                    EntryExpr::StructField(_) => Err("has a message type".to_owned()),
+                });
+                Node::Map(entries.collect::<Result<_, _>>()?)
+            }
+            Expr::Struct(_) | Expr::Unspecified => return Err("has a message type".to_owned()),
+        };
+        self.depth -= 1;
+        Ok(node)
+    }
+
+    fn nodes(&mut self, all: impl IntoIterator<Item = &'p IdedExpr>) -> Result<Vec<Node>, String> {
+        all.into_iter().map(|parsed| self.node(parsed)).collect()
+    }
+
+    fn name(&self, name: &str) -> Result<Node, String> {
+        if let Some(level) = self.items.iter().rposition(|item| *item == name) {
+            return Ok(Node::Item(level));
+        }
+        if let Some(name) = TYPES.into_iter().find(|known| *known == name) {
+            return Ok(Node::Constant(Value::Type(name)));
+        }
+        // Stored apps may have `tags.exists(tags, …)`, so it must compile.
+        if self.coming == Some(name) {
+            return Ok(Node::Constant(Value::Missing));
+        }
+        let known = match self.variables {
+            Variables::Event => "`event`",
+            Variables::EventAndAsync => "`event` and `async`",
+            Variables::Task => "`task`",
+        };
+        Err(format!("names `{name}`, but there is only {known}; a text needs quotes"))
+    }
+
+    fn select(&mut self, select: &'p SelectExpr) -> Result<Node, String> {
+        if let Some(name) = type_of_time(select) {
+            return Ok(Node::Constant(Value::Type(name)));
+        }
+        let key = Node::Constant(Value::Text(select.field.as_str().into()));
+        let operands = Box::new([self.node(&select.operand)?, key]);
+        Ok(if select.test { Node::Has(operands) } else { Node::Index(operands) })
+    }
+
+    fn call(&mut self, call: &'p CallExpr) -> Result<Node, String> {
+        Ok(match (call.func_name.as_str(), &call.args[..]) {
+            (operators::LOGICAL_NOT, [one]) => Node::Not(self.node(one)?.into()),
+            (operators::LOGICAL_AND, [a, b]) => Node::And([self.node(a)?, self.node(b)?].into()),
+            (operators::LOGICAL_OR, [a, b]) => Node::Or([self.node(a)?, self.node(b)?].into()),
+            (operators::INDEX, [a, b]) => Node::Index([self.node(a)?, self.node(b)?].into()),
+            (operators::CONDITIONAL, [test, a, b]) => {
+                Node::Conditional([self.node(test)?, self.node(a)?, self.node(b)?].into())
+            }
+            (name, arguments) => {
+                let unknown = || format!("calls `{name}`, which the server does not know");
+                let function = Function::named(name).ok_or_else(unknown)?;
+                Node::Call(
+                    function,
+                    self.nodes(call.target.as_deref().into_iter().chain(arguments))?,
+                )
+            }
+        })
+    }
+
+    /// The parser has expanded the macro into a fold. Its step tells which one it was.
+    fn r#macro(&mut self, fold: &'p ComprehensionExpr) -> Result<Node, String> {
+        let outer = self.coming.replace(&fold.iter_var);
+        let range = self.node(&fold.iter_range)?;
+        self.coming = outer;
+        self.items.push(&fold.iter_var);
+        let step = &fold.loop_step;
+        let node = match (as_call(step), appended(step)) {
+            (_, Some(result)) => {
+                Node::Mapped([range, Node::Constant(Value::Bool(true)), self.node(result)?].into())
+            }
+            (Some((operators::LOGICAL_AND, [_, test])), _) => {
+                Node::Quantified(Quantifier::All, [range, self.node(test)?].into())
+            }
+            (Some((operators::LOGICAL_OR, [_, test])), _) => {
+                Node::Quantified(Quantifier::Exists, [range, self.node(test)?].into())
+            }
+            (Some((operators::CONDITIONAL, [test, passed, _])), _) => match appended(passed) {
+                Some(result) => Node::Mapped([range, self.node(test)?, self.node(result)?].into()),
+                None => Node::Quantified(Quantifier::ExistsOne, [range, self.node(test)?].into()),
+            },
+            _ => return Err("has a macro that the server does not know".to_owned()),
+        };
+        self.items.pop();
+        Ok(node)
+    }
+
+    /// The path that a node is, such as `event.data.items[0]`.
+    fn path(&self, mut node: &IdedExpr) -> Option<Read> {
+        let mut pointer = String::new();
+        loop {
+            let (inner, field) = match (&node.expr, as_call(node)) {
+                (Expr::Select(select), _) => (&*select.operand, select.field.clone()),
+                (_, Some((operators::INDEX, [inner, index]))) => match &index.expr {
+                    Expr::Literal(LiteralValue::String(key)) => (inner, key.inner().to_owned()),
+                    Expr::Literal(LiteralValue::Int(index)) => (inner, index.inner().to_string()),
+                    _ => return None,
+                },
+                (Expr::Ident(name), _) if !self.items.contains(&name.as_str()) => {
+                    let is_async = name == "async" && self.variables == Variables::EventAndAsync;
+                    let own = if self.variables == Variables::Task { "task" } else { "event" };
+                    return (is_async || name == own).then_some(Read { is_async, pointer });
+                }
+                _ => return None,
+            };
+            pointer = format!("/{}{pointer}", field.replace('~', "~0").replace('/', "~1"));
+            node = inner;
+        }
+    }
+}
+
+fn as_call(node: &IdedExpr) -> Option<(&str, &[IdedExpr])> {
+    match &node.expr {
+        Expr::Call(call) => Some((&call.func_name, &call.args)),
+        _ => None,
+    }
+}
+
+/// The `x` of a step `result + [x]`.
+fn appended(step: &IdedExpr) -> Option<&IdedExpr> {
+    match as_call(step)? {
+        (operators::ADD, [_, IdedExpr { expr: Expr::List(list), .. }]) => list.elements.first(),
+        _ => None,
+    }
+}
+
+/// The type that `google.protobuf.Timestamp` or `google.protobuf.Duration` names.
+fn type_of_time(select: &SelectExpr) -> Option<&'static str> {
+    let Expr::Select(package) = &select.operand.expr else { return None };
+    let Expr::Ident(root) = &package.operand.expr else { return None };
+    let parts = [root, &package.field, &select.field];
+    [TIMESTAMP_TYPE, DURATION_TYPE].into_iter().find(|name| name.split('.').eq(parts))
+}
+
+fn constant(literal: &LiteralValue) -> Value {
+    match literal {
+        LiteralValue::Null => Value::Null,
+        LiteralValue::Boolean(truth) => Value::Bool(*truth.inner()),
+        LiteralValue::Int(number) => Value::int(*number.inner()),
+        LiteralValue::UInt(number) => Value::Number(Number::UInt(*number.inner())),
+        LiteralValue::Double(number) => Value::Number(Number::Double(*number.inner())),
+        LiteralValue::String(text) => Value::Text(text.inner().into()),
+        LiteralValue::Bytes(bytes) => Value::Bytes(bytes.inner().into()),
+    }
+}
+
+/// A list of constants is built once, and not in each pass of a macro.
+fn list(items: Vec<Node>) -> Node {
+    let constants = items.iter().map(|item| match item {
+        Node::Constant(value) => Some(value.clone()),
+        _ => None,
+    });
+    match constants.collect::<Option<Vec<_>>>() {
+        Some(values) => Node::Constant(Value::list(values)),
+        None => Node::List(items),
+    }
+}
