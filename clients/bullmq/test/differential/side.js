@@ -1,0 +1,94 @@
+'use strict';
+// BullMQ's objects for one sequence on one backend.
+const { setTimeout: sleep } = require('node:timers/promises');
+const { FlowProducer, Queue, array2obj } = require('bullmq');
+const { ByHand } = require('./by-hand');
+const { OPERATIONS } = require('./operations');
+const { RealWorkers } = require('./real-workers');
+const { countsOf, listsOf, snapshot } = require('./snapshot');
+
+/** Workers that are not quiet by then never will be. */
+const PATIENCE_MS = 30_000;
+
+class Side {
+  errors = [];
+  /** The ids of the jobs that were given children. Only theirs are read. */
+  parents = new Set();
+  #lastEvents = {};
+  #events = [];
+  #result;
+
+  /** `backend` is one of backends.js. */
+  constructor(backend, profile, prefix) {
+    Object.assign(this, backend, { profile, options: { connection: backend.connection, prefix, skipVersionCheck: true } });
+    this.queues = Object.fromEntries(profile.queues.map((name) => [name, new Queue(name, this.options, this.factory)]));
+    this.flows = profile.weights.flow && new FlowProducer(this.options, this.factory);
+    this.workers = new (profile.concurrency ? RealWorkers : ByHand)(this);
+  }
+
+  /** The queues have written their settings by then. */
+  ready() {
+    return Promise.all(Object.values(this.queues).map((queue) => queue.queueMetaInitialized));
+  }
+
+  async perform(step, job) {
+    [this.#events, this.errors.length] = [[], 0];
+    try {
+      this.#result = await OPERATIONS[step.op].run(this, step, job);
+    } catch (error) {
+      this.#result = { error: error.message };
+    }
+  }
+
+  /** What the last step has returned and emitted, and the queues as they are when the workers have nothing more to do. */
+  observe() {
+    return this.#whenQuiet(() => snapshot(this));
+  }
+
+  /** The same with only the ids of the jobs. */
+  list() {
+    return this.#whenQuiet(async () => ({ lists: await listsOf(this) }));
+  }
+
+  /** The same with only the counts, as soon as the workers have caught up with the other side's `lists`. */
+  async count(lists) {
+    await this.workers.catchUp(lists);
+    const [counts] = await Promise.all([countsOf(this), this.#readEvents()]);
+    return { counts, ...this.#outcome() };
+  }
+
+  async #whenQuiet(read) {
+    for (let [pauseMs, end] = [1, performance.now() + PATIENCE_MS]; ; await sleep((pauseMs = Math.min(2 * pauseMs, 100)))) {
+      await this.#readEvents();
+      const seen = await read();
+      // It has taken several calls, and only holds if nothing has happened meanwhile.
+      const isQuiet = !this.profile.concurrency || ((await this.workers.isQuiet(seen.lists)) && (await this.#readEvents()) === 0);
+      if (isQuiet || performance.now() > end) return { ...seen, isQuiet, ...this.#outcome() };
+    }
+  }
+
+  #outcome() {
+    return { result: this.#result, events: [...this.#events], errors: [...this.errors] };
+  }
+
+  /** Returns how many are new. */
+  async #readEvents() {
+    const before = this.#events.length;
+    for (const [name, queue] of Object.entries(this.queues)) {
+      for (const [id, fields] of await this.eventsAfter(queue, this.#lastEvents[name] ?? '0-0')) {
+        const event = { queue: name, ...array2obj(fields) };
+        if (this.profile.concurrency) delete event.delay;
+        this.#events.push(event);
+        this.#lastEvents[name] = id;
+      }
+    }
+    return this.#events.length - before;
+  }
+
+  async close() {
+    await this.workers.close();
+    await Promise.all([...Object.values(this.queues), this.flows].map((it) => it?.close()));
+  }
+}
+
+module.exports = { PATIENCE_MS, Side };
