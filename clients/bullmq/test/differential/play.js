@@ -10,6 +10,9 @@ const { PATIENCE_MS, Side } = require('./side');
 const { jobsIn } = require('./snapshot');
 const { timeOf } = require('./time');
 
+/** The events of these operations do not say all that they change. */
+const SUBTLE = ['drain', 'clean', 'obliterate', 'upsert', 'endDeduplication', 'changePriority', 'stall', 'crash', 'retryJobs', 'promoteJobs'];
+
 class Match {
   /** `known` has the names of the listed differences that have shown. `fault` is the first other one. */
   outcome = { compared: 0, known: [], fault: undefined };
@@ -43,7 +46,7 @@ class Match {
   async #glance(moment) {
     const redis = await this.sides[0].list();
     this.#before = jobsIn(redis.lists);
-    return looksSame({ ...moment, redis, steadfast: await this.sides[1].count(redis.lists) });
+    return looksSame({ ...moment, redis, steadfast: await this.sides[1].glance(redis, SUBTLE.includes(moment.step.op)) });
   }
 
   /** Compares everything, unless that has been done after the last step. */
@@ -94,8 +97,8 @@ function withRealClock(matches) {
 /**
  * The outcome of each sequence. Only one call may be under way in a process, because it has only one clock.
  *
- * Unless it `isThorough`, it compares the result, the events and the counts after each step, and everything only when those differ and
- * at the end. It may then blame a later step for a listed difference.
+ * Unless it `isThorough`, it compares the result and the events after each step, and everything only when those differ and at
+ * the end. It may then blame a later step for a listed difference.
  */
 async function play(backends, sequences, { isThorough = true, patienceMs = PATIENCE_MS } = {}) {
   const outcomes = new Map();

@@ -13,7 +13,7 @@ const kindOf = ({ op, mismatches }) => `${op}: ${[...new Set(mismatches.map(({ a
 /** Plays all with little effort, and those that seem to have a fault again, thoroughly. */
 async function screen(backends, sequences) {
   const outcomes = await play(backends, sequences, { isThorough: false, patienceMs: 500 });
-  const again = await play(backends, sequences.filter((_, index) => outcomes[index].fault), { patienceMs: Number(process.env.PAT ?? 30000) });
+  const again = await play(backends, sequences.filter((_, index) => outcomes[index].fault));
   return outcomes.map((outcome) => (outcome.fault ? again.shift() : outcome));
 }
 

@@ -50,10 +50,14 @@ class Side {
     return this.#whenQuiet(async () => ({ lists: await listsOf(this) }));
   }
 
-  /** The same with only the counts, as soon as the workers have caught up with the other side's `lists`. */
-  async count(lists) {
-    await this.workers.catchUp(lists);
-    const [counts] = await Promise.all([countsOf(this), this.#readEvents()]);
+  /**
+   * The same without any job, as soon as the workers have caught up with the `other` side. Unless it gets the counts, too, it only reads
+   * the events of queues that have some there. Any others show with a later step.
+   */
+  async glance(other, withCounts) {
+    await this.workers.catchUp(other.lists);
+    const names = Object.keys(this.queues).filter((name) => withCounts || other.events.some(({ queue }) => queue === name));
+    const [counts] = await Promise.all([withCounts ? countsOf(this) : undefined, this.#readEvents(names)]);
     return { counts, ...this.#outcome() };
   }
 
@@ -72,10 +76,10 @@ class Side {
   }
 
   /** Returns how many are new. */
-  async #readEvents() {
+  async #readEvents(names = Object.keys(this.queues)) {
     const before = this.#events.length;
-    for (const [name, queue] of Object.entries(this.queues)) {
-      for (const [id, fields] of await this.eventsAfter(queue, this.#lastEvents[name] ?? '0-0')) {
+    for (const name of names) {
+      for (const [id, fields] of await this.eventsAfter(this.queues[name], this.#lastEvents[name] ?? '0-0')) {
         const event = { queue: name, ...array2obj(fields) };
         if (this.profile.concurrency) delete event.delay;
         this.#events.push(event);
