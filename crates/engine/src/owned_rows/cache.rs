@@ -116,7 +116,10 @@ impl Rows {
         if known_end == range.end {
             return Ok(rows);
         }
-        self.wanted_ranges.insert(known_end, (range.end, count - rows.len()));
+        // A range from a prefix up to the present time is longer at each try. To read only that far would never be enough.
+        let has_prefix = !range.start.is_empty() && range.end.starts_with(&range.start);
+        let end = if has_prefix { key::with_prefix(range.start).end } else { range.end };
+        self.wanted_ranges.insert(known_end, (end, count - rows.len()));
         Err(Missing)
     }
 
@@ -295,5 +298,25 @@ impl Rows {
         for (key, slot) in slots.into_iter().filter(|(_, slot)| slot.commit != 0) {
             self.replace(key, Some(slot));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_scan_up_to_the_present_succeeds_although_each_read_takes_time() {
+        let at = |time: u8| Bytes::from(vec![b'd', time]);
+        let stored = [(at(1), Bytes::new()), (at(99), Bytes::new())];
+        let until = |now| Bytes::from_static(b"d")..at(now);
+        let mut rows = Rows::default();
+        assert!(rows.scan(until(5), 10).is_err());
+        let found = |range: &Range<Bytes>| {
+            Vec::from_iter(stored.iter().filter(|(key, _)| range.contains(key)).cloned())
+        };
+        let queries = rows.begin_read().unwrap();
+        rows.end_read(queries.iter().map(|it| it.ranges.iter().map(found).collect()).collect());
+        assert_eq!(rows.scan(until(6), 10).unwrap(), stored[..1]);
     }
 }
