@@ -36,11 +36,13 @@ pub(crate) async fn register(
         )));
     }
     check_signing_key(&frontend, &namespace, &app.signing_key)?;
+    // To compile an expression takes much longer than to parse as many bytes of JSON.
+    let weight = 16 * app.functions_json.len();
     let read = move || {
         read_functions(&app.name, &app.functions_json)
             .map(|functions| Registered { app, functions })
     };
-    let registered = offload::JSON.run(usize::MAX, read).await?;
+    let registered = offload::JSON.run(weight, read).await?;
     for function in registered.functions.iter().filter(|function| !function.url.is_empty()) {
         web_address(&function.url).map_err(|why| {
             WireError::invalid(format!("function {}: its address {why}", function.id))
