@@ -100,7 +100,7 @@ pub struct Limits {
     pub search_attributes_keys_max: usize,
     /// `functions.retryInterval`: the pause before each retry of a function's step. `None`: the pauses grow.
     pub function_retry_interval: Option<Duration>,
-    /// `functions.eventChainMax`: an event starts nothing if more runs in a row have led to it.
+    /// `functions.eventChainMax`: a run starts after a pause if more runs in a row have led to its event.
     pub event_chain_max: u32,
 }
 

@@ -8,6 +8,7 @@ use proto::steadfast::api::v1::EventOutcome;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
+use super::flow::SAME_ID;
 use super::keys::Table;
 use super::transaction::{Decided, PAGE, Transaction, entry};
 use crate::formats::event_bus::{OutboxEntry, Position};
@@ -50,9 +51,10 @@ impl Transaction<'_> {
                     .rules_for(&event.name)
                     .find(|rule| is_next(&rule.given.name))
                     .map(|rule| {
-                        self.apply_rule(rule, event, &parsed);
-                        Bytes::from(rule.given.name.clone())
-                    }),
+                        let name = Bytes::from(rule.given.name.clone());
+                        self.offer_to_rule(rule, event, &parsed).map(|()| name)
+                    })
+                    .transpose()?,
                 stage => match event.buckets.get((stage - FIRST_BUCKET) as usize) {
                     Some(bucket) => self.end_waits(bucket, &position.after, event, &|| &*parsed)?,
                     None => {
@@ -75,26 +77,14 @@ impl Transaction<'_> {
         }
     }
 
-    fn is_in_loop(&self, event: &Event) -> Option<String> {
-        let max = self.around.limits.event_chain_max;
-        (event.depth > max).then(|| {
-            format!("more than {max} runs in a row have led to this event, so it looks like a loop")
-        })
-    }
-
     fn invoke(&mut self, event: &Event, parsed: &Value) -> Decided {
         let around = self.around;
-        match (around.catalog.function(&event.function_id), self.is_in_loop(event)) {
-            (Some(function), None) => return self.trigger(function, event, parsed),
-            (None, _) => self.drop_event(
-                &event.function_id,
-                event,
-                OutcomeKind::Failed,
-                "no app has registered this function",
-            ),
-            (_, Some(why)) => self.drop_event(&event.function_id, event, OutcomeKind::Failed, &why),
-        }
-        Ok(())
+        let Some(function) = around.catalog.function(&event.function_id) else {
+            let why = "no app has registered this function";
+            self.drop_event(&event.function_id, event, OutcomeKind::Failed, why);
+            return Ok(());
+        };
+        self.trigger(function, event, parsed)
     }
 
     /// Triggers a function, if the event matches one of its triggers.
@@ -104,54 +94,62 @@ impl Transaction<'_> {
             let mut matches = |test: &Expression| test.matches(parsed, work);
             Vec::from_iter(triggers.map(|(_, test)| test.as_ref().map_or(Ok(true), &mut matches)))
         });
-        let failure = match (results.contains(&Ok(true)), self.is_in_loop(event)) {
-            (true, None) => return self.trigger(function, event, parsed),
-            (true, why) => why,
-            (false, _) => results.into_iter().find_map(Result::err),
-        };
-        failure
-            .into_iter()
-            .for_each(|why| self.drop_event(&function.id, event, OutcomeKind::Failed, &why));
+        if results.contains(&Ok(true)) {
+            return self.trigger(function, event, parsed);
+        }
+        if let Some(why) = results.into_iter().find_map(Result::err) {
+            self.drop_event(&function.id, event, OutcomeKind::Failed, &why);
+        }
         Ok(())
     }
 
-    fn apply_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) {
-        let matches = rule
-            .condition
-            .as_ref()
-            .map_or(Ok(true), |test| self.evaluate(|work| test.matches(parsed, work)));
-        if matches == Ok(false) {
-            return;
-        }
+    /// Applies a rule, unless its condition does not match, or it would start a second workflow for a sender's id.
+    fn offer_to_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) -> Decided {
+        let matches = |test: &Expression| self.evaluate(|work| test.matches(parsed, work));
+        let matches = rule.condition.as_ref().map_or(Ok(true), matches);
+        let (receiver, only_starts) = (["rule", &rule.given.name], rule.given.signal.is_empty());
+        let (kind, detail) = match matches {
+            Ok(false) => return Ok(()),
+            Err(why) => (OutcomeKind::Failed, why),
+            Ok(true) if only_starts && self.has_started_for_id(receiver, event)? => {
+                (OutcomeKind::Skipped, SAME_ID.to_owned())
+            }
+            Ok(true) => match self.apply_rule(rule, event, parsed) {
+                Err(why) => (OutcomeKind::Failed, why),
+                Ok(()) if only_starts => {
+                    self.remember_start_for_id(receiver, event);
+                    return Ok(());
+                }
+                Ok(()) => return Ok(()),
+            },
+        };
+        let rule = rule.given.name.clone();
+        self.note(event.time, &receiver, kind, EventOutcome { rule, detail, ..Default::default() });
+        Ok(())
+    }
+
+    /// # Errors
+    /// Why the rule cannot make a message of this event.
+    fn apply_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) -> Result<(), String> {
         // A workflow hands ids of this form on to its next runs, so that they recognise a repeat.
         let request_id = format!("{}:{}:0", self.now.uuid(), self.head.last_message + 1);
-        let name = &rule.given.name;
-        let outcome = EventOutcome { rule: name.clone(), ..EventOutcome::default() };
-        let limits = self.around.limits;
-        let message = |work: &mut _| rule.message(event, parsed, request_id, limits, work);
-        match matches.and_then(|_| self.evaluate(message)) {
-            Err(detail) => self.note(
-                event.time,
-                &["rule", name],
-                OutcomeKind::Failed,
-                EventOutcome { detail, ..outcome },
-            ),
-            Ok((workflow_id, message)) => {
-                let entry = OutboxEntry {
-                    rule: name.clone(),
-                    event_time: event.time,
-                    ..entry(&workflow_id, message)
-                };
-                let mut outcome = EventOutcome { workflow_id, ..outcome };
-                if event.not_before > self.time() {
-                    self.post_later(event.not_before, &entry);
-                    "at the time of the event".clone_into(&mut outcome.detail);
-                } else {
-                    self.post(entry);
-                }
-                self.note(event.time, &["rule", name], OutcomeKind::SentToWorkflow, outcome);
-            }
+        let (name, limits) = (&rule.given.name, self.around.limits);
+        let (workflow_id, message) =
+            self.evaluate(|work| rule.message(event, parsed, request_id, limits, work))?;
+        let entry = OutboxEntry {
+            rule: name.clone(),
+            event_time: event.time,
+            ..entry(&workflow_id, message)
+        };
+        let mut outcome = EventOutcome { rule: name.clone(), workflow_id, ..Default::default() };
+        if event.not_before > self.time() {
+            self.post_later(event.not_before, &entry);
+            "at the time of the event".clone_into(&mut outcome.detail);
+        } else {
+            self.post(entry);
         }
+        self.note(event.time, &["rule", name], OutcomeKind::SentToWorkflow, outcome);
+        Ok(())
     }
 
     fn post_later(&mut self, time: i64, entry: &OutboxEntry) {

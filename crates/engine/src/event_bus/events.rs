@@ -16,24 +16,63 @@ const OWN_ID_TIME: Duration = Duration::from_secs(24 * 3600);
 /// Old events are removed so much later than they could be, so that one commit removes many.
 const TRIM_DELAY: Duration = Duration::from_secs(60);
 
+/// The row that says that a receiver has started something for the sender's id of an event. `None` if the event has no such id.
+fn start_row(receiver: [&str; 2], event: &Event) -> Option<Bytes> {
+    let parts = ["own id", receiver[0], receiver[1], &event.name, &event.own_id];
+    (!event.own_id.is_empty()).then(|| Table::Windows.row(keys::digest(&parts)))
+}
+
 impl Transaction<'_> {
     /// Stores an event, unless it is a repeat. Returns the id under which it is stored.
     pub(super) fn accept(&mut self, event: Event) -> Decided<String> {
-        let own_key = (!event.own_id.is_empty()).then(|| {
-            Table::OwnIds.row(keys::digest(&[&event.name, &event.own_id, &event.function_id]))
-        });
-        let ids = [Table::EventIds.row(&event.id)].into_iter().chain(own_key.clone());
+        let same_request = self.get::<EventId>(&Table::EventIds.row(&event.id));
         // One read gets this row, too.
         let _ = self.rows.get(&Table::Paths.row(keys::name_bucket(&event.name)));
-        if let Some(earlier) = self.get_all::<EventId>(ids)?.pop() {
-            return Ok(earlier.id);
+        let own_row = self.own_row(&event)?;
+        let same_content = own_row.as_ref().map(|row| self.get(row)).transpose()?.flatten();
+        if let Some(EventId { id, .. }) = same_content.or(same_request?) {
+            return Ok(id);
         }
-        let id = self.store(event)?;
-        if let Some(own_key) = own_key {
-            self.set_timer(later(id.time, OWN_ID_TIME), &own_key);
-            self.put(own_key, &id);
+        let data_digest = event.data_digest.clone();
+        let stored = EventId { data_digest, ..self.store(event)? };
+        if let Some(row) = own_row {
+            self.set_timer(later(stored.time, OWN_ID_TIME), &row);
+            self.put(row, &stored);
         }
-        Ok(id.id)
+        Ok(stored.id)
+    }
+
+    /// The row by which the bus recognises a repeat: an event with the same name, sender's id and data.
+    fn own_row(&mut self, event: &Event) -> Decided<Option<Bytes>> {
+        if event.own_id.is_empty() {
+            return Ok(None);
+        }
+        let digest = keys::digest(&[&event.name, &event.own_id, &event.function_id]);
+        let of_first = Table::OwnIds.row(digest);
+        let of_other = Table::OwnIds.key().bytes(&digest).bytes(&event.data_digest).done();
+        let (first, other) = (self.get::<EventId>(&of_first), self.get::<EventId>(&of_other));
+        let has_other_data = |first: EventId| {
+            !first.data_digest.is_empty() && first.data_digest != event.data_digest
+        };
+        // The row of the first event may have expired already.
+        let is_other = first?.is_some_and(has_other_data) || other?.is_some();
+        Ok(Some(if is_other { of_other } else { of_first }))
+    }
+
+    /// Whether an earlier event with the same name and sender's id has started a run or a workflow of this receiver.
+    pub(super) fn has_started_for_id(
+        &mut self,
+        receiver: [&str; 2],
+        event: &Event,
+    ) -> Decided<bool> {
+        let Some(row) = start_row(receiver, event) else { return Ok(false) };
+        Ok(self.rows.get(&row)?.is_some())
+    }
+
+    pub(super) fn remember_start_for_id(&mut self, receiver: [&str; 2], event: &Event) {
+        if let Some(row) = start_row(receiver, event) {
+            self.count_in(row, 0, later(event.time, OWN_ID_TIME));
+        }
     }
 
     /// Stores an event that is known to be new.
@@ -59,7 +98,7 @@ impl Transaction<'_> {
         for bucket in &event.buckets {
             self.rows.set(keys::filed(bucket, event.time), Some(Bytes::new()));
         }
-        let id = EventId { id: event.id.clone(), time: event.time };
+        let id = EventId { id: event.id.clone(), time: event.time, ..EventId::default() };
         self.put(Table::EventIds.row(&event.id), &id);
         self.put(keys::event(event.time), &event);
         if !self.head.has_trim_timer {

@@ -1,4 +1,4 @@
-//! Whether and when an event starts a run: idempotency, rate limit, batch and debounce, in this order (docs/functions.md#flow-control).
+//! Whether and when an event starts a run: batch, idempotency, rate limit and debounce, in this order (docs/flow-control.md).
 //!
 //! All of them count from the time of the event, not from the present. So a backlog or a restart changes no result.
 
@@ -11,12 +11,13 @@ use serde_json::Value;
 use super::keys::{self, Table};
 use super::transaction::{Decided, Transaction, later};
 use crate::formats::event_bus::{Held, Window};
-use crate::functions::config::{Batch, Debounce};
+use crate::functions::config::{Batch, Debounce, Rate};
 use crate::functions::event::SIZE_MAX;
 use crate::functions::{Event, Expression, Function};
 use crate::machine::error::cut;
 
 const IDEMPOTENCY_TIME: Duration = Duration::from_secs(24 * 3600);
+pub(super) const SAME_ID: &str = "an event with the same id has started it within 24 hours";
 
 fn for_key(key: &str) -> String {
     if key.is_empty() { String::new() } else { format!(" for the key {}", cut(key, 100)) }
@@ -29,53 +30,67 @@ impl Transaction<'_> {
         event: &Event,
         parsed: &Value,
     ) -> Decided {
-        // Without a key, all such events would count as one.
-        let once = Some(self.key_of(&function.idempotency, parsed)).filter(|key| !key.is_empty());
-        let once = once.map(|key| {
-            (Table::Windows.row(keys::digest(&["idempotency", &function.id, &key])), key)
-        });
-        if let Some((row, key)) = &once
-            && self.get::<Window>(row)?.is_some()
-        {
-            self.drop_event(
-                &function.id,
-                event,
-                OutcomeKind::Skipped,
-                &format!("idempotency: it has had an event{} within 24 hours", for_key(key)),
-            );
-            return Ok(());
-        }
-        if let Some(rate) = &function.rate_limit {
-            let key = self.key_of(&rate.key, parsed);
-            let row = Table::Windows.row(keys::digest(&["rate limit", &function.id, &key]));
-            let Window { count } = self.get(&row)?.unwrap_or_default();
-            if count >= rate.limit {
-                self.drop_event(
-                    &function.id,
-                    event,
-                    OutcomeKind::Skipped,
-                    &format!("the rate limit is reached{}", for_key(&key)),
-                );
-                return Ok(());
-            }
-            self.count_in(row, count, later(event.time, rate.period));
-        }
-        if let Some((row, _)) = once {
-            self.count_in(row, 0, later(event.time, IDEMPOTENCY_TIME));
-        }
         let is_batched = |batch: &&Batch| {
             let matches = |test: &Expression| self.evaluate(|work| test.matches(parsed, work));
             batch.condition.as_ref().map_or(Ok(true), matches) == Ok(true)
         };
-        match (function.batch.as_ref().filter(is_batched), &function.debounce) {
-            (Some(batch), _) => self.batch(function, batch, event, parsed),
-            (None, Some(debounce)) => self.debounce(function, debounce, event, parsed),
-            (None, None) => self.start_run(function, vec![event.clone()], parsed).map(drop),
+        if let Some(batch) = function.batch.as_ref().filter(is_batched) {
+            return self.batch(function, batch, event, parsed);
         }
+        if let Some(why) = self.admit(function, event, parsed)? {
+            self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
+        } else if let Some(debounce) = &function.debounce {
+            self.debounce(function, debounce, event, parsed)?;
+        } else if self.start_run(function, vec![event.clone()], parsed)?.is_some() {
+            self.remember_start_for_id(["function", &function.id], event);
+        }
+        Ok(())
+    }
+
+    /// Counts an event against the limits that drop events. Returns why it is dropped, if it is.
+    fn admit(
+        &mut self,
+        function: &Function,
+        event: &Event,
+        parsed: &Value,
+    ) -> Decided<Option<String>> {
+        if self.has_started_for_id(["function", &function.id], event)? {
+            return Ok(Some(SAME_ID.to_owned()));
+        }
+        if function.idempotency.is_some()
+            && let Some(key) = self.key_if_any(&function.idempotency, parsed)
+            && !self.fits_window(["idempotency", &function.id, &key], 1, IDEMPOTENCY_TIME, event)?
+        {
+            let key = for_key(&key);
+            return Ok(Some(format!("idempotency: it has had an event{key} within 24 hours")));
+        }
+        if let Some(Rate { key, limit, period, .. }) = &function.rate_limit
+            && let Some(key) = self.key_if_any(key, parsed)
+            && !self.fits_window(["rate limit", &function.id, &key], *limit, *period, event)?
+        {
+            return Ok(Some(format!("the rate limit is reached{}", for_key(&key))));
+        }
+        Ok(None)
+    }
+
+    /// Counts an event in the window with this name, unless that has `limit` events already.
+    fn fits_window(
+        &mut self,
+        name: [&str; 3],
+        limit: u32,
+        period: Duration,
+        event: &Event,
+    ) -> Decided<bool> {
+        let row = Table::Windows.row(keys::digest(&name));
+        let Window { count } = self.get(&row)?.unwrap_or_default();
+        if count < limit {
+            self.count_in(row, count, later(event.time, period));
+        }
+        Ok(count < limit)
     }
 
     /// Counts a run in a window, which begins with its first one.
-    fn count_in(&mut self, row: Bytes, count: u32, ends: i64) {
+    pub(super) fn count_in(&mut self, row: Bytes, count: u32, ends: i64) {
         if count == 0 {
             self.set_timer(ends, &row);
         }
@@ -132,6 +147,11 @@ impl Transaction<'_> {
         let (held, earlier) =
             (self.get::<Held>(&row), self.get::<Event>(&keys::held_event(&row, 0)));
         let deadline = match held?.zip(earlier?) {
+            Some((_, earlier)) if event.millis() < earlier.millis() => {
+                let why = format!("debounce: the event {} has a later ts", earlier.id);
+                self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
+                return Ok(());
+            }
             Some((held, earlier)) => {
                 self.clear_timer(held.due, &row);
                 self.drop_event(

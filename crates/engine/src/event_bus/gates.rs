@@ -1,4 +1,4 @@
-//! Gates: slots for calls, and a line of those that wait for one (docs/functions.md#flow-control).
+//! Gates: slots for calls, and a line of those that wait for one (docs/flow-control.md).
 //!
 //! A claim passes its gates one after the other, and keeps the slots that it has. It belongs to a call of a run, not to a connection or a
 //! node. Only the run gives it back, so no crash loses a slot or gives one out twice.
@@ -39,7 +39,10 @@ impl GateUse {
         match self.limit {
             Some(Limit::Throttle(_) | Limit::ThrottleCheck(_)) => {
                 match function.and_then(|function| function.throttle.as_ref()) {
-                    Some(rate) => Demand::Pace { pause: rate.pause(), burst: rate.burst - 1 },
+                    Some(rate) => Demand::Pace {
+                        pause: rate.pause(),
+                        burst: (rate.limit - 1).saturating_add(rate.burst),
+                    },
                     None => Demand::Pace { pause: Duration::ZERO, burst: u32::MAX },
                 }
             }

@@ -46,7 +46,8 @@ pub(super) enum Table {
     Events = 1,
     /// By id: an `EventId`.
     EventIds = 2,
-    /// By the digest of a name and a sender's id: an `EventId`, for a day.
+    /// By the digest of a name and a sender's id: an `EventId`, for a day. The key of a later event with other data also has the digest
+    /// of that data.
     OwnIds = 3,
     /// By bucket and time: nothing.
     Filed = 4,

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::gates::FIRST_CLAIM;
 use super::keys::{self, Table};
-use super::transaction::{Decided, Transaction, entry};
+use super::transaction::{Decided, Transaction, entry, later};
 use crate::formats::event_bus::gate_use::Limit;
 use crate::formats::event_bus::{EventId, GateUse, Run};
 use crate::formats::functions::{Cancel, CancelOn, Opened, Resume, Start, StepOfRun, news};
@@ -22,6 +22,8 @@ use crate::time::Timestamp;
 
 /// A priority moves a run by at most so many seconds.
 const PRIORITY_MAX: f64 = 600.0;
+/// The pause before each run of a long chain. It keeps an endless loop from taking the whole server (docs/events.md#chains).
+const CHAIN_PAUSE: Duration = Duration::from_millis(100);
 
 /// The gates that the calls of a run pass, in their order. All runs pass shared gates in the same order, so none can wait for another in a
 /// circle. Narrow gates come first, so that a call holds no slot of a wide one while it waits for its key.
@@ -64,9 +66,10 @@ impl Transaction<'_> {
     ) -> Decided<Option<String>> {
         let run_id = new_id(self.now);
         let mut singleton_row = Bytes::new();
-        if let Some(singleton) = &function.singleton {
-            singleton_row = Table::Singletons
-                .row(keys::digest(&[&function.id, &self.key_of(&singleton.key, parsed)]));
+        if let Some(singleton) = &function.singleton
+            && let Some(key) = self.key_if_any(&singleton.key, parsed)
+        {
+            singleton_row = Table::Singletons.row(keys::digest(&[&function.id, &key]));
             if let Some(other) = self.get::<String>(&singleton_row)? {
                 if !singleton.cancels {
                     let why = format!("singleton: the run {other} has not ended");
@@ -86,7 +89,7 @@ impl Transaction<'_> {
         let detail = if events.len() > 1 {
             format!("in a batch of {} events", events.len())
         } else {
-            String::new()
+            self.slow_down_chain(&mut events).unwrap_or_default()
         };
         for event in &mut events {
             self.note_function(&function.id, event, OutcomeKind::Started, &run_id, &detail);
@@ -112,7 +115,7 @@ impl Transaction<'_> {
             events,
             attempts_max: function.attempts_max,
             has_throttle: function.throttle.is_some(),
-            throttle_pause: function.throttle.as_ref().map_or(0, |rate| nanos(rate.pause())),
+            throttle_turn: function.throttle.as_ref().map_or(0, |rate| nanos(rate.period)),
             has_concurrency_limit: !function.concurrency.is_empty(),
             start_timeout: nanos(function.start_timeout),
             finish_timeout: nanos(function.finish_timeout),
@@ -143,6 +146,14 @@ impl Transaction<'_> {
             self.put(Table::Runs.row(run_id), &run);
         }
         Ok(())
+    }
+
+    /// Delays the run of an event to which too many runs in a row have led, and says so.
+    fn slow_down_chain(&self, events: &mut [Event]) -> Option<String> {
+        let max = self.around.limits.event_chain_max;
+        let event = events.first_mut().filter(|event| event.depth > max)?;
+        event.not_before = event.not_before.max(later(self.time(), CHAIN_PAUSE));
+        Some(format!("after a pause, because more than {max} runs in a row have led to this event"))
     }
 
     /// The run has closed. If it `is_gone`, it sends nothing more.

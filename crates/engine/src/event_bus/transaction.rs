@@ -124,6 +124,16 @@ impl<'t> Transaction<'t> {
         expression.as_ref().map(|it| self.evaluate(|work| it.key(event, work))).unwrap_or_default()
     }
 
+    /// As [`Self::key_of`], for an option that drops events. `None` if the option does not apply to this event.
+    pub(super) fn key_if_any(
+        &mut self,
+        expression: &Option<Expression>,
+        event: &Value,
+    ) -> Option<String> {
+        let Some(expression) = expression else { return Some(String::new()) };
+        self.evaluate(|work| expression.key_if_any(event, work))
+    }
+
     /// Has a row looked at then. 0 is never.
     pub(super) fn set_timer(&mut self, time: i64, row: &[u8]) {
         if time != 0 {

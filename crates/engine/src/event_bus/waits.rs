@@ -86,7 +86,9 @@ impl Transaction<'_> {
         let uses_max = self.rows.uses + WAIT_USES_MAX;
         for event in &events {
             self.moment = event.time;
-            if self.evaluate(|work| condition.accepts(|| event.parsed(), work)) {
+            if !wait.own_events.iter().any(|prefix| event.id.starts_with(prefix))
+                && self.evaluate(|work| condition.accepts(|| event.parsed(), work))
+            {
                 self.satisfy(&stored, event);
                 return Ok(None);
             }
@@ -101,6 +103,7 @@ impl Transaction<'_> {
         }
         // The dispatch of the events that it has seen may be still to come.
         stored.wait.since = stored.wait.since.max(self.head.last_time);
+        stored.wait.own_events.clear();
         self.store_wait(
             Table::Waits
                 .key()

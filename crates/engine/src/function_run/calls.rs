@@ -24,7 +24,7 @@ pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(CALL_TIME_MAX.a
 const PAUSES: [u64; 10] = [1, 5, 30, 120, 300, 600, 1200, 2400, 3600, 7200];
 /// The longest pause that the app can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
-/// The grant of a throttle lasts for one pause, but at least so long. A slow commit must not use it up.
+/// The grant of a throttle lasts for its period, but at least so long. A slow commit must not use it up.
 const GRANT_TIME_MIN: Duration = Duration::from_secs(2);
 const FAILURE_CHARS_MAX: usize = 1000;
 
@@ -89,13 +89,15 @@ pub(super) fn granted(step: &mut Step<'_>, claim: u64) {
     let waiting =
         step.state.stored.calls.values().find(|call| call.claim == claim && !call.is_granted);
     if let Some(call) = waiting.cloned() {
-        let pause = step.state.start().throttle_pause;
+        let turn = step.state.start().throttle_turn;
         let is_first = call.attempt == 0 && step.state.stored.started == 0;
-        let grant_expires = match pause > 0 && is_first {
-            true => step.time().0.saturating_add(pause).max(step.time().after(GRANT_TIME_MIN).0),
+        let grant_expires = match turn > 0 && is_first {
+            true => step.time().0.saturating_add(turn).max(step.time().after(GRANT_TIME_MIN).0),
             false => 0,
         };
-        step.change(ChangeKind::Call(Call { is_granted: true, grant_expires, ..call }));
+        // What has happened while it stood in line is no reply to its step.
+        let due = step.time().0;
+        step.change(ChangeKind::Call(Call { is_granted: true, grant_expires, due, ..call }));
     }
 }
 

@@ -114,6 +114,12 @@ fn announce(step: &mut Step<'_>, status: Status, output: &[u8]) {
         quoted(&state.start().function_id),
         state.id
     );
+    // A failure has its error in both fields.
+    let output = if status == Status::Failed {
+        [&output[..], &output].join(&br#","result":"#[..])
+    } else {
+        output
+    };
     let data =
         [ids.as_bytes(), &output, br#","event":"#, &first.json, br#","events":"#, &events, b"}"]
             .concat();

@@ -18,6 +18,7 @@ pub mod endpoint;
 mod execution_state;
 mod input;
 mod prices;
+mod replies;
 mod request;
 mod start;
 mod state;

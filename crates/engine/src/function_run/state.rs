@@ -170,6 +170,7 @@ impl Journaled for State {
                 let Some(step) = stored.steps.get_mut(&ended.id) else { return };
                 stored.size += ended.result.len() as u64;
                 stored.last_end = stored.last_end.max(ended.time);
+                stored.waits_since = ended.waits_since;
                 step.ended = Some(StepEnded { order: stored.ended_count, ..ended });
                 // Its headers may have a key.
                 step.fetch = None;

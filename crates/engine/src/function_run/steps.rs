@@ -46,6 +46,7 @@ pub(super) fn carry_out(
     headers: &Failure,
 ) -> Done {
     let (mut done, mut own_event) = (Done::default(), OwnEvent::default());
+    let work_since = step.state.work_since(call);
     for Operation { id, name, races, kind, metadata, .. } in operations {
         let known = step.state.stored.steps.get(&id);
         let (is_new, has_ended) = (known.is_none(), known.is_some_and(|step| step.ended.is_some()));
@@ -120,6 +121,7 @@ pub(super) fn carry_out(
                 result: result.into(),
                 has_failed,
                 failed_attempts,
+                waits_since: if is_new { work_since } else { 0 },
                 ..StepEnded::default()
             },
         );
@@ -163,8 +165,7 @@ fn begin(
     let now = step.time();
     // 0 would mean never.
     let due = |when: Option<When>| when.map_or(0, |when| when.from(now).0.max(1));
-    let wait =
-        Wait { step_id: new.id.clone(), since: step.state.stored.last_end, ..Wait::default() };
+    let wait = Wait { step_id: new.id.clone(), since: step.state.waits_since(), ..Wait::default() };
     let (kind, request) = match kind {
         OperationKind::Sleep(until) => {
             new.due = due(Some(until));
@@ -173,10 +174,9 @@ fn begin(
         OperationKind::WaitForEvent { event, condition, timeout } => {
             let known = own_event.known(step.state, &condition)?;
             (new.target, new.condition, new.due) = (event.clone(), condition.clone(), due(timeout));
-            (
-                StepKind::WaitForEvent,
-                Some(Request::Wait(Wait { name: event, condition, known, until: new.due, ..wait })),
-            )
+            let own_events = own_event.sent.get_or_insert_with(|| step.state.own_events()).clone();
+            let wait = Wait { name: event, condition, known, own_events, until: new.due, ..wait };
+            (StepKind::WaitForEvent, Some(Request::Wait(wait)))
         }
         OperationKind::WaitForSignal { signal, replaces, timeout } => {
             (new.target, new.due) = (signal.clone(), due(timeout));
@@ -226,6 +226,8 @@ fn begin(
 pub(super) struct OwnEvent {
     parsed: Option<serde_json::Value>,
     work: Work,
+    /// The result of [`State::own_events`].
+    sent: Option<Vec<String>>,
 }
 
 impl OwnEvent {
@@ -252,6 +254,7 @@ fn end(step: &mut Step<'_>, mut ended: StepEnded) {
     if ended.time == 0 {
         ended.time = step.time().0;
     }
+    ended.waits_since = step.state.waits_since_after(&ended);
     step.change(ChangeKind::StepEnded(ended));
     fail_if_too_large(step);
 }

@@ -1,4 +1,4 @@
-//! A function as an SDK registers it (docs/functions.md#flow-control). All of it is checked when the app registers.
+//! A function as an SDK registers it (docs/flow-control.md). All of it is checked when the app registers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -65,9 +65,10 @@ pub(crate) struct CancelOn {
 #[derive(Debug)]
 pub(crate) struct Rate {
     pub(crate) key: Option<Expression>,
-    /// At least 1, as `burst` is.
+    /// At least 1.
     pub(crate) limit: u32,
     pub(crate) period: Duration,
+    /// For a throttle: how many runs may start at once in addition to `limit`.
     pub(crate) burst: u32,
 }
 
@@ -233,7 +234,7 @@ impl Function {
         let timeout = |text: &Option<String>| {
             option("timeouts", text.as_deref(), span).map(Option::unwrap_or_default)
         };
-        let function = Self {
+        let mut function = Self {
             app: app.to_owned(),
             name: it.name.unwrap_or_else(|| it.id.clone()),
             id: it.id,
@@ -270,6 +271,8 @@ impl Function {
         if function.batch.is_some() && function.debounce.is_some() {
             return Err("it can have either batchEvents or debounce".to_owned());
         }
+        // The SDKs say that `idempotency` overrides it.
+        function.rate_limit.take_if(|_| function.idempotency.is_some());
         Ok(function)
     }
 
@@ -397,7 +400,10 @@ impl Options {
 
     fn cron(&self) -> Result<CronTrigger, String> {
         let text = self.cron.clone().unwrap_or_default();
-        let cron = Cron::validate(&text, 0).map_err(|_| format!("{text:?} is no cron expression that ever fires, such as \"TZ=Europe/Paris 0 9 * * 1\""))?;
+        // People switch a schedule off with a date that never comes.
+        let cron = Cron::parse(&text).map_err(|_| {
+            format!("{text:?} is no cron expression, such as \"TZ=Europe/Paris 0 9 * * 1\"")
+        })?;
         Ok(CronTrigger {
             text,
             cron,
@@ -420,7 +426,7 @@ impl Options {
             key: expression(self.key.as_ref())?,
             limit,
             period: self.period()?,
-            burst: self.burst.unwrap_or(1).max(1),
+            burst: self.burst.unwrap_or_default(),
         })
     }
 

@@ -4,8 +4,10 @@ use std::io::Write as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+use bytes::Bytes;
+use ring::digest::{SHA256, digest};
+use serde::de::{self, IgnoredAny};
+use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use ulid::Ulid;
@@ -30,12 +32,16 @@ pub(crate) const FAILED: &str = "inngest/function.failed";
 pub(crate) const CANCELLED: &str = "inngest/function.cancelled";
 pub(crate) const TIMER: &str = "inngest/scheduled.timer";
 
+/// The latest `ts`: the beginning of the year 2100. A later one is in another unit than milliseconds.
+const TS_MAX: i64 = 4_102_444_800_000;
+
 const NO_OBJECT: &str = "its data must be an object";
 
 /// An event as a sender or a step writes it.
 #[derive(Default, Deserialize)]
 #[serde(default, expecting = "an event: an object with a name")]
 pub(crate) struct Written<'j> {
+    #[serde(deserialize_with = "name")]
     pub(crate) name: String,
     #[serde(borrow)]
     pub(crate) data: Option<&'j RawValue>,
@@ -43,9 +49,33 @@ pub(crate) struct Written<'j> {
     user: Option<&'j RawValue>,
     #[serde(borrow)]
     meta: Option<&'j RawValue>,
+    #[serde(deserialize_with = "id")]
     id: Option<String>,
+    #[serde(deserialize_with = "ts")]
     ts: Option<f64>,
+    #[serde(deserialize_with = "version")]
     v: Option<String>,
+}
+
+/// Reads a field. Serde's own error would not name it.
+fn field<'j, T: Deserialize<'j>, D: Deserializer<'j>>(from: D, rule: &str) -> Result<T, D::Error> {
+    T::deserialize(from).map_err(|_| de::Error::custom(rule))
+}
+
+fn name<'j, D: Deserializer<'j>>(from: D) -> Result<String, D::Error> {
+    field(from, "`name` must be a text")
+}
+
+fn id<'j, D: Deserializer<'j>>(from: D) -> Result<Option<String>, D::Error> {
+    field(from, "`id` must be a text")
+}
+
+fn ts<'j, D: Deserializer<'j>>(from: D) -> Result<Option<f64>, D::Error> {
+    field(from, "`ts` must be a number of milliseconds")
+}
+
+fn version<'j, D: Deserializer<'j>>(from: D) -> Result<Option<String>, D::Error> {
+    field(from, "`v` must be a text")
 }
 
 /// The id of the first event in a request. The following ones count up from it.
@@ -77,7 +107,8 @@ pub fn read(
     first: FirstId,
     now: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
-    let json = well_formed(json);
+    // Tools on Windows begin a file with a byte order mark.
+    let json = well_formed(json.strip_prefix('\u{feff}').unwrap_or(json));
     let unreadable =
         |error| Rejection::InvalidArgument(format!("the events cannot be read: {error}"));
     let too_many = || Rejection::InvalidArgument(format!("a request may have {COUNT_MAX} events"));
@@ -145,6 +176,11 @@ impl Written<'_> {
         }
         // The Python SDK sends 0 for none.
         let millis = self.ts.filter(|millis| *millis != 0.0).map(|millis| millis as i64);
+        if let Some(millis) = millis.filter(|millis| *millis > TS_MAX) {
+            return Err(format!(
+                "its ts {millis} is after the year 2100; it must be in milliseconds since 1970"
+            ));
+        }
         let mut rest = format!(r#""user":{}"#, self.user.map_or("{}", RawValue::get));
         rest.extend(self.v.map(|version| format!(r#","v":{}"#, quoted(&version))));
         let meta = self.meta.map(|meta| json_tree::parse(meta.get().as_bytes())).transpose();
@@ -158,11 +194,24 @@ impl Written<'_> {
         }
         // The parser refuses more than 128 levels, and a call or the event of a failure adds some.
         let nested = [b"[[[[[[[[", &json[..], b"]]]]]]]]"].concat();
-        json_tree::parse::<Value>(&nested)
+        let nested = json_tree::parse::<Value>(&nested)
             .map_err(|error| format!("its data cannot be read: {error}"))?;
-        let not_before = millis.map_or(0, |millis| Timestamp::from_millis(millis).0);
-        Ok(Event { id, name: self.name, json: json.into(), own_id, not_before, ..Event::default() })
+        let data = nested.pointer("/0/0/0/0/0/0/0/0/data").filter(|_| !own_id.is_empty());
+        Ok(Event {
+            id,
+            name: self.name,
+            json: json.into(),
+            own_id,
+            not_before: millis.map_or(0, |millis| Timestamp::from_millis(millis).0),
+            data_digest: data.map(digest_of).unwrap_or_default(),
+            ..Event::default()
+        })
     }
+}
+
+/// It does not depend on blanks, or on the order of fields.
+fn digest_of(data: &Value) -> Bytes {
+    Bytes::copy_from_slice(&digest(&SHA256, data.to_string().as_bytes()).as_ref()[..16])
 }
 
 /// An SDK sends the sessions of the sending run apart from those that the code names. Receivers read one object, in which the named
@@ -197,6 +246,11 @@ impl Event {
         let id = new_id(now);
         let json = json_of(name, &id, ts.millis(), data, r#""user":{}"#).into();
         Self { id, name: name.to_owned(), json, ..Self::default() }
+    }
+
+    /// When it has happened, by its `ts` if it has one, in milliseconds since the epoch.
+    pub(crate) fn millis(&self) -> i64 {
+        Timestamp(if self.not_before == 0 { self.time } else { self.not_before }).millis()
     }
 
     /// `null` if it cannot be parsed.

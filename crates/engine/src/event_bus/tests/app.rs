@@ -1,6 +1,7 @@
 //! An app that answers as an SDK does. A program is a list of steps, and a list in it is a group of parallel steps.
 //!
-//! A step is an operation of the protocol. One without `op` runs code: it `takes` so many seconds, and `fails` so many times first.
+//! A step is an operation of the protocol. One without `op` runs code: it `takes` so many seconds, `fails` so many times first, and
+//! `returns` a value, or else the number of its attempt.
 
 use serde_json::{Value, json};
 
@@ -33,7 +34,9 @@ pub(super) fn react(program: &Value, call: &Value) -> Reaction {
     };
     let operation = match context["attempt"].as_u64() < step["fails"].as_u64() {
         true => json!({"id": step["id"], "op": "StepError", "error": {"message": "boom"}}),
-        false => json!({"id": step["id"], "op": "StepRun", "data": context["attempt"]}),
+        false => {
+            json!({"id": step["id"], "op": "StepRun", "data": step.get("returns").unwrap_or(&context["attempt"])})
+        }
     };
     Reaction {
         seconds: step["takes"].as_u64().unwrap_or_default(),

@@ -1,4 +1,4 @@
-//! docs/functions.md#flow-control
+//! docs/flow-control.md
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed};
 use serde_json::{Value, json};
@@ -116,14 +116,29 @@ fn a_priority_moves_a_run_ahead_in_the_line() {
 }
 
 #[test]
-fn a_throttle_spreads_the_starts_and_drops_none() {
-    let throttle = json!({"limit": 2, "period": "1m", "key": KEY});
+fn a_throttle_starts_its_limit_and_its_burst_at_once_and_spreads_the_rest() {
+    let throttle = json!({"limit": 2, "burst": 1, "period": "1m", "key": KEY});
     story(&json!({"id": "f", "throttle": throttle}), |world| {
-        send_keys(world, 1, &["x", "x", "y", "x"]);
+        send_keys(world, 1, &["x", "x", "y", "x", "x", "x"]);
         world.until(3 * DAY);
-        world.has_run(&["a(1) at 0", "a(3) at 0", "a(2) at 30", "a(4) at 60"]);
+        let at_once = ["a(1) at 0", "a(2) at 0", "a(3) at 0", "a(4) at 0"];
+        world.has_run(&[&at_once[..], &["a(5) at 30", "a(6) at 60"]].concat());
         world.is_clean();
     });
+}
+
+#[test]
+fn runs_below_the_limit_of_their_throttle_wait_only_for_their_app() {
+    for concurrency in [json!([]), json!(1)] {
+        let throttle = json!({"limit": 4, "period": "4m"});
+        story(&json!({"id": "f", "throttle": throttle, "concurrency": concurrency}), |world| {
+            world.app_is_down_while(|world| {
+                send_keys(world, 1, &[""; 4]);
+                world.until(100);
+            });
+            world.has_run(&["a(1) at 100", "a(2) at 100", "a(3) at 100", "a(4) at 100"]);
+        });
+    }
 }
 
 #[test]
@@ -244,6 +259,53 @@ fn a_debounce_takes_the_last_event_and_ends_at_its_timeout() {
 }
 
 #[test]
+fn a_debounce_keeps_the_event_with_the_latest_ts() {
+    story(&json!({"id": "f", "debounce": {"period": "10s"}}), |world| {
+        for (n, ts, seconds) in [(1, 5, 10), (2, 5, 11), (3, 4, 15)] {
+            world.until(seconds);
+            world.send_all(&json!({"name": "f", "ts": World::millis_at(ts), "data": {"n": n}}));
+        }
+        world.until(3 * DAY);
+        world.has_run(&["a(2) at 21"]);
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_key_that_is_missing_or_false_drops_no_event() {
+    for key in [KEY, "event.data.n > 9 ? event.data.n : false"] {
+        for (option, value) in [
+            ("idempotency", json!(key)),
+            ("rateLimit", json!({"limit": 1, "period": "1h", "key": key})),
+            ("singleton", json!({"mode": "skip", "key": key})),
+            ("singleton", json!({"mode": "cancel", "key": key})),
+        ] {
+            story(&json!({"id": "f", option: value, "program": taking(10)}), |world| {
+                send_keys(world, 1, &[""; 3]);
+                world.until(20);
+                assert_eq!(world.statuses("f"), [Completed; 3], "{option} {key}");
+            });
+        }
+    }
+}
+
+#[test]
+fn idempotency_and_a_batch_override_a_rate_limit() {
+    let limit = json!({"limit": 1, "period": "1h"});
+    story(&json!({"id": "f", "rateLimit": limit, "idempotency": KEY}), |world| {
+        send_keys(world, 1, &["x", "y", "x"]);
+        world.has_run(&["a(1) at 0", "a(2) at 0"]);
+    });
+    let batch = json!({"maxSize": 2, "timeout": "1m", "if": "event.data.key == 'x'"});
+    for (option, value) in [("rateLimit", limit), ("idempotency", json!(KEY))] {
+        story(&json!({"id": "f", option: value, "batchEvents": batch}), |world| {
+            send_keys(world, 1, &["x", "x", "y", "y"]);
+            world.has_run(&["a(1 2) at 0", "a(3) at 0"]);
+        });
+    }
+}
+
+#[test]
 fn a_batch_starts_when_it_is_full_or_old() {
     let batch = json!({"maxSize": 3, "timeout": "10s", "key": KEY});
     story(&json!({"id": "f", "batchEvents": batch}), |world| {
@@ -311,6 +373,19 @@ fn a_cron_follows_its_zone_and_catches_up_once() {
         world.register(&json!({"id": "f"}));
         world.until(8 * DAY);
         world.is_clean();
+    });
+}
+
+#[test]
+fn a_cron_tells_its_time_and_may_never_fire() {
+    let crons = json!([{"cron": "0 9 * * *", "jitter": "5m"}, {"cron": "0 5 31 2 *"}]);
+    story(&json!({"id": "f", "triggers": crons}), |world| {
+        world.until(DAY);
+        let [run] = &world.runs("f")[..] else { panic!("{:?}", world.log) };
+        let data = &serde_json::from_str::<Value>(&run.events_json).unwrap()[0]["data"];
+        assert_eq!(data["scheduledAt"], "2026-01-01T09:00:00Z");
+        let fire_at = data["fireAt"].as_str().unwrap();
+        assert!(("2026-01-01T09:00:00Z"..="2026-01-01T09:05:00Z").contains(&fire_at), "{data}");
     });
 }
 

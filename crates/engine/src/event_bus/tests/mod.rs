@@ -1,6 +1,7 @@
 //! Stories of a bus together with its runs. The real SDKs are in `tests/functions`.
 
 mod app;
+mod events;
 mod flow;
 mod runs;
 mod slots;

@@ -140,12 +140,14 @@ fn an_invocation_with_a_repeated_id_fails() {
 }
 
 #[test]
-fn a_function_that_invokes_itself_comes_to_an_end() {
+fn a_long_chain_of_runs_goes_on_at_ten_in_a_second() {
     let mut world = World::new(&json!({"id": "f", "program": invoke("f")}), 0);
     let mut events = world.events(&json!({"name": "f"}));
     events[0].depth = 98;
     world.ask(Request::Send(events));
-    assert_eq!(world.statuses("f"), [Completed; 3]);
+    assert_eq!(world.runs("f").len(), 4);
+    world.until(2);
+    assert_eq!(world.runs("f").len(), 24);
 }
 
 #[test]
@@ -158,6 +160,10 @@ fn a_run_with_too_many_steps_fails_and_starts_its_failure_handler() {
         |world| {
             world.send("f", 1, "");
             assert_eq!([world.statuses("f"), world.statuses("handler")], [[Failed], [Completed]]);
+            let events: Value =
+                serde_json::from_str(&world.runs("handler")[0].events_json).unwrap();
+            let data = &events[0]["data"];
+            assert!(data["error"].is_object() && data["error"] == data["result"], "{data}");
         },
     );
 }

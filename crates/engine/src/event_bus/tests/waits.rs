@@ -75,7 +75,7 @@ fn now_is_the_time_at_which_the_event_came() {
 }
 
 #[test]
-fn an_event_counts_if_it_came_after_the_step_before_the_wait() {
+fn an_event_counts_if_it_came_before_the_run_could_begin_its_wait() {
     // The second run holds the only slot from 10 to 20, so the first cannot begin its wait.
     let program = json!([{"id": "a", "takes": 10}, wait(SAME_KEY)]);
     let limit = json!([{"limit": 1, "key": "1", "scope": "env"}]);
@@ -83,14 +83,79 @@ fn an_event_counts_if_it_came_after_the_step_before_the_wait() {
     story(&json!([{"id": "f", "concurrency": limit, "program": program}, other]), |world| {
         world.send("f", 0, "x");
         world.send("g", 0, "");
-        for n in [5, 11, 12, 13, 14, 15, 16] {
+        for n in 11..=16 {
             world.until(n.into());
-            world.send("paid", n, if (11..15).contains(&n) { "y" } else { "x" });
+            world.send("paid", n, if n < 15 { "y" } else { "x" });
         }
         assert_eq!(world.statuses("f"), [Running]);
         world.until(20);
         assert_eq!(got(world), 15);
     });
+}
+
+#[test]
+fn a_reply_counts_from_the_beginning_of_the_step_before_the_wait() {
+    let work = |id| json!({"id": id, "takes": 10});
+    let nap = json!({"id": "nap", "op": "Sleep", "name": "10s"});
+    for (before, expected) in [(work("b"), 15), (json!([work("b"), work("c")]), 15), (nap, 25)] {
+        story(&json!({"id": "f", "program": [work("a"), before, wait(SAME_KEY)]}), |world| {
+            world.send("f", 0, "x");
+            for n in [5, 15, 25] {
+                world.until(n.into());
+                world.send("paid", n, "x");
+            }
+            assert_eq!(got(world), expected);
+        });
+    }
+}
+
+#[test]
+fn a_reply_counts_if_the_step_that_asked_for_it_must_run_again() {
+    for (fails, crashes) in [(1, false), (0, true)] {
+        let program = json!([{"id": "a", "takes": 10, "fails": fails}, wait(SAME_KEY)]);
+        story(&json!({"id": "f", "program": program}), |world| {
+            world.send("f", 0, "x");
+            world.until(5);
+            world.send("paid", 1, "x");
+            if crashes {
+                world.crash_until(7);
+            }
+            world.until(60);
+            assert_eq!(got(world), 1);
+        });
+    }
+}
+
+#[test]
+fn no_event_ends_two_waits_in_a_row() {
+    let mut first = wait(SAME_KEY);
+    first["id"] = json!("first");
+    let program = json!([[first, {"id": "a", "takes": 10}], wait(SAME_KEY)]);
+    story(&json!({"id": "f", "program": program}), |world| {
+        world.send("f", 0, "x");
+        for n in [5, 15] {
+            world.until(n.into());
+            world.send("paid", n, "x");
+        }
+        assert_eq!(got(world), 15);
+    });
+}
+
+#[test]
+fn an_event_that_the_run_has_sent_is_no_reply() {
+    for result in [|id: &str| json!({"ids": [id]}), |id: &str| json!([id])] {
+        story(&json!([]), |world| {
+            let own = world.events(&json!({"name": "paid", "data": {"n": 1}}));
+            let send = json!({"id": "a", "takes": 10, "returns": result(&own[0].id)});
+            world.register(&json!({"id": "f", "program": [send, wait("")]}));
+            world.send("f", 0, "");
+            world.until(5);
+            world.ask(Request::Send(own));
+            world.send("paid", 2, "");
+            world.until(10);
+            assert_eq!(got(world), 2);
+        });
+    }
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn shown(view: &View, outcome: &EventOutcome) -> Markup {
     };
     let EventOutcome { function_id, run_id, rule, workflow_id, detail, .. } = outcome;
     let (address, receiver) = match (run_id.is_empty(), rule.is_empty()) {
-        (_, false) if outcome.kind() == Kind::Failed => (view.link(["event-rules"]), rule),
+        (_, false) if outcome.kind() != Kind::SentToWorkflow => (view.link(["event-rules"]), rule),
         (_, false) => (workflow_address(view, workflow_id, ""), workflow_id),
         (false, true) => (view.link(["function-runs", run_id]), function_id),
         (true, true) => (view.link(["functions", function_id]), function_id),
