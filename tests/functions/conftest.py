@@ -4,6 +4,7 @@ from types import SimpleNamespace
 import http_api
 import pytest
 from own_server import Server
+from scripted_site import Site
 from shop import ADMIN_KEY, Shop
 
 
@@ -70,3 +71,10 @@ def shop(request, tmp_path):
 @pytest.fixture
 def guarded(request, tmp_path):
     yield from open_shop(request, tmp_path, is_guarded=True)
+
+
+@pytest.fixture
+def site():
+    site = Site()
+    yield site
+    site.shutdown()

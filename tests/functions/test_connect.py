@@ -18,10 +18,10 @@ GREETING_MAX = 1 << 20
 
 
 @contextmanager
-def greeted(server, key="wrong", **greeting):
-    """The socket of a worker that has sent its greeting. It has one function, which the event `f` starts."""
+def greeted(server, key="wrong", names="f", **greeting):
+    """The socket of a worker that has sent its greeting. It has a function for each of the events in `names`."""
     steps = {"step": {"id": "step", "runtime": {"type": "ws", "url": "ws://connect"}}}
-    app = {"app_name": "other", "functions": json.dumps([{"id": "other-f", "triggers": [{"event": "f"}], "steps": steps}]).encode()}
+    app = {"app_name": "other", "functions": json.dumps([{"id": f"other-{name}", "triggers": [{"event": name}], "steps": steps} for name in names]).encode()}
     with connect(f"ws://{server.http_address}/v0/connect", subprotocols=["v0.connect.inngest.com"], proxy=None, open_timeout=PATIENCE) as socket:
         assert receive(socket).kind == wire.GATEWAY_HELLO
         send(socket, wire.WORKER_CONNECT, wire.WorkerConnectRequestData(auth_data={"session_token": f"{key}\ndefault"}, apps=[app], **greeting))
@@ -73,6 +73,19 @@ def take_call(socket):
     while (message := receive(socket)).kind != wire.GATEWAY_EXECUTOR_REQUEST:
         pass
     return wire.GatewayExecutorRequestData.FromString(message.payload)
+
+
+def test_a_call_goes_to_a_worker_that_has_its_function_and_waits_for_one(shop):
+    with greeted(shop.server, names="f") as old:
+        receive(old)
+        with greeted(shop.server, names="fg", max_worker_concurrency=1) as new:
+            receive(new)
+            for event in shop.send_all([{"name": "g"}] * 5):
+                send(new, wire.WORKER_REPLY, reply_to(take_call(new), b"7"))
+            assert shop.result(event) == 7
+        assert "no worker that has this function" in shop.why(shop.send("g"), "APP_UNREACHABLE")
+        shop.send("f")
+        assert take_call(old).function_slug == "other-f"
 
 
 def test_a_reader_cannot_extend_the_lease_of_a_call(guarded):

@@ -4,46 +4,14 @@ import hashlib
 import hmac
 import itertools
 import json
-import threading
 import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from client import eventually
 from http_api import request
 from own_server import free_port
+from scripted_site import registration
 from shop import PATIENCE, counts_survive
-
-
-@pytest.fixture
-def site():
-    """A web server. Its `answers` are those to the next calls: a status, a type, a body, and any more headers. Or a function
-    that gives these."""
-
-    class Handler(BaseHTTPRequestHandler):
-        def do_POST(self):
-            server.callers.add(self.client_address)
-            server.asked.append((self.headers, self.rfile.read(int(self.headers["content-length"]))))
-            answer = server.answers.pop(0)
-            status, kind, body, *more = answer() if callable(answer) else answer
-            self.send_response(status)
-            for header in [("content-type", kind), ("x-answered", "yes"), ("content-length", len(body)), *more]:
-                self.send_header(*header)
-            self.end_headers()
-            self.wfile.write(body)
-
-        do_PUT = do_POST
-
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    server.asked, server.callers, server.url = [], set(), f"http://127.0.0.1:{server.server_port}/"
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    yield server
-    server.shutdown()
-
-
-def registration(url, **function):
-    steps = {"step": {"id": "step", "runtime": {"type": "http", "url": url}}}
-    return {"appName": "other", "url": url, "sdk": "js:v4", "functions": [{"id": "other-f", "triggers": [{"event": "f"}], "steps": steps, **function}]}
 
 
 def answer_to_sync(url, *headers):
@@ -136,15 +104,15 @@ def test_a_step_can_neither_hide_a_request_nor_share_its_connection(shop, site):
     assert len(site.callers) == 2
 
 
-def test_a_loop_of_events_ends(shop):
+def test_a_long_chain_of_events_goes_on_with_pauses(shop):
     shop.open()
     shop.send("loop")
 
-    def refusals():
-        events = shop.api("events", name="loop")["events"]
-        return [outcome["detail"] for event in events for outcome in event.get("outcomes", []) if outcome["kind"] == "KIND_FAILED"] or None
+    def paused_runs():
+        outcomes = [outcome for event in shop.api("events", name="loop")["events"] for outcome in event.get("outcomes", [])]
+        return [outcome for outcome in outcomes if outcome["kind"] == "KIND_STARTED" and "pause" in outcome.get("detail", "")]
 
-    assert "loop" in eventually(refusals, PATIENCE)[0]
+    eventually(lambda: len(paused_runs()) >= 3, PATIENCE)
 
 
 def test_the_page_of_a_proxy_is_no_result(shop, site):

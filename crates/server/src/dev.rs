@@ -128,7 +128,7 @@ async fn serve(
     dev: &mut Dev,
     is_first: bool,
     skipping: Option<Arc<TimeSkipping>>,
-    stop_signal: &mut oneshot::Receiver<()>,
+    stop_signal: &mut oneshot::Receiver<stop::Extension>,
     stderr: &Output,
 ) -> Result<Option<Ended>, String> {
     survive_file_size_limits()?;
@@ -141,7 +141,9 @@ async fn serve(
     };
     tokio::select! {
         // The sender lives as long as the process, so this is always a signal.
-        _ = stop_signal => {}
+        extension = stop_signal => {
+            extension.unwrap_or_default().get_or_init(|| server.begin_to_drain());
+        }
         () = reload_at(hangups, &server) => {}
         why = store_ended => return Ok(Some(why)),
         task = server.failed() => {

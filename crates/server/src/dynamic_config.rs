@@ -9,6 +9,7 @@ use engine::limits::Limits;
 use proto::steadfast::api::v1::Quota;
 use serde_json::Value;
 
+use crate::functions::DRAIN_TIMEOUT;
 use crate::node::POLL_HOLD_MAX;
 
 /// Test suites and test environments of SDKs always switch these on. In this server they are always on.
@@ -47,6 +48,8 @@ pub struct Settings {
     pub(crate) limits: Limits,
     pub(crate) history_wait: Duration,
     pub(crate) poll_hold_max: Duration,
+    /// How long the calls of apps may take to end before a stop or a hand-over.
+    pub(crate) drain_timeout: Duration,
     /// How often the server checks worker versions that drain.
     pub(crate) drainage: DrainagePace,
     /// The `Host` headers that the HTTP API accepts, with `*` for any text. `None` accepts all.
@@ -63,6 +66,7 @@ impl Default for Settings {
             limits: Limits::default(),
             history_wait: Duration::from_secs(20),
             poll_hold_max: POLL_HOLD_MAX,
+            drain_timeout: DRAIN_TIMEOUT,
             drainage: DrainagePace::default(),
             http_allowed_hosts: None,
             callback_url: None,
@@ -134,6 +138,7 @@ impl Settings {
                 limits.chain_interval_min = span()?;
             }
             "functions.retryinterval" => limits.function_retry_interval = Some(span()?),
+            "functions.draintimeout" => self.drain_timeout = span()?,
             "functions.eventchainmax" => {
                 limits.event_chain_max = u32::try_from(size()?).unwrap_or(u32::MAX)
             }

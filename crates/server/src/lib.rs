@@ -31,6 +31,7 @@ mod error;
 mod fair_semaphore;
 mod functions;
 mod grpc;
+mod gzip;
 mod hash;
 mod hosts;
 mod http;

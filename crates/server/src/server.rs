@@ -225,6 +225,7 @@ impl Server {
             limits: settings.limits.clone(),
             clock: node_clock,
             poll_hold_max: settings.poll_hold_max,
+            drain_timeout: settings.drain_timeout,
             namespace_quota: settings.namespace_quota,
             callback_url_is_own: settings.callback_url.is_none(),
             callback_url: settings.callback_url.unwrap_or_else(|| {
@@ -405,7 +406,13 @@ impl Server {
         self.frontend.node.vital.wait().await
     }
 
-    /// Hands its shards over if it has peers, refuses new requests, finishes what is being committed, and closes the store.
+    /// Begins no more calls to apps. Returns how long a stop may wait for those that are under way.
+    pub(crate) fn begin_to_drain(&self) -> Duration {
+        self.frontend.node.functions.drain.stop()
+    }
+
+    /// Lets its calls to apps end, hands its shards over if it has peers, refuses new requests, finishes what is being committed, and
+    /// closes the store.
     pub async fn stop(mut self) {
         // An error means that the runtime ends.
         let _ = self.begin_to_stop().await;
@@ -414,6 +421,7 @@ impl Server {
     /// Stops the server in a task, which goes on even if the caller does not wait for it.
     fn begin_to_stop(&mut self) -> JoinHandle<()> {
         self.is_stopping = true;
+        self.begin_to_drain();
         let (stopping, cluster) = (self.stopping.clone(), self.cluster.take());
         let (frontend, clock) = (self.frontend.clone(), self.clock.clone());
         let (ports, background) = (mem::take(&mut self.ports), mem::take(&mut self.background));
@@ -422,6 +430,13 @@ impl Server {
             let node = &frontend.node;
             if let Some(cluster) = &cluster {
                 cluster.hand_over().await;
+            }
+            // The server still serves meanwhile: a step may send events and checkpoints.
+            if let calls @ 1.. = node.functions.drain.all_drained().await {
+                tracing::warn!(
+                    calls,
+                    "calls to apps have not ended within functions.drainTimeout; their steps will run again"
+                );
             }
             stopping.send_replace(true);
             if let Err(error) = clock.save(node.store.as_ref()).await {

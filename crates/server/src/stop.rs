@@ -3,6 +3,7 @@
 //! A separate thread receives them, so that a server whose threads are all busy reacts, too. This thread ends the
 //! process if the server does not stop in time. All acknowledged work is durable by then, so nothing is lost.
 
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -10,8 +11,8 @@ use tokio::sync::oneshot;
 
 use crate::output::Output;
 
-/// How long the server may take to stop: longer than open calls may go on, shorter than the ten seconds after which
-/// containers are killed.
+/// How long the server may take to stop, besides its [`Extension`]: longer than open calls may go on, shorter than the ten seconds
+/// after which containers are killed.
 const STOP_MAX: Duration = Duration::from_secs(8);
 
 /// The process's exit code when a second signal ends it.
@@ -19,12 +20,15 @@ const INTERRUPTED: i32 = 130;
 /// The exit code when the server has not stopped in time.
 const LATE: i32 = 1;
 
+/// The server sets this if it needs more time, because calls to apps are under way.
+pub(crate) type Extension = Arc<OnceLock<Duration>>;
+
 /// Watches for signals. The receiver gets a message at the first signal. From now on, no signal is missed, and none
 /// ends the process directly, so call this before the server takes requests.
 ///
 /// # Errors
 /// Signals cannot be received, or no thread can be started.
-pub(crate) fn watch(log: Output) -> Result<oneshot::Receiver<()>, String> {
+pub(crate) fn watch(log: Output) -> Result<oneshot::Receiver<Extension>, String> {
     let wrong = |error: std::io::Error| format!("signals cannot be received: {error}");
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(wrong)?;
@@ -47,17 +51,22 @@ pub(crate) fn watch(log: Output) -> Result<oneshot::Receiver<()>, String> {
 /// Passes the first signal on. If the process has not ended by itself after that, returns the exit code to end it with.
 async fn supervise(
     mut signal: impl AsyncFnMut(),
-    tell: oneshot::Sender<()>,
+    tell: oneshot::Sender<Extension>,
     patience: Duration,
 ) -> i32 {
     signal().await;
     tracing::info!("stopping");
     // The server may have failed to start meanwhile; then it ends anyway.
-    let _ = tell.send(());
-    match tokio::time::timeout(patience, signal()).await {
+    let extension = Extension::default();
+    let _ = tell.send(Arc::clone(&extension));
+    let late = async {
+        tokio::time::sleep(patience).await;
+        tokio::time::sleep(extension.get().copied().unwrap_or_default()).await;
+    };
+    tokio::select! {
         // A second signal means that the operator does not want to wait.
-        Ok(()) => INTERRUPTED,
-        Err(_) => {
+        () = signal() => INTERRUPTED,
+        () = late => {
             tracing::warn!("the server has not stopped in time; ending the process");
             LATE
         }

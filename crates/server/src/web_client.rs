@@ -13,7 +13,9 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
-use http::header::{CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TRANSFER_ENCODING, UPGRADE, VIA};
+use http::header::{
+    CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TRANSFER_ENCODING, UPGRADE, USER_AGENT, VIA,
+};
 use http::uri::Scheme;
 use http::{HeaderValue, Method, Request, Response, Uri};
 use http_body::Body as _;
@@ -147,6 +149,8 @@ impl WebClient {
         &self,
         mut request: Request<Full<Bytes>>,
     ) -> Result<Response<Incoming>, SendError> {
+        // Web application firewalls refuse a request without it.
+        request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static("steadfast"));
         if self.settings.is_for_apps {
             request.headers_mut().append(VIA, HeaderValue::from_static(VIA_APP_CLIENT));
         }

@@ -110,6 +110,8 @@ resources:
 
 # How long a pod goes on serving while Services forget it. This needs Kubernetes 1.30; set 0 for older ones.
 preStopSeconds: 5
+# How long a pod that stops waits for the steps of functions that are running.
+drainSeconds: 60
 # How long a start may take.
 startupSeconds: 300
 

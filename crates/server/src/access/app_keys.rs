@@ -111,12 +111,18 @@ impl Record {
 impl AccessControl {
     /// The key with this purpose that an app presents. It also names the app's namespace if access control is off.
     pub(crate) fn app_key(&self, purpose: KeyPurpose, presented: &str) -> Option<AppKey> {
-        let digest = digest_of(
-            purpose,
-            if purpose == KeyPurpose::Signing { without_key_prefix(presented) } else { presented },
-        );
         let accounts = self.accounts();
-        let record = &accounts.named(digest.as_str())?.record;
+        let find = |presented: &str| {
+            let digest = digest_of(purpose, presented);
+            Some((&accounts.named(digest.as_str())?.record, digest))
+        };
+        let (record, digest) = match purpose {
+            // The SDKs present the hash of a signing key, and people the key itself.
+            KeyPurpose::Signing => {
+                find(without_key_prefix(presented)).or_else(|| find(&hashed(presented)?))?
+            }
+            _ => find(presented)?,
+        };
         let namespace = record.grants.iter().find_map(|grant| grant.namespace_id())?;
         Some(AppKey {
             credential: Credential::AppKey(digest),

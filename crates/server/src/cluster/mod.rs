@@ -16,10 +16,11 @@ mod trouble;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use proto::steadfast::api::v1::ClusterEventKind;
 use store::Membership;
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::alerts::Duty;
 use crate::background::restarting;
@@ -27,7 +28,7 @@ use crate::grpc::Frontend;
 use crate::node::Node;
 use crate::peers::{Peers, Transport};
 
-/// How long a node that stops tries to hand its shards over. Others take the rest when it has left.
+/// How long a node that stops tries to hand its shards over, after its calls to apps have ended. Others take the rest when it has left.
 const HAND_OVER_TIME: Duration = Duration::from_secs(3);
 /// How long it then waits for them to notice.
 const FAREWELL_TIME: Duration = Duration::from_millis(500);
@@ -103,9 +104,15 @@ impl Cluster {
         let status = peers.status();
         // Peers that do not answer find out by themselves.
         let told = timeout(FAREWELL_TIME, peers.ask_all(&status));
-        let (_, handed_over) =
-            futures_util::future::join(told, timeout(HAND_OVER_TIME, handed_over)).await;
-        if handed_over.is_err() {
+        let is_handed_over = async {
+            tokio::select! {
+                biased;
+                () = handed_over => true,
+                () = self.node.functions.drain.all_drained().then(|_| sleep(HAND_OVER_TIME)) => false,
+            }
+        };
+        let (_, is_handed_over) = futures_util::future::join(told, is_handed_over).await;
+        if !is_handed_over {
             tracing::warn!(
                 "some shards are not handed over; other nodes take them when this one has left"
             );

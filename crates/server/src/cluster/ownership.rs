@@ -35,6 +35,7 @@ pub(super) async fn run(node: Arc<Node>, peers: Arc<Peers>) {
             Ok(Some(until)) => tokio::select! {
                 biased;
                 () = changes.next() => {}
+                () = task.node.functions.drain.one_drained() => {}
                 () = sleep_until(until) => {}
             },
             // The store has logged why.
@@ -94,7 +95,7 @@ impl Ownership {
             moves.iter().filter(|it| it.from.is_none() && it.to == me).map(|it| it.shard);
         let to_take =
             if take_all_at.is_some_and(|at| at <= now) { orphans } else { own_turn.collect() };
-        let to_give: Vec<_> = moves.into_iter().filter(|it| it.from == Some(me)).collect();
+        let to_give = self.drained(moves.into_iter().filter(|it| it.from == Some(me)).collect());
         let suspect = self.next_suspect();
         if !to_take.is_empty() {
             self.take(to_take).await?;
@@ -107,6 +108,19 @@ impl Ownership {
             return Ok(Some(times.min().unwrap_or(now + Duration::from_secs(3600))));
         }
         Ok(None)
+    }
+
+    /// Has the shards drain that this node gives away next. Returns the moves of those whose calls to apps have ended.
+    fn drained(&self, mut moves: Vec<Move>) -> Vec<Move> {
+        let (drain, is_cut_off) = (&self.node.functions.drain, self.peers.is_cut_off());
+        if !self.peers.is_leaving() && !is_cut_off {
+            moves.sort_by_key(|planned| !drain.is_draining(planned.shard));
+            moves.truncate(MOVES_MAX);
+        }
+        drain.drain_only(moves.iter().map(|planned| planned.shard));
+        // Nobody reaches the shards of a node that is cut off, so they must not wait.
+        moves.retain(|planned| is_cut_off || drain.is_drained(planned.shard));
+        moves
     }
 
     /// The member that may be fenced first, and when.
@@ -162,10 +176,8 @@ impl Ownership {
 
     async fn hand_over(&self, moves: &[Move]) -> Result<(), StoreError> {
         self.peers.confirm().await?;
-        let is_urgent = self.peers.is_leaving() || self.peers.is_cut_off();
-        let count = if is_urgent { moves.len() } else { moves.len().min(MOVES_MAX) };
         let mut by_taker: BTreeMap<Uuid, Vec<u32>> = BTreeMap::new();
-        for planned in &moves[..count] {
+        for planned in moves {
             by_taker.entry(planned.to).or_default().push(planned.shard);
         }
         // All shards drain before any closes, so they still serve while one of them waits for a slow worker.

@@ -75,7 +75,7 @@ async fn answer(frontend: &Arc<Frontend>, peers: &Peers, duty: &Duty, request: R
             let make = async |call: ForwardedCall| {
                 let (namespace, run_id) = call.run();
                 let is_open = frontend.may_function_run_be_open(namespace, run_id);
-                node.functions.workers.call_here(&call, is_open).await
+                node.functions.workers.call_for_peer(&call, &node.functions.drain, is_open).await
             };
             request.answer(make).await
         }

@@ -16,12 +16,13 @@ use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use super::connect::{self, Expected};
+use super::outages::Callee;
 use super::over_http::Invocation;
 use super::{Functions, fetch, over_http};
 use crate::access::AccessControl;
 use crate::fair_semaphore::FairSemaphore;
 use crate::peers::Peers;
-use crate::shard::{CallError, NamespaceById, NamespaceLookup, Shards};
+use crate::shard::{CallError, NamespaceById, NamespaceLookup, Shards, shard_of};
 
 /// The most calls at a time: of one function, of one namespace, and of this node. Each may need a file descriptor.
 const CALLS_MAX: [usize; 3] = [250, 1000, 4000];
@@ -36,6 +37,13 @@ pub(crate) struct Caller {
     pub(crate) namespaces: Arc<dyn NamespaceById>,
     pub(crate) access: Arc<AccessControl>,
     pub(crate) peers: Option<Arc<Peers>>,
+}
+
+/// The shard of the run begins no calls now.
+struct Draining;
+
+fn shard(key: &ExecutionKey) -> u32 {
+    shard_of(key.slot)
 }
 
 impl Caller {
@@ -58,36 +66,72 @@ impl Caller {
             let (this, of_functions, of_namespaces) =
                 (Arc::clone(&this), Arc::clone(&of_functions), Arc::clone(&of_namespaces));
             calls.spawn(async move {
-                let _permit = of_functions.take((key.namespace, offer.function_id.clone())).await;
-                // Boxed, so that an offer that waits takes little memory.
-                Box::pin(this.serve(&key, &offer, &of_namespaces)).await;
+                loop {
+                    let permit =
+                        of_functions.take((key.namespace, offer.function_id.clone())).await;
+                    // Boxed, so that an offer that waits takes little memory.
+                    let Err(Draining) = Box::pin(this.serve(&key, &offer, &of_namespaces)).await
+                    else {
+                        return;
+                    };
+                    // The runs of other shards need it.
+                    drop(permit);
+                    Box::pin(this.functions.drain.resumed(shard(&key))).await;
+                }
             });
         }
     }
 
+    /// Waits for the turn of a call, claims it, and makes it.
     async fn serve(
         &self,
         key: &ExecutionKey,
         offer: &FunctionOffer,
         of_namespaces: &Arc<FairSemaphore<Uuid>>,
-    ) {
-        let (app, token) = ((key.namespace, offer.app.clone()), Uuid::new_v4());
+    ) -> Result<(), Draining> {
+        let (callee, token) = (self.callee(key, offer), Uuid::new_v4());
+        let mut served = Ok(());
         let claim = async {
             let permit = of_namespaces.take(key.namespace).await;
+            let Some(under_way) = self.functions.drain.begin_call(Some(shard(key))) else {
+                served = Err(Draining);
+                return None;
+            };
             match self.step(key, Input::Claim(offer.step_id.clone(), token)).await {
-                Some(Reply::FunctionCall(call)) => Some((permit, call)),
+                Some(Reply::FunctionCall(call)) => Some((permit, under_way, call)),
                 _ => None,
             }
         };
-        let outages = &self.functions.outages;
-        let Some((_permit, call)) =
-            (if offer.is_fetch { claim.await } else { outages.in_turn(&app, claim).await })
-        else {
-            return;
+        let claimed = match &callee {
+            Some(callee) => self.functions.outages.in_turn(callee, claim).await,
+            None => claim.await,
         };
+        if let Some((_permit, _under_way, call)) = claimed {
+            self.make(key, offer, token, *call, callee).await;
+        }
+        served
+    }
+
+    /// `None` for the request of a step, which needs no app.
+    fn callee(&self, key: &ExecutionKey, offer: &FunctionOffer) -> Option<Callee> {
+        let catalog = self.functions.apps.catalogs.of(key.namespace);
+        let connected = catalog.function(&offer.function_id).filter(|it| it.url.is_empty());
+        let function_id = connected.map(|function| function.id.clone()).unwrap_or_default();
+        (!offer.is_fetch).then(|| (key.namespace, offer.app.clone(), function_id))
+    }
+
+    /// Makes a call that is claimed, and gives its answer to the run.
+    async fn make(
+        &self,
+        key: &ExecutionKey,
+        offer: &FunctionOffer,
+        token: Uuid,
+        call: FunctionCall,
+        callee: Option<Callee>,
+    ) {
         let mut expected = None;
         let making = async {
-            match *call {
+            match call {
                 FunctionCall::Fetch(request) => {
                     fetch::make(&self.functions.web_for_steps, request).await
                 }
@@ -101,10 +145,10 @@ impl Caller {
             Ok(Err(_)) => Failure::of_server("the server has failed to make the call").into(),
             Err(_) => Failure::of_server("there was no answer within two hours").into(),
         };
-        match &answer.outcome {
-            Outcome::Unreachable(why) => outages.begin(&app, why),
-            _ if !offer.is_fetch => outages.end(&app),
-            _ => {}
+        match (&answer.outcome, &callee) {
+            (Outcome::Unreachable(why), Some(callee)) => self.functions.outages.begin(callee, why),
+            (_, Some(callee)) => self.functions.outages.end(callee),
+            (_, None) => {}
         }
         let is_recorded = self.step(key, Input::Answered(token, Box::new(answer))).await.is_some();
         if let Some(expected) = expected.filter(|_| is_recorded) {
@@ -149,7 +193,13 @@ impl Caller {
             let expected = expected.insert(functions.replies.expect(key.namespace, request_id));
             return functions
                 .workers
-                .call(self.peers.as_deref(), key.namespace, invocation, expected, is_wanted)
+                .call(
+                    (self.peers.as_deref(), &functions.drain),
+                    key.namespace,
+                    invocation,
+                    expected,
+                    is_wanted,
+                )
                 .await;
         }
         self.call_over_http(key.namespace, &function.url, &registered.app.signing_key, invocation)

@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use engine::execution::Fetch;
 use engine::function_run::answer::{Answer, Failure, Outcome, RESULT_MAX};
 use engine::functions::json::well_formed;
-use http::{Request, StatusCode};
+use http::header::{ACCEPT, ACCEPT_ENCODING};
+use http::{HeaderValue, Request, StatusCode};
 use http_body_util::Full;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
+use super::redirects;
 use crate::web_client::{WebClient, reset_framing, web_address};
 
 pub(super) async fn make(web: &WebClient, fetch: Fetch) -> Answer {
@@ -27,27 +29,26 @@ async fn try_to_make(
     };
     let (address, _) =
         web_address(&url).map_err(|why| invalid(&format_args!("its address {why}")))?;
-    // Some servers refuse a request without these.
-    let usual = [("user-agent", "steadfast"), ("accept", "*/*")].into_iter();
-    let usual =
-        usual.filter(|(name, _)| !headers.keys().any(|given| given.eq_ignore_ascii_case(name)));
-    let request = usual
-        .chain(headers.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+    let request = headers
+        .iter()
         .fold(Request::builder(), |request, (name, value)| request.header(name, value));
     let mut request = request
         .method(method.to_ascii_uppercase().as_str())
         .uri(address)
-        .body(Full::new(body))
+        .body(Full::new(body.clone()))
         .map_err(|error| invalid(&error))?;
     reset_framing(&mut request);
-    let response = web
-        .fetch(request, RESULT_MAX)
-        .await
-        .map_err(|why| Failure::of_server(&format!("the request has failed: {why}")))?;
+    // Some servers refuse a request without it.
+    request.headers_mut().entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
+    // The server could not unpack all that the step might ask for.
+    request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
+    let (_, response) =
+        redirects::fetch(web, request.map(|_| body), redirects::of_step, RESULT_MAX)
+            .await
+            .map_err(|why| Failure::of_server(&format!("the request has failed: {why}")))?;
     let (head, body) = response.into_parts();
-    let body = body.to_bytes();
     let body = String::from_utf8_lossy(&body);
-    let header = |value: &http::HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+    let header = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
     if !is_inference {
         let headers = BTreeMap::from_iter(
             head.headers.iter().map(|(name, value)| (name.as_str(), header(value))),

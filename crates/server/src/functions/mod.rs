@@ -2,21 +2,26 @@
 //!
 //! - [`apps`]: apps and rules for events, in the registry.
 //! - [`caller`]: makes the calls that runs offer. [`outages`]: holds them back while an app cannot be reached.
+//! - [`drain`]: lets calls end before a stop or a hand-over.
 //! - [`over_http`]: a call or a sync of an app. [`signature`]: signs them. [`fetch`]: a request for a step.
+//! - [`redirects`]: follows them for both.
 //! - [`connect`]: workers that dial in. [`realtime`]: subscribers of channels.
 //! - [`endpoint`]: what a call to a durable endpoint needs besides.
 
 mod apps;
 mod caller;
 pub(crate) mod connect;
+mod drain;
 mod endpoint;
 mod fetch;
 mod outages;
 mod over_http;
 pub(crate) mod realtime;
+mod redirects;
 mod signature;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use store::StoreError;
 
@@ -24,6 +29,7 @@ use self::apps::Apps;
 pub(crate) use self::apps::Registered;
 pub(crate) use self::caller::{Caller, Offers};
 use self::connect::{Replies, Workers};
+pub(crate) use self::drain::{DRAIN_TIMEOUT, Drain};
 use self::outages::Outages;
 pub(crate) use self::over_http::{Registration, may_have_credentials, sync};
 use self::realtime::Realtime;
@@ -32,6 +38,7 @@ use crate::web_client::{AppTransport, WebClient};
 
 pub(crate) struct Functions {
     pub(crate) apps: Apps,
+    pub(crate) drain: Drain,
     pub(crate) outages: Outages,
     pub(crate) workers: Workers,
     pub(crate) replies: Replies,
@@ -44,10 +51,12 @@ impl Functions {
     pub(crate) async fn open(
         registries: &Registries,
         transport: Option<Arc<dyn AppTransport>>,
+        drain_timeout: Duration,
     ) -> Result<Arc<Self>, StoreError> {
         let (outages, workers, replies, realtime) = Default::default();
         Ok(Arc::new(Self {
             apps: Apps::open(registries).await?,
+            drain: Drain::new(drain_timeout),
             outages,
             workers,
             replies,

@@ -15,11 +15,12 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// If no call has tried for so long, none waits any more.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
-/// A namespace, and the name of an app.
-pub(crate) type AppId = (Uuid, String);
+/// What cannot be reached: a namespace, the name of an app, and the id of a function. That id is empty, except with Connect: there,
+/// not all workers of an app need have all its functions.
+pub(super) type Callee = (Uuid, String, String);
 
 #[derive(Default)]
-pub(crate) struct Outages(Mutex<BTreeMap<AppId, Outage>>);
+pub(crate) struct Outages(Mutex<BTreeMap<Callee, Outage>>);
 
 struct Outage {
     why: String,
@@ -34,11 +35,11 @@ impl Outages {
     /// Waits until a call may be made, and then claims it with `claim`. A call that its run no longer wants uses no turn.
     pub(super) async fn in_turn<T>(
         &self,
-        app: &AppId,
+        callee: &Callee,
         claim: impl Future<Output = Option<T>>,
     ) -> Option<T> {
         let outage = lock(&self.0)
-            .get(app)
+            .get(callee)
             .map(|outage| (Arc::clone(&outage.next_try), outage.lasts.subscribe()));
         let Some((next_try, mut lasts)) = outage else { return claim.await };
         let turn = async {
@@ -56,11 +57,11 @@ impl Outages {
         Some(claimed)
     }
 
-    pub(super) fn begin(&self, app: &AppId, why: &str) {
+    pub(super) fn begin(&self, callee: &Callee, why: &str) {
         let (mut all, now) = (lock(&self.0), Instant::now());
         all.retain(|_, outage| now < outage.tried + FORGOTTEN_AFTER);
-        let outage = all.entry(app.clone()).or_insert_with(|| {
-            tracing::warn!(app = app.1, why, "an app cannot be reached; its runs wait");
+        let outage = all.entry(callee.clone()).or_insert_with(|| {
+            tracing::warn!(app = callee.1, why, "an app cannot be reached; its runs wait");
             Outage {
                 why: String::new(),
                 next_try: Arc::new((now + PAUSE).into()),
@@ -71,13 +72,19 @@ impl Outages {
         (outage.why, outage.tried) = (why.to_owned(), now);
     }
 
-    pub(crate) fn end(&self, app: &AppId) {
-        lock(&self.0).remove(app);
+    pub(super) fn end(&self, callee: &Callee) {
+        lock(&self.0).remove(callee);
     }
 
-    pub(crate) fn why(&self, app: &AppId) -> Option<String> {
+    /// Lets the calls of all functions of an app try at once.
+    pub(crate) fn end_all(&self, namespace: Uuid, app: &str) {
+        lock(&self.0).retain(|callee, _| (callee.0, &*callee.1) != (namespace, app));
+    }
+
+    pub(crate) fn why(&self, namespace: Uuid, app: &str, function_id: &str) -> Option<String> {
         let all = lock(&self.0);
-        let outage = all.get(app).filter(|outage| outage.tried.elapsed() < FORGOTTEN_AFTER)?;
-        Some(outage.why.clone())
+        let of = |function_id: &str| all.get(&(namespace, app.to_owned(), function_id.to_owned()));
+        let mut outages = [function_id, ""].into_iter().filter_map(of);
+        Some(outages.find(|outage| outage.tried.elapsed() < FORGOTTEN_AFTER)?.why.clone())
     }
 }

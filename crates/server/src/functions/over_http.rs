@@ -6,16 +6,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use engine::execution::{AppCall, FunctionOffer};
 use engine::function_run::answer::{Answer, Failure, Outcome, Response};
-use http::header::CONTENT_TYPE;
+use http::header::{ACCEPT_ENCODING, CONTENT_TYPE};
 use http::{Method, Request};
-use http_body_util::Full;
 use proto::steadfast::api::v1::App;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::{endpoint, signature};
+use super::{endpoint, redirects, signature};
 use crate::access::Secret;
 use crate::offload;
 use crate::web_client::{SendError, WebClient, web_address};
@@ -134,7 +133,7 @@ async fn send(
     // The call to a durable endpoint may bring its own.
     let [has_type, is_signed] = [CONTENT_TYPE.as_str(), signature::HEADER]
         .map(|name| request.headers_ref().is_some_and(|headers| headers.contains_key(name)));
-    let mut request = request.uri(address);
+    let mut request = request.uri(address).header(ACCEPT_ENCODING, "identity");
     if !has_type {
         request = request.header(CONTENT_TYPE, "application/json");
     }
@@ -146,9 +145,15 @@ async fn send(
         let header = offload::JSON.run(body.len(), move || signature::sign(&key, &body)).await;
         request = request.header(signature::HEADER, header.map_err(SendError::Broken)?);
     }
-    let request =
-        request.body(Full::new(body)).map_err(|error| SendError::Broken(error.to_string()))?;
-    let (head, body) = web.try_fetch(request, RESPONSE_MAX).await?.into_parts();
+    let request = request.body(body).map_err(|error| SendError::Broken(error.to_string()))?;
+    let (last, response) = redirects::fetch(web, request, redirects::of_app, RESPONSE_MAX).await?;
+    let (head, body) = response.into_parts();
+    if last.method() == Method::GET && is_introspection(&body) {
+        return Err(SendError::Broken(format!(
+            "a redirect to {} has made it a GET, which runs nothing. Let the app register with its final address",
+            last.uri().path()
+        )));
+    }
     let headers = head
         .headers
         .iter()
@@ -156,7 +161,19 @@ async fn send(
     let headers = headers
         .map(|(name, value)| (name.to_string(), value.to_str().unwrap_or_default().to_owned()))
         .collect();
-    Ok(Arrived { status: head.status.as_u16(), headers, body: body.to_bytes() })
+    Ok(Arrived { status: head.status.as_u16(), headers, body })
+}
+
+/// Whether this is what an SDK says about itself if it gets a GET. It must not pass for the result of a function.
+fn is_introspection(body: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct Introspection {
+        #[serde(rename = "function_count")]
+        _function_count: u32,
+        #[serde(rename = "has_signing_key")]
+        _has_signing_key: bool,
+    }
+    body.starts_with(b"{") && serde_json::from_slice::<Introspection>(body).is_ok()
 }
 
 /// Whether a function's URL has a user, or more in its query than the SDKs add.
@@ -206,7 +223,7 @@ pub(super) async fn call(
         }
         Err(SendError::NotSent(why)) => Outcome::Unreachable(why).into(),
         Err(SendError::Broken(why)) => {
-            Failure::of_server(&format!("the call has broken off: {why}")).into()
+            Failure::of_server(&format!("the call has failed: {why}")).into()
         }
     }
 }

@@ -68,7 +68,7 @@ async fn guard_hosts(
 
 /// Refuses requests of the pages of other web sites.
 async fn guard_pages(
-    State(callers): State<Arc<Callers>>,
+    State((callers, frontend)): State<(Arc<Callers>, Arc<Frontend>)>,
     request: Request<Body>,
     next: Next,
 ) -> Response {
@@ -78,7 +78,8 @@ async fn guard_pages(
         if headers.contains_key(header::UPGRADE) { &Method::POST } else { request.method() };
     let connection = request.extensions().get().and_then(Caller::connection);
     let has_certificate = connection.is_some_and(ClientConnection::has_certificate);
-    match callers.page_refusal(method, headers, has_certificate) {
+    let refusal = callers.page_refusal(method, headers, has_certificate);
+    match refusal.filter(|_| !functions::is_for_all_pages(&frontend, &request, has_certificate)) {
         Some(reason) => refused(reason),
         None => next.run(request).await,
     }
@@ -163,7 +164,7 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         true => for_all_hosts.merge(for_allowed_hosts).layer(hosts),
         false => for_all_hosts.merge(for_allowed_hosts.layer(hosts)),
     };
-    let guard_pages = from_fn_with_state(callers, guard_pages);
+    let guard_pages = from_fn_with_state((callers, frontend.clone()), guard_pages);
     let subscribers = || functions::subscribers(frontend.clone());
     let guarded = match &kind {
         PortKind::Api if frontend.access.is_on() => guarded.layer(guard_pages).merge(subscribers()),

@@ -56,7 +56,7 @@ use crate::background::{Vital, restarting};
 use crate::clock::{Clock, SystemClock};
 use crate::deployments::Deployments;
 use crate::error::WireError;
-use crate::functions::{Functions, Offers};
+use crate::functions::{DRAIN_TIMEOUT, Functions, Offers};
 use crate::matching::{Matching, PendingRequests, Query};
 use crate::metrics::Metrics;
 use crate::nexus::{Breakers, CallLimits, Endpoints, HttpClient, NexusTasks, OutsideCalls};
@@ -97,6 +97,8 @@ pub(crate) struct NodeOptions {
     pub recovery_wait_max: Duration,
     /// The quota of each namespace, as long as the store has none for `*`.
     pub namespace_quota: Option<Quota>,
+    /// How long the calls of apps may take to end before a stop or a hand-over (`functions.drainTimeout`).
+    pub drain_timeout: Duration,
     /// Without it, the calls of apps go over the network.
     pub app_transport: Option<Arc<dyn AppTransport>>,
 }
@@ -116,6 +118,7 @@ impl Default for NodeOptions {
             poll_hold_max: POLL_HOLD_MAX,
             recovery_wait_max: Duration::from_secs(2),
             namespace_quota: None,
+            drain_timeout: DRAIN_TIMEOUT,
             app_transport: None,
         }
     }
@@ -189,7 +192,9 @@ impl Node {
         let endpoints = Arc::new(Endpoints::open(registries).await?);
         let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
         let saved_views = SavedViews::open(registries).await?;
-        let functions = Functions::open(registries, options.app_transport.clone()).await?;
+        let functions =
+            Functions::open(registries, options.app_transport.clone(), options.drain_timeout)
+                .await?;
         let quotas = Quotas::open(registries, options.namespace_quota).await?;
         let deployments = Arc::new(Deployments::open(registries).await?);
         let statistics = Statistics::new(Arc::clone(&options.clock));

@@ -15,6 +15,11 @@
 {{- $_ := merge $config (dict "dynamic-config-value" (dict "component.nexusoperations.callback.endpoint.template" $url)) -}}
 {{- end -}}
 
+{{- /* `helm upgrade --reuse-values` may have no value. 60 is the server's own default. */ -}}
+{{- if and (hasKey .Values "drainSeconds") (ne (int .Values.drainSeconds) 60) -}}
+{{- $_ := merge $config (dict "dynamic-config-value" (dict "functions.drainTimeout" (printf "%ds" (int .Values.drainSeconds)))) -}}
+{{- end -}}
+
 {{- range $key, $value := $config }}
 {{- if and (not (kindIs "map" $value)) (not (kindIs "invalid" $value)) }}
 {{ $key }} = {{ toJson $value }}

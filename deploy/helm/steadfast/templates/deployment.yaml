@@ -49,8 +49,8 @@ spec:
         {{- end }}
     spec:
       {{- include "steadfast.pod" . | nindent 6 }}
-      # The server ends within 8 seconds of SIGTERM, which comes after preStop.
-      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds 25 }}
+      # SIGTERM comes after preStop. The server then waits for its calls to apps, and ends within 8 seconds.
+      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds .Values.drainSeconds 25 }}
       {{- if $isCluster }}
       topologySpreadConstraints:
         {{- with .Values.topologySpreadConstraints }}

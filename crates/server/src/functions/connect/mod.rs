@@ -4,7 +4,7 @@
 mod replies;
 pub(crate) mod wire;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use uuid::Uuid;
 
 pub(crate) use self::replies::{Expected, Replies};
 use self::wire::{Frame, Reply, Request};
+use super::Drain;
 use super::over_http::Invocation;
 use crate::offload;
 use crate::peers::{Kind, PeerRequest, Peers, TransportError, id_of};
@@ -63,7 +64,8 @@ pub(crate) fn run_of(request_id: &str) -> &str {
 
 struct Worker {
     namespace: Uuid,
-    apps: Vec<String>,
+    /// The ids of its functions. During a deployment, the workers of one app have different ones.
+    functions: BTreeSet<String>,
     /// How many more calls it takes.
     room: u64,
     /// Takes frames for its socket.
@@ -133,14 +135,14 @@ impl Workers {
     pub(crate) fn add(
         &self,
         namespace: Uuid,
-        apps: Vec<String>,
+        functions: BTreeSet<String>,
         calls_max: u64,
         frames: mpsc::UnboundedSender<Bytes>,
     ) -> Ready<'_> {
         let mut known = lock(&self.known);
         known.last_id += 1;
         let (id, room) = (known.last_id, if calls_max == 0 { u32::MAX.into() } else { calls_max });
-        known.workers.insert(id, Worker { namespace, apps, room, frames });
+        known.workers.insert(id, Worker { namespace, functions, room, frames });
         self.changed.notify_waiters();
         Ready { workers: self, id }
     }
@@ -156,7 +158,7 @@ impl Workers {
     /// Makes a call, and waits for its reply. `is_wanted` is asked if the call has had to wait for a worker here.
     pub(super) async fn call(
         &self,
-        peers: Option<&Peers>,
+        (peers, drain): (Option<&Peers>, &Drain),
         namespace: Uuid,
         invocation: Invocation<'_>,
         expected: &mut Expected<'_>,
@@ -184,10 +186,10 @@ impl Workers {
         let reply = tokio::select! {
             biased;
             Some(reply) = expected.reply.recv() => reply,
-            called = self.call_anywhere(peers, &forwarded, *token, is_wanted) => return if called.was_taken {
+            called = self.call_anywhere((peers, drain), &forwarded, *token, is_wanted) => return if called.was_taken {
                 Failure::of_server("the worker has stopped during the call").into()
             } else {
-                Outcome::Unreachable("none of its workers is connected".to_owned()).into()
+                Outcome::Unreachable("no worker that has this function is connected".to_owned()).into()
             },
         };
         offload::JSON.run(reply.body.len(), move || answer_of(reply)).await
@@ -195,12 +197,12 @@ impl Workers {
 
     async fn call_anywhere(
         &self,
-        peers: Option<&Peers>,
+        (peers, drain): (Option<&Peers>, &Drain),
         call: &ForwardedCall,
         token: Uuid,
         is_wanted: impl Future<Output = bool>,
     ) -> Called {
-        let mut called = self.call_here(call, is_wanted).await;
+        let mut called = self.call_here(call, drain, is_wanted).await;
         let mut others = peers.map(Peers::others).unwrap_or_default();
         // Each node with workers should get its share.
         others.sort_by_key(|peer| peer.id.as_u128() ^ token.as_u128());
@@ -214,17 +216,30 @@ impl Workers {
         called
     }
 
-    pub(crate) async fn call_here(
+    /// A node that stops waits for such a call, because the worker's socket ends with it.
+    pub(crate) async fn call_for_peer(
         &self,
         call: &ForwardedCall,
+        drain: &Drain,
+        is_wanted: impl Future<Output = bool>,
+    ) -> Called {
+        let Some(_under_way) = drain.begin_call(None) else { return Called::default() };
+        self.call_here(call, drain, is_wanted).await
+    }
+
+    async fn call_here(
+        &self,
+        call: &ForwardedCall,
+        drain: &Drain,
         is_wanted: impl Future<Output = bool>,
     ) -> Called {
         let mut called = Called::default();
-        let Some((mut assigned, has_waited)) =
-            self.assign(id_of(&call.namespace), &call.request).await
-        else {
-            return called;
+        let assigned = tokio::select! {
+            biased;
+            () = drain.stopped() => None,
+            assigned = self.assign(id_of(&call.namespace), &call.request) => assigned,
         };
+        let Some((mut assigned, has_waited)) = assigned else { return called };
         if has_waited && !is_wanted.await {
             // No other node should try.
             return Called { was_taken: true };
@@ -243,8 +258,8 @@ impl Workers {
         called
     }
 
-    /// Assigns a request to the worker with the most room, as soon as one has any, and says whether that took a wait. `None` if the app has no
-    /// worker.
+    /// Assigns a request to the worker with the most room, as soon as one has any, and says whether that took a wait. `None` if no worker
+    /// has the function.
     async fn assign(&self, namespace: Uuid, request: &Request) -> Option<(Assigned<'_>, bool)> {
         let mut has_waited = false;
         loop {
@@ -252,10 +267,10 @@ impl Workers {
             changed.as_mut().enable();
             {
                 let known = &mut *lock(&self.known);
-                let of_app = known.workers.iter_mut().filter(|(_, worker)| {
-                    worker.namespace == namespace && worker.apps.contains(&request.app_name)
+                let able = known.workers.iter_mut().filter(|(_, worker)| {
+                    worker.namespace == namespace && worker.functions.contains(&request.function_id)
                 });
-                let (id, worker) = of_app.max_by_key(|(_, worker)| worker.room)?;
+                let (id, worker) = able.max_by_key(|(_, worker)| worker.room)?;
                 if worker.room > 0 {
                     worker.room -= 1;
                     let (call, (sender, progress)) =

@@ -91,6 +91,18 @@ pub(crate) struct AppConfiguration {
     pub(crate) functions: Bytes,
 }
 
+impl AppConfiguration {
+    /// The registration of the app has checked the JSON.
+    pub(crate) fn function_ids(&self) -> impl Iterator<Item = String> {
+        #[derive(serde::Deserialize)]
+        struct Function {
+            id: String,
+        }
+        let functions = serde_json::from_str(&String::from_utf8_lossy(&self.functions));
+        Vec::into_iter(functions.unwrap_or_default()).map(|Function { id }| id)
+    }
+}
+
 /// Spans such as "10s".
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct ConnectionReady {

@@ -58,7 +58,7 @@ pub(crate) async fn register(
     );
     let has_changed =
         node.functions.apps.register(namespace.id, registered, node.clock.now()).await?;
-    node.functions.outages.end(&(namespace.id, name));
+    node.functions.outages.end_all(namespace.id, &name);
     // Also without a change: the last registration may have failed here.
     if !with_crons.is_empty() {
         ask_bus(&frontend, &namespace, Request::Registered(with_crons)).await?;

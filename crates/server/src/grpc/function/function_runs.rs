@@ -115,7 +115,7 @@ pub(crate) async fn explain(
         }
         None => None,
     };
-    let outage = node.functions.outages.why(&(namespace.id, run.app.clone()));
+    let outage = node.functions.outages.why(namespace.id, &run.app, &run.function_id);
     Ok(explain::function_run(&run, line.as_ref(), outage.as_deref(), around))
 }
 

@@ -22,7 +22,9 @@ use crate::access::{Place, Principal, Unknown};
 use crate::audit::Event;
 use crate::error::WireError;
 use crate::grpc::{Caller, Frontend, Metadata, STEADFAST_SERVICE};
+use crate::gzip::{self, UnpackError};
 use crate::http::api::forwarded;
+use crate::wire;
 
 const NAMESPACE_HEADER: &str = "x-inngest-env";
 const DEFAULT: &str = "default";
@@ -260,7 +262,17 @@ impl<S: Send + Sync> FromRequest<S> for Body {
             status: error.status(),
             message: error.body_text(),
         };
-        Bytes::from_request(request, state).await.map(Self).map_err(refusal)
+        let encoding = request.headers().get(header::CONTENT_ENCODING).cloned();
+        let headers = HeaderMap::from_iter(encoding.map(|it| (header::CONTENT_ENCODING, it)));
+        let body = Bytes::from_request(request, state).await.map_err(refusal)?;
+        gzip::unpack(&headers, body, wire::RECEIVE_MAX).await.map(Self).map_err(|error| {
+            let status = match error {
+                UnpackError::Unknown(_) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                UnpackError::Damaged(_) => StatusCode::BAD_REQUEST,
+                UnpackError::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
+            };
+            Refusal { status, message: error.to_string() }
+        })
     }
 }
 

@@ -206,14 +206,13 @@ async fn exchange(
     let namespace = Arc::clone(&frontend.namespaces.by_name(&client.namespace)?.namespace);
     let (frames, mut outgoing) = mpsc::unbounded_channel();
     let become_ready = || {
-        let apps = Vec::from_iter(worker.apps.iter().map(|app| app.name.clone()));
         let ready = functions.workers.add(
             namespace.id,
-            apps.clone(),
+            worker.apps.iter().flat_map(wire::AppConfiguration::function_ids).collect(),
             worker.calls_max.try_into().unwrap_or(0),
             frames.clone(),
         );
-        apps.into_iter().for_each(|app| functions.outages.end(&(namespace.id, app)));
+        worker.apps.iter().for_each(|app| functions.outages.end_all(namespace.id, &app.name));
         ready
     };
     let seconds = |span: Duration| format!("{}s", span.as_secs());

@@ -2,9 +2,10 @@
 //! finds the right node.
 //!
 //! - [`client`]: who calls, and in which namespace. [`of_sdk`]: what an SDK needs. [`rest`], [`graphql`]: what people and tools read.
-//! - [`connect`], [`realtime`]: the two WebSockets.
+//! - [`connect`], [`realtime`]: the two WebSockets. [`browsers`]: events from web pages.
 //! - [`endpoints`]: durable endpoints and their clients. [`endpoint_streams`]: what they stream. [`traces`]: the spans of apps.
 
+mod browsers;
 mod client;
 mod connect;
 mod endpoint_streams;
@@ -20,15 +21,22 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::http::request::Parts;
+use axum::middleware::map_response;
 use axum::routing::{delete, get, post};
 
+pub(super) use self::browsers::is_for_all_pages;
 pub(super) use self::client::has_key;
 use crate::grpc::Frontend;
 use crate::wire;
 
 pub(super) fn router(frontend: Arc<Frontend>) -> Router {
     Router::new()
-        .route("/e/{key}", post(of_sdk::send))
+        .route(
+            "/e/{key}",
+            post(of_sdk::send)
+                .options(browsers::preflight)
+                .layer(map_response(browsers::allow_origin)),
+        )
         .route("/fn/register", post(of_sdk::register))
         .route("/dev", get(of_sdk::info))
         .route("/invoke/{function}", post(rest::invoke))

@@ -96,6 +96,10 @@ pub(super) async fn checkpoint(
         Err(refusal) if refusal.status == StatusCode::NOT_FOUND => {
             Err(Refusal { status: StatusCode::CONFLICT, ..refusal })
         }
+        // After a few tries, the SDK ends its call, and reports the steps in its answer.
+        Ok(stored) if stored.is_draining => {
+            Err(WireError::unavailable("the server drains its calls; end this one").into())
+        }
         stored => stored.and_then(|_| json(&json!({ "data": null }))),
     }
 }

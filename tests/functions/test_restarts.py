@@ -1,0 +1,117 @@
+"""A planned stop and a hand-over let the calls end that are under way (docs/functions.md#restarts)."""
+
+import os
+
+import pytest
+from client import eventually
+from conftest import OwnShop, ReadyServer
+from shop import PATIENCE, Shop
+
+WAITING = "waiting for the calls to apps"
+
+
+@pytest.fixture
+def alone(tmp_path):
+    shop = OwnShop(tmp_path, is_guarded=False)
+    shop.options += ["--log-level", "info", "--dynamic-config-value", 'functions.drainTimeout="1h"']
+    shop.restart()
+    yield shop
+    shop.close()
+
+
+def hold(shop, app, release, count):
+    """Starts runs whose steps last until the file `release` exists."""
+    events = shop.send_all([{"name": "held", "data": {"until": str(release)}}] * count)
+    eventually(lambda: len(app.logged("held")) == count, PATIENCE)
+    return events
+
+
+def has_logged(server, words):
+    return words.encode() in os.pread(server.log.fileno(), 1 << 20, 0)
+
+
+def start_again(shop):
+    assert shop.server.child.wait(PATIENCE) == 0
+    shop.server = ReadyServer(*shop.options, after=shop.server)
+
+
+@pytest.mark.parametrize("connects", [False, True])
+def test_a_stop_waits_for_a_step_and_begins_no_other(alone, tmp_path, connects):
+    app, release = alone.open(connects=connects), tmp_path / "release"
+    [event] = hold(alone, app, release, 1)
+    alone.server.child.terminate()
+    eventually(lambda: has_logged(alone.server, WAITING), PATIENCE)
+    late = alone.send("count", run=0, steps=1)
+    alone.why(late, "WAITS_FOR_TURN")
+    release.touch()
+    alone.server.child.wait(PATIENCE)
+    assert app.logged("count") == []
+    start_again(alone)
+    alone.result(event)
+    assert (alone.result(late), len(app.logged("held"))) == ([0], 1)
+
+
+def test_a_call_with_many_steps_ends_at_its_next_checkpoint(alone):
+    app = alone.open()
+    alone.send("count", run=0, steps=5000)
+    eventually(lambda: app.logged("count") or None, PATIENCE)
+    alone.server.child.terminate()
+    start_again(alone)
+    before = len(app.logged("count"))
+    eventually(lambda: len(app.logged("count")) > before + 3, PATIENCE)
+    counted = [n for _, n in app.logged("count")]
+    assert counted == list(range(len(counted)))
+
+
+def test_a_stop_waits_no_longer_than_the_operator_allows(alone, tmp_path):
+    alone.options += ["--dynamic-config-value", 'functions.drainTimeout="10ms"']
+    alone.restart()
+    app, release, stopped = alone.open(), tmp_path / "release", alone.server
+    [event] = hold(alone, app, release, 1)
+    stopped.child.terminate()
+    start_again(alone)
+    assert has_logged(stopped, "have not ended within functions.drainTimeout")
+    release.touch()
+    alone.result(event)
+    assert len(app.logged("held")) == 2
+
+
+PATIENT = {"--dynamic-config-value": 'functions.drainTimeout="1h"'}
+
+
+@pytest.mark.parametrize("connects", [False, True])
+def test_a_node_that_leaves_keeps_only_the_shards_with_calls(cluster, tmp_path, connects):
+    leaving, staying, _ = cluster.start(3, PATIENT)
+    shop, release = Shop(leaving, tmp_path), tmp_path / "release"
+    try:
+        apps = [shop.open(connects=connects)]
+        events = shop.send_all([{"name": "held", "data": {"until": str(release)}}] * (5 if connects else 40))
+        eventually(lambda: len(apps[0].logged("held")) == len(events), PATIENCE)
+        leaving.child.terminate()
+        eventually(lambda: WAITING in leaving.log() and "handing shards over" in leaving.log().split(WAITING)[1], PATIENCE)
+        assert leaving.child.poll() is None
+        release.touch()
+        assert leaving.child.wait(PATIENCE) == 0
+        shop.server = staying
+        apps.append(shop.open(connects=connects))
+        for event in events:
+            shop.result(event)
+        assert sum(len(app.logged("held")) for app in apps) == len(events)
+    finally:
+        shop.close()
+
+
+def test_a_node_that_joins_gets_a_shard_when_its_calls_have_ended(cluster, tmp_path):
+    [first] = cluster.start(1, PATIENT)
+    shop, release = Shop(first, tmp_path), tmp_path / "release"
+    try:
+        app = shop.open()
+        events = hold(shop, app, release, 40)
+        cluster.add(PATIENT).await_readiness()
+        release.touch()
+        cluster.await_shares(32, 32)
+        for event in events:
+            shop.result(event)
+        assert len(app.logged("held")) == len(events)
+    finally:
+        shop.close()
