@@ -13,7 +13,8 @@ const quiet = (emitter) => emitter.on('error', () => {});
 async function behindProxy(t, options) {
   const proxy = await startProxy(t);
   const made = scene(t, steadfast({ url: proxy.url, ...options }));
-  await quiet(made.queue).waitUntilReady();
+  quiet(made.queue);
+  await eventually(() => made.queue.waitUntilReady().then(() => true, () => false));
   const cut = async (answer) => {
     const noticed = next(made.queue, 'error');
     proxy.cut(answer);
@@ -120,7 +121,7 @@ describe('an outage', { concurrency: true }, () => {
   test('`commandTimeout` ends a call that gets no answer', async (t) => {
     const { name, queueOf, proxy } = await behindProxy(t);
     proxy.isMute = true;
-    await assert.rejects(queueOf(name, { connection: { commandTimeout: 50 } }).count(), { message: 'Command timed out' });
+    await assert.rejects(quiet(queueOf(name, { connection: { commandTimeout: 50 } })).count(), { message: 'Command timed out' });
     proxy.cut();
     await eventually(() => proxy.turnedAway > 0);
   });

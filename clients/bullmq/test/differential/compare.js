@@ -8,9 +8,9 @@ const ORDERED = { fake: ['waiting', 'prioritized', 'delayed', 'completed', 'fail
 
 const show = ({ queue, event, ...fields }) => [queue, event, ...Object.entries(fields).map((field) => field.join('=')).sort()].join(' ');
 
-/** Real workers act side by side, so there only the events of each job have an order. */
-function inOrder(events, { concurrency }) {
-  const streamOf = ({ queue, jobId }) => (concurrency ? `${queue}/${jobId}` : queue);
+/** Real workers act side by side, and so do tags. There, only the events of each job have an order. */
+function inOrder(events, { concurrency, hasTags }) {
+  const streamOf = ({ queue, jobId }) => (concurrency || hasTags ? `${queue}/${jobId}` : queue);
   return events.toSorted((one, other) => streamOf(one).localeCompare(streamOf(other))).map(show);
 }
 
@@ -21,7 +21,7 @@ function aspectsOf({ jobs, lists, settings, events, result, errors, isQuiet }, p
     if (!excused.has(key)) for (const [field, value] of Object.entries(job)) aspects[`${field} ${key}`] = value;
   }
   for (const [queue, byState] of Object.entries(lists)) {
-    for (const state of ORDERED[profile.concurrency ? 'real' : 'fake']) aspects[`order ${queue} ${state}`] = byState[state].filter((id) => !excused.has(`${queue}/${id}`));
+    for (const state of ORDERED[profile.hasRealClock ? 'real' : 'fake']) aspects[`order ${queue} ${state}`] = byState[state].filter((id) => !excused.has(`${queue}/${id}`));
   }
   const shown = events.filter(({ queue, event, jobId }) => !excused.has(`${queue}/${jobId}`) && !excused.has(`event ${event}`) && !excused.has(`event ${event} ${queue}/${jobId}`));
   aspects.events = shown.map(show).sort();

@@ -34,7 +34,7 @@ class Generator {
 
   #retention() {
     // Which job is the oldest would depend on whether two real milliseconds are the same.
-    return this.profile.concurrency ? true : this.random.pick(true, 1, 2, { age: 1800 }, { count: 1, age: 7200 });
+    return this.profile.hasRealClock ? true : this.random.pick(true, 1, 2, { age: 1800 }, { count: 1, age: 7200 });
   }
 
   #template() {
@@ -78,7 +78,7 @@ class Generator {
     const { random } = this;
     const times = random.pick({ every: HOUR }, { every: HOUR }, { every: 2 * HOUR }, { pattern: '0 * * * *' }, { pattern: '0 * * * *' }, { pattern: '30 */2 * * *' });
     const span = { ...random.maybe(0.1, { endDate: START + 4 * HOUR }), ...random.maybe(0.1, { startDate: START + 3 * HOUR }) };
-    return { ...times, ...random.maybe(0.15, { limit: 2 }), ...(this.profile.concurrency ? { startDate: FAR } : span) };
+    return { ...times, ...random.maybe(0.15, { limit: 2 }), ...(this.profile.hasRealClock ? { startDate: FAR } : span) };
   }
 
   #arguments(op) {
@@ -97,7 +97,7 @@ class Generator {
       changeDelay: () => ({ delay: random.pick(0, HOUR) }),
       changePriority: () => ({ priority: random.pick(0, 1, 3), ...random.maybe(0.3, { lifo: true }) }),
       drain: () => random.maybe(0.5, { delayed: true }),
-      clean: () => ({ state: random.pick(...LISTED, 'active'), ...(isByHand && { ...random.maybe(0.3, { grace: HOUR }), ...random.maybe(0.3, { limit: 1 }) }) }),
+      clean: () => ({ state: random.pick(...LISTED, 'active'), ...(!this.profile.hasRealClock && { ...random.maybe(0.3, { grace: HOUR }), ...random.maybe(0.3, { limit: 1 }) }) }),
       retryJobs: () => ({ state: random.pick('failed', 'failed', 'completed') }),
       obliterate: () => random.maybe(0.6, { force: true }),
       endDeduplication: () => ({ id: random.pick('d', 'e') }),

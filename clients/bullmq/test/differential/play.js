@@ -28,7 +28,7 @@ class Match {
     this.profile = profileOf(profile);
     this.sides = [backends.redis, backends.steadfast].map((backend) => new Side(backend, this.profile, prefix));
     // Queues with different tags hear of each other a little later.
-    this.patienceMs = this.profile.queues[0].includes('{') ? patienceMs : 0;
+    this.patienceMs = this.profile.hasTags ? patienceMs : 0;
   }
 
   async play(at) {
@@ -103,7 +103,7 @@ function withRealClock(matches) {
 async function play(backends, sequences, { isThorough = true, patienceMs = PATIENCE_MS } = {}) {
   const outcomes = new Map();
   for (const [isReal, run] of [[false, withFakeClock], [true, withRealClock]]) {
-    const own = sequences.filter(({ profile }) => isReal === (profileOf(profile).concurrency !== undefined));
+    const own = sequences.filter(({ profile }) => isReal === profileOf(profile).hasRealClock);
     const matches = own.map((sequence) => new Match(backends, sequence, { isThorough, patienceMs }));
     const sides = matches.flatMap((match) => match.sides);
     try {

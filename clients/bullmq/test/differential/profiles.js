@@ -17,7 +17,8 @@ const SCHEDULERS = { ...PAUSES, upsert: 6, removeScheduler: 1.5, promote: 2, dra
 const PROFILES = {
   plain: { weights: { ...BY_HAND, ...CHANGES, ...PAUSES, add: 14, addBulk: 2, changeDelay: 1, promoteJobs: 0.5, obliterate: 0.4, read: 5 } },
   flows: { queues: ['a', 'b'], weights: { ...BY_HAND, ...FLOWS, changePriority: 0.5, obliterate: 0.2 } },
-  tags: { queues: ['{one}a', '{two}b'], weights: { ...BY_HAND, ...FLOWS } },
+  // The news of a child reaches another tag without the fake time.
+  tags: { hasRealClock: true, hasTags: true, queues: ['{one}a', '{two}b'], weights: { ...BY_HAND, ...FLOWS } },
   deduplication: { weights: { ...BY_HAND, ...DEDUPLICATION, obliterate: 0.2 } },
   schedulers: { weights: { ...BY_HAND, ...SCHEDULERS, promoteJobs: 0.3, changeDelay: 0.5, obliterate: 0.2 } },
   limits: { weights: { ...BY_HAND, ...LIMITS, holdBack: 0.3, read: 3 } },
@@ -29,6 +30,6 @@ const PROFILES = {
   'limits-workers': { concurrency: 3, weights: { ...REPORTS, ...LIMITS } },
 };
 
-const profileOf = (name) => ({ queues: ['a'], ...PROFILES[name] });
+const profileOf = (name) => ({ queues: ['a'], hasRealClock: PROFILES[name].concurrency !== undefined, ...PROFILES[name] });
 
 module.exports = { PROFILES, profileOf };

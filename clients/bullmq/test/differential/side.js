@@ -81,7 +81,7 @@ class Side {
     for (const name of names) {
       for (const [id, fields] of await this.eventsAfter(this.queues[name], this.#lastEvents[name] ?? '0-0')) {
         const event = { queue: name, ...array2obj(fields) };
-        if (this.profile.concurrency) delete event.delay;
+        if (this.profile.hasRealClock) delete event.delay;
         this.#events.push(event);
         this.#lastEvents[name] = id;
       }

@@ -11,8 +11,8 @@ const TIMES = ['delay', 'timestamp', 'processedOn', 'finishedOn'];
 
 const sorted = (object = {}) => Object.entries(object).sort();
 
-async function describeJob(job, state, { profile: { concurrency }, parents }) {
-  const fields = [...FIELDS, ...(concurrency ? [] : TIMES)].map((field) => [field, job[field] || undefined]);
+async function describeJob(job, state, { profile, parents }) {
+  const fields = [...FIELDS, ...(profile.hasRealClock ? [] : TIMES)].map((field) => [field, job[field] || undefined]);
   const described = { queue: job.queueName, id: job.id, state, ...Object.fromEntries(fields), stackTraces: job.stacktrace?.length ?? 0 };
   if (!parents.has(job.id)) return described;
   const { processed, unprocessed = [], ignored, failed = [] } = await job.getDependencies();

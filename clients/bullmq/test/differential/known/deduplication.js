@@ -30,6 +30,14 @@ module.exports = [
     },
   },
   {
+    name: 'ttl-stays',
+    subjects(it) {
+      const rules = it.history.map(({ opts }) => opts?.deduplication).filter((rule) => rule?.ttl);
+      const isFreed = (rule) => rule.extend && rule.keepLastIfActive && it.steadfast.settings[`deduplication ${rule.id}`] === it.target.id;
+      return it.is('complete', 'fail') && rules.filter(isFreed).map((rule) => `deduplication ${rule.id}`);
+    },
+  },
+  {
     name: 'obliterate-frees-ids',
     subjects: (it) => it.is('obliterate') && HOLDERS.filter((holder) => it.steadfast.settings[holder] === undefined),
   },

@@ -31,6 +31,7 @@ const EXAMPLES = {
   'kept-job-goes-on': ['deduplication', once(), 'take', once(KEEP), { op: 'endDeduplication', id: 'd' }],
   'kept-job-waits-for-holder': ['deduplication', once(), { op: 'endDeduplication', id: 'd' }, once(), 'take', 'take', once(KEEP, { jobId: 'x' }), 'complete'],
   'number-of-kept-job': ['deduplication', once(), 'take', once(KEEP), 'complete', once({ id: 'e' })],
+  'ttl-stays': ['deduplication', once({ ttl: HOUR }), once({ ttl: HOUR, extend: true, ...KEEP }), 'take', 'complete'],
   'obliterate-frees-ids': ['deduplication', once({ ttl: HOUR }, { removeOnComplete: true }), 'take', 'complete', 'obliterate'],
   'events-of-reschedule': ['deduplication', once({}, { delay: HOUR }), once({ reschedule: true })],
 

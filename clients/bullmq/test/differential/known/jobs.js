@@ -26,7 +26,7 @@ module.exports = [
     name: 'same-millisecond',
     subjects(it) {
       const ties = (state, time) => Object.values(it.redis.jobs).filter((job, _, all) => all.some((other) => other !== job && [job, other].every((one) => one.state === state && one[time] === job[time])));
-      return !it.profile.concurrency && ['completed', 'failed'].flatMap((state) => ties(state, 'finishedOn').map((job) => `order ${job.queue} ${state}`));
+      return !it.profile.hasRealClock && ['completed', 'failed'].flatMap((state) => ties(state, 'finishedOn').map((job) => `order ${job.queue} ${state}`));
     },
   },
 ];

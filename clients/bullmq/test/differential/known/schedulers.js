@@ -47,7 +47,7 @@ module.exports = [
       const hasChanged = (id) => new Set([...upsertsOf(it, id), ...(it.is('upsert') ? [it.step] : [])].map(({ repeat }) => repeat.every)).size > 1;
       const isOtherPhase = (id) => {
         const [theirs, ours] = [it.redis, it.steadfast].map(({ settings }) => settings[`scheduler ${id}`]);
-        return theirs?.next !== ours?.next && Math.abs(theirs?.next - ours?.next) < ours?.every && theirs.iterationCount === ours.iterationCount;
+        return theirs?.next !== ours?.next && Math.abs(theirs?.next - ours?.next) <= ours?.every && theirs.iterationCount === ours.iterationCount;
       };
       return ['s', 't'].filter((id) => hasChanged(id) && isOtherPhase(id)).flatMap((id) => [...it.scheduler(id), ...(it.is('upsert') ? ['result'] : [])]);
     },
