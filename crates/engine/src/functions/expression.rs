@@ -141,7 +141,7 @@ impl Expression {
             true => awaited.pointer(&read.pointer),
             false => known.get(&read.pointer),
         };
-        self.run(&self.tree.root, Mode::Lenient, work, find).is_ok_and(|value| value.is_true())
+        self.run(&self.tree.root, Mode::Wait, work, find).is_ok_and(|value| value.is_true())
     }
 
     /// A pointer into `async`, and the value that each accepted event has there. `null` also stands for a missing field. A value of the
@@ -155,7 +155,7 @@ impl Expression {
         let usable = self.tree.root.equalities().into_iter().filter_map(|(field, other)| {
             let read =
                 self.tree.reads.get(field).filter(|it| it.is_async && !other.any(&varies))?;
-            let value = self.run(other, Mode::Lenient, work, |read| known.get(&read.pointer));
+            let value = self.run(other, Mode::Wait, work, |read| known.get(&read.pointer));
             let value = value.ok()?.to_json(work).ok()?;
             let is_own = other.any(&|node| read_by(node).is_some());
             (!value.is_array() && !value.is_object()).then_some((is_own, &*read.pointer, value))

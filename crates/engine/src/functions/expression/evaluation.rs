@@ -28,6 +28,8 @@ pub(super) struct Evaluation<'e> {
     work: &'e mut Work,
     /// The first failure that the evaluation has gone on from.
     passed_over: Option<Failure>,
+    /// How many computations have given `false` because an operand was missing.
+    substitutes: usize,
 }
 
 impl<'e> Evaluation<'e> {
@@ -37,7 +39,7 @@ impl<'e> Evaluation<'e> {
         work: &'e mut Work,
     ) -> Self {
         let fields = fields.map(|json| (json, None)).collect();
-        Self { fields, items: Vec::new(), mode, work, passed_over: None }
+        Self { fields, items: Vec::new(), mode, work, passed_over: None, substitutes: 0 }
     }
 
     /// A substitute that has taken the place of a failure is no result. So people learn why a condition has not matched, and events
@@ -157,27 +159,38 @@ impl<'e> Evaluation<'e> {
 
     fn call(&mut self, function: Function, nodes: &[Node]) -> Outcome {
         let operation = function.operation;
-        let is_lenient = self.mode == Mode::Lenient || operation.is_test();
-        // A sum without its failed part would be a key that many events share.
-        let needs_all = !is_lenient || operation == Operation::Calculate(Arithmetic::Add);
-        let mut operands = Vec::with_capacity(nodes.len());
+        let (mut operands, mut are_all_substitutes) = (Vec::with_capacity(nodes.len()), true);
         for node in nodes {
-            operands.push(match self.value(node) {
-                Ok(value) if is_lenient => value,
-                Ok(value) => value.or_null(),
-                Err(failure) if needs_all => return Err(failure),
-                Err(failure) => self.pass_over(failure).map(|()| Value::Missing)?,
-            });
+            let before = self.substitutes;
+            let operand = self.operand(operation, node)?;
+            are_all_substitutes &= self.substitutes > before;
+            operands.push(operand);
         }
         if operands.iter().any(|operand| matches!(operand, Value::Missing)) {
-            return Ok(operation.with_missing(&operands));
+            let value = operation.with_missing(&operands);
+            self.substitutes +=
+                usize::from(!operation.is_test() && matches!(value, Value::Bool(_)));
+            return Ok(value);
+        }
+        if self.mode == Mode::Wait && operation == Operation::Equals && are_all_substitutes {
+            return Ok(Value::Bool(false));
         }
         function.call(&operands, self.mode, self.work).or_else(|failure| {
-            match operation.substitute().filter(|_| is_lenient) {
+            match operation.substitute().filter(|_| self.mode != Mode::Strict) {
                 Some(substitute) => self.pass_over(failure).map(|()| substitute),
                 None => Err(failure),
             }
         })
+    }
+
+    fn operand(&mut self, operation: Operation, node: &Node) -> Outcome {
+        let is_strict = self.mode == Mode::Strict && !operation.is_test();
+        match self.value(node) {
+            outcome if is_strict => outcome.map(Value::or_null),
+            // A sum without its failed part would be a key that many events share.
+            outcome if operation == Operation::Calculate(Arithmetic::Add) => outcome,
+            outcome => outcome.or_else(|failure| self.pass_over(failure).map(|()| Value::Missing)),
+        }
     }
 
     /// The items of a list, or the keys of a map.

@@ -34,6 +34,8 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 pub(super) enum Mode {
     /// A substitute, as on Inngest.
     Lenient,
+    /// The same, but two substitutes for missing fields are not equal. Otherwise one event without an id would end all waits without one.
+    Wait,
     /// It fails, and `+` joins a missing field as `null`. With a substitute in its id, one workflow would get the events of many.
     Strict,
 }
@@ -302,7 +304,7 @@ fn of_one(operation: Operation, operand: &Value, mode: Mode, now: Time) -> Optio
         (Operation::ParseJson, Text(text)) => {
             serde_json::from_str(text).ok().filter(Json::is_object).as_ref().map(Value::from_json)
         }
-        (_, Null) if mode == Mode::Lenient && operation.substitute().is_some() => {
+        (_, Null) if mode != Mode::Strict && operation.substitute().is_some() => {
             operation.substitute()
         }
         (Operation::Convert(target), _) => convert(target, operand),

@@ -1,3 +1,5 @@
+mod inngest;
+
 use serde_json::{Value, json};
 
 use super::{Expression, Variables, Work};
