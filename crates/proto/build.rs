@@ -153,7 +153,7 @@ fn with_json(set: &FileDescriptorSet) -> prost_build::Config {
         "#[derive(serde::Serialize)] #[serde(untagged)]",
     );
     // Few jobs have these, and each job is moved many times.
-    for field in ["NewJob.then", "Job.then", "Job.requester", "Batch.requester"] {
+    for field in ["NewJob.then", "NewJob.history", "Job.then", "Job.requester", "Batch.requester"] {
         config.boxed(format!(".{JOBS}.{field}"));
     }
     for file in set.file.iter().filter(|file| file.package() == JOBS) {
@@ -180,7 +180,9 @@ fn with_json(set: &FileDescriptorSet) -> prost_build::Config {
                 let attribute = match field.r#type() {
                     _ if matches!(
                         (message.name(), field.name()),
-                        ("AddMany", "jobs") | ("Extend", "locks")
+                        ("AddMany" | "StageFlow", "jobs")
+                            | ("Extend", "locks")
+                            | ("History", "logs" | "stack_traces")
                     ) =>
                     {
                         "deserialize_with = \"crate::json::bounded\"".to_owned()
@@ -190,6 +192,7 @@ fn with_json(set: &FileDescriptorSet) -> prost_build::Config {
                         format!("{named}, skip_serializing_if = \"crate::json::is_unspecified\"")
                     }
                     FieldType::Enum => named,
+                    FieldType::Bytes => "skip".to_owned(),
                     kind if kind == FieldType::Message || field.proto3_optional() => {
                         "skip_serializing_if = \"Option::is_none\"".to_owned()
                     }

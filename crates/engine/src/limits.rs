@@ -18,6 +18,8 @@ pub struct Limits {
     pub id_length_max: usize,
     /// `limit.blobSize.error`: bytes of one payload field.
     pub blob_size_error: usize,
+    /// Bytes of the data, the result or the progress of a job. `limit.blobSize.error` sets it, too.
+    pub job_value_size_max: usize,
     /// `limit.memoSize.error`: bytes of a memo.
     pub memo_size_error: usize,
     /// `limit.historySize.error`: bytes of a run's history. The run is terminated above it. A run may hold the same
@@ -122,6 +124,7 @@ impl Default for Limits {
         Self {
             id_length_max: 1000,
             blob_size_error: 2 << 20,
+            job_value_size_max: 15 << 20,
             memo_size_error: 2 << 20,
             history_size_error: 50 << 20,
             history_count_error: 51_200,

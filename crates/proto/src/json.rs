@@ -43,7 +43,10 @@ pub(crate) fn is_unspecified(number: &i32) -> bool {
 }
 
 /// Reads a list of messages, and stops if it is far too long. An empty message has three bytes in JSON, but hundreds in memory.
-pub(crate) fn bounded<'de, D, T>(from: D) -> Result<Vec<T>, D::Error>
+///
+/// # Errors
+/// The list is too long, or an item is wrong.
+pub fn bounded<'de, D, T>(from: D) -> Result<Vec<T>, D::Error>
 where
     D: Deserializer<'de>,
     T: Deserialize<'de>,

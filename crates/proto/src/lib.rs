@@ -11,6 +11,7 @@ mod job_names;
 mod json;
 
 pub use job_names::{job_queue, task_queue_of};
+pub use json::bounded as bounded_list;
 
 include!(concat!(env!("OUT_DIR"), "/api.rs"));
 include!(concat!(env!("OUT_DIR"), "/methods.rs"));

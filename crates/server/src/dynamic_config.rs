@@ -105,7 +105,10 @@ impl Settings {
         let limits = &mut self.limits;
         match name.to_ascii_lowercase().as_str() {
             "limit.maxidlength" => limits.id_length_max = size()?,
-            "limit.blobsize.error" => limits.blob_size_error = size()?,
+            "limit.blobsize.error" => {
+                limits.blob_size_error = size()?;
+                limits.job_value_size_max = limits.blob_size_error;
+            }
             "limit.memosize.error" => limits.memo_size_error = size()?,
             "limit.historysize.error" => limits.history_size_error = count()?,
             "limit.historycount.error" => limits.history_count_error = count()?,

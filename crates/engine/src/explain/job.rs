@@ -135,7 +135,10 @@ fn active(job: &Job, queue: &JobQueue, around: &Surroundings) -> Finding {
 }
 
 fn waits_for_children(job: &Job) -> Finding {
-    let pending = jobs(job.children.unwrap_or_default().pending);
+    let pending = match job.children.unwrap_or_default().pending {
+        0 => "children that are not added yet".to_owned(),
+        pending => jobs(pending),
+    };
     Finding::new(
         Condition::Waiting,
         Reason::WaitsForChild,

@@ -24,7 +24,8 @@ impl Class {
             Add(_) | AddMany(_) | Promote(_) | ChangeDelay(_) | ChangePriority(_) | Retry(_) | Remove(_)
             | RemoveChildren(_) | Detach(_) | Pause(_) | Resume(_) | Drain(_) | Clean(_) | RetryAll(_)
             | PromoteAll(_) | Obliterate(_) | Configure(_) | ConfigureGroup(_) | UpsertScheduler(_)
-            | RemoveScheduler(_) | Publish(_) | TrimEvents(_) => Self::Change,
+            | RemoveScheduler(_) | Publish(_) | TrimEvents(_) | StageFlow(_) | AddFlow(_)
+            | Note(_) => Self::Change,
             EndDeduplication(end) if end.job_id.is_none() => Self::Change,
             Take(take) if take.wait_ms > 0 => Self::Poll,
             Take(_) | EndWait(_) | Complete(_) | Fail(_) | Postpone(_) | Release(_) | AwaitChildren(_)
@@ -32,7 +33,7 @@ impl Class {
             | HoldBack(_) | AdvanceScheduler(_) | EndDeduplication(_) => Self::Process,
             Events(_) | Attend(_) | Clients(_) => Self::Watch,
             Get(_) | List(_) | Search(_) | Count(_) | Describe(_) | Queues(_) | Groups(_) | Logs(_)
-            | Children(_) | Deduplication(_) | Schedulers(_) | Metrics(_) => Self::Read,
+            | Children(_) | Deduplication(_) | Schedulers(_) | Metrics(_) | Flow(_) => Self::Read,
         }
     }
 }

@@ -71,6 +71,13 @@ impl LineEntry {
     }
 }
 
+impl Lock {
+    /// When the server recovers the job by itself, if the lock ends at this time. The grace is for a worker to report a stall.
+    pub(super) fn with_grace(&self, end: i64) -> i64 {
+        if self.is_untouched { end } else { later(end, self.grace_ms) }
+    }
+}
+
 /// Whether a job may have a lock, as far as its row says.
 pub(super) fn may_be_active(job: &Job) -> bool {
     matches!(job.state(), JobState::Waiting | JobState::Prioritized | JobState::Active)
@@ -308,7 +315,7 @@ impl Transaction<'_> {
     /// Writes the entry of an active job.
     pub(super) fn put_active(&mut self, queue: Queue, entry: &LineEntry) {
         if let Some(lock) = &entry.lock {
-            at_latest(&mut self[queue].next_stall, later(lock.end, lock.grace_ms));
+            at_latest(&mut self[queue].next_stall, lock.with_grace(lock.end));
         }
         self.put(self.keys(queue).lock(entry.job), entry);
     }

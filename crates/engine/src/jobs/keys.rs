@@ -38,6 +38,31 @@ pub(super) fn expiries() -> Key {
 
 // The rows of the outbox begin with 5.
 
+/// The `Channel` to a set.
+pub(super) fn channel(to: &str) -> Bytes {
+    Key::new(6).text(to).done()
+}
+
+/// By number: a `Note` that waits for its channel. No id of a set begins with another one.
+pub(super) fn notes(to: &str) -> Key {
+    Key::new(7).text(to)
+}
+
+/// A `JobNumber` with the number of the last note from a set.
+pub(super) fn last_note(from: &str) -> Bytes {
+    Key::new(8).text(from).done()
+}
+
+/// By id: a `StoredFlow`.
+pub(super) fn flows() -> Key {
+    Key::new(9)
+}
+
+/// By number: a `Step` of the flow with this number.
+pub(super) fn steps(flow: u64) -> Key {
+    Key::new(10).number(flow)
+}
+
 /// The keys of the queue with this number.
 #[derive(Clone, Copy)]
 pub(super) struct Keys(pub(super) u32);
@@ -95,7 +120,8 @@ impl Keys {
         self.of(3).number(job)
     }
 
-    /// By state, and the numbers of the child's queue and of the child: a `Child`.
+    /// By state, and the numbers of the child's queue and of the child: a `Child`. For a child in another set, 0 and the id
+    /// of that set come before the numbers.
     pub(super) fn children(self, job: u64) -> Key {
         self.all_children().number(job)
     }

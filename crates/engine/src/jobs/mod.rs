@@ -1,11 +1,12 @@
 //! Job queues (docs/jobs.md). All queues of a namespace with the same tag are one execution, a *queue set*. So a flow over
-//! several queues is one commit.
+//! these queues is one commit. Sets send each other notes for flows over several tags.
 //!
 //! A set has no fold. Jobs and all else are [rows that it owns](crate::owned_rows).
 //!
 //! - [`set`]: takes batches of operations, and says what to read, to write and to answer. [`waits`]: those that wait.
 //! - [`keys`]: which rows there are. [`transaction`]: one operation on them.
 //! - [`job`]: a job, and its place in a line. [`large`]: its large values. [`operations`]: the rule of each operation.
+//! - [`notes`]: what sets tell each other. [`wake_ups`]: workers that were told of a job.
 //! - [`request`]: jobs that workflows and schedules add.
 //! - [`read`]: the operations that need nothing but the store.
 //! - [`validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
@@ -15,6 +16,7 @@ mod execution_state;
 mod job;
 mod keys;
 mod large;
+mod notes;
 mod operations;
 pub mod read;
 mod refusal;
@@ -26,6 +28,7 @@ mod tests;
 mod transaction;
 mod validate;
 mod waits;
+mod wake_ups;
 
 pub use class::Class;
 pub(crate) use execution_state::start;

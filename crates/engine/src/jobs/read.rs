@@ -18,7 +18,7 @@ use super::large::possible_large_keys;
 use super::refusal::Refusal;
 use super::transaction::{decode, until};
 use crate::formats::queue_set::{
-    Cursor, Holder, JobNumber, LineEntry, QueueHead, StoredGroup, StoredJob,
+    Cursor, Holder, JobNumber, LineEntry, QueueHead, StoredFlow, StoredGroup, StoredJob,
 };
 use crate::owned_rows::{FoundRows, RowQuery};
 use crate::time::Timestamp;
@@ -98,6 +98,10 @@ impl<'r> Reader<'r> {
         use outcome::Kind as Out;
         if let Some(Kind::Queues(page)) = &operation.kind {
             return self.queues(page.cursor.as_deref()).map(Out::Queues);
+        }
+        if let Some(Kind::Flow(flow)) = &operation.kind {
+            let flow: Option<StoredFlow> = self.row(keys::flows().text(&flow.id).done())?;
+            return Ok(Out::Flow(flow.unwrap_or_default().state));
         }
         // No queue has the number 0, so one that does not exist is like an empty one.
         let head: QueueHead =

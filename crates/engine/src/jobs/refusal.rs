@@ -76,9 +76,14 @@ impl Refusal {
     }
 }
 
+impl From<&Refusal> for api::Refusal {
+    fn from(refusal: &Refusal) -> Self {
+        Self { code: refusal.code().to_owned(), message: refusal.to_string() }
+    }
+}
+
 impl From<Refusal> for Outcome {
     fn from(refusal: Refusal) -> Self {
-        let (code, message) = (refusal.code().to_owned(), refusal.to_string());
-        Self { kind: Some(outcome::Kind::Refusal(api::Refusal { code, message })) }
+        Self { kind: Some(outcome::Kind::Refusal((&refusal).into())) }
     }
 }

@@ -17,11 +17,14 @@ use crate::machine::{JobRequest, MessageAnswer, task_queue_of};
 /// Each principal has its own sessions with this prefix: the server puts the principal's name after it, in quotes.
 pub const OWN_SESSION: &str = "own:";
 
-/// The batch for a request.
+/// The batch for a request, or for the notes of a set.
 ///
 /// # Errors
 /// The answer to a request that is not valid.
 pub fn batch(request: JobRequest, limits: &Limits) -> Result<Batch, MessageAnswer> {
+    if !request.notes.is_empty() {
+        return Ok(Batch { operations: request.notes, ..Batch::default() });
+    }
     let operation = operation(&request, limits)
         .map_err(|refusal| MessageAnswer::JobRefused(refusal.to_string()))?;
     let JobRequest { requester, job, .. } = request;
@@ -32,8 +35,8 @@ pub fn batch(request: JobRequest, limits: &Limits) -> Result<Batch, MessageAnswe
             "{OWN_SESSION}server {} {} {}",
             requester.run_id, requester.number, job.id
         ),
-        now: None,
         requester: Some(Box::new(requester)),
+        ..Batch::default()
     })
 }
 
@@ -49,7 +52,7 @@ pub fn check(queue: &str, input: Option<Payloads>, limits: &Limits) -> Result<()
 fn operation(request: &JobRequest, limits: &Limits) -> Result<Operation, Refusal> {
     let (number, kind) = match request.withdraws {
         false => (1, Kind::Add(new_job(request)?)),
-        true => (2, Kind::Remove(Remove { id: request.job.id.clone(), keep_children: false })),
+        true => (2, Kind::Remove(Remove { id: request.job.id.clone(), ..Remove::default() })),
     };
     let operation =
         Operation { queue: request.job.queue.clone(), number, is_repeat: false, kind: Some(kind) };

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    Batch, Client, Clients, Nothing, Operation, Outcome, TrimEvents, outcome,
+    Batch, Client, Clients, EndWait, Nothing, Operation, Outcome, TrimEvents, outcome,
 };
 use uuid::Uuid;
 
@@ -17,11 +17,12 @@ use super::keys::Keys;
 use super::operations::events_max;
 use super::refusal::Refusal;
 use super::session::needs_receipt;
-use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, later};
+use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, at_latest, later};
 use super::waits::{Awaited, Task, Waits};
+use super::wake_ups::WakeUps;
 use crate::formats::queue_set::{EventBatch, EventId, OutboxEntry, Session};
 use crate::ids::Now;
-use crate::machine::{self, Envelope, MessageAnswer};
+use crate::machine::{self, Envelope, JobRequest, MessageAnswer};
 use crate::owned_rows::cache::{Missing, Rows};
 use crate::owned_rows::outbox::Outbox;
 use crate::owned_rows::{Advanced, FoundRows, RowOwner, Ticket};
@@ -55,6 +56,7 @@ pub struct State {
     /// The tasks that do not wait for a job or an event, in the order of their turns.
     pub(super) tasks: VecDeque<Task>,
     pub(super) waits: Waits,
+    wake_ups: WakeUps,
     pub(super) outbox: Outbox,
     /// When rows may expire. It is 0 until the set has read that.
     pub(super) next_expiry: Option<i64>,
@@ -76,6 +78,13 @@ struct Round<'r> {
     /// The new events by the name of their queue, with its number and the id of the last event.
     events: BTreeMap<String, (Keys, EventId, EventBatch)>,
     advanced: Advanced<Vec<Outcome>>,
+}
+
+/// What an operation needs to know of its task, and what the task learns besides the outcome. As in [`Transaction`].
+struct Turn {
+    is_answer_full: bool,
+    only_looks: bool,
+    again_at: Option<i64>,
 }
 
 /// Why a task stops.
@@ -101,6 +110,7 @@ impl State {
             rows: Rows::default(),
             tasks: VecDeque::new(),
             waits: Waits::default(),
+            wake_ups: WakeUps::default(),
             outbox: Outbox::new(),
             next_expiry: Some(0),
             chores: BTreeSet::new(),
@@ -122,6 +132,11 @@ impl State {
             _ => 0,
         };
         task.until = later(now.millis(), wait_ms.min(WAIT_MAX_MS));
+        if let (_, Some(Kind::Take(take))) = task.first()
+            && wait_ms > 0
+        {
+            task.locks_until = take.lock_within_ms.map(|within| later(now.millis(), within));
+        }
         self.push(task)
     }
 
@@ -192,7 +207,7 @@ impl State {
             self.write_events(&mut round);
         }
         if self.can_advance_outbox() {
-            let envelope = |seq, row| envelope(self.namespace_id, seq, row);
+            let envelope = |seq, row| envelope((self.namespace_id, &self.id), seq, row);
             match self.outbox.send(&mut self.rows, round.now.time.millis(), envelope) {
                 Ok(messages) => round.advanced.messages = messages,
                 Err(Missing) => self.outbox.needs_reads = self.reads_begun + 1,
@@ -288,12 +303,16 @@ impl State {
         let (mut pause, mut has_written, mut has_receipts) = (Pause::None, false, false);
         while let Some(operation) = batch.operations.get(outcomes.len()) {
             let session = session.as_mut().filter(|_| uses_session(operation));
-            let mut again_at = None;
-            let is_full = task.outcome_bytes >= ANSWER_BYTES;
-            let decided =
-                self.decide(batch, operation, session.as_deref(), is_full, round, &mut again_at);
-            let outcome = match decided {
-                Ok((outcome, writes)) => {
+            let now = round.now.time.millis();
+            let mut turn = Turn {
+                is_answer_full: task.outcome_bytes >= ANSWER_BYTES,
+                only_looks: task.locks_until.is_some_and(|end| end < now),
+                again_at: None,
+            };
+            let outcome = match self.decide(batch, operation, session.as_deref(), round, &mut turn)
+            {
+                Ok((mut outcome, writes)) => {
+                    self.wake_few(operation, &mut outcome, now, &mut turn);
                     has_written |= writes == Writes::Some;
                     Outcome { kind: Some(outcome) }
                 }
@@ -307,14 +326,14 @@ impl State {
             if let Some(session) = session {
                 has_receipts |= session.remember(operation.number, &outcome);
             }
-            if round.now.time.millis() < task.until && is_empty(&outcome) {
+            if now < task.until && is_empty(&outcome) {
                 if let (Some(Kind::Events(list)), Some(outcome::Kind::Events(found))) =
                     (&mut batch.operations[0].kind, outcome.kind)
                 {
                     list.after = Some(found.last_id);
                 }
                 return Pause::Waits(
-                    again_at.unwrap_or(task.until).min(task.until).max(round.now.time.millis() + 1),
+                    turn.again_at.unwrap_or(task.until).min(task.until).max(now + 1),
                 );
             }
             task.outcome_bytes += outcome.encoded_len();
@@ -332,14 +351,34 @@ impl State {
         pause
     }
 
+    /// A worker hears of no job that enough others were woken for.
+    fn wake_few(
+        &mut self,
+        operation: &Operation,
+        outcome: &mut outcome::Kind,
+        now: i64,
+        turn: &mut Turn,
+    ) {
+        let (Some(Kind::Take(take)), outcome::Kind::Taken(taken)) = (&operation.kind, outcome)
+        else {
+            return;
+        };
+        self.wake_ups.end(&operation.queue, &take.token);
+        if let Some(ready) = taken.ready
+            && let Err(at) = self.wake_ups.wake(&operation.queue, &take.token, ready, now)
+        {
+            taken.ready = None;
+            at_latest(&mut turn.again_at, at);
+        }
+    }
+
     fn decide(
         &mut self,
         batch: &Batch,
         operation: &Operation,
         session: Option<&Session>,
-        is_answer_full: bool,
         round: &mut Round<'_>,
-        again_at: &mut Option<i64>,
+        turn: &mut Turn,
     ) -> Decided<(outcome::Kind, Writes)> {
         let done = outcome::Kind::Done(Nothing {});
         match &operation.kind {
@@ -354,10 +393,7 @@ impl State {
             _ if self.is_deleting => {
                 return Err(Refusal::invalid("the namespace is being deleted").into());
             }
-            Some(Kind::EndWait(end)) => {
-                self.end_wait(&operation.queue, &end.token, round);
-                return Ok((done, Writes::None));
-            }
+            Some(Kind::EndWait(end)) => self.end_wait(&operation.queue, end, round),
             Some(Kind::Clients(_)) => {
                 return Ok((
                     self.clients_of(&operation.queue, round.now.time.millis()),
@@ -376,17 +412,23 @@ impl State {
         }
         let mut is_repeat = false;
         let decided = self.transact(batch, operation, round, |transaction| {
-            transaction.is_answer_full = is_answer_full;
+            transaction.is_answer_full = turn.is_answer_full;
+            transaction.only_looks = turn.only_looks;
             let recalled =
                 session.map(|session| transaction.recall(session)).transpose()?.flatten();
             is_repeat = recalled.is_some();
             let outcome = recalled.map_or_else(|| transaction.carry_out(), Ok);
-            *again_at = transaction.again_at;
+            turn.again_at = transaction.again_at;
             outcome
         });
         if let (None, Err(Stop::Refused(_))) = (&operation.kind, &decided) {
             // A damaged row would be found again at once.
             self.next_expiry = Some(round.now.time.millis() + 60_000);
+        }
+        if let (Some(Kind::Note(note)), Err(Stop::Refused(refusal))) = (&operation.kind, &decided) {
+            return self.transact(batch, operation, round, |transaction| {
+                transaction.refuse_note(note, refusal).map(|()| done)
+            });
         }
         decided.map(|(outcome, writes)| (outcome, if is_repeat { Writes::None } else { writes }))
     }
@@ -427,8 +469,13 @@ impl State {
     fn read_ahead(&mut self, batch: &Batch, missed: usize, round: &mut Round<'_>) {
         let time = self.times(batch, round.now);
         // Workers read ahead by themselves.
-        let is_add = |operation: &&Operation| matches!(operation.kind, Some(Kind::Add(_)));
+        let is_add =
+            |operation: &&Operation| matches!(operation.kind, Some(Kind::Add(_) | Kind::Note(_)));
         for operation in batch.operations[missed..].iter().take_while(is_add).skip(1) {
+            // A note can have a page of jobs.
+            if matches!(operation.kind, Some(Kind::Note(_))) && self.rows.uses >= 4 * ROUND_USES {
+                return;
+            }
             let mut transaction =
                 Transaction::new(&mut self.rows, time, round.now, batch, operation);
             drop(catch_unwind(AssertUnwindSafe(|| transaction.carry_out())));
@@ -456,9 +503,12 @@ impl State {
         }
     }
 
-    fn end_wait(&mut self, queue: &str, token: &str, round: &mut Round<'_>) {
-        self.tasks.iter_mut().filter(|task| task.takes_with(token)).for_each(|task| task.until = 0);
-        if let Some(task) = self.waits.pop_taker(queue, token) {
+    fn end_wait(&mut self, queue: &str, end: &EndWait, round: &mut Round<'_>) {
+        for task in self.tasks.iter_mut().filter(|task| task.takes_with(&end.token)) {
+            task.locks_until = task.locks_until.map(|_| 0);
+            task.until = 0;
+        }
+        if let Some(task) = self.waits.pop_taker(queue, &end.token) {
             let nothing = Outcome { kind: Some(outcome::Kind::Taken(Default::default())) };
             round.advanced.answers.push((task.ticket, vec![nothing]));
             self.tasks.extend(self.waits.pop(queue, Awaited::Job));
@@ -544,8 +594,14 @@ impl RowOwner for State {
     }
 }
 
-fn envelope(namespace_id: Uuid, seq: u64, row: Bytes) -> Option<Envelope> {
-    let OutboxEntry { to, message, .. } = OutboxEntry::decode(row).ok()?;
+fn envelope((namespace_id, set): (Uuid, &str), seq: u64, row: Bytes) -> Option<Envelope> {
+    let OutboxEntry { to, message, notes, .. } = OutboxEntry::decode(row).ok()?;
+    if let Some(notes) = notes {
+        let mut request = JobRequest::default();
+        request.job.queue.clone_from(&notes.to);
+        request.notes = notes.into_operations(set);
+        return Some(request.into_envelope(seq, namespace_id));
+    }
     let kind =
         if to.schedule_id.is_some() { machine::Kind::Schedule } else { machine::Kind::Workflow };
     let run_id = Uuid::parse_str(&to.run_id).ok();
@@ -562,7 +618,7 @@ enum Writes {
 /// Whether an operation that may wait has found nothing.
 fn is_empty(outcome: &Outcome) -> bool {
     match &outcome.kind {
-        Some(outcome::Kind::Taken(taken)) => taken.jobs.is_empty(),
+        Some(outcome::Kind::Taken(taken)) => taken.jobs.is_empty() && taken.ready.is_none(),
         Some(outcome::Kind::Events(events)) => events.events.is_empty(),
         _ => false,
     }

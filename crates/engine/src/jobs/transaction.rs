@@ -1,5 +1,6 @@
 //! One operation on the rows of a set. It takes effect wholly or not at all, so a rule may refuse at any point.
 
+use std::collections::BTreeSet;
 use std::ops::{Index, IndexMut, Range};
 
 use bytes::Bytes;
@@ -73,12 +74,16 @@ pub(super) struct Transaction<'t> {
     pub(super) operation: &'t Operation,
     /// The outcomes before it in the batch are so large that it may return no job, and no outcome of an earlier batch.
     pub(super) is_answer_full: bool,
+    /// A `take` locks no job, but says whether it could.
+    pub(super) only_looks: bool,
     /// When an operation that has found nothing may find something, although nobody changes its queue.
     pub(super) again_at: Option<i64>,
     /// Set if the next expiry of the set may have changed.
     pub(super) next_expiry: Option<Option<i64>>,
     /// Whether it has put a message into the outbox.
     pub(super) has_posted: bool,
+    /// The sets for which it has a note.
+    pub(super) told: BTreeSet<String>,
     queues: Vec<OpenQueue>,
 }
 
@@ -97,9 +102,11 @@ impl<'t> Transaction<'t> {
             batch,
             operation,
             is_answer_full: false,
+            only_looks: false,
             again_at: None,
             next_expiry: None,
             has_posted: false,
+            told: BTreeSet::new(),
             queues: Vec::new(),
         }
     }

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    self as api, JobState, Json, NewJob, Operation, RateLimit, Scheduler, Take, Then,
+    self as api, History, JobState, Json, NewJob, Operation, RateLimit, Scheduler, StageFlow, Take,
+    Then,
 };
 use serde::de::IgnoredAny;
 
-use super::operations::{cron_of, event_id};
+use super::operations::{REMOVAL, cron_of, event_id};
 use super::refusal::Refusal;
 use super::{keys, set_of};
 use crate::limits::Limits;
@@ -19,7 +20,7 @@ const NAME_MAX: usize = 1000;
 const PRIORITY_MAX: u32 = 1 << 21;
 const ADDED_MAX: usize = 10_000;
 const QUEUES_MAX: usize = 100;
-/// How many jobs an operation may take, or name by their ids.
+/// How many jobs an operation may take or stage, or name by their ids.
 const NAMED_MAX: usize = 1000;
 /// For times and durations in milliseconds: the largest integer of JavaScript.
 const MILLIS_MAX: u64 = (1 << 53) - 1;
@@ -32,7 +33,7 @@ type Checked = Result<(), Refusal>;
 /// # Errors
 /// The first rule that the operation breaks.
 pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
-    let check = Check { set, json_max: limits.blob_size_error };
+    let check = Check { set, json_max: limits.job_value_size_max, any_parent: false };
     check.queue(&operation.queue)?;
     match operation
         .kind
@@ -49,6 +50,9 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
             at_most("queues", BTreeSet::from_iter(queues).len(), QUEUES_MAX)?;
             many.jobs.iter().try_for_each(|job| check.new_job(job))
         }
+        Kind::StageFlow(stage) => check.part(&operation.queue, stage),
+        Kind::AddFlow(api::AddFlow { id, .. }) | Kind::Flow(api::FlowId { id }) => name("id", id),
+        Kind::Note(_) => Err(Refusal::invalid("only the server sends notes")),
         Kind::ChangeDelay(change) => millis("delayMs", change.delay_ms),
         Kind::Postpone(postpone) => millis("delayMs", postpone.delay_ms),
         Kind::ChangePriority(change) => priority(change.priority),
@@ -95,7 +99,7 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
             end(fail.metrics_minutes, fail.next.as_ref())
         }
         Kind::AwaitChildren(wait) => {
-            wait.child.iter().try_for_each(|child| check.queue(&child.queue))
+            wait.child.iter().try_for_each(|child| name("queue", &child.queue))
         }
         Kind::Extend(extend) => {
             at_most("locks", extend.locks.len(), ADDED_MAX)
@@ -116,6 +120,8 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
 struct Check<'c> {
     set: &'c str,
     json_max: usize,
+    /// Whether parents may be in other sets.
+    any_parent: bool,
 }
 
 impl Check<'_> {
@@ -125,7 +131,7 @@ impl Check<'_> {
             return Ok(());
         }
         Err(Refusal::invalid(format!(
-            "the queue {queue} must have the tag {}, like the others of this call",
+            "the queue {queue} must have the tag {}, like the others of this call; `stageFlow` takes flows with several tags",
             self.set
         )))
     }
@@ -174,10 +180,32 @@ impl Check<'_> {
                 "a parent cannot have `keepLastIfActive`",
             )?;
         }
-        job.queue
-            .iter()
-            .chain(job.parent.iter().map(|parent| &parent.queue))
-            .try_for_each(|queue| self.queue(queue))
+        job.history.as_deref().map_or(Ok(()), |past| self.history(past))?;
+        job.queue.iter().try_for_each(|queue| self.queue(queue))?;
+        job.parent.iter().try_for_each(|parent| match self.any_parent {
+            true => name("queue", &parent.queue).and(name("parent.id", &parent.id)),
+            false => self.queue(&parent.queue),
+        })
+    }
+
+    fn history(&self, past: &History) -> Checked {
+        self.json("the progress", &past.progress).and(self.json("the result", &past.result))?;
+        past.logs.iter().try_for_each(|line| size("the line", line.len(), self.json_max))?;
+        time("startedAt", past.started_at).and(time("finishedAt", past.finished_at))?;
+        let states = [JobState::Unspecified, JobState::Completed, JobState::Failed];
+        holds(states.map(i32::from).contains(&past.state), "`state` must be completed or failed")
+    }
+
+    /// `queue` is that of the operation.
+    fn part(&self, queue: &str, stage: &StageFlow) -> Checked {
+        name("id", &stage.id).and(at_most("jobs", stage.jobs.len(), NAMED_MAX))?;
+        holds(!stage.id.starts_with(REMOVAL), "ids that begin with `removal-` are the server's")?;
+        let first = stage.jobs.first().ok_or_else(|| Refusal::invalid("a part needs a job"))?;
+        let set = set_of(first.queue.as_deref().unwrap_or(queue));
+        let check = Check { set, json_max: self.json_max, any_parent: true };
+        stage.jobs.iter().try_for_each(|job| {
+            check.queue(job.queue.as_deref().unwrap_or(queue)).and(check.new_job(job))
+        })
     }
 
     fn scheduler(&self, scheduler: &Scheduler) -> Checked {
@@ -200,10 +228,11 @@ impl Check<'_> {
         let is_plain = job.id.is_none()
             && job.queue.is_none()
             && job.parent.is_none()
+            && job.history.is_none()
             && job.deduplication.is_none();
         holds(
             is_plain && job.added_at.is_none() && job.delay_ms == 0 && !job.waits_for_children,
-            "the job of a scheduler has no id, queue, time, delay, parent, children or deduplication",
+            "the job of a scheduler has no id, queue, time, delay, parent, children, history or deduplication",
         )?;
         self.new_job(job)
     }

@@ -21,6 +21,8 @@ pub(super) struct Task {
     pub(super) outcome_bytes: usize,
     /// Until when it may wait, in milliseconds since the epoch.
     pub(super) until: i64,
+    /// After this time, its `take` locks no job.
+    pub(super) locks_until: Option<i64>,
     /// It goes on when so many reads have ended. 0 unless its present operation has missed a row.
     pub(super) needs_reads: u64,
     /// The set has given it to itself.

@@ -248,6 +248,7 @@ fn job_request(state: &State, seq: u64, job: &RequestedJob, withdraws: bool) -> 
         withdraws,
         name: activity.map(|activity| activity.type_name().to_owned()).unwrap_or_default(),
         input: activity.and_then(|activity| activity.scheduled.input.clone()),
+        notes: Vec::new(),
     };
     request.into_envelope(seq, state.namespace_id)
 }

@@ -16,12 +16,14 @@ use super::rule::{ATTEND_AS_WORKER, Access, USE_FAKE_CLOCK};
 use super::{About, Call, Frontend, Metadata};
 use crate::access::Target;
 use crate::error::{CallError, WireError};
-use crate::peers::JOBS_LEVEL;
+use crate::peers::{ENDPOINTS_LEVEL, JOBS_LEVEL};
 
 pub(crate) const OPERATIONS_MAX: usize = 1000;
 pub(crate) const SESSION_MAX: usize = 1000;
 /// The end of the year 2200, in milliseconds. Later times do not fit into a [`Timestamp`].
 const NOW_MAX: i64 = 7_289_654_400_000;
+/// Nodes below it know no flows in parts, and would let a parent run that is held.
+const FLOWS_LEVEL: u32 = ENDPOINTS_LEVEL;
 
 type Answer = Result<JobsResponse, WireError>;
 
@@ -117,6 +119,11 @@ async fn carry_out(
         vec![nothing_to_watch(first).await]
     } else {
         frontend.node.check_level(JOBS_LEVEL, "job queues")?;
+        if batch.operations.iter().any(|it| matches!(it.kind, Some(operation::Kind::StageFlow(_))))
+        {
+            frontend.node.check_level(FLOWS_LEVEL, "flows in parts")?;
+        }
+        batch.payload_max = frontend.limits.blob_size_error as u64;
         let mut refusals = refusals.iter();
         batch.operations.retain(|_| refusals.next().is_some_and(Option::is_none));
         shards.submit_jobs(namespace, &set, batch).await?

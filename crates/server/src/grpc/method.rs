@@ -91,6 +91,7 @@ pub(super) struct Method {
 enum Requests {
     Any,
     Small,
+    Large,
     Reports,
 }
 
@@ -235,6 +236,11 @@ impl Method {
     /// of itself.
     pub(super) fn small(self) -> Self {
         Self { requests: Requests::Small, ..self.waits() }
+    }
+
+    /// For requests with jobs, which may be as large as reports.
+    pub(super) fn large(self) -> Self {
+        Self { requests: Requests::Large, ..self }
     }
 
     /// For the reports of workers: calls in progress may wait for them, so they go before new requests.
@@ -418,7 +424,7 @@ impl Method {
         match self.requests {
             Requests::Any => wire::RECEIVE_MAX,
             Requests::Small => SMALL_RECEIVE_MAX,
-            Requests::Reports => wire::REPORT_RECEIVE_MAX,
+            Requests::Large | Requests::Reports => wire::REPORT_RECEIVE_MAX,
         }
     }
 

@@ -11,7 +11,7 @@ use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Queue, Transaction, job_event};
 
 /// What has become of a new job.
-enum Added {
+pub(super) enum Added {
     /// It exists with this id, perhaps from before.
     As(String),
     /// It exists with this id, has failed, and is a child now.
@@ -26,6 +26,15 @@ impl Transaction<'_> {
     }
 
     pub(super) fn add_many(&mut self, jobs: &[NewJob]) -> Decided<Vec<String>> {
+        self.add_all(jobs, Self::add)
+    }
+
+    /// `add` adds one job to a queue. Returns the ids.
+    pub(super) fn add_all(
+        &mut self,
+        jobs: &[NewJob],
+        mut add: impl FnMut(&mut Self, &str, &NewJob) -> Decided<Added>,
+    ) -> Decided<Vec<String>> {
         let own_queue = &self.operation.queue;
         // The parents that were not added. Their children are not, either.
         let mut left_out = BTreeSet::new();
@@ -35,7 +44,7 @@ impl Transaction<'_> {
             let parent = job.parent.as_ref().map(|parent| (&parent.queue, &parent.id));
             let added = match parent.is_some_and(|parent| left_out.contains(&parent)) {
                 true => Added::Deduplicated(job.id.clone().unwrap_or_default()),
-                false => this.add(queue, job)?,
+                false => add(this, queue, job)?,
             };
             parents.extend(parent);
             Ok(match added {
@@ -61,7 +70,7 @@ impl Transaction<'_> {
         Ok(ids)
     }
 
-    fn add(&mut self, queue: &str, new: &NewJob) -> Decided<Added> {
+    pub(super) fn add(&mut self, queue: &str, new: &NewJob) -> Decided<Added> {
         let queue = self.queue_or_new(queue)?;
         let number = self.next_number(queue);
         let id = new.id.clone().unwrap_or_else(|| number.to_string());
@@ -82,16 +91,21 @@ impl Transaction<'_> {
         if let Some(holder) = self.deduplicate(queue, (number, &id), new)? {
             return Ok(Added::Deduplicated(holder));
         }
-        if let (Some(group), Some(max)) = (&new.group, new.group_size_max)
-            && self.group(queue, group)?.waiting >= max
-        {
-            return Err(Refusal::GroupFull(group.clone()).into());
-        }
+        self.check_group_size(queue, new)?;
         let mut job = self.new_job(queue, (number, id.clone()), new);
         job.requester.clone_from(&self.batch.requester);
         self[queue].is_awaited |= job.requester.is_some();
         self.insert(job, new)?;
         Ok(Added::As(id))
+    }
+
+    pub(super) fn check_group_size(&mut self, queue: Queue, new: &NewJob) -> Decided<()> {
+        if let (Some(group), Some(max)) = (&new.group, new.group_size_max)
+            && self.group(queue, group)?.waiting >= max
+        {
+            return Err(Refusal::GroupFull(group.clone()).into());
+        }
+        Ok(())
     }
 
     /// A job of another requester must not stand for a new one, whose requester would then wait for ever. One that has ended
@@ -147,6 +161,12 @@ impl Transaction<'_> {
         }
         if let Some(parent) = &new.parent {
             self.adopt(&mut job, parent)?;
+        }
+        if let Some(past) = &new.history {
+            self.restore(&mut job, past);
+            if past.state() != JobState::Unspecified {
+                return self.insert_ended(job, past);
+            }
         }
         self.emit(queue, &Event { name: Some(job.name.clone()), ..job_event("added", &job.id) });
         if new.waits_for_children {

@@ -4,6 +4,7 @@ use proto::steadfast::jobs::v1::{
     ChangeData, ChangeDelay, ChangePriority, Event, JobState, Progress, Retry,
 };
 
+use crate::formats::queue_set::ChildChange;
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::transaction::{Decided, Transaction, job_event};
 
@@ -41,6 +42,9 @@ impl Transaction<'_> {
 
     pub(super) fn progress(&mut self, progress: &Progress) -> Decided<()> {
         let mut job = self.job(&progress.id)?;
+        if job.requester.is_some() {
+            self.check_payload("the progress for a workflow", progress.progress.as_ref())?;
+        }
         job.progress.clone_from(&progress.progress);
         self.tell_progress(&mut job)?;
         self.save(&mut job);
@@ -61,7 +65,7 @@ impl Transaction<'_> {
             job.attempts_started = 0;
         }
         let side = Side::of_lifo(job.lifo && job.priority == 0);
-        self.await_again(&mut job)?;
+        self.await_again(&mut job, ChildChange::Retried)?;
         self.run_again(&mut job, side)
     }
 

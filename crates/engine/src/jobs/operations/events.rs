@@ -88,8 +88,8 @@ impl Transaction<'_> {
         }
         Ok(Changed {
             count: before.saturating_sub(self[queue].events),
-            ids: Vec::new(),
             cursor: has_more.then(String::new),
+            ..Changed::default()
         })
     }
 }

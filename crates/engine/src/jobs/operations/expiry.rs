@@ -1,6 +1,6 @@
 //! Removes rows whose time is over, and those of jobs and queues that are gone.
 
-use crate::formats::queue_set::Expiring;
+use crate::formats::queue_set::{Expiring, StoredFlow};
 use crate::jobs::keys;
 use crate::jobs::transaction::{Decided, PAGE, Transaction};
 
@@ -48,6 +48,12 @@ impl Transaction<'_> {
         }
         if at > self.time.now {
             return self.expire(&key, at);
+        }
+        if keys::flows().range().contains(&key)
+            && let Some(flow) =
+                self.get::<StoredFlow>(&key)?.filter(|it| it.next_step < it.end_step)
+        {
+            self.remove_all(keys::steps(flow.number).done())?;
         }
         self.remove(key);
         Ok(())

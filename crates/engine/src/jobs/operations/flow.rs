@@ -1,13 +1,16 @@
 //! Flows: a parent waits for its children. It has a row for each child, and counts them by state. The child knows its row.
+//!
+//! A parent in the child's set hears of a change in the same transaction. One in another set is [distant](super::distant).
 
-use bytes::Bytes;
 use proto::steadfast::jobs::v1::{
     Child, ChildCounts, ChildState, JobKey, JobState, OnFailure, Parent,
 };
 
-use crate::formats::queue_set::Link;
+use crate::formats::queue_set::{ChildChange, ChildNews, Link};
 use crate::jobs::job::{OpenJob, Side};
+use crate::jobs::keys::Key;
 use crate::jobs::refusal::Refusal;
+use crate::jobs::set_of;
 use crate::jobs::transaction::{Decided, PAGE, Transaction, decode};
 
 impl OpenJob {
@@ -15,19 +18,34 @@ impl OpenJob {
         self.children.unwrap_or_default()
     }
 
+    /// Whether it waits for no child, and no flow is adding one.
+    pub(super) fn is_childless(&self) -> bool {
+        self.child_counts().pending == 0 && self.stored.holds == 0
+    }
+
     /// The state in which its parent has it, if any.
     pub(super) fn child_state(&self) -> Option<ChildState> {
         self.stored.link.filter(|link| link.state.is_some()).map(|link| link.state())
     }
+
+    /// Notes the state that follows from the news for its parent.
+    pub(super) fn follow(&mut self, news: &ChildNews) {
+        if let Some(link) = &mut self.stored.link {
+            link.state = news.state;
+        }
+    }
 }
 
-/// None of these saves the child.
+/// The child's side. None of these saves the child.
 impl Transaction<'_> {
-    /// The parent of a job, unless it has been removed.
+    /// The parent of a job, unless it has been removed or is distant.
     pub(super) fn parent_of(&mut self, child: &OpenJob) -> Decided<Option<OpenJob>> {
         let (Some(parent), Some(link)) = (&child.parent, child.stored.link) else {
             return Ok(None);
         };
+        if child.has_distant_parent() {
+            return Ok(None);
+        }
         match self.queue(&parent.queue)? {
             Some(queue) if self[queue].number == link.queue => self.load(queue, link.job),
             _ => Ok(None),
@@ -35,8 +53,11 @@ impl Transaction<'_> {
     }
 
     /// Makes a job a child. One that has completed does not count as pending. For one that has failed, the caller must
-    /// [tell the parent](Self::tell_parent_of_old_failure).
+    /// [tell the parent](Self::tell_parent_of_old_failure). A refusal comes before any change.
     pub(super) fn adopt(&mut self, child: &mut OpenJob, wanted: &Parent) -> Decided<()> {
+        if self.is_distant(child.queue, &wanted.queue) {
+            return self.adopt_from_afar(child, wanted);
+        }
         let missing =
             || Refusal::ParentNotFound { queue: wanted.queue.clone(), id: wanted.id.clone() };
         let is_child = |job: &OpenJob| (job.queue, job.number) == (child.queue, child.number);
@@ -44,7 +65,7 @@ impl Transaction<'_> {
             .find_in(&wanted.queue, &wanted.id)?
             .filter(|job| !is_child(job))
             .ok_or_else(missing)?;
-        match self.parent_of(child)? {
+        let from = match self.parent_of(child)? {
             Some(before) if (before.queue, before.number) == (parent.queue, parent.number) => {
                 // The flow is added again, and the parent has already dealt with this failure.
                 if child.state() == JobState::Failed
@@ -52,70 +73,97 @@ impl Transaction<'_> {
                 {
                     return Ok(());
                 }
+                child.child_state()
             }
-            Some(_) => return Err(Refusal::ParentTaken(child.id.clone()).into()),
-            None => {
-                self.forget_failure_of_namesake(child, &mut parent)?;
-                child.stored.link =
-                    Some(Link { queue: self[parent.queue].number, job: parent.number, state: None })
-            }
-        }
-        child.parent = Some(wanted.clone());
-        self[child.queue].is_awaited = true;
-        let is_completed = child.state() == JobState::Completed;
-        if is_completed {
-            self.fill_in(child)?;
-        }
-        self.move_child(
-            child,
-            &mut parent,
-            Some(if is_completed { ChildState::Completed } else { ChildState::Pending }),
-        );
-        Ok(())
+            None if !child.is_awaited_from_afar() => None,
+            _ => return Err(Refusal::ParentTaken(child.id.clone()).into()),
+        };
+        let link = Link { queue: self[parent.queue].number, job: parent.number, state: None };
+        let news = self.link(child, wanted, link, ChildChange::Added)?;
+        self.child_added(&mut parent, &news, from)
     }
 
-    /// A failed child was removed, and this job has its id. The old failure would keep the parent from completing for ever.
-    /// Each child of a flow comes here, so this only searches one page of failures.
-    fn forget_failure_of_namesake(&mut self, child: &OpenJob, parent: &mut OpenJob) -> Decided<()> {
-        if parent.child_counts().failed == 0 {
-            return Ok(());
+    /// Gives a job its parent, and returns the news for that.
+    pub(super) fn link(
+        &mut self,
+        child: &mut OpenJob,
+        parent: &Parent,
+        link: Link,
+        change: ChildChange,
+    ) -> Decided<ChildNews> {
+        (child.stored.job.parent, child.stored.link) = (Some(parent.clone()), Some(link));
+        self[child.queue].is_awaited = true;
+        let mut state = ChildState::Pending;
+        if child.state() == JobState::Completed {
+            self.fill_in(child)?;
+            state = ChildState::Completed;
         }
-        let failed = self.keys(parent.queue).children_in(parent.number, ChildState::Failed);
-        let of_queue = failed.number(self[child.queue].number.into()).range();
-        for (key, row) in self.rows.scan(of_queue, PAGE)? {
-            if decode::<Child>(row)?.id == child.id {
-                self.remove(key);
-                let count = count_of(parent.children.get_or_insert_default(), ChildState::Failed);
-                *count = count.saturating_sub(1);
-            }
+        let news = self.news_of(child, change, Some(state));
+        child.follow(&news);
+        Ok(news)
+    }
+
+    fn news_of(&self, child: &OpenJob, change: ChildChange, to: Option<ChildState>) -> ChildNews {
+        let Parent { queue, id, on_failure } = child.parent.clone().unwrap_or_default();
+        let has_error = matches!(to, Some(ChildState::Ignored | ChildState::Failed));
+        ChildNews {
+            parent: JobKey { queue, id },
+            child: Child {
+                queue: self.name(child.queue).to_owned(),
+                id: child.id.clone(),
+                result: child
+                    .result
+                    .as_ref()
+                    .filter(|_| to == Some(ChildState::Completed))
+                    .cloned(),
+                error: child.error.as_ref().filter(|_| has_error).cloned(),
+            },
+            queue_number: self[child.queue].number,
+            number: child.number,
+            change: change.into(),
+            state: to.map(Into::into),
+            on_failure,
         }
-        Ok(())
+    }
+
+    /// Tells the parent of a change. Returns false if there is none, or if it ignores the change.
+    fn tell_change(
+        &mut self,
+        child: &mut OpenJob,
+        change: ChildChange,
+        to: Option<ChildState>,
+    ) -> Decided<bool> {
+        let Some(from) = child.child_state() else { return Ok(false) };
+        let news = self.news_of(child, change, to);
+        if child.has_distant_parent() {
+            child.follow(&news);
+            return self.send_news(news).map(|()| true);
+        }
+        let Some(mut parent) = self.parent_of(child)?.filter(|parent| minds(parent, change, from))
+        else {
+            return Ok(false);
+        };
+        child.follow(&news);
+        self.child_changed(&mut parent, &news, from).map(|()| true)
     }
 
     /// Tells the parent of a job that has completed or failed.
     pub(super) fn tell_parent(&mut self, child: &mut OpenJob, end: JobState) -> Decided<()> {
-        let Some(mut parent) = self.awaiting_parent(child)? else { return Ok(()) };
-        let on_failure = child.parent.as_ref().map(Parent::on_failure).unwrap_or_default();
-        let state = match on_failure {
-            _ if end == JobState::Completed => Some(ChildState::Completed),
-            OnFailure::Wait => return Ok(()),
-            OnFailure::Fail => Some(ChildState::Failed),
-            OnFailure::Continue | OnFailure::Ignore => Some(ChildState::Ignored),
-            OnFailure::Forget => None,
-        };
-        if state == Some(ChildState::Failed) && parent.state() != JobState::Failed {
-            let (queue, id) = (self.name(child.queue).to_owned(), child.id.clone());
-            parent.deferred_error = Some(format!("child {queue}:{id} failed"));
-            parent.failed_child = Some(JobKey { queue, id });
+        if child.child_state() != Some(ChildState::Pending) {
+            return Ok(());
         }
-        self.move_child(child, &mut parent, state);
-        match (end, on_failure, parent.state()) {
-            (JobState::Failed, OnFailure::Fail, JobState::Delayed) => {
-                self.move_to_wait(&mut parent, Side::Front)
+        let (change, to) = match child.parent.as_ref().map(Parent::on_failure).unwrap_or_default() {
+            _ if end == JobState::Completed => {
+                (ChildChange::Completed, Some(ChildState::Completed))
             }
-            (JobState::Failed, OnFailure::Fail | OnFailure::Continue, _) => self.wake(&mut parent),
-            _ => self.wake_if_childless(&mut parent),
-        }
+            OnFailure::Wait => return Ok(()),
+            OnFailure::Fail => (ChildChange::Failed, Some(ChildState::Failed)),
+            OnFailure::Continue | OnFailure::Ignore => {
+                (ChildChange::Failed, Some(ChildState::Ignored))
+            }
+            OnFailure::Forget => (ChildChange::Failed, None),
+        };
+        self.tell_change(child, change, to).map(drop)
     }
 
     /// Tells a parent that it has adopted a job that had failed before. Unlike the others, this saves the child.
@@ -128,31 +176,36 @@ impl Transaction<'_> {
     }
 
     /// A finished child runs again.
-    pub(super) fn await_again(&mut self, child: &mut OpenJob) -> Decided<()> {
-        if child.child_state().is_some_and(|state| state != ChildState::Pending)
-            && let Some(mut parent) = self.parent_of(child)?
-        {
-            self.move_child(child, &mut parent, Some(ChildState::Pending));
+    pub(super) fn await_again(&mut self, child: &mut OpenJob, change: ChildChange) -> Decided<()> {
+        if child.child_state() != Some(ChildState::Pending) {
+            self.tell_change(child, change, Some(ChildState::Pending))?;
         }
         Ok(())
     }
 
-    /// Ends the wait for a pending child. Returns the parent. The caller decides what follows if that was its last child.
-    pub(super) fn disown(&mut self, child: &mut OpenJob) -> Decided<Option<OpenJob>> {
-        let Some(mut parent) = self.awaiting_parent(child)? else { return Ok(None) };
-        self.move_child(child, &mut parent, None);
-        Ok(Some(parent))
+    /// Ends the wait for a pending child. A parent without other children can then run. Returns whether it has waited for it.
+    pub(in crate::jobs) fn leave_parent(&mut self, child: &mut OpenJob) -> Decided<bool> {
+        if child.child_state() != Some(ChildState::Pending) {
+            return Ok(false);
+        }
+        self.tell_change(child, ChildChange::Left, None)
     }
 
-    /// As [`Self::disown`]. A parent without other children can then run. Returns whether it has waited for this child.
-    pub(in crate::jobs) fn leave_parent(&mut self, child: &mut OpenJob) -> Decided<bool> {
-        let Some(mut parent) = self.disown(child)? else { return Ok(false) };
-        self.wake_if_childless(&mut parent).map(|()| true)
+    /// As [`Self::leave_parent`], but a parent in the same queue does not wake. The caller gets it, and decides what follows.
+    pub(super) fn disown(&mut self, child: &mut OpenJob) -> Decided<Option<OpenJob>> {
+        if child.child_state() == Some(ChildState::Pending)
+            && let Some(mut parent) = self.parent_of(child)?.filter(|it| it.queue == child.queue)
+        {
+            let news = self.news_of(child, ChildChange::Left, None);
+            self.move_row(&mut parent, &news, Some(ChildState::Pending));
+            return Ok(Some(parent));
+        }
+        self.leave_parent(child).map(|_| None)
     }
 
     pub(super) fn detach(&mut self, id: &str) -> Decided<bool> {
         let mut child = self.job(id)?;
-        if self.parent_of(&child)?.is_none() {
+        if !child.has_distant_parent() && self.parent_of(&child)?.is_none() {
             let Parent { queue, id, .. } = child.parent.clone().unwrap_or_default();
             return Err(Refusal::ParentNotFound { queue, id }.into());
         }
@@ -163,53 +216,117 @@ impl Transaction<'_> {
         }
         Ok(has_left)
     }
+}
 
-    fn awaiting_parent(&mut self, child: &OpenJob) -> Decided<Option<OpenJob>> {
-        if child.child_state() == Some(ChildState::Pending) {
-            self.parent_of(child)
-        } else {
-            Ok(None)
+/// Whether a parent takes a change of a child that it has in the state `from`.
+pub(super) fn minds(parent: &OpenJob, change: ChildChange, from: ChildState) -> bool {
+    // After `retryAll`, it waits for the child again if it still waits for others, or if this child has failed it. Any other parent
+    // has gone on, and could not complete while the child runs.
+    change != ChildChange::RetriedWithAll
+        || parent.state() == JobState::WaitingChildren
+        || from == ChildState::Failed
+}
+
+/// The parent's side. `from` is the state in which it has the child. These save the parent.
+impl Transaction<'_> {
+    pub(super) fn child_added(
+        &mut self,
+        parent: &mut OpenJob,
+        news: &ChildNews,
+        from: Option<ChildState>,
+    ) -> Decided<()> {
+        if from.is_none() {
+            self.forget_failure_of_namesake(parent, news)?;
+        }
+        self.move_row(parent, news, from);
+        Ok(())
+    }
+
+    /// A failed child was removed, and a new one has its id. The old failure would keep the parent from completing for ever.
+    /// Each child of a flow comes here, so this only searches one page of failures.
+    fn forget_failure_of_namesake(
+        &mut self,
+        parent: &mut OpenJob,
+        news: &ChildNews,
+    ) -> Decided<()> {
+        if parent.child_counts().failed == 0 {
+            return Ok(());
+        }
+        let failed = self.children_of_set(parent, ChildState::Failed, &news.child.queue);
+        for (key, row) in self.rows.scan(failed.number(news.queue_number.into()).range(), PAGE)? {
+            if decode::<Child>(row)?.id == news.child.id {
+                self.remove(key);
+                let count = count_of(parent.children.get_or_insert_default(), ChildState::Failed);
+                *count = count.saturating_sub(1);
+            }
+        }
+        Ok(())
+    }
+
+    /// A child has ended, has left, or runs again.
+    pub(super) fn child_changed(
+        &mut self,
+        parent: &mut OpenJob,
+        news: &ChildNews,
+        from: ChildState,
+    ) -> Decided<()> {
+        let (change, on_failure) = (news.change(), news.on_failure());
+        if news.state() == ChildState::Failed && parent.state() != JobState::Failed {
+            let (queue, id) = (news.child.queue.clone(), news.child.id.clone());
+            parent.deferred_error = Some(format!("child {queue}:{id} failed"));
+            parent.failed_child = Some(JobKey { queue, id });
+        }
+        self.move_row(parent, news, Some(from));
+        match (change, on_failure, parent.state()) {
+            (ChildChange::Failed, OnFailure::Fail, JobState::Delayed) => {
+                self.move_to_wait(parent, Side::Front)
+            }
+            (ChildChange::Failed, OnFailure::Fail | OnFailure::Continue, _) => self.wake(parent),
+            _ => self.wake_if_childless(parent),
         }
     }
 
-    /// Moves the parent's row of a child to another state, or removes it. Saves the parent.
-    fn move_child(&mut self, child: &mut OpenJob, parent: &mut OpenJob, to: Option<ChildState>) {
-        if let Some(from) = child.child_state() {
-            self.remove(self.child_key(child, parent, from));
+    /// Moves the row of a child to the state that the news has, or removes it.
+    fn move_row(&mut self, parent: &mut OpenJob, news: &ChildNews, from: Option<ChildState>) {
+        if let Some(from) = from {
+            self.remove(self.child_key(parent, news, from).done());
             let count = count_of(parent.children.get_or_insert_default(), from);
             *count = count.saturating_sub(1);
         }
-        if let Some(to) = to {
-            let row = Child {
-                queue: self.name(child.queue).to_owned(),
-                id: child.id.clone(),
-                result: child.result.clone().filter(|_| to == ChildState::Completed),
-                error: child
-                    .error
-                    .clone()
-                    .filter(|_| matches!(to, ChildState::Ignored | ChildState::Failed)),
-            };
-            self.put(self.child_key(child, parent, to), &row);
-            *count_of(parent.children.get_or_insert_default(), to) += 1;
-        }
-        if let Some(link) = &mut child.stored.link {
-            link.state = to.map(Into::into);
+        if news.state.is_some() {
+            self.put(self.child_key(parent, news, news.state()).done(), &news.child);
+            *count_of(parent.children.get_or_insert_default(), news.state()) += 1;
         }
         self.save(parent);
     }
 
-    fn child_key(&self, child: &OpenJob, parent: &OpenJob, state: ChildState) -> Bytes {
+    /// The prefix of the rows for children that are in the set of this queue.
+    pub(super) fn children_of_set(&self, parent: &OpenJob, state: ChildState, queue: &str) -> Key {
         let of_state = self.keys(parent.queue).children_in(parent.number, state);
-        of_state.number(self[child.queue].number.into()).number(child.number).done()
+        if self.is_distant(parent.queue, queue) {
+            of_state.number(0).text(set_of(queue))
+        } else {
+            of_state
+        }
+    }
+
+    pub(super) fn child_key(&self, parent: &OpenJob, news: &ChildNews, state: ChildState) -> Key {
+        let of_set = self.children_of_set(parent, state, &news.child.queue);
+        of_set.number(news.queue_number.into()).number(news.number)
     }
 
     pub(super) fn wake_if_childless(&mut self, parent: &mut OpenJob) -> Decided<()> {
-        if parent.child_counts().pending == 0 { self.wake(parent) } else { Ok(()) }
+        if parent.is_childless() { self.wake(parent) } else { Ok(()) }
     }
 
     /// A parent that waits for its children waits no longer. It goes first, so that flows end before others begin.
-    fn wake(&mut self, parent: &mut OpenJob) -> Decided<()> {
+    pub(super) fn wake(&mut self, parent: &mut OpenJob) -> Decided<()> {
         match (parent.state(), parent.delay_ms) {
+            (JobState::WaitingChildren, _) if parent.stored.holds > 0 => {
+                parent.stored.wakes_after_holds = true;
+                self.save(parent);
+                Ok(())
+            }
             (JobState::WaitingChildren, 0) => {
                 self.move_to_wait(parent, Side::of_lifo(parent.priority == 0))
             }

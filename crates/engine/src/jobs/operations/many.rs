@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use proto::steadfast::jobs::v1::{
-    Changed, ChildState, Clean, Drain, Event, JobState, Obliterate, PromoteAll, RetryAll,
+    Changed, Clean, Drain, Event, JobState, Obliterate, PromoteAll, RetryAll,
 };
 
 use super::change::finished_state;
-use crate::formats::queue_set::Cursor;
+use crate::formats::queue_set::{ChildChange, Cursor};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
@@ -74,14 +74,7 @@ impl Transaction<'_> {
         let range =
             self.line_until(queue, finished_state(all.state()), all.before.unwrap_or(i64::MAX));
         let retry = |this: &mut Self, mut job| {
-            // A parent waits for this child again if it still waits for others, or if this child has failed it. Any other parent
-            // has gone on, and could not complete while the child runs.
-            let parent = this.parent_of(&job)?.map(|parent| parent.state());
-            if parent == Some(JobState::WaitingChildren)
-                || job.child_state() == Some(ChildState::Failed)
-            {
-                this.await_again(&mut job)?;
-            }
+            this.await_again(&mut job, ChildChange::RetriedWithAll)?;
             this.run_again(&mut job, Side::Back).map(|()| true)
         };
         self.walk(Walk::new(queue, range, &all.cursor), retry).map(|(changed, _)| changed)
@@ -115,7 +108,7 @@ impl Transaction<'_> {
         if cursor.is_none() {
             self.remove_queue(queue)?;
         }
-        Ok(Changed { count: cursor.is_none().into(), cursor, ids: Vec::new() })
+        Ok(Changed { count: cursor.is_none().into(), cursor, ..Changed::default() })
     }
 
     /// The line of a state. That of finished jobs ends with a time.
@@ -164,8 +157,8 @@ impl Transaction<'_> {
         Ok((
             Changed {
                 count: cursor.count - before,
-                ids: Vec::new(),
                 cursor: has_more.then(|| cursor.text()),
+                ..Changed::default()
             },
             cursor.count,
         ))

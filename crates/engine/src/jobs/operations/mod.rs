@@ -3,26 +3,33 @@
 mod add;
 mod change;
 mod deduplication;
+mod distant;
 mod events;
 mod expiry;
 mod flow;
+mod history;
 mod log;
 mod many;
+mod parts;
+mod removal;
 mod remove;
 mod report;
 mod scheduler;
 mod settings;
 mod stalled;
+mod steps;
 mod take;
 mod tell;
 
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Changed, Counted, Ids, JobId, Nothing, outcome};
+use proto::steadfast::jobs::v1::{Changed, Counted, Ids, JobId, Note, Nothing, outcome};
 
 pub(super) use self::events::{event_id, events_max};
 pub(super) use self::scheduler::cron_of;
+pub(super) use self::steps::REMOVAL;
 use super::refusal::Refusal;
 use super::transaction::{Decided, Transaction};
+use crate::formats::queue_set::note;
 
 impl Transaction<'_> {
     /// Carries out the transaction's operation. One without a kind removes what has expired.
@@ -35,6 +42,9 @@ impl Transaction<'_> {
         match kind {
             Kind::Add(job) => self.add_one(job).map(|id| Out::Added(JobId { id })),
             Kind::AddMany(many) => self.add_many(&many.jobs).map(ids),
+            Kind::StageFlow(stage) => self.stage_flow(stage).map(done),
+            Kind::AddFlow(add) => self.add_flow(add).map(done),
+            Kind::Note(note) => self.take_note(note).map(done),
             Kind::Promote(job) => self.promote(&job.id).map(done),
             Kind::ChangeDelay(change) => self.change_delay(change).map(done),
             Kind::ChangePriority(change) => self.change_priority(change).map(done),
@@ -42,8 +52,8 @@ impl Transaction<'_> {
             Kind::Progress(progress) => self.progress(progress).map(done),
             Kind::Retry(retry) => self.retry(retry).map(done),
             Kind::Remove(job) if self.batch.requester.is_some() => self.withdraw(job).map(done),
-            Kind::Remove(remove) => self.remove_job(remove).map(changed),
-            Kind::RemoveChildren(job) => self.remove_children(&job.id).map(done),
+            Kind::Remove(remove) => self.remove_job(remove).map(Out::Changed),
+            Kind::RemoveChildren(job) => self.remove_children(&job.id).map(Out::Changed),
             Kind::Detach(job) => self.detach(&job.id).map(changed),
             Kind::Pause(_) => self.set_paused(true).map(done),
             Kind::Resume(_) => self.set_paused(false).map(done),
@@ -65,6 +75,7 @@ impl Transaction<'_> {
             Kind::Events(list) => self.list_events(list.after.as_deref()).map(Out::Events),
             Kind::Attend(_) => self.list_events(None).map(Out::Events),
             Kind::Take(take) => self.take(take).map(Out::Taken),
+            Kind::EndWait(end) => self.give_back(end).map(done),
             Kind::Complete(complete) => self.complete(complete).map(Out::Ended),
             Kind::Fail(fail) => self.fail(fail).map(Out::Ended),
             Kind::Postpone(postpone) => self.postpone(postpone).map(done),
@@ -78,6 +89,24 @@ impl Transaction<'_> {
             Kind::ClearLogs(clear) => self.clear_logs(clear).map(done),
             Kind::EndDeduplication(end) => self.end_deduplication(end).map(changed),
             _ => Err(Refusal::invalid("this operation is no transaction").into()),
+        }
+    }
+
+    fn take_note(&mut self, note: &Note) -> Decided<()> {
+        match self.open_note(note)? {
+            Some(note::Kind::Child(news)) => self.hear_of_child(&news),
+            Some(note::Kind::Step(order)) => self.take_step(&note.from, &order),
+            Some(note::Kind::StepDone(done)) => self.step_done(*done),
+            Some(note::Kind::Discard(parent)) => self.discard_if_childless(&parent),
+            None => Ok(()),
+        }
+    }
+
+    /// A note that is refused must not block those behind it, nor keep its flow from ending.
+    pub(super) fn refuse_note(&mut self, note: &Note, refusal: &Refusal) -> Decided<()> {
+        match self.open_note(note)? {
+            Some(note::Kind::Step(order)) => self.refuse_step(&note.from, &order, refusal),
+            _ => Ok(()),
         }
     }
 }

@@ -1,26 +1,31 @@
-//! `remove` and `removeChildren`.
+//! `remove` and `removeChildren`. A large tree needs [steps](super::removal).
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use bytes::Bytes;
-use proto::steadfast::jobs::v1::{ChildState, JobState, Remove};
+use proto::steadfast::jobs::v1::{Changed, ChildState, JobKey, JobState, Remove};
 
-use crate::formats::queue_set::ChildQueue;
+use crate::formats::queue_set::{ChildQueue, StepKind, note};
 use crate::jobs::job::OpenJob;
-use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, decode};
+use crate::jobs::{keys, set_of};
 
 /// A job by its queue and its number. Its removal may change others, so each is loaded when its turn comes.
 type Member = (Queue, u64);
 type Descendant = ((u32, u64), u64, ChildQueue);
 
+/// One transaction removes at most so many descendants, for a caller that can wait for the steps of a removal.
+const AT_ONCE: usize = 5 * PAGE;
+/// The same for any other caller.
+const AT_ONCE_MAX: usize = 50 * PAGE;
+
 impl Transaction<'_> {
-    /// Returns whether the job has existed.
-    pub(super) fn remove_job(&mut self, remove: &Remove) -> Decided<bool> {
+    /// The count says whether the job has existed.
+    pub(super) fn remove_job(&mut self, remove: &Remove) -> Decided<Changed> {
         let queue = &self.operation.queue;
-        let Some(job) = self.find_in(queue, &remove.id)? else { return Ok(false) };
+        let Some(job) = self.find_in(queue, &remove.id)? else { return Ok(Changed::default()) };
         if self.is_next_of_scheduler(&job)? {
             return Err(Refusal::OfScheduler(remove.id.clone()).into());
         }
@@ -29,11 +34,20 @@ impl Transaction<'_> {
             None => Ok(true),
         };
         unless_locked(self, &job)?;
-        let mut tree = vec![(job.queue, job.number)];
-        if !remove.keep_children {
-            tree.extend(self.descendants(job, None, unless_locked)?);
-        }
-        self.remove_tree(tree).map(|()| true)
+        let max = if remove.in_steps { AT_ONCE } else { AT_ONCE_MAX };
+        let below = match remove.keep_children {
+            true => Some(Vec::new()),
+            false => self.descendants(&job, None, max, unless_locked)?,
+        };
+        let flow = match below {
+            Some(below) => self.remove_tree(Some(&job), below).map(|()| None)?,
+            None => {
+                let [check, then] =
+                    [StepKind::Check, StepKind::Remove].map(|kind| self.step_at(&job, kind));
+                Some(self.begin_removal(&check, Some(then))?)
+            }
+        };
+        Ok(Changed { count: 1, flow, ..Changed::default() })
     }
 
     /// The requester of the batch no longer wants its job. If a worker has the job, that attempt goes on, and is the last.
@@ -48,34 +62,59 @@ impl Transaction<'_> {
             self.save(&mut job);
             return Ok(());
         }
-        let mut tree = vec![(job.queue, job.number)];
-        tree.extend(self.descendants(job, None, |this, job| Ok(this.valid_lock(job).is_none()))?);
-        self.remove_tree(tree)
+        match self
+            .descendants(&job, None, AT_ONCE, |this, job| Ok(this.valid_lock(job).is_none()))?
+        {
+            Some(below) => self.remove_tree(Some(&job), below),
+            None => {
+                self.begin_removal(&self.step_below(&job, StepKind::Remove, true), None)?;
+                self.remove_before_children(&mut job)
+            }
+        }
     }
 
     /// Removes the children that have neither begun nor ended, with their own such children.
-    pub(super) fn remove_children(&mut self, id: &str) -> Decided<()> {
+    pub(super) fn remove_children(&mut self, id: &str) -> Decided<Changed> {
         let queue = &self.operation.queue;
-        let Some(job) = self.find_in(queue, id)? else { return Ok(()) };
+        let Some(job) = self.find_in(queue, id)? else { return Ok(Changed::default()) };
         let is_untouched = |this: &Self, job: &OpenJob| {
             Ok(this.valid_lock(job).is_none() && job.state() != JobState::Failed)
         };
-        let tree = self.descendants(job, Some(ChildState::Pending), is_untouched)?;
-        self.remove_tree(tree)
+        let flow = match self.descendants(&job, Some(ChildState::Pending), AT_ONCE, is_untouched)? {
+            Some(below) => self.remove_tree(None, below).map(|()| None)?,
+            None => Some(
+                self.begin_removal(&self.step_below(&job, StepKind::RemoveUntouched, false), None)?,
+            ),
+        };
+        Ok(Changed { count: 1, flow, ..Changed::default() })
     }
 
-    /// The descendants that are `wanted`, level by level. `state` selects among the children of each job.
+    /// The descendants that are `wanted`, level by level. `state` selects among the children of each job. `None` if they are more
+    /// than `max`, or if one is in another set.
     fn descendants(
         &mut self,
-        root: OpenJob,
+        root: &OpenJob,
         state: Option<ChildState>,
+        max: usize,
         wanted: impl Fn(&Self, &OpenJob) -> Result<bool, Refusal>,
-    ) -> Decided<Vec<Member>> {
+    ) -> Decided<Option<Vec<Member>>> {
         // A job can become the child of its own descendant.
         let mut seen = BTreeSet::from([(self[root.queue].number, root.number)]);
-        let (mut all, mut level) = (Vec::new(), vec![root]);
+        let (mut all, mut level) =
+            (Vec::new(), Vec::from_iter(self.load(root.queue, root.number)?));
         while !level.is_empty() {
+            let count: u64 = level.iter().map(|parent| count_in(parent, state)).sum();
+            if seen.len() as u64 + count > max as u64 + 1 {
+                return Ok(None);
+            }
             let children = self.each(&level, |this, parent| this.children_of(parent, state))?;
+            if children
+                .iter()
+                .flatten()
+                .any(|(.., child)| self.is_distant(root.queue, &child.queue))
+            {
+                return Ok(None);
+            }
             let children =
                 self.each(children.into_iter().flatten(), |this, (parent, number, child)| {
                     let Some(queue) = this.queue(&child.queue)? else { return Ok(None) };
@@ -94,11 +133,11 @@ impl Transaction<'_> {
                 }
             }
         }
-        Ok(all)
+        Ok(Some(all))
     }
 
     /// Each read begins the operation again. So a read for each level would take minutes for a long chain of jobs.
-    fn or_read_ahead<T>(&mut self, found: Decided<T>, next: Range<Bytes>) -> Decided<T> {
+    pub(super) fn or_read_ahead<T>(&mut self, found: Decided<T>, next: Range<Bytes>) -> Decided<T> {
         if let Err(Stop::Missing) = found {
             self.rows.scan(next, PAGE)?;
         }
@@ -129,37 +168,51 @@ impl Transaction<'_> {
         Ok(children)
     }
 
-    /// Removes jobs, of which parents come first. Each parent loses its children before it is removed.
-    fn remove_tree(&mut self, tree: Vec<Member>) -> Decided<()> {
-        self.each(tree.into_iter().rev(), |this, (queue, number)| {
-            let Some(mut job) = this.load(queue, number)? else { return Ok(()) };
-            this.emit(queue, &job.event("removed", job.state()));
-            this.take_out(&mut job)?;
-            this.leave_parent(&mut job)?;
-            this.forget_deduplication(&job)?;
-            this.delete(&job)
+    /// Removes jobs, of which parents come first, and then their root. Each parent loses its children before it is removed.
+    fn remove_tree(&mut self, root: Option<&OpenJob>, below: Vec<Member>) -> Decided<()> {
+        let tree = below.into_iter().rev().chain(root.map(|root| (root.queue, root.number)));
+        self.each(tree, |this, (queue, number)| {
+            this.load(queue, number)?.map_or(Ok(()), |mut job| this.remove_one(&mut job))
         })?;
         Ok(())
     }
 
-    /// Removes a job without an event. A parent in the same queue that has only waited for this job goes with it.
-    pub(super) fn discard(&mut self, job: OpenJob) -> Decided<()> {
-        let mut next = Some(job);
-        while let Some(mut job) = next.take() {
+    pub(super) fn remove_one(&mut self, job: &mut OpenJob) -> Decided<()> {
+        self.emit(job.queue, &job.event("removed", job.state()));
+        self.take_out(job)?;
+        self.leave_parent(job)?;
+        self.forget_deduplication(job)?;
+        self.delete(job)
+    }
+
+    /// Removes a job without an event. A parent in the same queue that has only waited for this job goes with it. Beyond a page
+    /// of such parents, a note goes on.
+    pub(super) fn discard(&mut self, mut job: OpenJob) -> Decided<()> {
+        for _ in 0..PAGE {
             self.take_out(&mut job)?;
             self.forget_deduplication(&job)?;
             self.delete(&job)?;
-            match self.disown(&mut job)? {
-                Some(parent) if parent.child_counts().pending > 0 => {}
-                Some(parent)
-                    if parent.queue == job.queue && parent.state() == JobState::WaitingChildren =>
-                {
-                    next = Some(parent)
-                }
-                Some(mut parent) => self.wake_if_childless(&mut parent)?,
-                None => {}
-            }
+            let Some(parent) = self.disown(&mut job)?.filter(waits_for_nothing) else {
+                return Ok(());
+            };
+            job = parent;
         }
-        Ok(())
+        let key = JobKey { queue: self.name(job.queue).to_owned(), id: job.id.clone() };
+        self.send_note(set_of(&key.queue), note::Kind::Discard(Box::new(key.clone())))
     }
+
+    pub(super) fn discard_if_childless(&mut self, key: &JobKey) -> Decided<()> {
+        let parent = self.find_in(&key.queue, &key.id)?.filter(waits_for_nothing);
+        parent.map_or(Ok(()), |parent| self.discard(parent))
+    }
+}
+
+fn waits_for_nothing(parent: &OpenJob) -> bool {
+    parent.state() == JobState::WaitingChildren && parent.is_childless()
+}
+
+/// How many children a job has: all, or the pending ones if there is a `state`.
+fn count_in(parent: &OpenJob, state: Option<ChildState>) -> u64 {
+    let counts = parent.child_counts();
+    counts.pending + state.map_or(counts.completed + counts.ignored + counts.failed, |_| 0)
 }

@@ -49,6 +49,9 @@ impl Transaction<'_> {
             return Err(Refusal::FailedChildren(complete.id.clone()).into());
         }
         self.check_lock(&job, complete.token.as_deref())?;
+        if job.requester.is_some() || job.then.is_some() {
+            self.check_payload("the result for a workflow", complete.result.as_ref())?;
+        }
         self.take_out(&mut job)?;
         job.result.clone_from(&complete.result);
         let (queue, state) = (job.queue, JobState::Completed);
@@ -128,11 +131,14 @@ impl Transaction<'_> {
         let mut job = self.job(&release.id)?;
         self.check_lock(&job, release.token.as_deref())?;
         if release.untouched {
-            job.attempts_started = job.attempts_started.saturating_sub(1);
-            job.started_at = job.started_at.filter(|_| job.attempts_started > 0);
+            self.release_untouched(&mut job)?;
+        } else {
+            self.move_to_wait(&mut job, Side::Front)?;
         }
-        self.move_to_wait(&mut job, Side::Front)?;
-        Ok(Taken { jobs: Vec::new(), limited_ms: until(self[job.queue].window.end, self.time.now) })
+        Ok(Taken {
+            limited_ms: until(self[job.queue].window.end, self.time.now),
+            ..Taken::default()
+        })
     }
 
     /// Returns whether the job waits.
@@ -143,6 +149,9 @@ impl Transaction<'_> {
         }
         let is_pending = match &wait.child {
             None => job.child_counts().pending > 0,
+            Some(child) if self.is_distant(job.queue, &child.queue) => {
+                self.may_await(&job, child)?
+            }
             Some(child) => self.find_in(&child.queue, &child.id)?.is_some_and(|child| {
                 let parent = child.stored.link.map(|link| (link.queue, link.job));
                 parent == Some((self[job.queue].number, job.number))
@@ -268,11 +277,11 @@ impl Transaction<'_> {
     }
 }
 
-fn cut(text: &str) -> &str {
+pub(super) fn cut(text: &str) -> &str {
     &text[..text.floor_char_boundary(ERROR_BYTES)]
 }
 
-fn latest(traces: &[String]) -> Vec<String> {
+pub(super) fn latest(traces: &[String]) -> Vec<String> {
     let mut size = 0;
     let fits = |trace: &&String| {
         size += cut(trace).len() + 2;

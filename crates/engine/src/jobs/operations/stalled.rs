@@ -1,9 +1,9 @@
 //! Locks: workers extend them, and a job whose lock has ended waits for another worker.
 
-use proto::steadfast::jobs::v1::{self as api, Extend, JobState, RecoverStalled};
+use proto::steadfast::jobs::v1::{self as api, EndWait, Extend, JobState, RecoverStalled};
 
 use crate::formats::queue_set::{LineEntry, Lock};
-use crate::jobs::job::Side;
+use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
 use crate::jobs::transaction::{
     Decided, PAGE, Queue, Transaction, at_latest, decode, job_event, later,
@@ -16,13 +16,14 @@ impl Transaction<'_> {
     /// Returns the ids of the jobs whose locks are lost.
     pub(super) fn extend(&mut self, extend: &Extend) -> Decided<Vec<String>> {
         let lost = self.each(&extend.locks, |this, wanted| {
-            Ok((!this.extend_lock(wanted, extend.lock_ms)?).then(|| wanted.id.clone()))
+            Ok((!this.extend_lock(wanted, extend)?).then(|| wanted.id.clone()))
         })?;
         Ok(lost.into_iter().flatten().collect())
     }
 
     /// Returns false if the lock is lost. If `lock_ms` is 0, the lock keeps its duration.
-    fn extend_lock(&mut self, wanted: &api::Lock, lock_ms: u64) -> Decided<bool> {
+    fn extend_lock(&mut self, wanted: &api::Lock, extend: &Extend) -> Decided<bool> {
+        let Extend { lock_ms, untouched: is_untouched, .. } = *extend;
         let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(false) };
         let Some(mut entry) = self.find_active(queue, &wanted.id)? else { return Ok(false) };
         let (now, token) = (self.time.now, wanted.new_token.as_ref().unwrap_or(&wanted.token));
@@ -33,9 +34,33 @@ impl Transaction<'_> {
         let only_renames = lock_ms == 0 && wanted.new_token.is_some();
         let lock_ms = if lock_ms == 0 { lock.lock_ms } else { lock_ms };
         let end = if only_renames { lock.end } else { later(now, lock_ms) };
-        entry.lock = Some(Lock { token: token.clone(), end, lock_ms, ..lock });
+        entry.lock = Some(Lock { token: token.clone(), end, lock_ms, is_untouched, ..lock });
         self.put_active(queue, &entry);
         Ok(true)
+    }
+
+    /// A worker closes while its `take` is open.
+    pub(super) fn give_back(&mut self, end: &EndWait) -> Decided<()> {
+        if !end.gives_back {
+            return Ok(());
+        }
+        let Some(queue) = self.queue(&self.operation.queue)? else { return Ok(()) };
+        let session = &self.batch.session;
+        let is_meant = |lock: &Lock| lock.token == end.token && lock.session == *session;
+        let mut locked = self.active(queue)?;
+        locked.retain(|entry| entry.lock.as_ref().is_some_and(is_meant));
+        self.each(locked, |this, entry| {
+            let mut job = this.load_entry(queue, &entry)?;
+            this.release_untouched(&mut job)
+        })?;
+        Ok(())
+    }
+
+    /// An active job that no handler has begun waits again. It does not count as started.
+    pub(super) fn release_untouched(&mut self, job: &mut OpenJob) -> Decided<()> {
+        job.attempts_started = job.attempts_started.saturating_sub(1);
+        job.started_at = job.started_at.filter(|_| job.attempts_started > 0);
+        self.move_to_wait(job, Side::Front)
     }
 
     pub(super) fn recover_stalled(&mut self, recover: &RecoverStalled) -> Decided<Vec<String>> {
@@ -45,7 +70,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// Lets stalled jobs wait again, and returns their ids. Unless a worker has `asked`, each has its grace.
+    /// Lets jobs without a lock wait again, and returns the ids of those that have stalled. Unless a worker has `asked`, each has its grace.
     pub(super) fn recover(
         &mut self,
         queue: Queue,
@@ -55,7 +80,7 @@ impl Transaction<'_> {
         for entry in self.active(queue)? {
             let Some(lock) = &entry.lock else { continue };
             let (end, position) = (self.end_of(lock), lock.position);
-            let grace_end = later(end, lock.grace_ms);
+            let grace_end = lock.with_grace(end);
             if stalled.len() < PAGE
                 && self.time.now >= if asked.is_some() { end } else { grace_end }
             {
@@ -73,18 +98,20 @@ impl Transaction<'_> {
         }
         // Each goes to the front, so they end up in the order in which they were taken.
         stalled.sort_by_key(|(position, ..)| -position);
-        let mut ids = self.each(stalled, |this, (_, stalled_max, entry)| {
+        let ids = self.each(stalled, |this, (_, stalled_max, entry)| {
             let mut job = this.load_entry(queue, &entry)?;
+            if job.lock.as_ref().is_some_and(|lock| lock.is_untouched) {
+                return this.release_untouched(&mut job).map(|()| None);
+            }
             job.stalled_count = job.stalled_count.saturating_add(1);
             if job.stalled_count > stalled_max && this.scheduler_of(&job)?.is_none() {
                 (job.deferred_error, job.failed_child) = (Some(STALLED_TOO_OFTEN.to_owned()), None);
             }
             this.move_to_wait(&mut job, Side::Front)?;
             this.emit(queue, &job_event("stalled", &job.id));
-            Ok(job.stored.job.id)
+            Ok(Some(job.stored.job.id))
         })?;
-        ids.reverse();
-        Ok(ids)
+        Ok(ids.into_iter().rev().flatten().collect())
     }
 
     /// The entries of all active jobs.

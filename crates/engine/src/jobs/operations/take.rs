@@ -78,6 +78,12 @@ impl Transaction<'_> {
                 break;
             }
             let Some(mut job) = self.next_job(queue, take, &mut steps)? else { break };
+            if self.only_looks {
+                let head = &self[queue];
+                let room = head.settings.concurrency.map(|max| max - head.counts.active);
+                taken.ready = Some(head.ready().min(room.unwrap_or(u64::MAX)));
+                break;
+            }
             self.take_out(&mut job)?;
             if let Some(error) = job.deferred_error.clone().filter(|_| !take.takes_deferred_errors)
             {
@@ -217,6 +223,9 @@ impl Transaction<'_> {
         let limited_until = group.window.full_until(limits.rate_limit, now);
         if limited_until.is_none() && limits.concurrency.is_none_or(|max| group.active < max) {
             let job = self.first_job(queue, keys.of_group(id).range())?;
+            if self.only_looks && job.is_some() {
+                return Ok(job);
+            }
             self.change_group(queue, id, |group| {
                 if job.as_ref().is_some_and(|job| job.deferred_error.is_none()) {
                     group.window.add(limits.rate_limit, now);
@@ -263,6 +272,7 @@ impl Transaction<'_> {
             position: self.next_position(queue),
             session: self.batch.session.clone(),
             operation: self.operation.number,
+            is_untouched: false,
         };
         self.put_in_active(&mut job, lock)?;
         self[queue].waiting_since = self[queue].waiting_since.map(|_| now);

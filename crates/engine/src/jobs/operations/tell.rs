@@ -116,26 +116,50 @@ impl Transaction<'_> {
         to: Requester,
         message: impl FnOnce(String) -> Message,
     ) -> Decided<()> {
+        let key = JobKey { queue: self.name(job.queue).to_owned(), id: job.id.clone() };
+        let random = self.chance.uuid();
+        self.put_in_outbox(|seq| {
+            // A workflow hands ids of this form on to its next runs, so that they recognise a repeat.
+            let kind = Some(message(format!("{random}:{seq}:0")));
+            OutboxEntry { job: key, to, message: machine::Message { kind }, notes: None }
+        })
+    }
+
+    /// `entry` gets the number of the message.
+    pub(in crate::jobs) fn put_in_outbox(
+        &mut self,
+        entry: impl FnOnce(u64) -> OutboxEntry,
+    ) -> Decided<()> {
         let mut set = self.set_head()?;
         set.last_message += 1;
         self.put(keys::set_head(), &set);
-        // A workflow hands ids of this form on to its next runs, so that they recognise a repeat.
-        let request_id = format!("{}:{}:0", self.chance.uuid(), set.last_message);
-        let entry = OutboxEntry {
-            job: JobKey { queue: self.name(job.queue).to_owned(), id: job.id.clone() },
-            to,
-            message: machine::Message { kind: Some(message(request_id)) },
-        };
-        self.put(Outbox::key(set.last_message), &entry);
+        self.put(Outbox::key(set.last_message), &entry(set.last_message));
         self.has_posted = true;
         Ok(())
+    }
+
+    /// Workflows have a lower limit for values than jobs.
+    pub(super) fn check_payload(&self, what: &str, value: Option<&Json>) -> Result<(), Refusal> {
+        let (size, max) =
+            (value.map_or(0, |json| json.text.len()), self.batch.payload_max as usize);
+        if max == 0 || size <= max {
+            return Ok(());
+        }
+        Err(Refusal::TooLarge { what: what.to_owned(), size, max })
     }
 
     /// Removes a message that is answered. If a workflow has refused it, the job and an event say so.
     pub(in crate::jobs) fn answered(&mut self, seq: u64, answer: &MessageAnswer) -> Decided<()> {
         let key = Outbox::key(seq);
+        let entry: Option<OutboxEntry> = self.get(&key)?;
+        if let Some(notes) = entry.as_ref().and_then(|entry| entry.notes.as_ref()) {
+            if let MessageAnswer::JobRefused(why) = answer {
+                return Err(Refusal::invalid(why).into());
+            }
+            self.notes_arrived(notes)?;
+        }
         if let Some(why) = WorkflowTarget::refusal(answer)
-            && let Some(OutboxEntry { job, to, message }) = self.get(&key)?
+            && let Some(OutboxEntry { job, to, message, notes: None }) = entry
             && !matches!(message.kind, Some(Message::JobNews(_) | Message::ActionClosed(_)))
             && let Some(queue) = self.queue(&job.queue)?
         {

@@ -1,7 +1,10 @@
 //! Tests of queue sets. The rules that BullMQ has, too, are tested through its API, in `clients/bullmq`.
 
 mod cache;
+mod flows;
+mod idle;
 mod messages;
 mod rules;
+mod sets;
 mod sizes;
 mod world;

@@ -11,7 +11,7 @@ use crate::ids::Now;
 use crate::jobs::api::{Batch, Operation, Outcome};
 use crate::jobs::read::read;
 use crate::jobs::refusal::Refusal;
-use crate::jobs::{Class, State, validate};
+use crate::jobs::{Class, State, set_of, validate};
 use crate::limits::Limits;
 use crate::machine::Envelope;
 use crate::owned_rows::{FoundRows, RowOwner as _, Ticket};
@@ -40,6 +40,8 @@ pub(super) struct World {
     pub(super) reads: usize,
     /// How many rows the store has read for it.
     pub(super) rows_read: usize,
+    /// The most rows that one commit has written.
+    pub(super) writes_max: usize,
     pub(super) gone: BTreeSet<Ticket>,
     /// With it, the store is late at random.
     pub(super) delays: Option<Random>,
@@ -56,11 +58,11 @@ pub(super) fn validated(text: &str) -> Result<Operation, Refusal> {
         (words.next().unwrap(), words.next().unwrap(), words.next().unwrap_or("{}"));
     let kind = serde_json::from_str(&format!(r#"{{"{name}":{arguments}}}"#)).unwrap();
     let operation = Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
-    validate(&operation, "{}", &Limits::default()).map(|()| operation)
+    validate(&operation, set_of(queue), &Limits::default()).map(|()| operation)
 }
 
-fn new_set() -> State {
-    State::new("{}".into(), Uuid::nil(), Uuid::nil(), Timestamp(0))
+fn new_set(id: &str) -> State {
+    State::new(id.into(), Uuid::nil(), Uuid::nil(), Timestamp(0))
 }
 
 fn json(outcome: &Outcome) -> Value {
@@ -69,8 +71,12 @@ fn json(outcome: &Outcome) -> Value {
 
 impl World {
     pub(super) fn new() -> Self {
+        Self::of("{}")
+    }
+
+    pub(super) fn of(set: &str) -> Self {
         Self {
-            set: new_set(),
+            set: new_set(set),
             stored: Rows::new(),
             time: Timestamp(1_767_225_600_000_000_000),
             durable: 0,
@@ -80,6 +86,7 @@ impl World {
             sent: Vec::new(),
             reads: 0,
             rows_read: 0,
+            writes_max: 0,
             gone: BTreeSet::new(),
             delays: None,
         }
@@ -134,14 +141,18 @@ impl World {
 
     /// Loses all that is not durable.
     pub(super) fn crash(&mut self) {
-        (self.set, self.found) = (new_set(), None);
+        (self.set, self.found) = (new_set(&self.set.id), None);
         self.commits.clear();
         self.answers.clear();
     }
 
+    pub(super) fn is_at_rest(&self) -> bool {
+        !self.set.has_tasks() && self.commits.is_empty() && self.found.is_none()
+    }
+
     pub(super) fn settle(&mut self) {
         for _ in 0..100_000 {
-            if !self.set.has_tasks() && self.commits.is_empty() && self.found.is_none() {
+            if self.is_at_rest() {
                 return;
             }
             self.step();
@@ -163,6 +174,7 @@ impl World {
             let advanced = self
                 .set
                 .advance(&mut now, (self.durable, next), &|ticket| self.gone.contains(&ticket));
+            self.writes_max = self.writes_max.max(advanced.writes.len());
             if !advanced.writes.is_empty() {
                 self.commits.push_back(Commit {
                     writes: advanced.writes,

@@ -24,6 +24,7 @@ pub(super) fn describe_jobs(to: &mut Description, request: &ChangeJobsRequest, l
         let jobs = match kind {
             Kind::Add(job) => std::slice::from_ref(job),
             Kind::AddMany(many) => &many.jobs,
+            Kind::StageFlow(stage) => &stage.jobs,
             _ => {
                 count(&operation.queue);
                 &[]
@@ -53,6 +54,8 @@ fn name_and_id(kind: &Kind) -> Option<(&'static str, Option<&String>)> {
     Some(match kind {
         Kind::Add(job) => ("add", job.id.as_ref()),
         Kind::AddMany(_) => ("add", None),
+        Kind::StageFlow(stage) => ("stageFlow", Some(&stage.id)),
+        Kind::AddFlow(add) => ("addFlow", Some(&add.id)),
         Kind::Promote(job) => ("promote", Some(&job.id)),
         Kind::ChangeDelay(job) => ("changeDelay", Some(&job.id)),
         Kind::ChangePriority(job) => ("changePriority", Some(&job.id)),

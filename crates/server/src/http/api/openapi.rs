@@ -115,7 +115,8 @@ impl<'d> Document<'d> {
         let kinds = message("Operation")
             .into_iter()
             .flat_map(|operation| Vec::from_iter(operation.fields()));
-        let messages = kinds.filter_map(|field| {
+        // Only the server sends notes.
+        let messages = kinds.filter(|field| field.name() != "note").filter_map(|field| {
             let name = field.json_name().to_owned();
             Some((
                 field.kind().as_message()?.clone(),
@@ -326,7 +327,7 @@ fn job_outcome(operation: &str) -> &'static str {
     match operation {
         "add" => "JobId",
         "addMany" | "extend" | "recoverStalled" | "deduplication" => "Ids",
-        "remove" | "detach" | "drain" | "clean" | "retryAll" | "promoteAll" | "obliterate" | "holdBack"
+        "remove" | "removeChildren" | "detach" | "drain" | "clean" | "retryAll" | "promoteAll" | "obliterate" | "holdBack"
         | "removeScheduler" | "trimEvents" | "awaitChildren" | "endDeduplication" => "Changed",
         "log" | "count" => "Counted",
         "take" | "release" => "Taken",
@@ -342,6 +343,7 @@ fn job_outcome(operation: &str) -> &'static str {
         "schedulers" => "Schedulers",
         "metrics" => "Metrics",
         "clients" => "Clients",
+        "flow" => "FlowState",
         _ => "Nothing",
     }
 }

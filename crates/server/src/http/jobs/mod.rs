@@ -2,8 +2,10 @@
 //! API's job methods, which check roles and quotas, and find the right node.
 //!
 //! - [`call`]: an operation from JSON, to the API, and back. [`socket`]: one WebSocket. [`pipeline`]: the order of its calls.
+//! - [`hand_overs`]: whether its workers have begun their jobs.
 
 mod call;
+mod hand_overs;
 mod pipeline;
 mod socket;
 

@@ -11,7 +11,7 @@ use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use engine::jobs::Class;
 use engine::jobs::api::operation::Kind;
-use engine::jobs::api::{Batch, Operation, Refusal, outcome};
+use engine::jobs::api::{AddMany, Batch, NewJob, Operation, Refusal, StageFlow, outcome};
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
@@ -24,6 +24,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 
 use super::call::{Client, invalid, kind_of, refusal_of};
+use super::hand_overs::HandOvers;
 use super::pipeline::{Begun, Call, Pipeline};
 use super::refused;
 use crate::connections::{Connection, STOP_GRACE, Sender};
@@ -37,6 +38,8 @@ use crate::{offload, wire};
 const PING_AFTER: Duration = Duration::from_secs(10);
 /// The server closes a connection after so many pings without any frame. A job may keep the client's only thread busy for a while.
 const SILENT_TICKS_MAX: u32 = 6;
+/// How often a connection looks for jobs that no worker has begun, while it has handed some over.
+const CHECK_EVERY: Duration = Duration::from_millis(100);
 const WAITS_MAX: usize = 10_000;
 const WAIT_BYTES_MAX: usize = 8 << 10;
 const FRAME_CALLS_MAX: usize = 10_000;
@@ -55,7 +58,9 @@ struct Frame<'f> {
     #[serde(default)]
     confirmed: u64,
     now: Option<i64>,
-    #[serde(borrow)]
+    #[serde(default, deserialize_with = "proto::bounded_list")]
+    begun: Vec<String>,
+    #[serde(borrow, deserialize_with = "proto::bounded_list")]
     calls: Vec<FrameCall<'f>>,
 }
 
@@ -102,7 +107,7 @@ pub(super) async fn accept(
     web_socket::accept(
         request,
         Sender::Known,
-        wire::RECEIVE_MAX,
+        wire::REPORT_RECEIVE_MAX,
         move |socket, connection| async move {
             Session::new(&client, session, connection).run(socket).await;
         },
@@ -120,6 +125,9 @@ struct Session<'c> {
     waits: FuturesUnordered<BoxFuture<'c, Outcomes>>,
     /// By queue.
     listeners: BTreeMap<String, Arc<Semaphore>>,
+    hand_overs: HandOvers,
+    /// The operations that mark locks as untouched.
+    marks: FuturesUnordered<BoxFuture<'c, ()>>,
     outcomes: Outcomes,
 }
 
@@ -141,6 +149,8 @@ impl<'c> Session<'c> {
             batches,
             waits,
             listeners: BTreeMap::new(),
+            hand_overs: HandOvers::default(),
+            marks: FuturesUnordered::new(),
             outcomes: Vec::new(),
         }
     }
@@ -152,10 +162,13 @@ impl<'c> Session<'c> {
             // It may be gone. Otherwise it sends its open calls again on its next connection.
             let _ = socket.close(frame).await;
             // A producer may exit without waiting for its answers.
-            while let Some((begun, _)) = self.batches.next().await {
+            while let Some((begun, outcomes)) = self.batches.next().await {
                 self.pipeline.end(begun);
+                outcomes.iter().for_each(|(id, outcome)| self.hand_overs.answer(*id, outcome));
                 self.begin();
             }
+            self.mark_untouched(None);
+            while self.marks.next().await.is_some() {}
         };
         let _ = timeout(STOP_GRACE, end).await;
     }
@@ -167,6 +180,8 @@ impl<'c> Session<'c> {
         let mut stop = Box::pin(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
         let mut pings = interval_at(Instant::now() + PING_AFTER, PING_AFTER);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut checks = interval_at(Instant::now(), CHECK_EVERY);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut silent_ticks = 0;
         loop {
             tokio::select! {
@@ -191,6 +206,11 @@ impl<'c> Session<'c> {
                         Err(Error::Io(error)) if error.kind() == ErrorKind::OutOfMemory => return closing(CloseCode::Again, "the server has no room for this frame now"),
                         Err(_) => return None,
                     }
+                }
+                Some(()) = self.marks.next() => {}
+                // A report cannot arrive while the server does not read.
+                _ = checks.tick(), if !self.hand_overs.is_empty() && self.pipeline.has_room() => {
+                    self.mark_untouched(Some(Instant::now()));
                 }
                 _ = pings.tick() => {
                     // Its pong cannot arrive while the server does not read.
@@ -223,8 +243,10 @@ impl<'c> Session<'c> {
     async fn receive(&mut self, text: Utf8Bytes) -> Result<(), serde_json::Error> {
         // Also after a pause. Otherwise a thousand sockets with one frame each would stop the workflows of others.
         self.connection.turn().await;
-        let (confirmed, calls) = offload::JSON.run(text.len(), move || read_frame(&text)).await?;
+        let (confirmed, begun, calls) =
+            offload::JSON.run(text.len(), move || read_frame(&text)).await?;
         self.confirmed = self.confirmed.max(confirmed);
+        begun.iter().for_each(|token| self.hand_overs.begin(token));
         for (id, call) in calls {
             if let Err(refusal) = call.and_then(|call| self.take(call)) {
                 self.outcomes.push((id, outcome::Kind::Refusal(refusal)));
@@ -234,6 +256,7 @@ impl<'c> Session<'c> {
     }
 
     fn take(&mut self, call: Call) -> Result<(), Refusal> {
+        self.hand_overs.ask(&call.operation);
         if !matches!(call.class(), Class::Poll | Class::Watch) {
             self.pipeline.push(call);
             return Ok(());
@@ -255,6 +278,13 @@ impl<'c> Session<'c> {
             outcomes.await
         }));
         Ok(())
+    }
+
+    fn mark_untouched(&mut self, now: Option<Instant>) {
+        for operation in self.hand_overs.overdue(now) {
+            let mark = self.call(vec![Call { operation, now: None, bytes: 0 }]);
+            self.marks.push(mark.map(drop).boxed());
+        }
     }
 
     fn places(&mut self, queue: &str) -> Arc<Semaphore> {
@@ -280,12 +310,13 @@ impl<'c> Session<'c> {
             session: self.id.clone(),
             confirmed: self.confirmed,
             now,
-            requester: None,
+            ..Batch::default()
         };
         async move { ids.into_iter().zip(client.call(batch).await).collect() }
     }
 
     async fn send(&mut self, socket: &mut Socket) -> Option<()> {
+        self.outcomes.iter().for_each(|(id, outcome)| self.hand_overs.answer(*id, outcome));
         let mut outcomes = std::mem::take(&mut self.outcomes).into_iter();
         let mut frames = Vec::new();
         while outcomes.len() > 0 {
@@ -321,19 +352,27 @@ fn write_frame(
     Ok(String::from_utf8(text)?)
 }
 
-/// What the client has confirmed, and the calls by their ids.
-type Calls = (u64, Vec<(u64, Result<Call, Refusal>)>);
+/// What the client has confirmed, the tokens of the jobs that it has begun, and the calls by their ids.
+type Calls = (u64, Vec<String>, Vec<(u64, Result<Call, Refusal>)>);
+
+/// How many lines and stack traces a job brings from another system.
+fn past_texts(job: &NewJob) -> usize {
+    job.history.as_ref().map_or(0, |past| past.logs.len() + past.stack_traces.len())
+}
 
 fn read_frame(text: &str) -> Result<Calls, serde_json::Error> {
-    let Frame { confirmed, now, calls } = serde_json::from_str(text)?;
-    if calls.len() > FRAME_CALLS_MAX {
+    let Frame { confirmed, now, begun, calls } = serde_json::from_str(text)?;
+    if calls.len().max(begun.len()) > FRAME_CALLS_MAX {
         return Err(de::Error::custom(format_args!("a frame may have {FRAME_CALLS_MAX} calls")));
     }
     let count = MessageCount::new();
     let read = |FrameCall { id, queue, op, args, again }| {
         let kind = kind_of(&op, args)?;
         let messages = 1 + match &kind {
-            Kind::AddMany(many) => many.jobs.len(),
+            Kind::Add(job) => past_texts(job),
+            Kind::AddMany(AddMany { jobs }) | Kind::StageFlow(StageFlow { jobs, .. }) => {
+                jobs.iter().map(|job| 1 + past_texts(job)).sum()
+            }
             Kind::Extend(extend) => extend.locks.len(),
             _ => 0,
         };
@@ -343,7 +382,7 @@ fn read_frame(text: &str) -> Result<Calls, serde_json::Error> {
         let operation = Operation { queue, number: id, is_repeat: again, kind: Some(kind) };
         Ok(Call { operation, now, bytes })
     };
-    Ok((confirmed, calls.into_iter().map(|call| (call.id, read(call))).collect()))
+    Ok((confirmed, begun, calls.into_iter().map(|call| (call.id, read(call))).collect()))
 }
 
 #[cfg(test)]
@@ -356,7 +395,7 @@ mod tests {
             let list = vec!["{}"; length].join(",");
             let call = format!(r#"{{"id":1,"op":"{op}","args":{{"{field}":[{list}]}}}}"#);
             let read = read_frame(&format!(r#"{{"calls":[{}]}}"#, vec![call; calls].join(",")));
-            read.ok().map(|(_, calls)| Vec::from_iter(calls.into_iter().map(|(_, call)| call)))
+            read.ok().map(|(.., calls)| Vec::from_iter(calls.into_iter().map(|(_, call)| call)))
         };
         assert!(frame(FRAME_CALLS_MAX + 1, "addMany", "jobs", 0).is_none());
         for (op, field) in [("addMany", "jobs"), ("extend", "locks")] {

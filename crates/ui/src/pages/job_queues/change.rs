@@ -5,10 +5,12 @@ use std::time::Duration;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{JobId, Nothing, PromoteAll, Remove, Retry, RetryAll, outcome};
-use tokio::time::Instant;
+use proto::steadfast::jobs::v1::{
+    FlowId, JobId, Nothing, PromoteAll, Remove, Retry, RetryAll, outcome,
+};
+use tokio::time::{Instant, sleep};
 
-use super::calls::{self, queue_address, queue_name};
+use super::calls::{self, queue_address, queue_name, read};
 use crate::api::Failure;
 use crate::component::form::{Typed, buttons};
 use crate::component::name;
@@ -91,7 +93,7 @@ impl Change {
         match self {
             Self::Retry => Kind::Retry(Retry { id, ..Retry::default() }),
             Self::Promote => Kind::Promote(JobId { id }),
-            Self::Remove => Kind::Remove(Remove { id, keep_children: false }),
+            Self::Remove => Kind::Remove(Remove { id, keep_children: false, in_steps: true }),
             Self::RetryAll => Kind::RetryAll(RetryAll { cursor, ..RetryAll::default() }),
             Self::PromoteAll => Kind::PromoteAll(PromoteAll { cursor }),
             Self::Pause => Kind::Pause(Nothing {}),
@@ -146,9 +148,18 @@ pub(super) async fn change(view: View, mut typed: Typed) -> Result<Response, Fai
 }
 
 async fn change_jobs(view: &View, change: Change, typed: &Typed) -> Result<(), Failure> {
-    let outcomes =
+    let mut outcomes =
         calls::change(view, "", typed.all("id").map(|id| change.operation(id, None)).collect())
             .await?;
+    let end = Instant::now() + PATIENCE;
+    for result in &mut outcomes {
+        if let Ok(outcome::Kind::Changed(changed)) = result
+            && let Some(id) = changed.flow.take()
+            && let Err(failure) = await_removal(view, id, end).await
+        {
+            *result = Err(failure);
+        }
+    }
     let (count, done) = (outcomes.len(), outcomes.iter().flatten().count());
     match outcomes.into_iter().find_map(Result::err) {
         Some(first) => Err(Failure {
@@ -157,6 +168,20 @@ async fn change_jobs(view: &View, change: Change, typed: &Typed) -> Result<(), F
         }),
         None => Ok(()),
     }
+}
+
+/// The server removes a large flow in steps.
+async fn await_removal(view: &View, id: String, end: Instant) -> Result<(), Failure> {
+    let failure = |message: &str| Failure::new(Failure::FAILED_PRECONDITION, message.to_owned());
+    while Instant::now() < end {
+        let state = read!(view, Kind::Flow(FlowId { id: id.clone() }) => Flow);
+        if state.is_done {
+            let refusal = state.refused.into_iter().find_map(|refused| refused.refusal);
+            return refusal.map_or(Ok(()), |refusal| Err(failure(&refusal.message)));
+        }
+        sleep(Duration::from_millis(50)).await;
+    }
+    Err(failure("the server is still removing a large flow"))
 }
 
 async fn change_queue(view: &View, change: Change) -> Result<(), Failure> {

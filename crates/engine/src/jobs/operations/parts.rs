@@ -1,0 +1,151 @@
+//! `stageFlow` and `addFlow`: a flow that is added in parts, as [steps](super::steps).
+//!
+//! Each parent is *held* from its own part until all parts are added. So it never runs with only some of its children.
+
+use proto::steadfast::jobs::v1::{AddFlow, Child, GivenId, JobKey, NewJob, RefusedJob, StageFlow};
+
+use super::add::Added;
+use crate::formats::queue_set::{ChildChange, ChildNews, Step, StepDone, StepKind};
+use crate::jobs::job::OpenJob;
+use crate::jobs::refusal::Refusal;
+use crate::jobs::transaction::{Decided, Stop, Transaction};
+use crate::jobs::{keys, set_of};
+
+impl Transaction<'_> {
+    pub(super) fn stage_flow(&mut self, stage: &StageFlow) -> Decided<()> {
+        let mut flow = self.flow(&stage.id)?.map_or_else(|| self.new_flow(), Ok)?;
+        if flow.next_step > 0 {
+            return Err(Refusal::invalid(format!("the flow {} is added already", stage.id)).into());
+        }
+        let mut jobs = stage.jobs.clone();
+        for job in &mut jobs {
+            job.queue.get_or_insert_with(|| self.operation.queue.clone());
+            job.added_at.get_or_insert(self.time.of_jobs);
+        }
+        let set = jobs.first().map_or("", |job| set_of(job.queue())).to_owned();
+        let part = u64::from(stage.part);
+        let key = keys::steps(flow.number).number(part).done();
+        flow.parts += u64::from(part >= flow.end_step || self.rows.get(&key)?.is_none());
+        flow.end_step = flow.end_step.max(part + 1);
+        self.put(key, &Step { set, jobs, ..Step::default() });
+        self.save_idle_flow(&stage.id, flow)
+    }
+
+    pub(super) fn add_flow(&mut self, add: &AddFlow) -> Decided<()> {
+        let (flow, parts) = (self.flow(&add.id)?.unwrap_or_default(), u64::from(add.parts));
+        if flow.next_step > 0 {
+            return Ok(());
+        }
+        if parts == 0 || (flow.parts, flow.end_step) != (parts, parts) {
+            let (id, staged) = (&add.id, flow.parts);
+            let message = format!(
+                "the flow {id} must have {parts} parts, counted from 0, but {staged} are staged"
+            );
+            return Err(Refusal::invalid(message).into());
+        }
+        self.next_step(&add.id, flow)
+    }
+
+    /// A job that is refused does not stop the others, because the parts before it are added already.
+    pub(super) fn add_part(&mut self, step: &Step) -> Decided<StepDone> {
+        let (mut held, mut refused) = (Vec::new(), Vec::new());
+        let ids = self.add_all(&step.jobs, |this, queue, job| {
+            let key = JobKey { queue: queue.to_owned(), id: job.id().to_owned() };
+            let added = match this.add_or_refuse(queue, job) {
+                Err(Stop::Refused(
+                    refusal @ (Refusal::ParentNotFound { .. }
+                    | Refusal::ParentTaken(_)
+                    | Refusal::GroupFull(_)),
+                )) => {
+                    this.tell_refusal(&key, job, &refusal)?;
+                    refused.push(RefusedJob {
+                        job: Some(key.clone()),
+                        refusal: Some((&refusal).into()),
+                    });
+                    Added::As(key.id.clone())
+                }
+                added => added?,
+            };
+            if job.waits_for_children
+                && let Some(mut parent) = this.find_in(queue, &key.id)?
+            {
+                parent.stored.holds += 1;
+                this.save(&mut parent);
+                held.push(key);
+            }
+            Ok(added)
+        })?;
+        let given = (0..).zip(ids).zip(&step.jobs).filter(|((_, id), job)| id != job.id());
+        let ids = given.map(|((index, id), _)| GivenId { index, id }).collect();
+        let release =
+            Step { set: step.set.clone(), kind: StepKind::Release.into(), held, ..Step::default() };
+        let next = if release.held.is_empty() { Vec::new() } else { vec![release] };
+        Ok(StepDone { next, refused, ids, jobs: step.jobs.len() as u64, ..StepDone::default() })
+    }
+
+    /// As `add`, but a refusal leaves no trace of the job.
+    fn add_or_refuse(&mut self, name: &str, job: &NewJob) -> Decided<Added> {
+        let queue = self.queue_or_new(name)?;
+        let exists =
+            job.id.as_ref().map(|id| self.find(queue, id)).transpose()?.flatten().is_some();
+        if let Some(parent) = job.parent.as_ref().filter(|it| !self.is_distant(queue, &it.queue))
+            && self.find_in(&parent.queue, &parent.id)?.is_none()
+        {
+            let (queue, id) = (parent.queue.clone(), parent.id.clone());
+            return Err(Refusal::ParentNotFound { queue, id }.into());
+        }
+        if !exists {
+            self.check_group_size(queue, job)?;
+        }
+        self.add(name, job)
+    }
+
+    fn tell_refusal(&mut self, key: &JobKey, job: &NewJob, refusal: &Refusal) -> Decided<()> {
+        let Some(parent) = &job.parent else { return Ok(()) };
+        let (queue, id, error) = (key.queue.clone(), key.id.clone(), Some(refusal.to_string()));
+        self.send_news(ChildNews {
+            parent: JobKey { queue: parent.queue.clone(), id: parent.id.clone() },
+            child: Child { queue, id, result: None, error },
+            change: ChildChange::Refused.into(),
+            ..ChildNews::default()
+        })
+    }
+
+    /// A parent that has come with the flow fails. One that has existed before is the caller's business, who gets the refusal.
+    pub(super) fn child_refused(&mut self, parent: &mut OpenJob, child: &Child) -> Decided<()> {
+        if parent.stored.holds == 0 {
+            return Ok(());
+        }
+        self.doom(
+            parent,
+            format!("child {}:{} was not added: {}", child.queue, child.id, child.error()),
+        )
+    }
+
+    /// A parent lacks children, so it must not run.
+    fn doom(&mut self, parent: &mut OpenJob, error: String) -> Decided<()> {
+        if parent.finished_at.is_none() {
+            parent.deferred_error.get_or_insert(error);
+            self.save(parent);
+        }
+        self.wake(parent)
+    }
+
+    /// All parts are added, unless there is an `error`.
+    pub(super) fn end_holds(&mut self, held: &[JobKey], error: Option<&str>) -> Decided<()> {
+        self.each(held, |this, key| {
+            let Some(mut parent) = this.find_in(&key.queue, &key.id)? else { return Ok(()) };
+            parent.stored.holds = parent.stored.holds.saturating_sub(1);
+            let wakes = std::mem::take(&mut parent.stored.wakes_after_holds);
+            this.save(&mut parent);
+            match error {
+                Some(error) => {
+                    this.doom(&mut parent, format!("a part of its flow was not added: {error}"))
+                }
+                None if wakes => this.wake(&mut parent),
+                None => this.wake_if_childless(&mut parent),
+            }
+        })?;
+        Ok(())
+    }
+}

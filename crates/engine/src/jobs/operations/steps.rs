@@ -1,0 +1,146 @@
+//! Work on a flow that is too large for one transaction, or needs several sets (docs/architecture.md#job-queues).
+//!
+//! One set keeps the steps in a line. It sends the first one as a note, to itself or to another set. The answer is a note, too, and
+//! may have further steps. Each step is about a page of work, so other callers have their turns in between.
+
+use proto::steadfast::jobs::v1::{FlowState, GivenId, RefusedJob};
+
+use crate::formats::queue_set::{Step, StepDone, StepKind, StepOrder, StoredFlow, note};
+use crate::jobs::refusal::Refusal;
+use crate::jobs::transaction::{Decided, Transaction};
+use crate::jobs::{keys, set_of};
+
+/// The ids of removals begin so.
+pub(in crate::jobs) const REMOVAL: &str = "removal-";
+/// How long a flow stays after its last part was staged, and after its end.
+const LIFETIME_MS: i64 = 60 * 60 * 1000;
+const REFUSED_MAX: usize = 100;
+const IDS_MAX: usize = 1000;
+
+/// The set that has the flow.
+impl Transaction<'_> {
+    pub(super) fn flow(&mut self, id: &str) -> Decided<Option<StoredFlow>> {
+        self.get(&keys::flows().text(id).done())
+    }
+
+    pub(super) fn new_flow(&mut self) -> Decided<StoredFlow> {
+        let mut set = self.set_head()?;
+        set.last_flow += 1;
+        self.put(keys::set_head(), &set);
+        let state = FlowState { exists: true, ..FlowState::default() };
+        Ok(StoredFlow { number: set.last_flow, state, ..StoredFlow::default() })
+    }
+
+    /// Saves a flow whose steps have not begun, or have ended.
+    pub(super) fn save_idle_flow(&mut self, id: &str, mut flow: StoredFlow) -> Decided<()> {
+        let (key, expires_at) = (keys::flows().text(id).done(), self.time.now + LIFETIME_MS);
+        if flow.expires_at.replace(expires_at).is_none() {
+            self.expire(&key, expires_at)?;
+        }
+        self.put(key, &flow);
+        Ok(())
+    }
+
+    fn push_step(&mut self, flow: &mut StoredFlow, step: &Step) {
+        self.put(keys::steps(flow.number).number(flow.end_step).done(), step);
+        flow.end_step += 1;
+    }
+
+    /// Begins a removal, and returns its id. `then` follows if `first` and all its further steps succeed.
+    pub(super) fn begin_removal(&mut self, first: &Step, then: Option<Step>) -> Decided<String> {
+        let mut flow = StoredFlow { then, ..self.new_flow()? };
+        let id = format!("{REMOVAL}{}", flow.number);
+        self.push_step(&mut flow, first);
+        self.next_step(&id, flow).map(|()| id)
+    }
+
+    /// Sends the next step of a flow, or ends it. Saves the flow.
+    pub(super) fn next_step(&mut self, id: &str, mut flow: StoredFlow) -> Decided<()> {
+        (flow.expires_at, flow.copies) = (None, 0);
+        let step = if flow.then.is_some() && flow.error.is_some() {
+            None
+        } else if flow.next_step < flow.end_step {
+            let key = keys::steps(flow.number).number(flow.next_step).done();
+            let step = self.get(&key)?;
+            self.remove(key);
+            flow.next_step += 1;
+            Some(step.ok_or(Refusal::Damaged)?)
+        } else {
+            flow.then.take()
+        };
+        let Some(step) = step else {
+            flow.state.is_done = true;
+            return self.save_idle_flow(id, flow);
+        };
+        self.put(keys::flows().text(id).done(), &flow);
+        let to = step.set.clone();
+        let order = StepOrder { flow: id.to_owned(), step, error: flow.error };
+        self.send_note(&to, note::Kind::Step(Box::new(order)))
+    }
+
+    pub(super) fn step_done(&mut self, done: StepDone) -> Decided<()> {
+        if done.to != set_of(&self.operation.queue) {
+            return self.send_note(&done.to.clone(), note::Kind::StepDone(Box::new(done)));
+        }
+        let Some(mut flow) = self.flow(&done.flow)? else { return Ok(()) };
+        done.next.iter().for_each(|step| self.push_step(&mut flow, step));
+        let in_flow = |given: GivenId| GivenId { index: flow.jobs + given.index, ..given };
+        flow.state.ids.extend(done.ids.into_iter().map(in_flow));
+        flow.state.ids.truncate(IDS_MAX);
+        flow.state.refused.extend(done.refused);
+        flow.state.refused.truncate(REFUSED_MAX);
+        flow.jobs += done.jobs;
+        flow.error = flow.error.or(done.error);
+        flow.copies += 1;
+        if flow.copies >= done.copies {
+            return self.next_step(&done.flow, flow);
+        }
+        self.put(keys::flows().text(&done.flow).done(), &flow);
+        Ok(())
+    }
+}
+
+/// The set that carries a step out. `from` is the one that has the flow.
+impl Transaction<'_> {
+    pub(super) fn take_step(&mut self, from: &str, order: &StepOrder) -> Decided<()> {
+        let step = &order.step;
+        let done = match step.kind() {
+            StepKind::Add => self.add_part(step)?,
+            StepKind::Release => {
+                self.end_holds(&step.held, order.error.as_deref())?;
+                StepDone::default()
+            }
+            StepKind::Check | StepKind::Remove | StepKind::RemoveUntouched => {
+                StepDone { next: self.visit(step)?, ..StepDone::default() }
+            }
+        };
+        self.answer_step(from, order, done)
+    }
+
+    pub(super) fn refuse_step(
+        &mut self,
+        from: &str,
+        order: &StepOrder,
+        refusal: &Refusal,
+    ) -> Decided<()> {
+        let done = StepDone {
+            refused: vec![RefusedJob { job: None, refusal: Some(refusal.into()) }],
+            jobs: order.step.jobs.len() as u64,
+            error: Some(refusal.to_string()),
+            ..StepDone::default()
+        };
+        self.answer_step(from, order, done)
+    }
+
+    fn answer_step(&mut self, from: &str, order: &StepOrder, mut done: StepDone) -> Decided<()> {
+        let mut ways = std::mem::take(&mut self.told);
+        ways.insert(from.to_owned());
+        let copies = u32::try_from(ways.len()).unwrap_or(u32::MAX);
+        self.each(ways, |this, way| {
+            let (flow, to) = (order.flow.clone(), from.to_owned());
+            let copy = StepDone { flow, to, copies, ..std::mem::take(&mut done) };
+            this.send_note(&way, note::Kind::StepDone(Box::new(copy)))
+        })?;
+        Ok(())
+    }
+}
