@@ -9,10 +9,10 @@ TESTS = Path(__file__).parents[2] / "clients/bullmq/test"
 
 
 @contextmanager
-def job_load(http_address):
-    """Yields a function that waits until 200 more jobs are added."""
+def job_load(http_address, program="load.js"):
+    """Yields a function that waits until the program has printed two more lines."""
     subprocess.run([TESTS / "prepare"], check=True)
-    command = ["node", TESTS / "load.js", f"http://{http_address}"]
+    command = ["node", TESTS / program, f"http://{http_address}"]
     load = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
 
     def progress():

@@ -1,7 +1,8 @@
 'use strict';
 // BullMQ's `IQueueBackend`. This part adds jobs and changes queues. It extends the parts in worker.js, getters.js and base.js.
-const { COUNT_MAX, limitsOf, newJob, queueOf, rateLimitOf, rulesOf, text, whole, wholeIfSet, withJson } = require('./convert');
-const { asBullMq } = require('./errors');
+const { COUNT_MAX, limitsOf, newJob, priorityOf, queueOf, rateLimitOf, rulesOf, storable, text, whole, wholeIfSet, withJson } = require('./convert');
+const { Refusal, asAddError, asBullMq } = require('./errors');
+const { addStaged, endOf, fitsOneCall, nameOf, orphansOf, tagOf } = require('./flows');
 const { STATES, stateOf } = require('./getters');
 const { WorkerBackend } = require('./worker');
 
@@ -9,74 +10,137 @@ const { WorkerBackend } = require('./worker');
 const BULK = { count: 100, length: 256 << 10 };
 const SETTINGS = { concurrency: 'concurrency', max: 'rateLimit', duration: 'rateLimit', 'opts.maxLenEvents': 'eventsMax' };
 
+/** The server tells the ids of so many jobs of a flow in parts. */
+const STAGED_IDS_MAX = 1000;
 const PARENT_ERRORS = [-5, -7];
 
-/** The entries of each flow. A parent comes before its children. */
-function treesOf(entries) {
+const parentOf = ({ parent }) => (parent ? { queue: queueOf(parent.queueKey), id: text(parent.id) } : undefined);
+
+/** A job as flows.js has it. */
+const flowJob = (job, id, queue, more) => ({ queue, id: id ? text(id) : undefined, parent: parentOf(job), parentKey: job.parentKey, json: newJob(job, id, more) });
+
+/** The jobs of each flow. A parent comes before its children. */
+function treesOf(jobs) {
   const [trees, treeOf] = [[], new Map()];
-  for (const entry of entries) {
-    const tree = treeOf.get(entry.jobData.parentKey) ?? trees[trees.push([]) - 1];
-    tree.push(entry);
-    treeOf.set(`${entry.prefix}:${entry.queueName}:${entry.jobId}`, tree);
+  for (const job of jobs) {
+    const tree = (job.parent && treeOf.get(nameOf(job.parent))) ?? trees[trees.push([]) - 1];
+    tree.push(job);
+    treeOf.set(nameOf(job), tree);
   }
   return trees;
 }
 
 class Backend extends WorkerBackend {
+  /** The flows in parts that are being added. */
+  #staging = new Set();
+
   async addJob(job, id, { parentKey } = {}) {
+    if (this.#hasDistantParent(job)) return (await this.addJobs([{ job, jobId: id }]))[0];
     return (await this.call('add', newJob(job, id)).catch(asBullMq('addJob', { parentKey }))).id;
   }
 
+  #hasDistantParent(job) {
+    return job.parent && tagOf(parentOf(job).queue) !== tagOf(this.queue);
+  }
+
   async addJobs(entries, onAdded) {
+    const jobs = entries.map(({ job, jobId }) => flowJob(job, jobId, this.queue));
+    if (entries.some(({ job }) => this.#hasDistantParent(job))) return this.#addDistantChildren(jobs, onAdded);
     const parts = [];
-    entries.forEach(({ job, jobId }, index) => {
-      const json = newJob(job, jobId);
+    jobs.forEach((job, index) => {
       const last = parts.at(-1);
-      const fits = last && last.jobs.length < BULK.count && last.length + json.length <= BULK.length;
+      const fits = last && last.jobs.length < BULK.count && last.length + job.json.length <= BULK.length;
       const part = fits ? last : parts[parts.push({ jobs: [], length: 0, first: index }) - 1];
-      part.jobs.push(json);
-      part.length += json.length;
-      part.parentKey ??= job.parentKey;
+      part.jobs.push(job);
+      part.length += job.json.length;
     });
-    const add = async ({ jobs, first, parentKey }) => {
-      const ids = await this.#addMany(jobs, this.queue, parentKey);
+    const add = async ({ jobs, first }) => {
+      const ids = await this.#addMany(jobs);
       ids.forEach((id, index) => onAdded?.(first + index, id));
       return ids;
     };
     return (await Promise.all(parts.map(add))).flat();
   }
 
+  async #addDistantChildren(jobs, onAdded) {
+    const ids = [];
+    while (ids.length < jobs.length) {
+      for (const [error, id] of await this.#addInParts(jobs.slice(ids.length, ids.length + STAGED_IDS_MAX))) {
+        if (error) throw error;
+        onAdded?.(ids.length, id);
+        ids.push(id);
+      }
+    }
+    return ids;
+  }
+
   async addFlow(entries) {
-    const trees = treesOf(entries);
-    try {
-      return entries.length === 0 ? [] : (await this.#addTrees(entries)).map((id) => [null, id]);
-    } catch (error) {
-      if (trees.length === 1 || !PARENT_ERRORS.includes(error.code)) throw error;
-    }
+    const jobs = entries.map(({ jobData, jobId, prefix, queueName, parentKeyOpts }) => {
+      const queue = queueOf(`${prefix}:${queueName}`);
+      return flowJob(jobData, jobId, queue, { queue, waitsForChildren: parentKeyOpts.addToWaitingChildren });
+    });
+    if (jobs.length === 0) return [];
+    const results = await (fitsOneCall(jobs) ? this.#addAtOnce(jobs) : this.#addInParts(jobs));
     // `addBulk` only leaves out the flows whose parents are wrong.
-    const results = new Map();
-    for (const tree of trees) {
-      const added = await this.#addTrees(tree).catch((error) => (PARENT_ERRORS.includes(error.code) ? error : Promise.reject(error)));
-      if (added instanceof Error) this.report(added);
-      tree.forEach((entry, index) => results.set(entry, added instanceof Error ? [added, null] : [null, added[index]]));
+    const errors = new Set(results.flatMap(([error]) => error ?? []));
+    const isBulk = errors.size > 0 && treesOf(jobs).length > 1;
+    for (const error of errors) {
+      if (!isBulk || !PARENT_ERRORS.includes(error.code)) throw error;
+      this.report(error);
     }
-    return entries.map((entry) => results.get(entry));
+    return results;
   }
 
-  #addTrees(entries) {
-    const queue = ({ prefix, queueName }) => queueOf(`${prefix}:${queueName}`);
-    const job = (entry) => newJob(entry.jobData, entry.jobId, { queue: queue(entry), waitsForChildren: entry.parentKeyOpts.addToWaitingChildren });
-    return this.#addMany(entries.map(job), queue(entries[0]), entries[0].jobData.parentKey);
+  /** An error or an id for each job. */
+  async #addAtOnce(jobs) {
+    try {
+      return (await this.#addMany(jobs)).map((id) => [null, id]);
+    } catch (error) {
+      if (!PARENT_ERRORS.includes(error.code)) throw error;
+      const [trees, results] = [treesOf(jobs), new Map()];
+      if (trees.length === 1) return jobs.map(() => [error, null]);
+      for (const tree of trees) (await this.#addAtOnce(tree)).forEach((result, index) => results.set(tree[index], result));
+      return jobs.map((job) => results.get(job));
+    }
   }
 
-  async #addMany(jobs, queue, parentKey) {
-    return (await this.call('addMany', `{"jobs":[${jobs.join(',')}]}`, queue).catch(asBullMq('addJob', { parentKey }))).ids;
+  async #addMany(jobs) {
+    const adding = this.call('addMany', `{"jobs":[${jobs.map(({ json }) => json).join(',')}]}`, jobs[0].queue);
+    return (await adding.catch((error) => Promise.reject(asAddError(jobs)(error)))).ids;
+  }
+
+  /** As `#addAtOnce`. */
+  #addInParts(jobs) {
+    const adding = this.#stage(jobs).finally(() => this.#staging.delete(adding));
+    this.#staging.add(adding);
+    return adding;
+  }
+
+  async #stage(jobs) {
+    const [orphans, results] = [await orphansOf(this, jobs), new Map()];
+    for (const [job, root] of orphans) {
+      results.set(job, results.get(root) ?? [asAddError([root])(new Refusal({ code: 'parent-not-found', message: '' })), null]);
+    }
+    const wanted = jobs.filter((job) => !orphans.has(job));
+    const { ids, refused } = wanted.length > 0 ? await addStaged(this, wanted) : { ids: [], refused: [] };
+    wanted.forEach((job, index) => results.set(job, [null, ids[index]]));
+    for (const { job: key, refusal } of refused) {
+      const job = key && wanted.findLast(({ queue, id = '' }) => queue === key.queue && id === key.id);
+      if (!job) throw new Refusal(refusal);
+      results.set(job, [asAddError([jobs[0], job])(new Refusal(refusal)), null]);
+    }
+    return jobs.map((job) => results.get(job));
+  }
+
+  async close(force) {
+    if (!force && this.#staging.size > 0 && this.connection.isOpen) await Promise.allSettled(this.#staging);
+    return super.close(force);
   }
 
   async addJobScheduler(id, nextMillis, data, options, { name, every, pattern, tz, offset, startDate, endDate, limit }, nextOptions) {
     const times = { everyMs: whole(every) || undefined, pattern: pattern || undefined, timeZone: tz || undefined };
     const span = { startAt: wholeIfSet(startDate), endAt: wholeIfSet(endDate), limit: wholeIfSet(limit) };
-    const next = { nextAt: pattern ? whole(nextMillis) : undefined, nextOptions };
+    const next = { nextAt: pattern ? whole(nextMillis) : undefined, nextOptions: storable(nextOptions) };
     const job = withJson({ ...rulesOf(options), name: text(name) }, 'data', data);
     const args = withJson({ id: text(id), ...times, offsetMs: wholeIfSet(offset), ...span, ...next }, 'job', job);
     const scheduled = await this.call('upsertScheduler', args).catch(asBullMq('addJobScheduler'));
@@ -106,7 +170,7 @@ class Backend extends WorkerBackend {
   }
 
   async changePriority(id, priority, lifo) {
-    await this.#change('changePriority', 'changePriority', id, { priority: whole(priority, COUNT_MAX), lifo: !!lifo });
+    await this.#change('changePriority', 'changePriority', id, { priority: priorityOf(priority), lifo: !!lifo });
   }
 
   async retryFinishedJob({ id }, state, { resetAttemptsMade, resetAttemptsStarted } = {}) {
@@ -133,11 +197,18 @@ class Backend extends WorkerBackend {
   /** 0 means that a worker has the job, or one of its children. */
   async remove(id, removeChildren) {
     const locked = (error) => (error.code === 'locked' ? 0 : Promise.reject(error));
-    return this.#change('remove', 'removeJob', id, { keepChildren: !removeChildren }).then(() => 1, locked);
+    const removing = this.#change('remove', 'removeJob', id, { keepChildren: !removeChildren, inSteps: true });
+    return removing.then((outcome) => this.#removed(outcome)).then(() => 1, locked);
   }
 
   async removeUnprocessedChildren(id) {
-    await this.call('removeChildren', { id: text(id) });
+    await this.#removed(await this.call('removeChildren', { id: text(id) }));
+  }
+
+  /** The server removes a large flow in steps, and one with several tags, too. */
+  async #removed({ flow }) {
+    const [refused] = flow === undefined ? [] : (await endOf(this, flow)).refused;
+    if (refused) throw new Refusal(refused.refusal);
   }
 
   async removeChildDependency(id, parentKey) {
@@ -202,7 +273,8 @@ class Backend extends WorkerBackend {
   async setQueueMeta({ concurrency, max, duration, 'opts.maxLenEvents': eventsMax, ...rest }) {
     const labels = Object.fromEntries(Object.entries(rest).map(([name, value]) => [name, text(value)]));
     const rateLimit = max === undefined ? undefined : rateLimitOf({ max, duration });
-    await this.call('configure', { set: { concurrency: wholeIfSet(concurrency), rateLimit, eventsMax: wholeIfSet(eventsMax), labels } });
+    const set = { concurrency: wholeIfSet(concurrency), rateLimit, eventsMax: wholeIfSet(eventsMax), labels };
+    await this.call('configure', { set, unset: max !== undefined && !rateLimit ? ['rateLimit'] : undefined });
     return 1;
   }
 

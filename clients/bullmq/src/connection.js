@@ -7,8 +7,8 @@ const clock = require('./clock');
 const { Refusal, closed, unreachable } = require('./errors');
 const { Patience } = require('./patience');
 
-/** The server takes frames of 4 MiB, and adds a little to each call. */
-const CALL_BYTES_MAX = (4 << 20) - (16 << 10);
+/** The server takes frames of 16 MiB, and adds a little to each call. */
+const CALL_BYTES_MAX = (16 << 20) - (16 << 10);
 /** A frame takes no further call beyond so many characters. */
 const FRAME_LENGTH = 64 << 10;
 const TICK_MS = 1000;
@@ -59,8 +59,6 @@ class Connection {
     /** For calls that no option of BullMQ applies to. */
     this.patience = new Patience({}, timeoutMs ?? 30_000);
     this.#isSandbox = isSandbox;
-    /** The tokens that the server has in place of BullMQ's own, by the keys of their jobs (see worker.js). */
-    this.aliases = new Map();
   }
 
   join(user) {
@@ -126,6 +124,7 @@ class Connection {
 
   /** Says that handlers begin the jobs with these tokens. It is on its way before one of them can block the thread. */
   begin(tokens) {
+    this.#flush();
     if (this.#isOpen) this.#socket.send(`{"begun":${JSON.stringify(tokens)},"calls":[]}`);
   }
 
@@ -164,8 +163,6 @@ class Connection {
       // A worker asks again at once, whatever the refusal is.
       else if (error && call.op === 'take') clock.setTimeout(this.#end(id).reject, PAUSE_MS.max, new Refusal(error));
       else if (error) this.#end(id).reject(new Refusal(error));
-      // Tests often await `add`, and only then listen to their worker. With Redis, the worker is never faster than that.
-      else if (call.op === 'take' && answers.length > 1) clock.setImmediate(this.#end(id).resolve, result);
       else this.#end(id).resolve(result);
     }
   }

@@ -15,6 +15,9 @@ const closed = () => new Error('Connection is closed.');
 /** BullMQ's workers recognise this code, and try again. */
 const unreachable = (why) => Object.assign(new Error(why), { code: 'ECONNREFUSED' });
 
+/** Whether it is one of the two errors above. */
+const isAway = (error) => error.code === 'ECONNREFUSED' || error.message === closed().message;
+
 const TEXTS = {
   'job-not-found': [-1, ({ id }) => `Missing key for job ${id}.`],
   'lock-lost': [-2, ({ id }) => `Missing lock for job ${id}.`],
@@ -42,4 +45,21 @@ const asBullMq =
     throw Object.assign(translated, { code });
   };
 
-module.exports = { Refusal, asBullMq, closed, unreachable };
+/** As `asBullMq`, for a call that adds `jobs`. BullMQ's text has the parent of the job that is the cause. */
+const asAddError = (jobs) => (error) => {
+  const isCause = ({ id, parent }) =>
+    error.code === 'parent-taken'
+      ? error.message.startsWith(`job ${id} exists`)
+      : error.message.startsWith(`the queue ${parent.queue} has no job ${parent.id} that`);
+  const children = jobs.filter(({ parent }) => parent);
+  const cause = children.find(isCause) ?? children[0];
+  try {
+    asBullMq('addJob', { parentKey: cause?.parentKey })(error);
+  } catch (translated) {
+    // Redis only reports an error of the first job, so programs match on no other text.
+    if (error.code === 'parent-taken' && cause !== jobs[0]) translated.message += ` (${error.message})`;
+    return translated;
+  }
+};
+
+module.exports = { Refusal, asAddError, asBullMq, closed, isAway, unreachable };

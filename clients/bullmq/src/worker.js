@@ -1,29 +1,40 @@
 'use strict';
 // The part of a backend that takes jobs and reports on them.
 //
-// BullMQ first waits until there is a job, and then asks for it with a token. That would cost a second round trip and a second
-// commit. So the wait takes the job at once, with a token of its own. Reports use that alias in place of BullMQ's token, until a
-// job runs long enough to be worth a change of its lock.
-const { randomUUID } = require('node:crypto');
+// BullMQ first waits until there is a job, and then asks for it with a token. Here the second call does the waiting. So a worker
+// that has just had a job gets the next one with the commit that adds it. A worker that has been idle for longer may be blocked or
+// gone. The server only tells it that there is a job, and it asks again.
 const clock = require('./clock');
-const { COUNT_MAX, jobJson, keepOf, limitsOf, queueOf, rateLimitOf, text, whole, wholeIfSet, withJson } = require('./convert');
-const { asBullMq } = require('./errors');
+const { COUNT_MAX, jobJson, keepOf, metricsMinutesOf, queueOf, rateLimitOf, text, whole, wholeIfSet, withJson, workerLimitsOf } = require('./convert');
+const { asBullMq, isAway } = require('./errors');
 const { Getters } = require('./getters');
+const { HandOver, elapsed } = require('./hand-over');
 
-const ALIAS_MS = 100;
 const WAIT_MAX_MS = 60_000;
+/** For so long after its last job, a wait of a worker takes a job without asking it. */
+const BUSY_MS = 10;
+/** BullMQ asks again at once after a wait that has failed. */
+const ERROR_PAUSE_MS = 100;
+/** What the server keeps of an error, and of the stack traces of a job. */
+const KEPT = { error: 64 << 10, traces: 100, tracesLength: 256 << 10 };
 /** The server cannot know when a fake clock moves. */
 const FAKE_WAIT_MS = 10;
 /** The server recovers at most so many stalled jobs in one call. */
 const RECOVERED_MAX = 200;
 /** With this token, BullMQ skips the check of the lock. */
 const ANY_TOKEN = '0';
-/** The tokens that a worker makes for itself. Other processes can use them after `ALIAS_MS`. */
+/** The tokens that a worker makes for itself. No two of its jobs have the same. */
 const WORKER_TOKEN = /^[\da-f-]{36}:\d+$/;
-const NOTHING = { jobs: [], limitedMs: 0 };
 const ignore = () => undefined;
 
-const nextJobData = ({ jobs: [job], limitedMs } = NOTHING) => (job ? [jobJson(job), job.id, 0, 0] : limitedMs > 0 ? [null, 0, limitedMs, 0] : []);
+/** The server cuts them, too, but a call has a limit. */
+const cut = (value) => text(String(value).slice(0, KEPT.error));
+
+function latest(traces) {
+  const kept = traces.slice(-KEPT.traces).map(cut);
+  for (let length = kept.reduce((sum, trace) => sum + trace.length, 0); length > KEPT.tracesLength; ) length -= kept.shift().length;
+  return kept;
+}
 
 /** For the retry policy of a workflow that waits for the job. BullMQ only passes on the stack trace, which begins with the error's name. */
 function kindOfError({ stacktrace, deferredFailure }) {
@@ -39,10 +50,15 @@ function asFinal(error) {
 
 class WorkerBackend extends Getters {
   minimumBlockTimeout = 0.001;
-  /** The token of the wait that is under way. */
+  #handOver = new HandOver(this);
+  /** How long the next `moveToActive` waits. */
+  #waitMs = 0;
+  /** The `take` of the wait that is under way. */
   #waiting;
-  /** What the last wait has got, and its token. */
-  #waited;
+  /** The `take` of each call whose job BullMQ has not got yet. */
+  #taking = new Set();
+  /** Whether a job has begun since the last wait. */
+  #isBusy = false;
 
   #take(token, worker = this.options.name) {
     const { lockDuration, limiter, group, maxStalledCount, stalledInterval, skipStalledCheck } = this.options;
@@ -51,33 +67,71 @@ class WorkerBackend extends Getters {
       lockMs: wholeIfSet(lockDuration),
       worker: worker ? text(worker) : undefined,
       rateLimit: rateLimitOf(limiter),
-      groupLimits: limitsOf(group),
+      groupLimits: workerLimitsOf(group),
       stalledMax: wholeIfSet(maxStalledCount, COUNT_MAX),
       // The worker's own check comes first, because that emits its `stalled` event.
       graceMs: whole(skipStalledCheck ? Infinity : 2 * stalledInterval),
       takesDeferredErrors: true,
+      reportsBegin: true,
     };
   }
 
-  /** For jobs that arrive when the worker no longer waits. */
-  #giveBack(token) {
-    return ({ jobs }) => jobs.forEach(({ id }) => this.call('release', { id, token, untouched: true }).catch(ignore));
-  }
-
-  async waitForJob(seconds) {
-    const token = (this.#waiting = randomUUID());
-    const waitMs = clock.isFake() ? FAKE_WAIT_MS : whole(seconds * 1000, WAIT_MAX_MS) || 1;
+  /** Makes a call that may take a job. `ask` resolves with what it has taken. Returns that as BullMQ wants it. */
+  async #fetch(take, ask) {
+    const askedAt = elapsed();
+    this.#taking.add(take);
     try {
-      const taken = await this.wait('take', { ...this.#take(token), waitMs }, this.#giveBack(token));
-      this.#waited = { taken, token };
-      return taken.jobs.length > 0 ? { member: '0', score: 0 } : null;
+      const { jobs: [job] = [], limitedMs, ready } = (await ask()) ?? {};
+      if (ready) return await this.#takeNow(take);
+      if (!job) return limitedMs > 0 ? [null, 0, limitedMs, 0] : [];
+      if (!(await this.#handOver.admit({ id: job.id, token: take.token, askedAt }))) return [];
+      this.#isBusy = true;
+      return [jobJson(job), job.id, 0, 0];
     } finally {
-      this.#waiting = undefined;
+      this.#taking.delete(take);
     }
   }
 
+  /** A `take` that `interrupt` ends. A job that arrives after that goes back. */
+  #takeUntilInterrupt(take) {
+    return this.wait('take', take, ({ jobs }) => jobs.forEach(({ id }) => this.#handOver.giveBack({ id, token: take.token })));
+  }
+
+  #takeNow(take) {
+    // A worker that closes must not wait for a server that is away.
+    return this.#fetch(take, () => (this.connection.isOpen && !this.closing ? this.call('take', take) : this.#takeUntilInterrupt(take)));
+  }
+
+  async #takeNext(take, waitMs) {
+    const lockWithinMs = this.#isBusy ? BUSY_MS : 0;
+    [this.#waiting, this.#isBusy] = [take, false];
+    // The server also waits for the end of a rate limit.
+    const wait = async () => ({ ...(await this.#takeUntilInterrupt({ ...take, waitMs, lockWithinMs })), limitedMs: 0 });
+    try {
+      return await this.#fetch(take, wait);
+    } catch (error) {
+      if (!isAway(error)) this.report(error);
+      if (this.#waiting === take) await new Promise((resolve) => clock.setTimeout(resolve, ERROR_PAUSE_MS));
+      return [];
+    } finally {
+      if (this.#waiting === take) this.#waiting = undefined;
+    }
+  }
+
+  async waitForJob(seconds) {
+    this.#waitMs = clock.isFake() ? FAKE_WAIT_MS : whole(seconds * 1000, WAIT_MAX_MS) || 1;
+    return null;
+  }
+
+  moveToActive(token, name) {
+    const [take, waitMs] = [this.#take(token, name), this.#waitMs];
+    this.#waitMs = 0;
+    return waitMs > 0 ? this.#takeNext(take, waitMs) : this.#takeNow(take);
+  }
+
   async disconnectBlocking() {
-    const token = this.#waiting;
+    const token = this.#waiting?.token;
+    [this.#waiting, this.#waitMs] = [undefined, 0];
     this.interrupt();
     if (token === undefined) return;
     // A job that the wait has got meanwhile arrives before this answer.
@@ -87,87 +141,58 @@ class WorkerBackend extends Getters {
 
   async reconnectBlocking() {}
 
-  async moveToActive(token, name) {
-    const waited = this.#waited;
-    this.#waited = undefined;
-    if (!waited) {
-      const take = this.#take(token, name);
-      // A worker that closes must not wait for a server that is away.
-      return nextJobData(await (this.connection.isOpen ? this.call('take', take) : this.wait('take', take, this.#giveBack(take.token))));
+  close(force) {
+    // The connection may be gone before the answers to these calls arrive.
+    for (const { token } of this.closing ? [] : this.#taking) {
+      if (WORKER_TOKEN.test(token)) this.call('endWait', { token, givesBack: true }).catch(ignore);
     }
-    for (const { id } of waited.taken.jobs) {
-      // The caller of `getNextJob` may hand its token to another process.
-      if (WORKER_TOKEN.test(token)) this.#alias(id, token, waited.token);
-      else await this.#relock(id, text(token), waited.token);
-    }
-    return nextJobData({ jobs: waited.taken.jobs, limitedMs: 0 });
-  }
-
-  /** If the lock is lost, the job's report says so. */
-  #relock(id, token, own) {
-    return this.call('extend', { locks: [{ id, token: own, newToken: token }] }).catch(ignore);
-  }
-
-  #alias(id, token, own) {
-    const key = this.toKey(id);
-    const relock = () => {
-      this.connection.aliases.delete(key);
-      this.#relock(id, token, own);
-    };
-    clock.clearTimeout(this.connection.aliases.get(key)?.timer);
-    this.connection.aliases.set(key, { token, own, timer: clock.setTimeout(relock, ALIAS_MS).unref() });
-  }
-
-  /** The token that the server has for a job. */
-  #token(id, token) {
-    const alias = this.connection.aliases.get(this.toKey(id));
-    return alias?.token === token ? alias?.own : text(token);
+    return super.close(force);
   }
 
   /** A call that ends a lock. `more` is a name and JSON. */
-  async #report(operation, command, id, token, fields, ...more) {
-    const alias = this.connection.aliases.get(this.toKey(id));
-    Object.assign(fields, { id: text(id), token: token === ANY_TOKEN ? undefined : this.#token(id, token ?? '') });
-    const outcome = await this.call(operation, more.length > 0 ? withJson(fields, ...more) : fields).catch(asBullMq(command, { id }));
-    // A job without pending children keeps its lock.
-    if (alias && outcome.count !== 0 && this.connection.aliases.get(this.toKey(id)) === alias) {
-      clock.clearTimeout(alias.timer);
-      this.connection.aliases.delete(this.toKey(id));
-    }
-    return outcome;
+  #report(operation, command, id, token, fields, ...more) {
+    Object.assign(fields, { id: text(id), token: token === ANY_TOKEN ? undefined : text(token ?? '') });
+    return this.call(operation, more.length > 0 ? withJson(fields, ...more) : fields).catch(asBullMq(command, { id }));
   }
 
-  #end(keep, token, fetchNext) {
-    const next = fetchNext && !this.closing ? this.#take(token) : undefined;
-    return { keep: keepOf(keep), metricsMinutes: wholeIfSet(this.options.metrics?.maxDataPoints, COUNT_MAX), next };
+  /** Ends an attempt. `report` gets the `take` for the next job, if the worker wants one. */
+  async #end(token, fetchNext, report) {
+    if (!fetchNext || this.closing) return { finishedOn: (await report()).at };
+    const next = this.#take(token);
+    let ended;
+    const result = await this.#fetch(next, async () => (ended = await report(next)).next);
+    return { result, finishedOn: ended.at };
+  }
+
+  #finish(keep, next) {
+    return { keep: keepOf(keep), metricsMinutes: metricsMinutesOf(this.options.metrics), next };
   }
 
   async moveToCompleted(job, value, remove, token, fetchNext) {
-    const fields = this.#end(remove ?? this.options.removeOnComplete, token, fetchNext);
-    const { at, next } = await this.#report('complete', 'moveToFinished', job.id, token, fields, 'result', JSON.stringify(value)).catch(asFinal);
-    return { result: next && nextJobData(next), finishedOn: at };
+    return this.#end(token, fetchNext, (next) => {
+      const fields = this.#finish(remove ?? this.options.removeOnComplete, next);
+      return this.#report('complete', 'moveToFinished', job.id, token, fields, 'result', JSON.stringify(value)).catch(asFinal);
+    });
   }
 
   async moveToFailed(job, failedReason, remove, token, fetchNext, update) {
-    const fields = { ...this.#end(remove ?? this.options.removeOnFail, token, fetchNext), noRetry: true, ...kindOfError(job) };
-    const { at, next } = await this.#fail('moveToFinished', job.id, token, fields, { ...update, failedReason });
-    return { result: next && nextJobData(next), finishedOn: at };
+    return this.#end(token, fetchNext, (next) => {
+      const fields = { ...this.#finish(remove ?? this.options.removeOnFail, next), noRetry: true, ...kindOfError(job) };
+      return this.#fail('moveToFinished', job.id, token, fields, { ...update, failedReason });
+    });
   }
 
   async #fail(command, id, token, fields, { failedReason, stacktrace = '[]', tm } = {}) {
     const stored = tm && (await this.job(id))?.options;
     const options = stored ? { ...stored, telemetry: { ...stored.telemetry, metadata: tm } } : undefined;
-    // The server cuts them, too, but a call has a limit.
-    const cut = (value) => text(String(value).slice(0, 32 << 10));
-    const stackTraces = (JSON.parse(stacktrace) ?? []).slice(-30).map(cut);
+    const stackTraces = latest(JSON.parse(stacktrace) ?? []);
     return this.#report('fail', command, id, token, { ...fields, error: cut(failedReason ?? ''), stackTraces, options });
   }
 
   async moveToDelayed(id, from, delay, token = ANY_TOKEN, { skipAttempt, fieldsToUpdate, fetchNext } = {}) {
     if (skipAttempt) return void (await this.#report('postpone', 'moveToDelayed', id, token, { delayMs: whole(delay) }));
-    const fields = { retryInMs: whole(delay) || 1, next: this.#end(undefined, token, fetchNext).next };
-    const { next } = await this.#fail('moveToDelayed', id, token, fields, fieldsToUpdate);
-    return nextJobData(next);
+    const fail = (next) => this.#fail('moveToDelayed', id, token, { retryInMs: whole(delay) || 1, next }, fieldsToUpdate);
+    return (await this.#end(token, fetchNext, fail)).result ?? [];
   }
 
   async retryJob(id, lifo, token = ANY_TOKEN, { fieldsToUpdate } = {}) {
@@ -184,7 +209,7 @@ class WorkerBackend extends Getters {
   }
 
   async extendLocks(ids, tokens, duration) {
-    const locks = ids.map((id, index) => ({ id: text(id), token: this.#token(id, tokens[index] ?? '') }));
+    const locks = ids.map((id, index) => ({ id: text(id), token: text(tokens[index] ?? '') }));
     return (await this.call('extend', { locks, lockMs: whole(duration) })).ids;
   }
 

@@ -229,7 +229,7 @@ test('bad input gets an error, and changes nothing', async (t) => {
   const { queue } = scene(t);
   const added = await queue.add('a', {});
   await assert.rejects(queue.addBulk([job('b'), job('c', { parent: { id: 'x', queue: 'bull:none' } })]), /Missing key for parent job bull:none:x/);
-  for (const size of [3e6, 9e6]) await assert.rejects(queue.add('b', 'x'.repeat(size)), { code: 'too-large' });
+  for (const size of [16e6, 20e6]) await assert.rejects(queue.add('b', 'x'.repeat(size)), { code: 'too-large' });
   await assert.rejects(added.promote(), { code: -3, message: 'Job 1 is not in the delayed state. promote' });
   await assert.rejects(queue.updateJobProgress('7', 1), { code: -1, message: 'Missing key for job 7. updateProgress' });
   assert.deepEqual([await queue.count(), (await queue.add('b', {})).id], [1, '2']);
@@ -267,7 +267,7 @@ test('a batch has at most its size, and a job of it can fail alone', async (t) =
 test('a job whose result is too large fails without another attempt', async (t) => {
   const { queue, worker } = scene(t);
   await queue.add('job', 1, { attempts: 3 });
-  const [failed] = await next(worker(async () => 'x'.repeat(3 << 20)), 'failed');
+  const [failed] = await next(worker(async () => 'x'.repeat(16e6)), 'failed');
   assert.equal(await failed.getState(), 'failed');
   assert.match(failed.failedReason, /the result has \d+ bytes/);
 });

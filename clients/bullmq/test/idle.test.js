@@ -1,0 +1,131 @@
+'use strict';
+// A job stalls only if a handler has begun it.
+const assert = require('node:assert/strict');
+const { fork } = require('node:child_process');
+const { randomUUID } = require('node:crypto');
+const { once } = require('node:events');
+const { rmSync, writeFileSync } = require('node:fs');
+const { tmpdir } = require('node:os');
+const { join } = require('node:path');
+const { test } = require('node:test');
+const { Job, Queue, Worker } = require('bullmq');
+const { steadfast } = require('..');
+const { eventually, next, scene, url } = require('./support');
+
+const HOUR = 3_600_000;
+const STRICT = { maxStalledCount: 0, stalledInterval: 50 };
+
+const waits = (queue) => eventually(async () => (await queue.getBackend().call('clients')).waitingTakes > 0);
+
+function busyProcess(t, name, lockMs) {
+  const [child, heard, file] = [fork(join(__dirname, 'busy-process.js'), [url, name, lockMs]), [], join(tmpdir(), randomUUID())];
+  child.on('message', (message) => heard.push(message));
+  t.after(() => (child.kill('SIGKILL'), rmSync(file, { force: true })));
+  const hears = (message) => eventually(() => heard.includes(message));
+  /** Lets it go on, and returns the jobs that it has ever run. */
+  const end = async () => {
+    writeFileSync(file, '');
+    child.kill('SIGCONT');
+    child.send({ close: true });
+    await once(child, 'disconnect');
+    return heard.filter((message) => message.startsWith('ran'));
+  };
+  return { child, file, hears, end };
+}
+
+async function assertRanOnce(queue, id) {
+  await eventually(async () => (await queue.getJob(id)).finishedOn);
+  const job = await queue.getJob(id);
+  assert.deepEqual([await job.getState(), job.stalledCounter, job.attemptsStarted], ['completed', 0, 1]);
+}
+
+for (const how of ['blocked', 'frozen']) {
+  test(`a free worker gets the job while an idle one is ${how}`, async (t) => {
+    const { name, queue, worker } = scene(t);
+    const { child, file, hears, end } = busyProcess(t, name, HOUR);
+    await waits(queue);
+    if (how === 'frozen') child.kill('SIGSTOP');
+    else await (child.send({ blockUntilFile: file }), hears('blocks'));
+    await once(worker(async () => {}, { ...STRICT, lockDuration: HOUR, drainDelay: HOUR }), 'drained');
+    await assertRanOnce(queue, (await queue.add('mail')).id);
+    assert.deepEqual(await end(), []);
+  });
+}
+
+test('a job that a blocked process has got with its last report does not stall, and does not begin there', async (t) => {
+  const { name, queue, worker } = scene(t);
+  await queue.pause();
+  const { file, hears, end } = busyProcess(t, name, 3000);
+  const [, { id }] = await queue.addBulk([{ name: 'blocks afterwards', data: file }, { name: 'mail' }]);
+  await queue.resume();
+  await hears('blocks');
+  await eventually(async () => (await queue.getJobState(id)) === 'active');
+  worker(async () => {}, { ...STRICT, lockDuration: HOUR });
+  await assertRanOnce(queue, id);
+  assert.deepEqual(await end(), ['ran blocks afterwards']);
+});
+
+test('such a job begins there if its lock still holds', async (t) => {
+  const { name, queue } = scene(t);
+  await queue.pause();
+  const { file, hears } = busyProcess(t, name, HOUR);
+  const [, { id }] = await queue.addBulk([{ name: 'blocks afterwards', data: file }, { name: 'mail' }]);
+  await queue.resume();
+  await hears('blocks');
+  // The answer is old by then.
+  await eventually(async () => Date.now() - (await queue.getJob(id)).processedOn > 1100);
+  writeFileSync(file, '');
+  await assertRanOnce(queue, id);
+});
+
+for (const what of ['blocks', 'kills']) {
+  test(`a job that ${what} its process at once stalls`, async (t) => {
+    const { name, queue, worker } = scene(t);
+    const { child, file, hears } = busyProcess(t, name, 1000);
+    await waits(queue);
+    const begun = what === 'kills' ? once(child, 'exit') : hears('blocks');
+    await Promise.all([queue.add(what, file), begun]);
+    const [job] = await next(worker(async () => {}, { ...STRICT, lockDuration: HOUR }), 'failed');
+    assert.equal(job.failedReason, 'job stalled more than allowable limit');
+  });
+}
+
+test('a worker that is closed by force takes no job with it', async (t) => {
+  const { name, queue } = scene(t);
+  for (let round = 0; round < 10; round++) {
+    const begun = [];
+    const worker = new Worker(name, async ({ id }) => void begun.push(id), { connection: {}, lockDuration: HOUR }, steadfast({ url }));
+    // In every other round it has just had a job, so its wait takes the next one.
+    if (round % 2 === 0) await waits(queue);
+    else await Promise.all([queue.add('first'), once(worker, 'completed')]);
+    const adding = queue.add('second');
+    if (round % 4 > 1) await adding;
+    await worker.close(true);
+    const job = await adding;
+    await eventually(async () => begun.includes(job.id) || (await job.getState()) === 'waiting');
+    await queue.obliterate({ force: true });
+  }
+});
+
+test('the token of a job is valid on another connection from the start', async (t) => {
+  const { name, queue, worker } = scene(t);
+  const other = new Queue(name, { connection: {} }, steadfast({ url }));
+  t.after(() => other.close());
+  const working = worker(async ({ id }, token) => new Job(other, 'same', {}, {}, id).extendLock(token, HOUR));
+  await waits(queue);
+  for (let round = 0; round < 3; round++) {
+    const [[, extended]] = await Promise.all([once(working, 'completed'), queue.add('job')]);
+    assert.equal(extended, 1);
+  }
+});
+
+test('a job keeps 100 stack traces, and an error of 64 KiB', async (t) => {
+  const { queue, worker } = scene(t);
+  const { id } = await queue.add('job', {}, { attempts: 40 });
+  const fail = async (job) => {
+    throw Object.assign(new Error(job.attemptsMade === 39 ? 'x'.repeat(60_000) : 'no'), { stack: 'here' });
+  };
+  await next(worker(fail), 'failed', 40);
+  const job = await queue.getJob(id);
+  assert.deepEqual([job.stacktrace.length, job.failedReason.length], [40, 60_000]);
+});
