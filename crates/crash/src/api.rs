@@ -7,6 +7,7 @@ pub use client::parts::*;
 use proto::temporal::api::command::v1::Command;
 use proto::temporal::api::common::v1::{Payloads, WorkflowType};
 use proto::temporal::api::enums::v1::HistoryEventFilterType;
+use proto::temporal::api::failure::v1 as failure;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::*;
@@ -126,6 +127,17 @@ pub fn activity_completion(
         task_token: token,
         result,
         identity: String::from("worker"),
+        ..Default::default()
+    }
+}
+
+/// A retryable failure.
+pub fn application_failure(message: &str) -> failure::Failure {
+    failure::Failure {
+        message: message.to_owned(),
+        failure_info: Some(failure::failure::FailureInfo::ApplicationFailureInfo(
+            failure::ApplicationFailureInfo::default(),
+        )),
         ..Default::default()
     }
 }

@@ -6,6 +6,7 @@
 //! - [`process`]: starts, stops and kills a server process, and limits its disk space.
 //! - [`api`]: functions that build requests for the raw client.
 //! - [`kill_loop`]: kills the server many times under load. `steadfast-crash` is its command line.
+//! - [`scenarios`]: jobs, functions and limit rules, for the kill loop and the simulation.
 //! - [`power`]: turns a kill into a power failure, which loses writes that were not synced.
 //! - [`preload`]: compiles the libraries that watch or disturb the system calls of a server.
 //! - [`check`]: checks histories and database files.
@@ -26,5 +27,6 @@ pub mod power;
 pub mod preload;
 pub mod process;
 pub mod random;
+pub mod scenarios;
 
 pub use error::Error;

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::HeaderMap;
+use server::dynamic_config::Settings;
 use server::server::{Api, ClusterOptions, Options, Server, StartError, TransportError};
 use tokio::sync::watch;
 use tonic::Status;
 
+use crate::app_port::{App, AppPort};
 use crate::cluster_port::{ClusterPort, ClusterPorts};
 use crate::database::{Database, NodeStore};
 use crate::network::{Endpoint, Host, Network};
@@ -25,7 +27,10 @@ const START_AGAIN_AFTER: Duration = Duration::from_millis(500);
 pub(crate) struct Cluster {
     pub(crate) network: Network,
     pub(crate) database: Arc<Database>,
+    pub(crate) app: App,
     ports: ClusterPorts,
+    /// The node that gets all calls, after the others have ended for good.
+    only_node: Shared<Option<usize>>,
     /// The last process of each node.
     nodes: Shared<[Option<Arc<Node>>; NODES]>,
 }
@@ -44,7 +49,9 @@ impl Cluster {
         Arc::new(Self {
             database: Database::start(network.clone()),
             network,
+            app: Shared::default(),
             ports: Shared::default(),
+            only_node: Shared::default(),
             nodes: Shared::default(),
         })
     }
@@ -76,6 +83,17 @@ impl Cluster {
                 cluster.start(number);
             }
         });
+    }
+
+    /// Kills all nodes, and starts one again.
+    pub(crate) fn start_alone(self: &Arc<Self>, number: usize) {
+        (0..NODES).for_each(|node| self.kill(node));
+        *self.only_node.lock() = Some(number);
+        self.start(number);
+    }
+
+    pub(crate) fn only_node(&self) -> Option<usize> {
+        *self.only_node.lock()
     }
 
     pub(crate) fn kill(&self, number: usize) {
@@ -149,7 +167,18 @@ impl Cluster {
         let store = Arc::new(NodeStore::join(Arc::clone(&self.database), endpoint).await?);
         let port = ClusterPort::bind(self.network.clone(), &self.ports, endpoint, store.clone());
         let cluster = ClusterOptions { membership: store.clone(), transport: Arc::new(port) };
-        let options = Options { cluster: Some(cluster), ..Options::default() };
-        Ok((Server::start(options, store.clone()).await?, store))
+        let options =
+            Options { cluster: Some(cluster), settings: settings()?, ..Options::default() };
+        let app = AppPort { network: self.network.clone(), from: endpoint, app: self.app.clone() };
+        Ok((Server::start_with(options, store.clone(), Some(Arc::new(app))).await?, store))
     }
+}
+
+fn settings() -> Result<Settings, StartError> {
+    let mut settings = Settings::default();
+    for (name, json) in crash::scenarios::SETTINGS {
+        let value = serde_json::from_str(json).unwrap_or_default();
+        settings.set(name, &value).map_err(|error| StartError::Content(error.to_string()))?;
+    }
+    Ok(settings)
 }

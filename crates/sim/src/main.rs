@@ -5,20 +5,24 @@
 //!
 //! - [`simulation`]: one seed. [`seeds`]: many, each in a process of its own.
 //! - [`scheduler`], [`os`], [`network`], [`database`]: the world of the servers.
-//! - [`cluster`], [`cluster_port`]: the nodes. [`faults`]: what happens to them.
-//! - [`workload`]: clients, workers, and the checks of what they have seen.
+//! - [`cluster`], [`cluster_port`], [`app_port`]: the nodes. [`faults`]: what happens to them.
+//! - [`workload`]: clients and workers of workflows, and the checks of what they have seen. [`scenarios`]: the same for jobs,
+//!   functions and limit rules. [`connection`]: how both call the nodes.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 
+mod app_port;
 mod chance;
 mod cluster;
 mod cluster_port;
+mod connection;
 mod database;
 mod faults;
 mod network;
 mod os;
+mod scenarios;
 mod scheduler;
 mod seeds;
 mod shared;

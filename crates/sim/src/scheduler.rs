@@ -57,6 +57,7 @@ struct Scheduler {
     processes: Vec<Process>,
     /// The process whose turn it is.
     current: usize,
+    clock_offset_max: Millis,
     /// The runtimes of killed processes. One runtime cannot be dropped in the turn of another.
     killed: Vec<(usize, Rc<Runtime>)>,
 }
@@ -122,6 +123,7 @@ pub(crate) fn start(name: &str, clock_error: ClockError) -> ProcessId {
         scheduler.processes.push(process);
         (scheduler.processes.len() - 1, scheduler.current)
     });
+    set_clock_offset(ProcessId(id), clock_error.offset);
     // A runtime counts its time from its own clock.
     switch_to(id);
     let runtime: io::Result<Runtime> = builder.build();
@@ -164,6 +166,14 @@ pub(crate) fn is_frozen(id: ProcessId) -> bool {
 
 pub(crate) fn set_clock_offset(id: ProcessId, offset: i64) {
     with(id, |process| process.clock_error.offset = offset);
+    SCHEDULER.with_borrow_mut(|scheduler| {
+        scheduler.clock_offset_max = scheduler.clock_offset_max.max(offset.unsigned_abs());
+    });
+}
+
+/// The most by which a wall clock has been wrong so far.
+pub(crate) fn clock_offset_max() -> Millis {
+    SCHEDULER.with_borrow(|scheduler| scheduler.clock_offset_max)
 }
 
 /// Runs all processes until `main` has ended, which is a task of [`OUTSIDE`].

@@ -2,55 +2,77 @@
 
 use std::sync::Arc;
 
+use crash::scenarios::{Scenarios, Subject};
+use tokio::task::JoinHandle;
+
 use crate::cluster::{Cluster, NODES};
 use crate::scheduler::{self, Millis, timeout};
 use crate::trace::{self, Trace};
 use crate::workload::Workload;
-use crate::{chance, faults, os};
+use crate::{chance, faults, os, scenarios};
 
 /// How long clients begin requests and faults begin.
 const STORM: Millis = 12_000;
 /// After the last fault, all calls and workflows must end within this time. It is shorter than a poll, so that a task which only
 /// the next poll finds is a problem.
 const RECOVERY_MAX: Millis = 45_000;
+/// If a crash loses the end of a holder, a limit rule only frees the permit when it next asks its holders.
+const RECOVERY_OF_LIMITS_MAX: Millis = 180_000;
 /// Each such seed has no fault but a rolling restart, which must not even lose a task on its way to a worker.
 const GENTLE_EVERY: u64 = 8;
+/// The seeds have these scenarios in turn. All have workflows, and those without scenarios have many.
+const SUBJECTS: [&[Subject]; 5] =
+    [&[], &[Subject::Jobs], &[Subject::Functions], &[Subject::Limits], &Subject::ALL];
 
 /// Call this on a new thread, once in a process: tokio and `uuid` have counters for the whole process.
 pub(crate) fn run(seed: u64) -> Trace {
     os::seed(seed);
     chance::seed(seed);
     trace::begin();
-    scheduler::run(simulate(seed.is_multiple_of(GENTLE_EVERY)));
+    let subjects = SUBJECTS[(seed % SUBJECTS.len() as u64) as usize];
+    scheduler::run(simulate(subjects, seed.is_multiple_of(GENTLE_EVERY)));
     trace::end()
 }
 
-async fn simulate(is_gentle: bool) {
+async fn simulate(subjects: &'static [Subject], is_gentle: bool) {
     let cluster = Cluster::new();
     (0..NODES).for_each(|node| cluster.start(node));
     let workload = Workload::new(Arc::clone(&cluster));
-    let clients = tokio::spawn(Arc::clone(&workload).run(STORM));
+    let clients = tokio::spawn(Arc::clone(&workload).run(STORM, subjects.is_empty()));
+    let scenarios = scenarios::new(&cluster, subjects, is_gentle);
+    let workers = tokio::spawn(Arc::clone(&scenarios).work());
+    let played = tokio::spawn(scenarios::play(Arc::clone(&scenarios), subjects, STORM));
     match is_gentle {
         true => faults::restart_in_turn(Arc::clone(&cluster), STORM).await,
         false => faults::cause(Arc::clone(&cluster), STORM).await,
     }
-    if timeout(RECOVERY_MAX, clients).await.is_none() {
+    let (ended, have_ended) =
+        tokio::join!(timeout(RECOVERY_MAX, clients), finish(&scenarios, subjects, played));
+    if ended.is_none() || !have_ended {
+        let unfinished = [workload.unfinished(), scenarios.unfinished()].concat();
         return trace::problem(format_args!(
-            "the faults are over, but these do not end: {}",
-            workload.unfinished()
+            "the faults are over, but these do not end: {unfinished:?}"
         ));
     }
 
     // The checks must only see what is durable.
     workload.stop_workers();
-    (0..NODES).for_each(|node| cluster.kill(node));
+    workers.abort();
     trace::outline("all nodes are killed, and one starts for the checks");
-    cluster.start(0);
-    if timeout(RECOVERY_MAX, workload.verify(0, is_gentle)).await.is_none() {
-        trace::problem("the histories cannot be read");
+    cluster.start_alone(0);
+    let verify = async { tokio::join!(workload.verify(is_gentle), scenarios.verify()) };
+    if timeout(RECOVERY_MAX, verify).await.is_none() {
+        trace::problem("the data cannot be read");
     }
     match cluster.database.check() {
         Ok(store::Check { orphans: 0, gaps: 0, doubles: 0, .. }) => {}
         other => trace::problem(format_args!("the store's check: {other:?}")),
     }
+}
+
+/// Returns whether all scenarios have ended in time.
+async fn finish(scenarios: &Scenarios, subjects: &[Subject], played: JoinHandle<()>) -> bool {
+    let time =
+        if subjects.contains(&Subject::Limits) { RECOVERY_OF_LIMITS_MAX } else { RECOVERY_MAX };
+    timeout(time, played).await.is_some() && timeout(time, scenarios.finish()).await.is_some()
 }

@@ -5,8 +5,8 @@
 
 use std::process::Command;
 
-/// As many as take about 20 seconds on two cores without optimisation.
-const SEEDS: &str = "32";
+/// With these, each choice of scenarios has a gentle seed.
+const SEEDS: &str = "40";
 
 fn simulate(arguments: &[&str]) -> String {
     let output =
@@ -30,6 +30,22 @@ fn the_cluster_keeps_its_guarantees_under_faults() {
         "answers checked for linearizability",
         "children",
         "namespaces",
+        "jobs that have stalled",
+        "deduplicated jobs",
+        "flows",
+        "retries of steps",
+        "checkpoints",
+        "runs that have deferred a function",
+        "repeated events",
+        "events that steps have sent",
+        "events that flow control has dropped",
+        "canceled runs",
+        "singletons",
+        "throttles",
+        "workflows that rules have started",
+        "workflows under limit rules",
+        "standalone activities under limit rules",
+        "rates of limit rules",
     ] {
         assert!(summary.contains(reached), "no {reached} in:\n{summary}");
     }
@@ -37,7 +53,8 @@ fn the_cluster_keeps_its_guarantees_under_faults() {
 
 #[test]
 fn a_seed_repeats_exactly() {
-    let traces = ["1", "2"].map(|seed| {
+    // The first has all scenarios, and the second has many workflows.
+    let traces = ["4", "5"].map(|seed| {
         let [first, second] = [(); 2].map(|()| simulate(&["--seed", seed]));
         let difference = first.lines().zip(second.lines()).find(|(one, other)| one != other);
         assert_eq!(difference, None, "seed {seed}");

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tonic::Code;
 
 use super::context::Context;
-use super::decide::{ActivityInput, application_failure};
+use super::decide::ActivityInput;
 use super::ledger::{Attempt, Outcome};
 use crate::api;
 use crate::random::Random;
@@ -186,7 +186,7 @@ impl RunningAttempt<'_> {
         let request = RespondActivityTaskFailedRequest {
             namespace: api::NAMESPACE.to_owned(),
             task_token: self.task.task_token.clone(),
-            failure: Some(application_failure("as planned")),
+            failure: Some(api::application_failure("as planned")),
             identity: String::from("worker"),
             ..Default::default()
         };

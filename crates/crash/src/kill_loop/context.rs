@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use client::{Client, is_answer};
+use bytes::Bytes;
+use client::{Client, Method, is_answer};
 use proto::Request;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
@@ -66,6 +67,13 @@ impl Context {
         request: R,
     ) -> Result<R::Response, Status> {
         let outcome = self.client().await.call(request).await;
+        self.check_outcome(&outcome).await;
+        outcome
+    }
+
+    /// As [`Self::call_once`], with encoded messages.
+    pub(super) async fn send_once(&self, method: Method, request: Bytes) -> Result<Bytes, Status> {
+        let outcome = self.client().await.send_raw(method, request).await;
         self.check_outcome(&outcome).await;
         outcome
     }

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use client::payload;
 use proto::temporal::api::command::v1 as wire;
 use proto::temporal::api::common::v1::{RetryPolicy, WorkflowType};
-use proto::temporal::api::failure::v1 as failure;
 use serde::{Deserialize, Serialize};
 
 use super::plan::{Activity, Plan, Step};
@@ -127,19 +126,8 @@ fn continue_as_new(rest: &Plan, queue: &str) -> wire::Command {
 
 fn fail() -> wire::Command {
     api::command(wire::FailWorkflowExecutionCommandAttributes {
-        failure: Some(application_failure("the first attempt fails")),
+        failure: Some(api::application_failure("the first attempt fails")),
     })
-}
-
-/// A retryable failure.
-pub(super) fn application_failure(message: &str) -> failure::Failure {
-    failure::Failure {
-        message: message.to_owned(),
-        failure_info: Some(failure::failure::FailureInfo::ApplicationFailureInfo(
-            failure::ApplicationFailureInfo::default(),
-        )),
-        ..Default::default()
-    }
 }
 
 #[cfg(test)]

@@ -10,12 +10,13 @@ use tokio::task::JoinSet;
 use tonic::Code;
 
 use super::context::Context;
-use super::{activity_worker, clients, verify, workflow_worker, workloads};
+use super::{activity_worker, clients, scenarios, verify, workflow_worker, workloads};
 use crate::check::file;
 use crate::error::Error;
 use crate::power::{Disk, Exposure, Syncs};
 use crate::process::{Server, Start, beside, copy_database};
 use crate::random::Random;
+use crate::scenarios::{Scenarios, Subject};
 
 /// How long the workflows may run after the last start of the server. Their own timeouts are a few seconds.
 const PATIENCE: Duration = Duration::from_secs(180);
@@ -68,7 +69,7 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
     let database = options.folder.join("steadfast.db");
     let start =
         options.postgres.as_deref().map_or_else(|| Start::on(&database), Start::on_postgres);
-    let start = start?.on_free_ports();
+    let start = start?.on_free_ports().with(scenarios::arguments());
     let disk = options.power_failures.map(|syncs| Disk::new(&database, syncs, options.seed));
     let mut disk = disk.transpose()?;
     let start = match &disk {
@@ -76,7 +77,7 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
         None => start,
     };
     let context = Context::new(options.seed);
-    let load = start_load(&context, options.concurrency, options.workers);
+    let load = start_load(&context, options).await?;
     let mut server = start.serve().await?;
     context.servers.send_replace(vec![server.client().await?]);
     let mut random = Random::new(options.seed);
@@ -174,23 +175,28 @@ pub(super) fn report(context: &Context, deleting: u64) -> Report {
 pub(super) struct Load {
     workers: JoinSet<()>,
     clients: JoinSet<()>,
+    scenarios: Arc<Scenarios>,
 }
 
-pub(super) fn start_load(context: &Arc<Context>, concurrency: u64, worker_count: u64) -> Load {
+pub(super) async fn start_load(context: &Arc<Context>, options: &Options) -> Result<Load, Error> {
     let (mut workers, mut clients) = (JoinSet::new(), JoinSet::new());
-    for number in 0..worker_count {
+    for number in 0..options.workers {
         let name = format!("worker-{number}");
         workflow_worker::start(context, &name, number % 2 == 1, &mut workers);
         activity_worker::start(context, &name, 4, &mut workers);
     }
-    for number in 0..concurrency {
+    for number in 0..options.concurrency {
         clients.spawn(clients::run(Arc::clone(context), format!("w{number}")));
     }
     for number in 0..HUBS {
         clients.spawn(clients::run_hubs(Arc::clone(context), format!("hub{number}")));
     }
     workloads::start(context, &mut clients, &mut workers);
-    Load { workers, clients }
+    // A run that ignores syncs must lose a workflow, and the first finding ends its kills.
+    let subjects =
+        if options.power_failures == Some(Syncs::Ignored) { &[][..] } else { &Subject::ALL };
+    let scenarios = scenarios::start(context, subjects, &mut clients, &mut workers).await?;
+    Ok(Load { workers, clients, scenarios })
 }
 
 /// Waits until all workflows have ended, and compares them with what was acknowledged.
@@ -207,7 +213,16 @@ pub(super) async fn end_load(
     drop(tokio::time::timeout(Duration::from_secs(60), enough).await);
     context.stopping.send_replace(true);
     await_ends(context, load.clients).await;
+    if tokio::time::timeout(PATIENCE, load.scenarios.finish()).await.is_err() {
+        context.ledger.finding(String::from("a permit has leaked, or some work does not end"));
+    }
+    for mark in load.scenarios.unfinished() {
+        context.ledger.finding(format!("the scenario {mark} does not end"));
+    }
     drop(load.workers);
+    if tokio::time::timeout(PATIENCE, load.scenarios.verify()).await.is_err() {
+        return Err(Error::Late(String::from("the data of the scenarios")));
+    }
     verify::histories(context).await?;
     workloads::verify(context).await
 }

@@ -43,11 +43,11 @@ pub(super) struct Facts {
     /// The first and last second in which a schedule must have had an action, since the epoch. The key is the prefix of
     /// its workflow ids.
     pub(super) schedules: BTreeMap<String, (i64, i64)>,
-    /// Jobs by activity id: the run id, and how the job will end.
-    pub(super) jobs: BTreeMap<String, (String, ExpectedEnd)>,
-    /// The attempts of jobs that workers got, by run id and number: the nonce, and whether the server has acknowledged
+    /// Standalone activities by id: the run id, and how each will end.
+    pub(super) standalone: BTreeMap<String, (String, ExpectedEnd)>,
+    /// The attempts of them that workers got, by run id and number: the nonce, and whether the server has acknowledged
     /// the completion.
-    pub(super) job_attempts: BTreeMap<(String, i32), (String, bool)>,
+    pub(super) standalone_attempts: BTreeMap<(String, i32), (String, bool)>,
     /// Descriptions of the server's errors.
     pub(super) findings: Vec<String>,
     /// The number of all errors.

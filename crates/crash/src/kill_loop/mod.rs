@@ -2,7 +2,8 @@
 //!
 //! - [`plan`], [`progress`], [`decide`]: what the workflows do, without I/O.
 //! - [`clients`], [`workflow_worker`], [`activity_worker`]: the clients and workers.
-//! - [`workloads`]: more load: updates, resets, batch operations, schedules, Nexus, jobs.
+//! - [`workloads`]: more load: updates, resets, batch operations, schedules, Nexus, standalone activities.
+//! - [`scenarios`]: job queues, functions and limit rules.
 //! - [`ledger`]: records what the server has acknowledged. [`verify`]: compares this with the data at the end.
 //! - [`killer`]: the whole run. [`chaos`]: the same with a cluster, and more kinds of faults.
 
@@ -15,6 +16,7 @@ mod killer;
 mod ledger;
 mod plan;
 mod progress;
+mod scenarios;
 mod verify;
 mod workflow_worker;
 mod workloads;

@@ -120,7 +120,7 @@ impl Worker {
             namespace: api::NAMESPACE.to_owned(),
             task_token: task.task_token,
             cause: WorkflowTaskFailedCause::WorkflowWorkerUnhandledFailure.into(),
-            failure: Some(super::decide::application_failure(workflow_id)),
+            failure: Some(api::application_failure(workflow_id)),
             identity: self.name.clone(),
             ..Default::default()
         };

@@ -17,9 +17,12 @@ const COUNTS_MIN: &[(&str, u64)] = &[
     ("workflows ended", 15),
     ("updates", 2),
     ("resets", 2),
-    ("jobs completed", 2),
+    ("standalone activities completed", 2),
     ("batch operations ended", 1),
     ("Nexus operations ended", 1),
+    ("jobs", 10),
+    ("events that have led to a run", 10),
+    ("workflows under limit rules", 5),
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -40,11 +40,11 @@ impl Workload {
     }
 
     /// Begins requests until a time. Returns when all have their answers, and all workflows have ended.
-    pub(crate) async fn run(self: Arc<Self>, until: Millis) {
+    pub(crate) async fn run(self: Arc<Self>, until: Millis, is_busy: bool) {
         (0..chance::within(1..4)).for_each(|_| self.start_worker(NAMESPACE));
         let shared_ids = chance::within(1..5);
         // Long pauses let the nodes become idle.
-        let pause_max = chance::one_of(&[150, 250, 400, 1_500]);
+        let pause_max = if is_busy { chance::one_of(&[150, 250, 400]) } else { 1_500 };
         let mut clients = JoinSet::new();
         while scheduler::now() < until {
             let mark = self.ledger.lock().mark("m");
@@ -74,20 +74,20 @@ impl Workload {
     }
 
     /// The marks of the requests and the ids of the workflows that [`Self::run`] waits for.
-    pub(crate) fn unfinished(&self) -> String {
-        format!("{:?}", self.ledger.lock().unfinished)
+    pub(crate) fn unfinished(&self) -> Vec<String> {
+        self.ledger.lock().unfinished.iter().cloned().collect()
     }
 
     pub(crate) fn stop_workers(&self) {
         self.pollers.lock().abort_all();
     }
 
-    /// Reads all histories from a node, and reports what contradicts the ledger. `is_gentle` says that no fault could lose a task.
-    pub(crate) async fn verify(&self, node: usize, is_gentle: bool) {
+    /// Reads all histories, and reports what contradicts the ledger. `is_gentle` says that no fault could lose a task.
+    pub(crate) async fn verify(&self, is_gentle: bool) {
         let mut runs = verify::Runs::new();
         let namespaces = self.ledger.lock().namespaces.clone();
         for namespace in namespaces {
-            verify::read_runs(&Sdk::new(&self.cluster, &namespace, Some(node)), &mut runs).await;
+            verify::read_runs(&self.client(&namespace), &mut runs).await;
         }
         verify::check(&self.ledger.lock(), &runs);
         if is_gentle {

@@ -2,36 +2,32 @@
 
 use std::sync::Arc;
 
-use http::{HeaderMap, HeaderValue};
+use client::Method;
+use crash::scenarios::is_retryable;
 use prost::Message as _;
 use proto::Request;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::workflowservice::v1::GetWorkflowExecutionHistoryRequest;
-use tonic::{Code, Status};
+use tonic::Status;
 
-use crate::cluster::{Cluster, NODES};
-use crate::scheduler::{self, Millis, sleep, timeout};
-use crate::shared::Shared;
+use crate::cluster::Cluster;
+use crate::connection::{Connection, text};
+use crate::scheduler::{Millis, sleep};
 use crate::{chance, trace};
 
-const CALL_TIME: Millis = 10_000;
-const POLL_TIME: Millis = 70_000;
 /// The pause after an attempt: the first one, and the longest.
 const BACKOFF: (Millis, Millis) = (100, 1_000);
 
 /// A client in one namespace. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Sdk {
-    cluster: Arc<Cluster>,
+    connection: Connection,
     pub(super) namespace: String,
-    /// The node that it is connected to. `None` if a proxy sends each call to any node.
-    node: Option<Shared<usize>>,
 }
 
 impl Sdk {
     pub(super) fn new(cluster: &Arc<Cluster>, namespace: &str, node: Option<usize>) -> Self {
-        let node = node.map(Shared::new);
-        Self { cluster: Arc::clone(cluster), namespace: namespace.to_owned(), node }
+        Self { connection: Connection::new(cluster, node), namespace: namespace.to_owned() }
     }
 
     /// One attempt. `about` is for the trace.
@@ -40,41 +36,9 @@ impl Sdk {
         about: &str,
         request: &R,
     ) -> Result<R::Response, Status> {
-        let node = self.node.as_ref().map_or_else(|| chance::index(NODES), |node| *node.lock());
-        let time = if R::METHOD.starts_with("Poll") { POLL_TIME } else { CALL_TIME };
-        let mut headers = HeaderMap::new();
-        headers.extend(
-            HeaderValue::try_from(format!("{time}m"))
-                .map(|it| (http::HeaderName::from_static("grpc-timeout"), it)),
-        );
-        let began = scheduler::now();
-        let sent = self.cluster.call(
-            node,
-            (R::SERVICE, R::METHOD),
-            headers,
-            request.encode_to_vec().into(),
-        );
-        let answer = match timeout(time, sent).await {
-            Some(Ok(answer)) => answer,
-            Some(Err(error)) => {
-                self.node.iter().for_each(|node| *node.lock() = chance::index(NODES));
-                Err(Status::unavailable(error.to_string()))
-            }
-            None => Err(Status::deadline_exceeded("no answer")),
-        };
-        let answer = answer.and_then(|bytes| {
-            R::Response::decode(bytes).map_err(|error| Status::internal(error.to_string()))
-        });
-        let (method, took) = (R::METHOD, scheduler::now() - began);
-        let call = format!("{method} of {about} at node {node}, after {took} ms");
-        match &answer {
-            Ok(_) => trace::detail(format_args!("{call}: ok")),
-            Err(status) if matches!(status.code(), Code::Internal | Code::Unknown) => {
-                trace::problem(format_args!("{call}: {}", text(status)));
-            }
-            Err(status) => trace::detail(format_args!("{call}: {}", text(status))),
-        }
-        answer
+        let answer =
+            self.connection.send(Method::of::<R>(), about, request.encode_to_vec().into()).await?;
+        R::Response::decode(answer).map_err(|error| Status::data_loss(error.to_string()))
     }
 
     /// Repeats a call until the server has decided it.
@@ -130,14 +94,6 @@ impl Backoff {
     }
 }
 
-pub(super) fn is_retryable(status: &Status) -> bool {
-    !client::is_answer(status) || matches!(status.code(), Code::ResourceExhausted | Code::Aborted)
-}
-
 pub(super) fn unexpected<R: Request>(about: &str, status: &Status) {
     trace::problem(format_args!("{} of {about} is refused: {}", R::METHOD, text(status)));
-}
-
-fn text(status: &Status) -> String {
-    format!("{:?} ({})", status.code(), status.message())
 }

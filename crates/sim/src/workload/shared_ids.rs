@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use client::{parts, payload};
 use crash::check::linearizable::{Answer, Call, Request};
+use crash::scenarios::is_retryable;
 use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::{
     UpdateWorkflowExecutionLifecycleStage, WorkflowExecutionStatus,
@@ -16,7 +17,7 @@ use tonic::{Code, Status};
 
 use super::ledger::Ledger;
 use super::plan;
-use super::sdk::{Backoff, Sdk, is_retryable, unexpected};
+use super::sdk::{Backoff, Sdk, unexpected};
 use crate::shared::Shared;
 use crate::{chance, scheduler, trace};
 

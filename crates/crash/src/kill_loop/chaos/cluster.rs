@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::wire::Wire;
 use crate::error::Error;
+use crate::kill_loop::scenarios;
 use crate::process::{Server, Start};
 
 /// How long the cluster may need for anything. A quiet machine needs a few seconds.
@@ -40,6 +41,7 @@ impl Node {
             format!("--cluster-address=127.0.0.1:{}", from_peers.port),
             String::from("--log-level=info"),
         ]);
+        let start = start.with(scenarios::arguments());
         let server = start.serve().await?;
         let client = server.client().await?;
         Ok(Self { start, server, client, from_peers, to_database, log })

@@ -83,8 +83,7 @@ pub async fn run(options: &Options, plan: &Plan) -> Result<(Report, Pauses), Err
     let context = Context::new(options.seed);
     let cluster = Cluster::start(&options.folder).await?;
     context.servers.send_replace(cluster.clients(None));
-    let load =
-        (!plan.is_idle).then(|| killer::start_load(&context, options.concurrency, options.workers));
+    let load = if plan.is_idle { None } else { Some(killer::start_load(&context, options).await?) };
     let random = Random::new(options.seed);
     let mut chaos =
         Chaos { context, cluster, random, is_idle: plan.is_idle, life_max: options.life_max };

@@ -2,14 +2,14 @@
 //! them, and checks this at the end. The workflows of these workloads are simple, and the same workers execute all of them.
 //!
 //! - [`worker`], [`decide`]: the worker, and what each workflow type does.
-//! - [`updates`], [`resets`], [`batches`], [`schedules`], [`nexus`], [`jobs`]: the workloads.
+//! - [`updates`], [`resets`], [`batches`], [`schedules`], [`nexus`], [`standalone`]: the workloads.
 
 mod batches;
 mod decide;
-mod jobs;
 mod nexus;
 mod resets;
 mod schedules;
+mod standalone;
 mod updates;
 mod worker;
 
@@ -37,7 +37,7 @@ const END: &str = "end";
 pub(super) fn start(context: &Arc<Context>, clients: &mut JoinSet<()>, workers: &mut JoinSet<()>) {
     for number in 0..3 {
         workers.spawn(worker::run(Arc::clone(context), number));
-        workers.spawn(jobs::run_worker(Arc::clone(context), number));
+        workers.spawn(standalone::run_worker(Arc::clone(context), number));
     }
     workers.spawn(nexus::run_handler(Arc::clone(context)));
     clients.spawn(updates::run(Arc::clone(context), 0));
@@ -45,8 +45,8 @@ pub(super) fn start(context: &Arc<Context>, clients: &mut JoinSet<()>, workers: 
     clients.spawn(resets::run(Arc::clone(context)));
     clients.spawn(batches::run(Arc::clone(context)));
     clients.spawn(nexus::run(Arc::clone(context)));
-    clients.spawn(jobs::run(Arc::clone(context), 0));
-    clients.spawn(jobs::run(Arc::clone(context), 1));
+    clients.spawn(standalone::run(Arc::clone(context), 0));
+    clients.spawn(standalone::run(Arc::clone(context), 1));
     schedules::start(context, clients);
 }
 
@@ -56,7 +56,7 @@ pub(super) async fn verify(context: &Context) -> Result<(), Error> {
     resets::verify(context).await?;
     batches::verify(context).await?;
     nexus::verify(context).await?;
-    jobs::verify(context).await?;
+    standalone::verify(context).await?;
     schedules::verify(context).await
 }
 

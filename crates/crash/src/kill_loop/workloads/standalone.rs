@@ -17,17 +17,17 @@ use tonic::Code;
 use crate::api;
 use crate::error::Error;
 use crate::kill_loop::context::Context;
-use crate::kill_loop::decide::{application_failure, retry};
+use crate::kill_loop::decide::retry;
 use crate::kill_loop::ledger::ExpectedEnd;
 use crate::random::Random;
 
-const QUEUE: &str = "jobs";
+const QUEUE: &str = "standalone";
 
-/// Runs one job after the other.
+/// Runs one activity after the other.
 pub(super) async fn run(context: Arc<Context>, client: u64) {
     let mut number = 0;
     while !*context.stopping.borrow() {
-        let id = format!("job-{client}-{number}");
+        let id = format!("standalone-{client}-{number}");
         number += 1;
         let mut random = Random::named(context.seed, &id);
         let once = random.percent(25);
@@ -60,9 +60,9 @@ async fn start(context: &Context, id: &str, once: bool) -> bool {
     let (answer, _) = context.call_until_answered(&request).await;
     match answer {
         Ok(answer) => {
-            context.ledger.acknowledged("jobs started");
-            let job = (answer.run_id, ExpectedEnd::Planned);
-            context.ledger.facts().jobs.insert(id.to_owned(), job);
+            context.ledger.acknowledged("standalone activities started");
+            let activity = (answer.run_id, ExpectedEnd::Planned);
+            context.ledger.facts().standalone.insert(id.to_owned(), activity);
             true
         }
         Err(status) => {
@@ -73,8 +73,8 @@ async fn start(context: &Context, id: &str, once: bool) -> bool {
 }
 
 fn expect_end(context: &Context, id: &str, expected_end: ExpectedEnd) {
-    if let Some(job) = context.ledger.facts().jobs.get_mut(id) {
-        job.1 = expected_end;
+    if let Some(activity) = context.ledger.facts().standalone.get_mut(id) {
+        activity.1 = expected_end;
     }
 }
 
@@ -87,7 +87,7 @@ async fn delete(context: &Context, id: &str) {
     };
     let (answer, repeated) = context.call_until_answered(&request).await;
     match answer {
-        Ok(_) => context.ledger.acknowledged("jobs deleted"),
+        Ok(_) => context.ledger.acknowledged("standalone activities deleted"),
         // The server accepted an earlier try.
         Err(status) if repeated && status.code() == Code::NotFound => {}
         Err(status) => return context.ledger.finding(format!("{id}: deletion: {status}")),
@@ -113,14 +113,14 @@ async fn outcome(context: &Context, id: &str, once: bool) {
         let Some(outcome) = answer.outcome else {
             continue;
         };
-        context.ledger.count("jobs ended");
+        context.ledger.count("standalone activities ended");
         let result = match outcome.value {
             Some(Value::Result(result)) => payload::to_json::<String>(Some(&result)),
             _ => None,
         };
         let attempts: Vec<(String, bool)> = {
             let facts = context.ledger.facts();
-            let of_run = facts.job_attempts.iter();
+            let of_run = facts.standalone_attempts.iter();
             let of_run = of_run.filter(|((run_id, _), _)| *run_id == answer.run_id);
             of_run.map(|(_, attempt)| attempt.clone()).collect()
         };
@@ -131,7 +131,7 @@ async fn outcome(context: &Context, id: &str, once: bool) {
     }
 }
 
-/// Checks the result of a job. Each attempt has its nonce, and whether the server has acknowledged its completion.
+/// Checks the result of an activity. Each attempt has its nonce, and whether the server has acknowledged its completion.
 fn check(result: Option<&str>, attempts: &[(String, bool)], once: bool) -> Vec<String> {
     let mut problems = Vec::new();
     for (nonce, _) in attempts.iter().filter(|(_, taken)| *taken) {
@@ -154,11 +154,11 @@ fn check(result: Option<&str>, attempts: &[(String, bool)], once: bool) -> Vec<S
     problems
 }
 
-/// Polls for jobs and executes them, without end.
+/// Polls for activities and executes them, without end.
 pub(super) async fn run_worker(context: Arc<Context>, number: u64) {
-    let mut random = Random::named(context.seed, &format!("jobs/{number}"));
+    let mut random = Random::named(context.seed, &format!("standalone/{number}"));
     loop {
-        let request = api::poll_activity(QUEUE, "jobs");
+        let request = api::poll_activity(QUEUE, "standalone");
         let polled = context.call_once(request).await;
         if let Some(task) = polled.ok().filter(|task| !task.task_token.is_empty()) {
             handle(&context, task, &mut random).await;
@@ -169,26 +169,27 @@ pub(super) async fn run_worker(context: Arc<Context>, number: u64) {
 async fn handle(context: &Context, task: PollActivityTaskQueueResponse, random: &mut Random) {
     let key = (task.activity_run_id.clone(), task.attempt);
     let nonce = format!("{:016x}", random.draw());
-    let before = context.ledger.facts().job_attempts.insert(key.clone(), (nonce.clone(), false));
+    let before =
+        context.ledger.facts().standalone_attempts.insert(key.clone(), (nonce.clone(), false));
     if before.is_some() {
         let (id, attempt) = (&task.activity_id, task.attempt);
         context.ledger.finding(format!("{id}: attempt {attempt} was handed out twice"));
     }
-    // With this pause, some jobs are running when the server is killed.
+    // With this pause, some activities are running when the server is killed.
     tokio::time::sleep(Duration::from_millis(random.below(30))).await;
-    // A job that cannot be retried must not fail.
+    // An activity that cannot be retried must not fail.
     let may_fail = task.retry_policy.as_ref().is_none_or(|policy| policy.maximum_attempts != 1);
     if may_fail && random.percent(15) {
         let request = RespondActivityTaskFailedRequest {
             namespace: api::NAMESPACE.to_owned(),
             task_token: task.task_token,
-            failure: Some(application_failure("as planned")),
+            failure: Some(api::application_failure("as planned")),
             ..Default::default()
         };
         // If the server is killed before it answers, the attempt times out.
         let answer = context.call_once(request).await;
         if answer.is_ok() {
-            context.ledger.acknowledged("jobs' attempts failed");
+            context.ledger.acknowledged("standalone activities' attempts failed");
         }
         return;
     }
@@ -196,10 +197,10 @@ async fn handle(context: &Context, task: PollActivityTaskQueueResponse, random: 
     let (answer, _) = context.call_until_answered(&request).await;
     match answer {
         Ok(_) => {
-            context.ledger.acknowledged("jobs completed");
-            context.ledger.facts().job_attempts.insert(key, (nonce, true));
+            context.ledger.acknowledged("standalone activities completed");
+            context.ledger.facts().standalone_attempts.insert(key, (nonce, true));
         }
-        // The attempt has timed out, the job is deleted, or the server accepted an earlier try.
+        // The attempt has timed out, the activity is deleted, or the server accepted an earlier try.
         Err(status) if status.code() == Code::NotFound => {}
         Err(status) => {
             let id = task.activity_id;
@@ -208,7 +209,7 @@ async fn handle(context: &Context, task: PollActivityTaskQueueResponse, random: 
     }
 }
 
-/// Compares the jobs with the server's list.
+/// Compares the activities with the server's list.
 pub(super) async fn verify(context: &Context) -> Result<(), Error> {
     let mut request = ListActivityExecutionsRequest {
         namespace: api::NAMESPACE.to_owned(),
@@ -226,8 +227,8 @@ pub(super) async fn verify(context: &Context) -> Result<(), Error> {
         }
         request.next_page_token = page.next_page_token;
     }
-    let jobs = context.ledger.facts().jobs.clone();
-    for (id, (run_id, expected_end)) in &jobs {
+    let activities = context.ledger.facts().standalone.clone();
+    for (id, (run_id, expected_end)) in &activities {
         let runs: Vec<_> = there.iter().filter(|(other, ..)| other == id).collect();
         let is_well = match expected_end {
             ExpectedEnd::Planned => runs.len() == 1 && runs[0].1 == *run_id && !runs[0].2,
@@ -241,7 +242,7 @@ pub(super) async fn verify(context: &Context) -> Result<(), Error> {
             context.ledger.finding(text);
         }
     }
-    for (id, ..) in there.iter().filter(|(id, ..)| !jobs.contains_key(id)) {
+    for (id, ..) in there.iter().filter(|(id, ..)| !activities.contains_key(id)) {
         context.ledger.finding(format!("{id}: no client has started it"));
     }
     Ok(())

@@ -1,0 +1,69 @@
+//! A client's way to the cluster: it carries single attempts of calls, and writes them to the trace.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use client::Method;
+use http::{HeaderMap, HeaderName, HeaderValue};
+use tonic::{Code, Status};
+
+use crate::cluster::{Cluster, NODES};
+use crate::scheduler::{self, Millis, timeout};
+use crate::shared::Shared;
+use crate::{chance, trace};
+
+const CALL_TIME: Millis = 10_000;
+pub(crate) const POLL_TIME: Millis = 70_000;
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Connection {
+    cluster: Arc<Cluster>,
+    /// The node that it is connected to. `None` if a proxy sends each call to any node.
+    node: Option<Shared<usize>>,
+}
+
+impl Connection {
+    pub(crate) fn new(cluster: &Arc<Cluster>, node: Option<usize>) -> Self {
+        Self { cluster: Arc::clone(cluster), node: node.map(Shared::new) }
+    }
+
+    /// `about` is for the trace.
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        about: &str,
+        request: Bytes,
+    ) -> Result<Bytes, Status> {
+        let node = self.node.as_ref().map_or_else(|| chance::index(NODES), |node| *node.lock());
+        let node = self.cluster.only_node().unwrap_or(node);
+        let time = if method.name.starts_with("Poll") { POLL_TIME } else { CALL_TIME };
+        let deadline = HeaderValue::try_from(format!("{time}m"));
+        let headers =
+            HeaderMap::from_iter(deadline.map(|it| (HeaderName::from_static("grpc-timeout"), it)));
+        let began = scheduler::now();
+        let sent = self.cluster.call(node, (method.service, method.name), headers, request);
+        let answer = match timeout(time, sent).await {
+            Some(Ok(answer)) => answer,
+            Some(Err(error)) => {
+                self.node.iter().for_each(|node| *node.lock() = chance::index(NODES));
+                Err(Status::unavailable(error.to_string()))
+            }
+            None => Err(Status::deadline_exceeded("no answer")),
+        };
+        let took = scheduler::now() - began;
+        let call = format!("{} of {about} at node {node}, after {took} ms", method.name);
+        match &answer {
+            Ok(_) => trace::detail(format_args!("{call}: ok")),
+            Err(status) if matches!(status.code(), Code::Internal | Code::Unknown) => {
+                trace::problem(format_args!("{call}: {}", text(status)));
+            }
+            Err(status) => trace::detail(format_args!("{call}: {}", text(status))),
+        }
+        answer
+    }
+}
+
+pub(crate) fn text(status: &Status) -> String {
+    format!("{:?} ({})", status.code(), status.message())
+}
