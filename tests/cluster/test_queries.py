@@ -6,7 +6,7 @@ import time
 import uuid
 
 import pytest
-from client import seconds
+from client import HOUR, TASK_TIMEOUT, seconds
 from members import Relay, patiently
 
 # The message that ends each round trip of PostgreSQL's extended protocol.
@@ -39,8 +39,8 @@ def test_an_idle_cluster_sends_at_most_one_query_a_second(trips):
 def run_workflow(client):
     id = uuid.uuid4().hex
     queue = {"name": id}
-    client("StartWorkflowExecution", workflow_id=id, workflow_type={"name": "T"}, task_queue=queue, request_id=id)
-    activity = {"activity_id": "1", "activity_type": {"name": "A"}, "start_to_close_timeout": seconds(60)}
+    client("StartWorkflowExecution", workflow_id=id, workflow_type={"name": "T"}, task_queue=queue, request_id=id, workflow_task_timeout=TASK_TIMEOUT)
+    activity = {"activity_id": "1", "activity_type": {"name": "A"}, "start_to_close_timeout": seconds(HOUR)}
 
     def decide(kind, attributes):
         task = client("PollWorkflowTaskQueue", task_queue=queue)

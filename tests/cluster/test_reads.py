@@ -69,7 +69,7 @@ def test_tasks_are_not_without_a_worker_while_another_node_has_one(cluster):
     here, there = cluster.start(2)
     w, worker = Scene(here.client()), there.client()
     for number in range(2 * COUNT):
-        w.start(workflow_id=f"{w.id}-{number}", workflow_task_timeout={"seconds": 120})
+        w.start(workflow_id=f"{w.id}-{number}")
     Scene(worker).poll({"name": w.queue}, PATIENCE)
 
     def has(without_worker):
@@ -112,4 +112,4 @@ def test_a_node_without_its_database_makes_no_token_for_other_nodes(cluster):
     assert status() == 200
     cluster.postgres.sql(f"ALTER DATABASE {cluster.database} ALLOW_CONNECTIONS false")
     cluster.postgres.sql(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{cluster.database}'")
-    eventually(lambda: status() == 503, 30)
+    eventually(lambda: status() == 503)

@@ -11,7 +11,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from client import eventually
+from client import PATIENCE, eventually
 from own_server import binary
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -41,7 +41,7 @@ def passes(result):
 def steadfast(*arguments, env=None, cwd=None):
     """Runs a command that ends by itself."""
     command = [binary(), *arguments]
-    return subprocess.run(command, env=env or {}, cwd=cwd, capture_output=True, text=True, timeout=45)
+    return subprocess.run(command, env=env or {}, cwd=cwd, capture_output=True, text=True, timeout=PATIENCE)
 
 
 def own_ip():
@@ -55,9 +55,9 @@ def get(ip, port, path, scheme="http", key=None):
     """The status of an answer, or None without one. Like the kubelet, it checks no certificate and has none."""
     if scheme.lower() == "https":
         context = ssl._create_unverified_context()
-        connection = http.client.HTTPSConnection(ip, port, timeout=10, context=context)
+        connection = http.client.HTTPSConnection(ip, port, timeout=PATIENCE, context=context)
     else:
-        connection = http.client.HTTPConnection(ip, port, timeout=10)
+        connection = http.client.HTTPConnection(ip, port, timeout=PATIENCE)
     try:
         connection.request("GET", path, headers={"Authorization": f"Bearer {key}"} if key else {})
         return connection.getresponse().status
@@ -93,7 +93,7 @@ class Process:
                 raise RuntimeError(f"the server has ended: {self.output()}")
             return condition() or None
 
-        eventually(check, timeout=45)
+        eventually(check)
 
     def stop(self, seconds):
         """Sends SIGTERM, and returns the exit code."""

@@ -75,7 +75,7 @@ class Collector(service.TraceServiceServicer):
         return [span for span in self.spans if span.name.endswith(f"/{method}")]
 
     def wait_for(self, method):
-        return eventually(lambda: (self.calls(method) or [None])[0], 30)
+        return eventually(lambda: (self.calls(method) or [None])[0])
 
     def children(self, parent):
         """By name."""

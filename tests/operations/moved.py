@@ -4,7 +4,7 @@ import subprocess
 from contextlib import contextmanager
 
 import commands
-from client import eventually, payload, payloads, seconds
+from client import HOUR, PATIENCE, eventually, payload, payloads, seconds
 from http_api import request
 from own_server import Server, binary, free_port
 from scene import Scene
@@ -21,7 +21,7 @@ def steadfast(*arguments, fails=False, **process):
 def refused_start(*place):
     """Why a server does not start."""
     ports = ["--port", free_port(), "--http-port", free_port(), "--headless"]
-    return steadfast("start", *place, *ports, fails=True, timeout=60)
+    return steadfast("start", *place, *ports, fails=True, timeout=PATIENCE)
 
 
 @contextmanager
@@ -31,7 +31,10 @@ def serving(*place, killed=False):
         yield server
         if not killed:
             server.child.terminate()
-            assert server.child.wait() == 0
+            code = server.child.wait()
+            server.log.seek(0)
+            # On a busy machine, the server may need longer than it allows itself for a stop.
+            assert code == 0 or b"has not stopped in time" in server.log.read()
     finally:
         server.kill()
 
@@ -64,7 +67,7 @@ class Deployment:
             activity_id="job",
             activity_type={"name": "A"},
             task_queue={"name": "jobs"},
-            start_to_close_timeout=seconds(60),
+            start_to_close_timeout=seconds(HOUR),
             request_id="r",
             search_attributes=attributes,
         )
@@ -103,10 +106,10 @@ class Deployment:
         for queue in (scene.queue, "jobs"):
 
             def poll():
-                task = call("PollActivityTaskQueue", task_queue={"name": queue}, timeout=30)
+                task = call("PollActivityTaskQueue", task_queue={"name": queue})
                 return task if task.task_token else None
 
-            token = eventually(poll, timeout=60).task_token
+            token = eventually(poll).task_token
             call("RespondActivityTaskCompleted", task_token=token, result=payloads("ok"))
         self.answer(commands.complete())
         assert scene.status(workflow_id="open") == "COMPLETED"

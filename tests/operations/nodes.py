@@ -20,4 +20,4 @@ def _has_shard_0(node):
 
 def on_duty(nodes):
     """The node that sends the alerts."""
-    return eventually(lambda: next(filter(_has_shard_0, nodes), None), timeout=60)
+    return eventually(lambda: next(filter(_has_shard_0, nodes), None))

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from aiosmtpd.controller import Controller
 from aiosmtpd.smtp import AuthResult
-from client import eventually
+from client import PATIENCE, eventually
 from own_server import free_port
 
 
@@ -47,7 +47,7 @@ class Webhook:
 
     def wait_for(self, reason, status="firing", count=1):
         """The last of so many alerts."""
-        return eventually(lambda: (self.alerts(reason, status)[count - 1 :] or [None])[0], 30)
+        return eventually(lambda: (self.alerts(reason, status)[count - 1 :] or [None])[0])
 
     def close(self):
         self.closing.set()
@@ -71,7 +71,7 @@ class Smtp:
             }[security] | {"authenticator": self.authenticate}
         self.needs_login = security != "none"
         self.controller = Controller(
-            self, "127.0.0.1", self.port, server_hostname="mail", ready_timeout=30, **options
+            self, "127.0.0.1", self.port, server_hostname="mail", ready_timeout=PATIENCE, **options
         )
         self.controller.start()
 

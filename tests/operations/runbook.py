@@ -15,8 +15,7 @@ import sys
 import time
 from pathlib import Path
 
-import pytest
-from client import eventually
+from client import PATIENCE, eventually
 from http_api import request
 from own_server import binary, free_port
 from secured import ADMIN_KEY, grants
@@ -26,7 +25,6 @@ from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 ROOT = Path(__file__).resolve().parents[2]
 QUEUE = "orders"
 # A test starts dozens of programs, which takes long on a busy machine.
-patient = pytest.mark.timeout(240)
 
 _BLOCK = re.compile(r"(?:<!-- (run|not run): ([^\n]+) -->\n)?```\w+\n(.*?)```\n", re.DOTALL)
 _ROLE = re.compile(r"\(role\s+`(\w+)`(\s+in\s+`\*`)?\)")
@@ -62,7 +60,7 @@ def blocks(name):
     return found
 
 
-async def until(check, timeout=30):
+async def until(check, timeout=PATIENCE):
     """Waits until a coroutine function returns something true."""
     deadline = time.monotonic() + timeout
     while not (value := await check()):
@@ -117,7 +115,7 @@ class Trial:
     def systemctl(self, verb):
         subprocess.run(["systemctl", verb, "steadfast"], env=self.env, check=True)
         if verb != "stop":
-            eventually(self.is_ready, timeout=30)
+            eventually(self.is_ready)
 
     def is_ready(self):
         try:

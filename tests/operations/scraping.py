@@ -50,7 +50,7 @@ def reaches(server, value, name, **labels):
         assert scrape(name, **labels) == value, f"{name} {labels}"
         return scrape
 
-    return eventually(look, timeout=30, every=0.2)
+    return eventually(look, every=0.2)
 
 
 def promtool(*arguments, text=None):
@@ -79,7 +79,7 @@ class Prometheus:
             assert self.values(query), f"no data: {query}"
             return True
 
-        eventually(look, timeout=60, every=0.2)
+        eventually(look, every=0.2)
 
 
 @contextmanager

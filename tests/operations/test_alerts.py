@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing
 import certificates
 import own_server
 import pytest
-from client import application_failure, eventually, refused, seconds
+from client import PATIENCE, TASK_TIMEOUT, application_failure, eventually, refused, seconds
 from commands import activity, complete, fail
 from receivers import Smtp, Webhook
 from scene import Scene
@@ -45,7 +45,7 @@ def serve(stack, hook, tmp_path):
 
 def run(*arguments, **env):
     command = [own_server.binary(), *arguments]
-    return subprocess.run(command, env=env, capture_output=True, text=True, timeout=40)
+    return subprocess.run(command, env=env, capture_output=True, text=True, timeout=PATIENCE)
 
 
 def log_of(server):
@@ -126,7 +126,7 @@ def test_queues_without_a_worker_and_with_a_slow_one(serve, hook):
 def test_a_schedule_whose_workflow_fails(serve, hook):
     server = serve()
     w = Scene(server.client)
-    start = {"workflow_id": w.id, "workflow_type": {"name": "T"}, "task_queue": {"name": w.queue}}
+    start = {"workflow_id": w.id, "workflow_type": {"name": "T"}, "task_queue": {"name": w.queue}, "workflow_task_timeout": TASK_TIMEOUT}
     schedule = {"spec": {"cron_string": ["0 0 1 1 *"]}, "action": {"start_workflow": start}}
     now = {"trigger_immediately": {}}
     server.client(
@@ -169,7 +169,7 @@ def test_a_restart_neither_repeats_nor_forgets(serve, hook):
     for error in ["afterwards", "later"]:
         failed(server, error)
         eventually(
-            lambda: [it for it in hook.alerts("Failed") if error in it["summary"]] or None, 30
+            lambda: [it for it in hook.alerts("Failed") if error in it["summary"]] or None
         )
     assert len(hook.alerts("Nondeterminism")) == 1
     assert not hook.alerts("Nondeterminism", "resolved")
@@ -183,7 +183,7 @@ def test_many_failures_are_folded_and_hold_up_no_other_alert(serve, hook):
     hook.wait_for("Nondeterminism")
     fail_differently(server, 110)
     more = eventually(
-        lambda: [it for it in hook.alerts("Failed") if " more problem" in it["summary"]] or None, 30
+        lambda: [it for it in hook.alerts("Failed") if " more problem" in it["summary"]] or None
     )
     assert urllib.request.urlopen(more[0]["url"]).status == 200
     w.terminate()
@@ -192,7 +192,7 @@ def test_many_failures_are_folded_and_hold_up_no_other_alert(serve, hook):
     payroll = Scene(server.client)
     payroll.start(workflow_type={"name": "Payroll"})
     payroll.step(fail("bank is down"))
-    eventually(lambda: "1 Payroll workflow" in hook.alerts("Failed")[-1]["summary"] or None, 30)
+    eventually(lambda: "1 Payroll workflow" in hook.alerts("Failed")[-1]["summary"] or None)
 
 
 def test_bad_receivers_delay_nobody_and_no_secret_is_logged(serve, hook, stack):

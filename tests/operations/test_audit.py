@@ -15,7 +15,7 @@ import grpc
 import nexus
 import pytest
 import updates as u
-from client import Client, eventually, payloads, refused, seconds
+from client import PATIENCE, Client, eventually, payloads, refused, seconds
 from http_api import request
 from own_server import Server, binary, free_port
 from scene import Scene
@@ -78,7 +78,7 @@ def told(server, subject, **filters):
 
 def command(server, *arguments):
     line = [binary(), "audit", "--address", server.address, *arguments]
-    return subprocess.run(line, capture_output=True, text=True, timeout=30)
+    return subprocess.run(line, capture_output=True, text=True, timeout=PATIENCE)
 
 
 def register(server, name, days=3):
@@ -262,7 +262,7 @@ def test_after_kills_under_load_each_change_has_exactly_one_entry(tmp_path):
             threads = [threading.Thread(target=change, args=(w,)) for w in scenes]
             for thread in threads:
                 thread.start()
-            eventually(lambda: len(acknowledged) > 100 * kill or None, timeout=60, every=0.003)
+            eventually(lambda: len(acknowledged) > 100 * kill or None, every=0.003)
         for thread in threads:
             thread.join()
     with running(*options) as server:
@@ -299,7 +299,7 @@ def test_a_commit_that_fails_leaves_no_entry(tmp_path):
             except grpc.RpcError:
                 return None
 
-        eventually(signal, timeout=30)
+        eventually(signal)
         assert told(server, "")[1:] == [("SignalWorkflowExecution", "signal kept")]
 
 
@@ -442,7 +442,7 @@ def test_a_flood_of_refusals_is_counted_in_a_few_entries_also_at_a_stop(tmp_path
         reader = server.admin.create_key("default:read")
         for caller in [reader, server.stranger] * 5:
             flood(caller, 100)
-        eventually(lambda: sum(counts()) > 900 or None, timeout=30)
+        eventually(lambda: sum(counts()) > 900 or None)
         flood(reader, 3)
         server.child.terminate()
         server.child.wait()

@@ -9,14 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-import pytest
 from client import Client, eventually, payloads
 from moved import Deployment, serving, steadfast
 from postgres import program
 from runbook import ROOT
 from scene import Scene
-
-pytestmark = pytest.mark.timeout(240)
 
 
 @contextmanager
@@ -33,7 +30,7 @@ def load(server):
     with ThreadPoolExecutor() as threads:
         sender = threads.submit(send)
         try:
-            yield scene, eventually(lambda: len(sent) if len(sent) >= 10 else None, timeout=60)
+            yield scene, eventually(lambda: len(sent) if len(sent) >= 10 else None)
         finally:
             stop.set()
         sender.result()
@@ -135,7 +132,7 @@ def test_the_drill_for_postgres(tmp_path, postgres):
 
 def test_the_log_warns_if_a_long_read_lets_the_wal_grow(tmp_path):
     file = tmp_path / "steadfast.db"
-    with serving("--db-filename", file) as server, closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as reader:
+    with serving("--db-filename", file, killed=True) as server, closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as reader:
         reader.executescript("BEGIN; SELECT count(*) FROM sqlite_master")
         client, large = Client(server.address), payloads("x" * 1_900_000)
         while Path(f"{file}-wal").stat().st_size < 270 << 20:

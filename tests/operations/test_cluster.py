@@ -7,7 +7,6 @@ from contextlib import closing
 
 import grpc
 import nexus
-import pytest
 from client import eventually, refused, value_of
 from commands import fail
 from history import attributes
@@ -16,8 +15,6 @@ from receivers import Webhook
 from scene import Scene
 from scraping import Scrape
 from secured import ADMIN_PASSWORD, Caller, Visitor, grants
-
-pytestmark = pytest.mark.timeout(300)
 
 
 def tried(part, nodes):
@@ -120,7 +117,7 @@ def quotas_and_counts_are_those_of_all_nodes(nodes):
         assert sum(count or 0 for count in open_) == 3
         return True
 
-    eventually(counts, timeout=45)
+    eventually(counts)
 
 
 def test_it_does_not_matter_which_node_a_client_reaches(cluster):
@@ -144,5 +141,5 @@ def test_one_node_sends_each_alert_and_the_next_one_goes_on(cluster):
         first.child.terminate()
         first.child.wait()
         Scene(nodes[0].admin).begin(fail("the last one"))
-        eventually(lambda: "the last one" in str(hook.alerts("Failed")) or None, 30)
+        eventually(lambda: "the last one" in str(hook.alerts("Failed")) or None)
         assert len(hook.alerts("Failed")) == 4

@@ -8,8 +8,6 @@ import pytest
 from moved import Deployment, refused_start, serving, steadfast
 from own_server import binary
 
-pytestmark = pytest.mark.timeout(240)
-
 
 def change(file, statement):
     with closing(sqlite3.connect(file)) as database, database:

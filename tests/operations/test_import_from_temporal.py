@@ -29,7 +29,6 @@ from temporalio.common import RetryPolicy, SearchAttributeKey
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
-pytestmark = pytest.mark.timeout(240)
 MINUTES = timedelta(minutes=10)
 
 
@@ -140,7 +139,7 @@ def temporal():
                 return None
 
         try:
-            eventually(is_ready, timeout=60)
+            eventually(is_ready)
             yield address
         finally:
             child.kill()
@@ -188,7 +187,7 @@ async def fill(client):
                 and len(await events(client.get_workflow_handle("sleeper"))) == 5
             )
 
-        await until(waits, 60)
+        await until(waits)
         assert await order.execute_update("count", id="first") == 0
     await order.signal("note", "before")
     await reset(client, rewound, 4)
@@ -206,7 +205,7 @@ async def fill(client):
             and len(await listed(client, "ExecutionStatus = 'Running'")) == 7
         )
 
-    await until(is_listed, 60)
+    await until(is_listed)
     return closed
 
 
@@ -299,7 +298,7 @@ def test_what_leaves_no_event_continues_here(temporal, postgres):
     held.start(workflow_task_timeout={"seconds": 2})
     held.poll()
     held.signal()
-    eventually(lambda: theirs("CountWorkflowExecutions").count == len(scenes) or None, timeout=60)
+    eventually(lambda: theirs("CountWorkflowExecutions").count == len(scenes) or None)
     answer(timer, commands.timer(after=3))
     steadfast(*command)
 
@@ -312,13 +311,13 @@ def test_what_leaves_no_event_continues_here(temporal, postgres):
         ours("UnpauseActivity", execution=paused.execution(), id="a")
         assert ours("PollActivityTaskQueue", task_queue={"name": paused.queue}).activity_id == "a"
         held.wait_for("WorkflowExecutionSignaled")
-        timer.wait_for("TimerFired", timeout=60)
+        timer.wait_for("TimerFired")
         chain.terminate()
 
     # The chain has ended here, and goes on there.
     chain.client = chain.call = theirs
     answer(chain, commands.continue_as_new())
-    eventually(lambda: theirs("CountWorkflowExecutions").count > len(scenes) or None, timeout=60)
+    eventually(lambda: theirs("CountWorkflowExecutions").count > len(scenes) or None)
     printed = steadfast(*command, fails=True)
     assert "shop: 0 open runs" in printed and printed.count("it went on there") == 1
     assert "Servers can now start" in steadfast("import", "--accept-partial", *place)

@@ -99,7 +99,7 @@ def test_an_explanation_names_no_other_namespace(secured, ours, theirs):
     now = {"trigger_immediately": {}}
     ours("CreateSchedule", schedule_id="s", schedule=schedule, initial_patch=now, request_id="r")
     problems = lambda: both.rpc("ListProblems", namespace=ours.namespace).text
-    listed = eventually(lambda: text if "scheduleId" in (text := problems()) else None, 40)
+    listed = eventually(lambda: text if "scheduleId" in (text := problems()) else None)
     assert theirs.namespace not in listed
     poll.cancel()
 

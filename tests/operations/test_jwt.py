@@ -233,13 +233,13 @@ def test_the_server_follows_the_keys_of_a_provider():
         assert ask(server, token("ES256", sub="other")).status == 200, (
             "known keys outlast an outage"
         )
-        stolen = Scene(Caller(server, old)).waiting_poll(timeout=50)
+        stolen = Scene(Caller(server, old)).waiting_poll()
         provider.keys = [public("ES256"), public("RS256")]
         until(new, 200)
         assert not stolen.done(), "a new key ends no call"
         provider.keys = [public("RS256")]
         with unauthorized():
-            stolen.result(timeout=20)
+            stolen.result(timeout=45)
         assert ask(server, old).status == 403
         asked, began = provider.requests, time.monotonic()
         assert {ask(server, token(kid=str(number))).status for number in range(50)} == {403}

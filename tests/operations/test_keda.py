@@ -6,7 +6,7 @@ import uuid
 import grpc
 import pytest
 from certificates import authority
-from client import eventually, refused
+from client import TASK_TIMEOUT, eventually, refused
 from commands import activity, complete, timer
 from keda import Scaler
 from own_server import Server
@@ -39,13 +39,13 @@ class Cluster:
     def start(self, count):
         ids = [str(uuid.uuid4()) for _ in range(count)]
         for id_ in ids:
-            fields = {"workflow_type": {"name": "T"}, "task_queue": {"name": QUEUE}}
+            fields = {"workflow_type": {"name": "T"}, "task_queue": {"name": QUEUE}, "workflow_task_timeout": TASK_TIMEOUT}
             self.call("StartWorkflowExecution", workflow_id=id_, request_id=id_, **fields)
         return ids
 
     def poll(self, kind, build=None):
         fields = {"task_queue": {"name": QUEUE}, "identity": "w", **versioned(build)}
-        return self.server.client.future(f"Poll{kind}TaskQueue", timeout=30, **fields)
+        return self.server.client.future(f"Poll{kind}TaskQueue", **fields)
 
     def work(self, *commands, build=None, behavior="PINNED"):
         token = self.poll("Workflow", build).result().task_token
@@ -65,7 +65,7 @@ class Cluster:
             except grpc.RpcError:
                 return None
 
-        eventually(is_known, timeout=30, every=0.2)
+        eventually(is_known, every=0.2)
         self.call("SetWorkerDeploymentCurrentVersion", deployment_name="shop", build_id=build)
         for poll in polls:
             poll.cancel()
@@ -76,7 +76,7 @@ class Cluster:
             return True
 
         # The reference keeps its answers for some seconds.
-        eventually(check, timeout=20, every=0.2 if IS_REFERENCE else 0.05)
+        eventually(check, every=0.2 if IS_REFERENCE else 0.05)
 
 
 def versioned(build):

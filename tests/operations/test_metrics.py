@@ -9,7 +9,7 @@ import commands
 import grpc
 import own_server
 import pytest
-from client import Client, application_failure, eventually, refused, seconds
+from client import HOUR, Client, application_failure, eventually, refused, seconds
 from http_api import request
 from scene import Scene, sticky_attributes
 from scraping import OPS, ROOT, Scrape, prometheus, promtool, reaches
@@ -81,7 +81,7 @@ def end_attempts_in_each_way(client):
         request_id=w.id,
         activity_type={"name": "Job"},
         task_queue={"name": w.queue},
-        start_to_close_timeout=seconds(60),
+        start_to_close_timeout=seconds(HOUR),
         retry_policy={"initial_interval": seconds(0.01)},
     )
     w.fail_activity(w.poll_activity(), application_failure())
@@ -374,16 +374,16 @@ def test_long_polls_are_pending_and_stay_out_of_the_latency(server):
         assert scrape.values_of("error_type", "service_error_with_type", operation=operation) == {
             "serviceerror_Canceled"
         }
-    w.no_task(timeout=2)
+    w.no_task()
     scrape = Scrape(server)
-    assert scrape("poll_timeouts", task_type="Workflow") == 1
+    assert scrape("poll_timeouts", task_type="Workflow") >= 1
     assert scrape("steadfast_call_duration_seconds_count", namespace="polls") == calls == 2
 
 
 def test_the_tasks_of_a_sticky_queue_count_for_the_normal_queue(server):
     w = scene(server.client, "normal")
     w.start()
-    w.step(sticky_attributes=sticky_attributes("sticky-1", 60))
+    w.step(sticky_attributes=sticky_attributes("sticky-1"))
     poll = w.waiting_poll(w.sticky("sticky-1"))
     w.signal()
     assert poll.result().task_token

@@ -15,8 +15,6 @@ from own_server import binary
 from runbook import ROOT
 from scene import Scene
 
-pytestmark = pytest.mark.timeout(240)
-
 
 def test_doctor_examines_the_database(postgres):
     name = postgres.create_database()
@@ -41,7 +39,7 @@ def test_a_node_is_not_ready_while_the_disk_of_the_database_is_full(postgres):
     with serving("--store", postgres.url(name)) as server:
 
         def becomes(status):
-            eventually(lambda: request("GET", "/readyz", address=server.http_address).status == status or None, timeout=60)
+            eventually(lambda: request("GET", "/readyz", address=server.http_address).status == status or None)
 
         becomes(200)
         postgres.sql(
@@ -54,7 +52,7 @@ def test_a_node_is_not_ready_while_the_disk_of_the_database_is_full(postgres):
         with pytest.raises(grpc.RpcError, match="disk_full"):
             Scene(server.client).start()
         # The shard has opened its next epoch then, so only a probe can notice the disk.
-        eventually(lambda: postgres.sql(epochs, name) != before or None, timeout=60)
+        eventually(lambda: postgres.sql(epochs, name) != before or None)
         assert [request("GET", "/readyz", address=server.http_address).status for _ in range(3)] == [503] * 3
         postgres.sql("DROP TRIGGER is_full ON steadfast.journal", name)
         becomes(200)

@@ -16,7 +16,7 @@ import commands
 import nexus
 import pytest
 import updates
-from client import CALL_TIMEOUT, WORKFLOW_SERVICE, eventually, refused
+from client import CALL_TIMEOUT, PATIENCE, WORKFLOW_SERVICE, eventually, refused
 from own_server import Server, binary, free_port
 from scene import Scene
 from scraping import Scrape, reaches
@@ -63,20 +63,20 @@ def test_a_waiting_poll_ends_with_its_role(ours, lost):
     role = f"{ours.namespace}:write"
     key = ours.create_key(role)
     w = Scene(key)
-    poll = w.waiting_poll(timeout=50)
+    poll = w.waiting_poll()
     ours.create_key(role)
     assert not poll.done(), "the changes of others do not end it"
     reply = delete(ours, key.principal) if lost == "key" else revoke(ours, key.principal, role)
     assert reply.status == 200
     with unauthorized():
-        poll.result(timeout=10)
+        poll.result(timeout=45)
     w.client = w.call = ours
     assert ours.rpc("ListAuditEntries", namespace=ours.namespace, principal=key.principal).json
     w.start()
     why = ours.rpc("ExplainExecution", namespace=ours.namespace, workflow_id=w.id)
     assert why.json["explanation"]["reason"] == "REASON_NO_WORKER"
     assert "access control refuses it" in why.text
-    eventually(lambda: "access control began to refuse" in ours.rpc("ListProblems", namespace=ours.namespace).text or None, timeout=30)
+    eventually(lambda: "access control began to refuse" in ours.rpc("ListProblems", namespace=ours.namespace).text or None)
     assert w.poll().attempt == 1
 
 
@@ -95,17 +95,19 @@ def test_a_role_that_is_lost_between_the_headers_and_the_message_does_not_count(
         call.result()
 
 
+@pytest.mark.timed(10)
 def test_a_waiting_update_ends_with_its_key(ours):
     key = ours.create_key(f"{ours.namespace}:write")
     w = Scene(key)
     w.begin()
-    update = updates.send(w, timeout=50)
+    update = updates.send(w)
     assert w.poll().messages
     delete(ours, key.principal)
     with unauthorized():
         update.result(timeout=10)
 
 
+@pytest.mark.timed(10)
 def test_a_waiting_nexus_request_ends_with_its_key(ours):
     key, w = ours.create_key(f"{ours.namespace}:write"), Scene(ours)
     with ThreadPoolExecutor() as pool:
@@ -115,9 +117,9 @@ def test_a_waiting_nexus_request_ends_with_its_key(ours):
         assert call.result().status == 403
 
 
-def test_waiting_calls_end_when_their_key_expires(ours):
-    key = ours.create_key(f"{ours.namespace}:write", lifetime=f"{CALL_TIMEOUT}s")
-    poll = Scene(key).waiting_poll(timeout=50)
+def test_waiting_calls_end_when_their_key_expires(ours, short):
+    key = ours.create_key(f"{ours.namespace}:write", lifetime=f"{3 * short}s")
+    poll = Scene(key).waiting_poll()
     path = f"/namespaces/{ours.namespace}/task-queues/unserved/nexus-services/s/o"
     request = Request(f"http://{key.server.http_address}{path}", b"", {**key.headers, "request-timeout": "50s"})
     with pytest.raises(HTTPError, match="503"):
@@ -187,7 +189,7 @@ def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after
     server = Secured("--in-memory")
     try:
         # If this thread is slow, the change comes before the revocation. Then it tries again.
-        eventually(is_refused, 40)
+        eventually(is_refused)
     finally:
         server.kill()
 
@@ -195,7 +197,7 @@ def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after
 def test_a_padded_poll_does_not_hold_up_large_changes(ours):
     request = PollNexusTaskQueueRequest(namespace=ours.namespace, task_queue={"name": "q"}).SerializeToString()
     # The unknown field 1000, with 2 MiB.
-    poll = ours.raw(f"/{WORKFLOW_SERVICE}/PollNexusTaskQueue", request + b"\xc2\x3e\x80\x80\x80\x01" + bytes(2 << 20), timeout=60)
+    poll = ours.raw(f"/{WORKFLOW_SERVICE}/PollNexusTaskQueue", request + b"\xc2\x3e\x80\x80\x80\x01" + bytes(2 << 20))
     reaches(ours.server, 1, "service_pending_requests", namespace=ours.namespace.replace("-", "_"), operation="PollNexusTaskQueue")
     Scene(ours).start(input={"payloads": [{"data": bytes(1_500_000)}]})
     assert poll.cancel()
@@ -409,7 +411,7 @@ def test_the_first_admin_replaces_no_account(tmp_path):
     finally:
         server.kill()
     command = [binary(), "dev", "--auth", "--port", "0", *options]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=30)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert done.returncode == 1 and "key:admin exists" in done.stderr
 
 
@@ -427,7 +429,7 @@ def test_the_first_admin_replaces_no_account(tmp_path):
 )
 def test_a_start_that_is_refused(tmp_path, options, words):
     done = subprocess.run(
-        [binary(), "dev", *options], cwd=tmp_path, capture_output=True, text=True, timeout=30
+        [binary(), "dev", *options], cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE
     )
     assert done.returncode == 1 and words in done.stderr and done.stderr.count("\n") == 1
     assert "sesame" not in done.stderr and not list(tmp_path.iterdir())

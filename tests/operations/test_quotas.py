@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 import grpc
 import pytest
-from client import eventually, payloads, refused, seconds
+from client import HOUR, TASK_TIMEOUT, eventually, payloads, refused, seconds
 from http_api import request
 from own_server import started
 from secured import ADMIN_PASSWORD, Caller, Secured, Visitor, reason, unauthorized
@@ -39,13 +39,13 @@ def exhausted(text):
 
 def start(caller, workflow_id=None, rpc="StartWorkflowExecution", **more):
     workflow_id = workflow_id or str(uuid.uuid4())
-    caller(rpc, workflow_id=workflow_id, workflow_type={"name": "T"}, task_queue=QUEUE, **more)
+    caller(rpc, workflow_id=workflow_id, workflow_type={"name": "T"}, task_queue=QUEUE, workflow_task_timeout=TASK_TIMEOUT, **more)
     return {"workflow_id": workflow_id}
 
 
 def start_job(caller):
     job = {"activity_id": str(uuid.uuid4()), "activity_type": {"name": "A"}, "task_queue": QUEUE}
-    caller("StartActivityExecution", **job, start_to_close_timeout=seconds(60))
+    caller("StartActivityExecution", **job, start_to_close_timeout=seconds(HOUR))
 
 
 def count(caller):
@@ -88,7 +88,7 @@ def test_work_in_progress_ends_though_every_limit_is_reached(ours):
 
     ours("DescribeNamespace")
     activity = {"activity_id": "a", "activity_type": {"name": "A"}, "task_queue": QUEUE}
-    complete(ours, schedule_activity_task={**activity, "start_to_close_timeout": seconds(60)})
+    complete(ours, schedule_activity_task={**activity, "start_to_close_timeout": seconds(HOUR)})
     token = ours("PollActivityTaskQueue", task_queue=QUEUE).task_token
     ours("RecordActivityTaskHeartbeat", task_token=token)
     ours("RespondActivityTaskCompleted", task_token=token, result=payloads(1))
@@ -221,7 +221,7 @@ def test_open_executions_are_limited_exactly(ours):
 
 def test_a_batch_operation_waits_instead_of_failing(ours):
     def still_open(number):
-        eventually(lambda: status(ours)["usage"].get("openExecutions") == number or None, 30)
+        eventually(lambda: status(ours)["usage"].get("openExecutions") == number or None)
 
     executions = [start(ours) for _ in range(12)]
     limit(ours, requestsPerSecond=ONCE)
@@ -250,11 +250,11 @@ def test_a_batch_operation_reaches_a_workflow_that_continues_as_new_while_it_wai
     described = lambda: labels in ours.server.admin.http("GET", "/metrics").text
     limit(ours, requestsPerSecond=1)
     ours("StartBatchOperation", **job)
-    eventually(described, 30)
+    eventually(described)
     limit(ours, requestsPerSecond=ONCE)
     complete(ours, continue_as_new_workflow_execution={})
     limit(ours)
-    eventually(lambda: ours("DescribeBatchOperation", job_id="job").HasField("close_time"), 30)
+    eventually(lambda: ours("DescribeBatchOperation", job_id="job").HasField("close_time"))
     events = ours("GetWorkflowExecutionHistory", execution=execution).history.events
     assert any(it.HasField(f"workflow_execution_{event}_event_attributes") for it in events)
 
@@ -314,7 +314,7 @@ def test_a_flood_does_not_starve_a_neighbour(secured, ours, flooder):
     limit(neighbour, startsPerSecond=40)
     (limit_caller if flooder == "caller" else limit)(ours, startsPerSecond=ONCE)
     with flooding(ours) as outcomes:
-        eventually(lambda: len(outcomes) > 100 or None, 30)
+        eventually(lambda: len(outcomes) > 100 or None)
         for _ in range(30):
             start(neighbour)
     assert set(outcomes) == {"OK", "RESOURCE_EXHAUSTED"}

@@ -4,12 +4,11 @@ import asyncio
 import re
 
 import pytest
-from runbook import QUEUE, Trial, counted, patient, until
+from runbook import QUEUE, Trial, counted, until
 from shop import MINUTE, Bank, Payment, results, start
 from temporalio.client import WorkflowFailureError
 
 
-@patient
 async def test_failing_activity(tmp_path):
     with Trial("failing-activity", tmp_path) as trial:
         client, bank = await trial.client(), Bank()

@@ -12,7 +12,7 @@ from client import eventually
 from nodes import on_duty, start_secured
 from postgres import Postgres, program
 from receivers import Webhook
-from runbook import blocks, patient
+from runbook import blocks
 from scene import Scene
 from scraping import reaches
 from secured import Visitor
@@ -49,14 +49,14 @@ def page(node):
 
 
 def shows(node, text):
-    eventually(lambda: text in page(node) or None, timeout=60, every=0.2, despite=[OSError])
+    eventually(lambda: text in page(node) or None, every=0.2, despite=[OSError])
 
 
 def a_standby_is_missing(node, hook):
     sql = node.cluster.sql
     sql("SELECT pg_create_physical_replication_slot('old_standby', true)")
     # An idle cluster does not ask the database.
-    eventually(lambda: Scene(node.admin).start(), timeout=60, despite=[grpc.RpcError])
+    eventually(lambda: Scene(node.admin).start(), despite=[grpc.RpcError])
     assert "old_standby" in hook.wait_for("StandbyMissing")["summary"]
     reaches(node, 1, "steadfast_database_standbys_missing")
     assert run(node, "check") is None
@@ -66,7 +66,7 @@ def a_standby_is_missing(node, hook):
     sql("SELECT pg_reload_conf()")
     shows(node, "<b>The database waits for a synchronous standby that is not there.</b>")
     assert run(node, "alone")
-    eventually(lambda: run(node, "check"), timeout=60)
+    eventually(lambda: run(node, "check"))
 
 
 def a_transaction_holds_a_lock(node):
@@ -74,7 +74,7 @@ def a_transaction_holds_a_lock(node):
     command = [program("psql"), node.cluster.url, "-c", "SELECT pg_advisory_lock(7), pg_sleep(240)"]
     sessions = [subprocess.Popen(command, stdout=subprocess.DEVNULL) for _ in range(2)]
     try:
-        eventually(lambda: "pg_advisory_lock(7)" in run(node, "locks") or None, timeout=60)
+        eventually(lambda: "pg_advisory_lock(7)" in run(node, "locks") or None)
     finally:
         for session in sessions:
             session.kill()
@@ -85,7 +85,7 @@ def a_node_freezes(node, frozen, hook):
     described = frozen.admin.rpc("DescribeCluster").json["nodes"]
     (name,) = [it["name"] for it in described if it.get("isThisNode")]
     frozen.child.send_signal(signal.SIGSTOP)
-    eventually(lambda: name in str(hook.alerts("NodeFenced")) or None, timeout=60)
+    eventually(lambda: name in str(hook.alerts("NodeFenced")) or None)
     shows(node, f"{name} stopped committing, and was fenced.")
 
     def look():
@@ -95,10 +95,9 @@ def a_node_freezes(node, frozen, hook):
         assert name in [it["otherNode"] for it in lines if it.get("kind", "").endswith("FENCE")]
         return True
 
-    eventually(look, timeout=60)
+    eventually(look)
 
 
-@patient
 def test_operators_learn_what_is_wrong_with_a_cluster(cluster):
     assert set(BLOCKS) == {"look", "locks", "alone", "drop", "check"}
     with closing(Webhook()) as hook:

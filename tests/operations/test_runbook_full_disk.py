@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 import pytest
 from client import eventually
 from http_api import request
-from runbook import Trial, counted, patient
+from runbook import Trial, counted
 from secured import ADMIN_KEY
 from shop import Bank, Order, results, start, waiting
 
@@ -62,7 +62,7 @@ def start_until_refused(trial, name):
         size //= 10
         return None if size or trial.is_ready() else True
 
-    eventually(fill, timeout=30, every=0.01)
+    eventually(fill, every=0.01)
     return accepted
 
 
@@ -80,7 +80,6 @@ def pages_link_to_the_runbook(trial):
     assert request("GET", "/runbooks/full-disk", None, headers, address=trial.ui).status == 200
 
 
-@patient
 async def test_full_disk(tmp_path, disk):
     with Trial("full-disk", tmp_path, data=disk.place) as trial:
         client, bank = await trial.client(), Bank()

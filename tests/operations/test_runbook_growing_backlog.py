@@ -1,10 +1,9 @@
 """docs/runbooks/growing-backlog.md"""
 
-from runbook import QUEUE, Trial, counted, patient, until
+from runbook import QUEUE, Trial, counted, until
 from shop import Bank, Payment, results, start
 
 
-@patient
 async def test_growing_backlog(tmp_path):
     with Trial("growing-backlog", tmp_path) as trial:
         client, bank = await trial.client(), Bank()

@@ -3,7 +3,7 @@
 import textwrap
 from datetime import timedelta
 
-from runbook import Trial, counted, patient
+from runbook import Trial, counted
 from shop import Bank, Order, results, start, step, waiting
 from temporalio import workflow
 
@@ -31,7 +31,6 @@ class Patched(Order):
         return await self.finish()
 
 
-@patient
 async def test_non_determinism(tmp_path):
     with Trial("non-determinism", tmp_path) as trial:
         client, bank = await trial.client(), Bank()

@@ -3,7 +3,7 @@
 import asyncio
 import shutil
 
-from runbook import ROOT, Trial, patient
+from runbook import ROOT, Trial
 from shop import Bank, Order, results, start, waiting
 
 PYTHON = """
@@ -37,7 +37,6 @@ export async function Order(): Promise<string> {
 """
 
 
-@patient
 async def test_replay_tests(tmp_path):
     """A Python worker writes the histories. The replayers of both SDKs read them."""
     with Trial("replay-tests", tmp_path) as trial:

@@ -4,7 +4,7 @@ import re
 
 from client import Client, refused
 from keda import Scaler
-from runbook import ROOT, Trial, patient
+from runbook import ROOT, Trial
 from shop import Bank, Payment, results, start
 
 
@@ -14,7 +14,6 @@ def trigger():
     return dict(re.findall(r'^ +(\w+): "?([^"\n]+)', text, re.MULTILINE))
 
 
-@patient
 async def test_scaling_workers(tmp_path):
     with Trial("scaling-workers", tmp_path) as trial:
         client, bank = await trial.client(), Bank()

@@ -6,11 +6,10 @@ import subprocess
 
 from http_api import request
 from own_server import binary
-from runbook import ROOT, Trial, patient
+from runbook import ROOT, Trial
 from shop import Bank, Order, results, start, waiting
 
 
-@patient
 async def test_slow_or_failing_server(tmp_path):
     with Trial("slow-or-failing-server", tmp_path) as trial:
         client, bank = await trial.client(), Bank()

@@ -4,10 +4,9 @@ import json
 
 from http_api import request
 from own_server import free_port
-from runbook import Trial, patient, until
+from runbook import Trial, until
 
 
-@patient
 async def test_stuck_functions(tmp_path):
     with Trial("stuck-functions", tmp_path) as trial:
 

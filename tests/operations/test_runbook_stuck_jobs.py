@@ -1,10 +1,9 @@
 """docs/runbooks/stuck-jobs.md"""
 
 from http_api import request
-from runbook import Trial, patient
+from runbook import Trial
 
 
-@patient
 async def test_stuck_jobs(tmp_path):
     with Trial("stuck-jobs", tmp_path) as trial:
         define = trial.blocks["queues"][0].splitlines()[0] + "\n"

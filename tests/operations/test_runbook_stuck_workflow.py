@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from runbook import QUEUE, Trial, counted, patient, until
+from runbook import QUEUE, Trial, counted, until
 from shop import Bank, Order, Payment, results, start, waiting
 from temporalio.client import (
     Schedule,
@@ -13,7 +13,6 @@ from temporalio.client import (
 )
 
 
-@patient
 async def test_the_list_of_problems(tmp_path):
     with Trial("README", tmp_path) as trial:
         await trial.run("api")
@@ -26,7 +25,6 @@ async def test_the_list_of_problems(tmp_path):
         assert (problem["count"], problem["example"]) == ("1", "order-1")
 
 
-@patient
 async def test_stuck_workflow(tmp_path):
     with Trial("stuck-workflow", tmp_path) as trial:
         client, bank = await trial.client(), Bank()

@@ -12,7 +12,7 @@ from contextlib import closing
 from pathlib import Path
 
 from own_server import binary
-from runbook import Trial, counted, patient
+from runbook import Trial, counted
 from shop import Bank, Order, results, start, waiting
 
 
@@ -28,7 +28,6 @@ def change_format(file):
         database.execute(f"PRAGMA user_version = {version + 1}")
 
 
-@patient
 async def test_upgrade(tmp_path):
     old, new = program(tmp_path / "old"), program(tmp_path / "new")
     with Trial("upgrade", tmp_path, program=old) as trial:

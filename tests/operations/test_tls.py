@@ -19,7 +19,7 @@ from urllib.parse import unquote
 
 import pytest
 from certificates import authority
-from client import eventually
+from client import PATIENCE, eventually
 from own_server import binary, free_port, started
 from secured import ADMIN_KEY
 from temporalio import activity, workflow
@@ -57,7 +57,7 @@ class Server:
         return self.output.read_text()
 
     def wait_for(self, text, times=1):
-        eventually(lambda: self.log().count(text) >= times or None, timeout=30)
+        eventually(lambda: self.log().count(text) >= times or None)
 
     def context(self, identity=None):
         context = ssl.create_default_context(cafile=self.ca.cert)
@@ -136,7 +136,7 @@ def mutual(pki, tmp_path_factory):
 def run(*command, **env):
     """The exit code and all output."""
     done = subprocess.run(
-        command, capture_output=True, text=True, timeout=30, env={**os.environ, **env}
+        command, capture_output=True, text=True, timeout=PATIENCE, env={**os.environ, **env}
     )
     return done.returncode, done.stdout + done.stderr
 
@@ -220,9 +220,9 @@ def test_a_connection_ends_with_its_certificate_or_its_ca(pki, mutual):
         with suppress(OSError):
             return mutual.get("http", "/metrics", connection=connection) and connection
 
-    for connection in [eventually(partial(connected, it), timeout=30) for it in (False, True)]:
+    for connection in [eventually(partial(connected, it)) for it in (False, True)]:
         # Idle connections are closed, too, but later.
-        connection.sock.settimeout(20)
+        connection.sock.settimeout(PATIENCE)
         assert connection.sock.recv(1) == b""
 
 
@@ -275,6 +275,7 @@ def test_a_ca_that_has_expired_is_ignored(pki, tmp_path):
 
 
 @pytest.mark.parametrize("has_another", [False, True])
+@pytest.mark.timed(14)
 def test_a_ca_is_not_trusted_after_its_end(pki, tmp_path, has_another):
     short = pki.strangers.issue("short", days=(-1, 15 / 86400), is_ca=True)
     cas, worker = tmp_path / "cas.pem", short.issue("worker")
@@ -286,7 +287,7 @@ def test_a_ca_is_not_trusted_after_its_end(pki, tmp_path, has_another):
 
     with serving(tmp_path, pki.ca, *files(pki.server), "--tls-client-ca-file", cas) as server:
         assert is_served(worker)
-        eventually(lambda: "a client CA expired at" in server.log(), timeout=30)
+        eventually(lambda: "a client CA expired at" in server.log())
         eventually(lambda: not is_served(worker))
         assert "a client CA expires at" in server.log()
         assert bool(is_served(pki.worker)) == has_another
@@ -471,7 +472,7 @@ def test_nexus_handlers_get_a_callback_url_that_fits_the_certificate(pki, tmp_pa
     with serving(tmp_path, pki.ca, *files(named)) as server, socket.socket() as handler:
         handler.bind(("127.0.0.1", 0))
         handler.listen()
-        handler.settimeout(30)
+        handler.settimeout(PATIENCE)
         url = f"http://127.0.0.1:{handler.getsockname()[1]}"
         operation = {"endpoint": "outside", "service": "s", "operation": "o"}
         for path, body in [
@@ -590,5 +591,5 @@ def test_a_broken_file_keeps_the_old_certificate(pki, tmp_path):
         server.wait_for("cannot be read")
         shutil.copy(renewed.cert, tmp_path / "tls.crt")
         shutil.copy(renewed.key, tmp_path / "tls.key")
-        eventually(lambda: server.shows(renewed), 30, 0.2)
+        eventually(lambda: server.shows(renewed), every=0.2)
         assert "PRIVATE" not in server.log()

@@ -95,12 +95,13 @@ def test_a_start_can_be_followed_to_the_worker(traced, protocol):
         assert ("commit" in collector.children(poll)) == (kind == "Activity")
 
 
+@pytest.mark.timed(1)
 def test_http_refusals_failures_timers_and_empty_polls(traced):
     server, collector = traced(kind=Secured)
     w = Scene(server.admin)
     w.begin(timer(after=0.01))
     w.step()
-    assert not server.admin("PollActivityTaskQueue", timeout=2, task_queue={"name": "q"}).task_token
+    assert not server.admin("PollActivityTaskQueue", timeout=3, task_queue={"name": "q"}).task_token
     path = f"/api/v1/namespaces/default/workflows/{w.id}"
     assert server.admin.http("GET", path, headers=PARENT).status == 200
     nexus = "/namespaces/default/task-queues/q/nexus-services/s/o"
@@ -178,9 +179,9 @@ def test_a_new_ca_needs_no_restart(traced, tmp_path):
         server.log.seek(0)
         return b"UnknownIssuer" in server.log.read() or None
 
-    eventually(has_refused, 60)
+    eventually(has_refused)
     old.cert.write_bytes(new.cert.read_bytes())
-    eventually(lambda: (server.answers(), collector.asked or None)[1], 60)
+    eventually(lambda: (server.answers(), collector.asked or None)[1])
 
 
 def test_a_collector_that_hangs_delays_neither_calls_nor_the_stop(traced):

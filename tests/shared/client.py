@@ -21,7 +21,13 @@ from temporalio.api.workflowservice.v1 import service_pb2 as workflow_service
 ADDRESS = os.environ.get("STEADFAST_ADDRESS", "127.0.0.1:7233")
 WORKFLOW_SERVICE = "temporal.api.workflowservice.v1.WorkflowService"
 OPERATOR_SERVICE = "temporal.api.operatorservice.v1.OperatorService"
-CALL_TIMEOUT = 15  # seconds; long enough for a busy machine
+# The seconds that a test waits for something that must happen. A quiet machine needs a few for anything.
+PATIENCE = 90
+CALL_TIMEOUT = PATIENCE
+# The seconds of a timer or a timeout that must not fire during a test.
+HOUR = 3600
+# The timeout of workflow tasks, unless a test names another. It is the longest that a server allows.
+TASK_TIMEOUT = {"seconds": 120}
 
 _METHODS = {
     name: (f"/{service}/{name}", messages)
@@ -126,7 +132,7 @@ def refused(code, message=None, detail=None, contains=None, prefix=None):
         raise AssertionError(problem) from None
 
 
-def eventually(check, timeout=10, every=0.05, despite=()):
+def eventually(check, timeout=PATIENCE, every=0.05, despite=()):
     """Calls `check` until it returns a value other than None or False without an AssertionError. Returns this value.
     `despite` has more types of errors that only mean "not yet"."""
     deadline = time.monotonic() + timeout

@@ -1,6 +1,6 @@
 """The commands of a workflow task completion. Each has a function with default fields."""
 
-from client import application_failure, payloads, seconds
+from client import HOUR, TASK_TIMEOUT, application_failure, payloads, seconds
 
 
 def command(type_, **attributes):
@@ -26,7 +26,7 @@ def continue_as_new(type_="T", **fields):
     return command("continue_as_new_workflow_execution", workflow_type={"name": type_}, **fields)
 
 
-def timer(id_="t", after=60):
+def timer(id_="t", after=HOUR):
     return command("start_timer", timer_id=id_, start_to_fire_timeout=seconds(after))
 
 
@@ -34,7 +34,7 @@ def cancel_timer(id_="t"):
     return command("cancel_timer", timer_id=id_)
 
 
-def activity(id_="a", queue=None, start_to_close=60, type_="A", **fields):
+def activity(id_="a", queue=None, start_to_close=HOUR, type_="A", **fields):
     if start_to_close is not None:
         fields["start_to_close_timeout"] = seconds(start_to_close)
     if queue is not None:
@@ -64,6 +64,7 @@ def modify_memo(**fields):
 
 
 def child(id_, type_="T", **fields):
+    fields.setdefault("workflow_task_timeout", TASK_TIMEOUT)
     return command(
         "start_child_workflow_execution", workflow_id=id_, workflow_type={"name": type_}, **fields
     )

@@ -5,6 +5,8 @@ import subprocess
 from contextlib import contextmanager
 from pathlib import Path
 
+from client import PATIENCE
+
 TESTS = Path(__file__).parents[2] / "clients/bullmq/test"
 
 
@@ -36,6 +38,6 @@ def bullmq_worker(http_address, queue):
     worker, ran = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE), []
     try:
         yield ran
-        ran.extend(map(json.loads, worker.communicate(timeout=30)[0].splitlines()))
+        ran.extend(map(json.loads, worker.communicate(timeout=PATIENCE)[0].splitlines()))
     finally:
         worker.kill()

@@ -9,11 +9,8 @@ import urllib.request
 from contextlib import suppress
 
 import grpc
-from client import Client, eventually
+from client import PATIENCE, Client, eventually
 from own_server import binary, free_port
-
-# A quiet machine needs a few seconds for anything.
-PATIENCE = 90
 
 # What a caller sees while shards move. On a busy machine, they can move at any time. A KeyError comes from the JSON of an error.
 HICCUPS = (grpc.RpcError, OSError, KeyError)

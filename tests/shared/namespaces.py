@@ -22,7 +22,7 @@ def create(client):
             assert error.details() == "Worker none not found", error.details()
             return True
 
-    eventually(known, timeout=30)
+    eventually(known)
 
 
 def patient(client, rpc, **fields):
@@ -36,7 +36,7 @@ def patient(client, rpc, **fields):
                 raise AssertionError(error.details()) from None
             raise
 
-    return eventually(attempt, timeout=60, every=0.5)
+    return eventually(attempt, every=0.5)
 
 
 def prepare(client):
@@ -67,4 +67,4 @@ def prepare(client):
             ), error
             return None
 
-    eventually(add, timeout=60, every=0.5)
+    eventually(add, every=0.5)

@@ -2,7 +2,7 @@
 
 import uuid
 
-from client import payload
+from client import PATIENCE, payload
 from commands import command
 
 
@@ -27,7 +27,7 @@ def cancel(scheduled_event_id):
     return command("request_cancel_nexus_operation", scheduled_event_id=scheduled_event_id)
 
 
-def poll(scene, timeout=10):
+def poll(scene, timeout=PATIENCE):
     """Polls for the next request to a handler on the scene's queue."""
     task = scene.call(
         "PollNexusTaskQueue",

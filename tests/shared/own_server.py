@@ -72,7 +72,7 @@ class Server:
         )
         self.client = Client(self.address)
         try:
-            eventually(self.answers, timeout=30)
+            eventually(self.answers)
         except AssertionError:
             self.kill()
             raise

@@ -9,9 +9,7 @@ import uuid
 import grpc
 
 import history
-from client import eventually, payloads, seconds
-
-POLL_TIMEOUT = 10  # seconds that a poll waits for an expected task
+from client import HOUR, PATIENCE, TASK_TIMEOUT, eventually, payloads, seconds
 
 
 class Scene:
@@ -40,11 +38,12 @@ class Scene:
     # -- clients ---------------------------------------------------------------------------------
 
     def start_fields(self, **fields):
-        """The fields of a start request: those of the caller, and defaults for required ones."""
+        """The fields of a start request: those of the caller, and defaults. None leaves a field out."""
         fields.setdefault("workflow_id", self.id)
         fields.setdefault("workflow_type", {"name": "T"})
         fields.setdefault("task_queue", {"name": self.queue})
         fields.setdefault("request_id", uuid.uuid4().hex)
+        fields.setdefault("workflow_task_timeout", TASK_TIMEOUT)
         self._opened.add(fields["workflow_id"])
         return fields
 
@@ -78,10 +77,10 @@ class Scene:
         fields.setdefault("workflow_execution", self.execution(run_id=""))
         return self.call("TerminateWorkflowExecution", **fields)
 
-    def query(self, type_="q", *values, timeout=15, **fields):
+    def query(self, type_="q", *values, timeout=PATIENCE, **fields):
         return self.query_future(type_, *values, timeout=timeout, **fields).result()
 
-    def query_future(self, type_="q", *values, timeout=15, **fields):
+    def query_future(self, type_="q", *values, timeout=PATIENCE, **fields):
         fields.setdefault("execution", self.execution(run_id=""))
         query = {"query_type": type_, "query_args": payloads(*values) if values else None}
         return self.client.future("QueryWorkflow", timeout=timeout, query=query, **fields)
@@ -126,7 +125,7 @@ class Scene:
 
         return eventually(look, timeout=within) if within else look()
 
-    def wait_for(self, name, run_id=None, workflow_id=None, count=1, timeout=15):
+    def wait_for(self, name, run_id=None, workflow_id=None, count=1, timeout=PATIENCE):
         """Waits for the `count`-th event of this type and returns it."""
 
         def look():
@@ -137,21 +136,31 @@ class Scene:
 
     # -- workflow worker -------------------------------------------------------------------------
 
-    def poll_once(self, queue=None, timeout=POLL_TIMEOUT, **fields):
+    def poll_once(self, queue=None, timeout=PATIENCE, kind="Workflow", **fields):
+        """Returns the answer to one poll, which may be empty. Repeats a poll whose deadline a busy machine has missed."""
         queue = queue or {"name": self.queue}
         fields.setdefault("identity", "worker")
-        return self.call("PollWorkflowTaskQueue", timeout=timeout, task_queue=queue, **fields)
 
-    def poll(self, queue=None, timeout=POLL_TIMEOUT, **fields):
-        """Polls for the next workflow task. Fails the test if no task comes in time."""
+        def answer():
+            try:
+                return self.call(f"Poll{kind}TaskQueue", timeout=timeout, task_queue=queue, **fields)
+            except grpc.RpcError as error:
+                is_late = error.code() == grpc.StatusCode.DEADLINE_EXCEEDED
+                assert not is_late and error.details() != "Context timeout is too short.", error
+                raise
+
+        return eventually(answer)
+
+    def poll(self, queue=None, timeout=PATIENCE, **fields):
+        """Polls for the next task. Fails the test if no task comes in time."""
         deadline = time.monotonic() + timeout
         while True:
             task = self.poll_once(queue, max(deadline - time.monotonic(), 3), **fields)
             if task.task_token:
                 return task
-            assert time.monotonic() < deadline - 3, "no workflow task came"
+            assert time.monotonic() < deadline - 3, "no task came"
 
-    def waiting_poll(self, queue=None, kind="Workflow", timeout=POLL_TIMEOUT):
+    def waiting_poll(self, queue=None, kind="Workflow", timeout=PATIENCE):
         """Starts a poll and waits until the server lists its poller. Returns the future of the poll."""
         queue = queue or {"name": self.queue}
         identity = f"poller-{uuid.uuid4().hex}"
@@ -172,13 +181,10 @@ class Scene:
 
     def no_task(self, queue=None, kind="Workflow", timeout=3):
         """Checks that a poll ends without a task."""
-        queue = queue or {"name": self.queue}
-        task = self.call(
-            f"Poll{kind}TaskQueue", timeout=timeout, task_queue=queue, identity="worker"
-        )
+        task = self.poll_once(queue, timeout, kind)
         assert not task.task_token, f"an unexpected task: {task}"
 
-    def sticky(self, name, schedule_to_start=10):
+    def sticky(self, name):
         """The fields of a sticky queue in a poll."""
         return {"name": name, "kind": "TASK_QUEUE_KIND_STICKY", "normal_name": self.queue}
 
@@ -220,19 +226,8 @@ class Scene:
 
     # -- activity worker -------------------------------------------------------------------------
 
-    def poll_activity(self, queue=None, timeout=POLL_TIMEOUT, **fields):
-        deadline = time.monotonic() + timeout
-        fields.setdefault("identity", "worker")
-        while True:
-            task = self.call(
-                "PollActivityTaskQueue",
-                timeout=max(deadline - time.monotonic(), 3),
-                task_queue=queue or {"name": self.queue},
-                **fields,
-            )
-            if task.task_token:
-                return task
-            assert time.monotonic() < deadline - 3, "no activity task came"
+    def poll_activity(self, queue=None, timeout=PATIENCE, **fields):
+        return self.poll(queue, timeout, kind="Activity", **fields)
 
     def complete_activity(self, task, *values, **fields):
         fields.setdefault("identity", "worker")
@@ -265,7 +260,7 @@ class Scene:
         return None
 
 
-def sticky_attributes(name, schedule_to_start=10):
+def sticky_attributes(name, schedule_to_start=HOUR):
     """The sticky attributes of a completion."""
     queue = {"name": name, "kind": "TASK_QUEUE_KIND_STICKY"}
     return {

@@ -2,7 +2,7 @@
 
 import uuid
 
-from client import application_failure, payloads
+from client import PATIENCE, application_failure, payloads
 from google.protobuf.any_pb2 import Any
 from temporalio.api.update.v1 import message_pb2 as update
 
@@ -24,7 +24,7 @@ def fields(w, id_, stage="COMPLETED", name="u", *values, **more):
     return {"request": request(id_, name, *values), **more}
 
 
-def send(w, id_=None, stage="COMPLETED", name="u", *values, timeout=15, **more):
+def send(w, id_=None, stage="COMPLETED", name="u", *values, timeout=PATIENCE, **more):
     """Sends an update with the id `id_`, and returns its future."""
     id_ = id_ or new_id()
     return w.client.future(
@@ -36,7 +36,7 @@ def new_id():
     return "u-" + uuid.uuid4().hex[:12]
 
 
-def poll(w, id_, stage=None, timeout=15, run_id="", **more):
+def poll(w, id_, stage=None, timeout=PATIENCE, run_id="", **more):
     policy = {"wait_policy": {"lifecycle_stage": STAGE + stage}} if stage else {}
     ref = {"workflow_execution": w.execution(run_id=run_id), "update_id": id_}
     return w.call(

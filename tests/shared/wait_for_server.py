@@ -8,12 +8,12 @@ from client import ADDRESS, Client, eventually
 
 def serving():
     try:
-        return Client()("DescribeNamespace", namespace="default", timeout=2)
+        return Client()("DescribeNamespace", namespace="default")
     except grpc.RpcError as error:
         raise AssertionError(error.details()) from None
 
 
 try:
-    eventually(serving, timeout=30)
+    eventually(serving)
 except AssertionError as error:
     sys.exit(f"no server of the API at {ADDRESS}: {error}")

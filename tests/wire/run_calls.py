@@ -87,7 +87,7 @@ def reached(client, calls, id_, run_id):
     answers = {}
     for name, fields in calls.items():
         try:
-            client(name, timeout=5, **target(name, id_, run_id), **fields)
+            client(name, **target(name, id_, run_id), **fields)
             answers[name] = "done"
         except grpc.RpcError as error:
             if error.code() != grpc.StatusCode.NOT_FOUND:

@@ -3,7 +3,7 @@
 import commands as c
 import history
 import pytest
-from client import application_failure, payload, payloads, refused, seconds, values_of
+from client import HOUR, application_failure, payload, payloads, refused, seconds, values_of
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -27,17 +27,17 @@ S2C, S2S, STC, HB = (
 @pytest.mark.parametrize(
     "run_timeout, given, stored",
     [
-        (None, {STC: 5}, {S2C: 0, S2S: 0, STC: 5, HB: 0}),
-        (None, {S2C: 5}, {S2C: 5, S2S: 5, STC: 5, HB: 0}),
-        (None, {S2C: 5, STC: 9}, {S2C: 5, S2S: 5, STC: 5, HB: 0}),
-        (None, {S2C: 9, STC: 5, S2S: 3}, {S2C: 9, S2S: 3, STC: 5, HB: 0}),
-        (None, {S2C: 5, S2S: 9}, {S2C: 5, S2S: 5, STC: 5, HB: 0}),
-        (None, {STC: 5, HB: 9}, {S2C: 0, S2S: 0, STC: 5, HB: 5}),
-        (None, {STC: 5, HB: 2}, {S2C: 0, S2S: 0, STC: 5, HB: 2}),
-        (None, {STC: 5, S2S: 7}, {S2C: 0, S2S: 7, STC: 5, HB: 0}),
-        (100, {STC: 5}, {S2C: 100, S2S: 100, STC: 5, HB: 0}),
-        (100, {STC: 500, HB: 400}, {S2C: 100, S2S: 100, STC: 100, HB: 100}),
-        (100, {S2C: 500, S2S: 400}, {S2C: 100, S2S: 100, STC: 100, HB: 0}),
+        (None, {STC: 500}, {S2C: 0, S2S: 0, STC: 500, HB: 0}),
+        (None, {S2C: 500}, {S2C: 500, S2S: 500, STC: 500, HB: 0}),
+        (None, {S2C: 500, STC: 900}, {S2C: 500, S2S: 500, STC: 500, HB: 0}),
+        (None, {S2C: 900, STC: 500, S2S: 300}, {S2C: 900, S2S: 300, STC: 500, HB: 0}),
+        (None, {S2C: 500, S2S: 900}, {S2C: 500, S2S: 500, STC: 500, HB: 0}),
+        (None, {STC: 500, HB: 900}, {S2C: 0, S2S: 0, STC: 500, HB: 500}),
+        (None, {STC: 500, HB: 200}, {S2C: 0, S2S: 0, STC: 500, HB: 200}),
+        (None, {STC: 500, S2S: 700}, {S2C: 0, S2S: 700, STC: 500, HB: 0}),
+        (10000, {STC: 500}, {S2C: 10000, S2S: 10000, STC: 500, HB: 0}),
+        (10000, {STC: 50000, HB: 40000}, {S2C: 10000, S2S: 10000, STC: 10000, HB: 10000}),
+        (10000, {S2C: 50000, S2S: 40000}, {S2C: 10000, S2S: 10000, STC: 10000, HB: 0}),
     ],
     ids=str,
 )
@@ -89,9 +89,9 @@ def test_task(w):
     w.begin(
         c.activity(
             "a",
-            start_to_close=7,
-            schedule_to_close_timeout=seconds(20),
-            heartbeat_timeout=seconds(3),
+            start_to_close=700,
+            schedule_to_close_timeout=seconds(2000),
+            heartbeat_timeout=seconds(300),
             input=payloads("in"),
             header={"fields": {"h": payload("x")}},
         )
@@ -103,9 +103,9 @@ def test_task(w):
     assert (task.workflow_type.name, task.workflow_namespace) == ("T", "default")
     assert values_of(task.input) == ["in"]
     assert task.header.fields["h"].data == b'"x"'
-    assert task.start_to_close_timeout.seconds == 7
-    assert task.schedule_to_close_timeout.seconds == 20
-    assert task.heartbeat_timeout.seconds == 3
+    assert task.start_to_close_timeout.seconds == 700
+    assert task.schedule_to_close_timeout.seconds == 2000
+    assert task.heartbeat_timeout.seconds == 300
     assert task.retry_policy.initial_interval.seconds == 1
     assert not task.heartbeat_details.payloads
     times = [task.scheduled_time, task.current_attempt_scheduled_time, task.started_time]
@@ -125,7 +125,7 @@ def test_activity_on_another_queue(w, w2):
 
 
 def test_pending_activity(w):
-    w.begin(c.activity("a", retry_policy={"maximum_attempts": 3}, heartbeat_timeout=seconds(30)))
+    w.begin(c.activity("a", retry_policy={"maximum_attempts": 3}, heartbeat_timeout=seconds(HOUR)))
     pending = w.pending_activity()
     assert history.show(pending, "state") == "SCHEDULED"
     assert (pending.attempt, pending.maximum_attempts) == (1, 3)

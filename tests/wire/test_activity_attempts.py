@@ -2,7 +2,7 @@
 
 import commands as c
 import pytest
-from client import application_failure, eventually
+from client import HOUR, application_failure, eventually
 from own_service import own
 
 pytestmark = pytest.mark.ours
@@ -51,7 +51,7 @@ def test_attempts_of_a_standalone_activity(w):
         activity_id=w.id,
         activity_type={"name": "A"},
         task_queue={"name": w.queue},
-        start_to_close_timeout={"seconds": 10},
+        start_to_close_timeout={"seconds": HOUR},
         request_id="r",
         **RETRY,
     )

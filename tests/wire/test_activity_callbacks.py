@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import history
 import nexus
 import pytest
-from client import Client, application_failure, eventually, payloads, refused, value_of
+from client import PATIENCE, Client, application_failure, eventually, payloads, refused, value_of
 from own_server import started
 from scene import Scene
 from temporalio.api.enums.v1 import common_pb2
@@ -168,7 +168,7 @@ def test_an_external_address(job, external_server):
     job.complete(job.poll_task(), "x")
     # The external server refuses the first call, so a second one follows.
     for _ in range(2):
-        headers, body = external_server.came.get(timeout=20)
+        headers, body = external_server.came.get(timeout=PATIENCE)
         headers = {name.lower(): value for name, value in headers.items()}
         assert body == b'"x"' and headers["nexus-operation-state"] == "succeeded"
         assert headers["a"] == "b"

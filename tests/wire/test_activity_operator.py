@@ -3,13 +3,13 @@
 import commands as c
 import history
 import pytest
-from client import application_failure, eventually, refused, seconds
+from client import HOUR, application_failure, eventually, refused, seconds
 
 MISSING = (
     "Can't find pending activity with such ID. Invalid activityID or activity already completed"
 )
 STALE = "invalid activityID or activity already timed out or invoking workflow is completed"
-SLOW_RETRY = {"initial_interval": seconds(60)}
+SLOW_RETRY = {"initial_interval": seconds(HOUR)}
 
 
 def pause(w, activity_id="a", **fields):
@@ -313,7 +313,7 @@ def test_options_by_type(w):
         activity.activity_id: activity.activity_options.start_to_close_timeout.seconds
         for activity in w.describe().pending_activities
     }
-    assert changed == {"a": 7, "b": 7, "c": 60}
+    assert changed == {"a": 7, "b": 7, "c": HOUR}
 
 
 @pytest.mark.parametrize("rpc", ["PauseActivity", "UnpauseActivity", "ResetActivity"])

@@ -3,7 +3,7 @@
 import commands as c
 import history
 import pytest
-from client import application_failure, eventually, payloads, refused, seconds, values_of
+from client import HOUR, application_failure, eventually, payloads, refused, seconds, values_of
 from test_activity import HEAD, STALE
 
 FAST = {"initial_interval": seconds(0.1), "maximum_attempts": 2}
@@ -59,7 +59,7 @@ def test_retries_have_no_limit_by_default(w):
 
 
 def test_waiting_for_a_retry(w):
-    w.begin(c.activity("a", retry_policy={"initial_interval": seconds(20)}))
+    w.begin(c.activity("a", retry_policy={"initial_interval": seconds(HOUR)}))
     assert not w.pending_activity().HasField("current_retry_interval")
     w.fail_activity(w.poll_activity(), application_failure("boom"))
     pending = w.pending_activity()
@@ -67,13 +67,13 @@ def test_waiting_for_a_retry(w):
     assert pending.attempt == 2
     assert pending.last_failure.message == "boom"
     assert pending.last_worker_identity == "worker"
-    assert pending.current_retry_interval.seconds == 20
+    assert pending.current_retry_interval.seconds == HOUR
     assert pending.HasField("last_attempt_complete_time")
     wait = (
         pending.next_attempt_schedule_time.ToSeconds()
         - pending.last_attempt_complete_time.ToSeconds()
     )
-    assert wait in (19, 20, 21)
+    assert wait in (HOUR - 1, HOUR, HOUR + 1)
 
 
 @pytest.mark.parametrize(
@@ -106,12 +106,12 @@ def test_intervals(w, policy, intervals):
 def test_next_retry_delay_overrides_interval_and_cap(w):
     policy = {"initial_interval": seconds(1), "maximum_interval": seconds(2)}
     w.begin(c.activity("a", retry_policy=policy))
-    w.fail_activity(w.poll_activity(), application_failure(next_retry_delay=50))
-    assert w.pending_activity().current_retry_interval.seconds == 50
+    w.fail_activity(w.poll_activity(), application_failure(next_retry_delay=HOUR))
+    assert w.pending_activity().current_retry_interval.seconds == HOUR
 
 
 def test_short_next_retry_delay(w):
-    w.begin(c.activity("a", retry_policy={"initial_interval": seconds(60)}))
+    w.begin(c.activity("a", retry_policy={"initial_interval": seconds(HOUR)}))
     w.fail_activity(w.poll_activity(), application_failure(next_retry_delay=0.1))
     assert w.poll_activity().attempt == 2
 
@@ -166,12 +166,12 @@ def test_heartbeat_details_survive_two_retries(w):
     assert values_of(w.poll_activity().heartbeat_details) == ["kept"]
 
 
-def test_heartbeats_keep_an_activity_alive(w):
-    w.begin(c.activity("a", heartbeat_timeout=seconds(1), retry_policy={"maximum_attempts": 1}))
+def test_heartbeats_keep_an_activity_alive(w, short):
+    w.begin(c.activity("a", heartbeat_timeout=seconds(short), retry_policy={"maximum_attempts": 1}))
     task = w.poll_activity()
     started = task.started_time.ToNanoseconds()
     last = None
-    while last is None or last - started < 2e9:
+    while last is None or last - started < short * 2e9:
         w.heartbeat(task)
         last = w.pending_activity().last_heartbeat_time.ToNanoseconds()
     w.complete_activity(task)
@@ -214,8 +214,8 @@ failure.source=Server failure.timeout_failure_info.timeout_type=START_TO_CLOSE f
     )
 
 
-def test_start_to_close_is_retried(w):
-    w.begin(c.activity("a", start_to_close=1, retry_policy=FAST))
+def test_start_to_close_is_retried(w, short):
+    w.begin(c.activity("a", start_to_close=short, retry_policy=FAST))
     first = w.poll_activity()
     second = w.poll_activity()
     assert second.attempt == 2
@@ -236,8 +236,8 @@ failure.cause.message="activity StartToClose timeout"
     )
 
 
-def test_heartbeat_timeout(w):
-    w.begin(c.activity("a", heartbeat_timeout=seconds(1), retry_policy={"maximum_attempts": 1}))
+def test_heartbeat_timeout(w, short):
+    w.begin(c.activity("a", heartbeat_timeout=seconds(short), retry_policy={"maximum_attempts": 1}))
     w.heartbeat(w.poll_activity(), "last words")
     w.wait_for("ActivityTaskTimedOut")
     w.expect(
@@ -254,8 +254,8 @@ failure.timeout_failure_info.last_heartbeat_details='"last words"'
     )
 
 
-def test_heartbeat_timeout_is_retried(w):
-    w.begin(c.activity("a", heartbeat_timeout=seconds(1), retry_policy=FAST))
+def test_heartbeat_timeout_is_retried(w, short):
+    w.begin(c.activity("a", heartbeat_timeout=seconds(short), retry_policy=FAST))
     w.heartbeat(w.poll_activity(), "kept")
     second = w.poll_activity()
     assert (second.attempt, values_of(second.heartbeat_details)) == (2, ["kept"])
@@ -267,8 +267,8 @@ NO_TIME = (
 )
 
 
-def test_schedule_to_close_while_running(w):
-    w.begin(c.activity("a", start_to_close=None, schedule_to_close_timeout=seconds(1)))
+def test_schedule_to_close_while_running(w, short):
+    w.begin(c.activity("a", start_to_close=None, schedule_to_close_timeout=seconds(short)))
     w.poll_activity()
     w.wait_for("ActivityTaskTimedOut")
     w.expect(
@@ -283,11 +283,11 @@ failure.timeout_failure_info.timeout_type=SCHEDULE_TO_CLOSE
     )
 
 
-def test_schedule_to_close_between_attempts(w):
+def test_schedule_to_close_between_attempts(w, short):
     w.begin(
         c.activity(
             "a",
-            schedule_to_close_timeout=seconds(2),
+            schedule_to_close_timeout=seconds(2 * short),
             retry_policy={"initial_interval": seconds(0.5), "backoff_coefficient": 1},
         )
     )
@@ -308,8 +308,8 @@ def test_failure_without_room_for_a_retry(w):
     w.begin(
         c.activity(
             "a",
-            schedule_to_close_timeout=seconds(5),
-            retry_policy={"initial_interval": seconds(30)},
+            schedule_to_close_timeout=seconds(600),
+            retry_policy={"initial_interval": seconds(HOUR)},
         )
     )
     w.fail_activity(w.poll_activity(), application_failure("boom"))
@@ -329,8 +329,8 @@ def test_timeout_without_room_for_a_retry(w):
         c.activity(
             "a",
             start_to_close=1,
-            schedule_to_close_timeout=seconds(5),
-            retry_policy={"initial_interval": seconds(30)},
+            schedule_to_close_timeout=seconds(600),
+            retry_policy={"initial_interval": seconds(HOUR)},
         )
     )
     w.poll_activity()
@@ -452,9 +452,9 @@ def test_cancelled_activity_is_not_retried(w):
     )
 
 
-def test_cancelled_activity_that_times_out(w):
-    # The timeout is long, because an attempt that times out before the request would be retried.
-    start_and_cancel(w, start_to_close=5)
+def test_cancelled_activity_that_times_out(w, short):
+    # An attempt that times out before the request would be retried.
+    start_and_cancel(w, start_to_close=3 * short)
     timed_out = history.attributes(w.wait_for("ActivityTaskTimedOut"))
     assert history.show(timed_out, "retry_state") == "CANCEL_REQUESTED"
 
@@ -484,7 +484,7 @@ latest_cancel_requested_event_id=10 details='"ACTIVITY_ID_NOT_STARTED"'
 
 
 def test_cancel_an_activity_that_waits_for_its_retry(w):
-    w.begin(c.activity("a", retry_policy={"initial_interval": seconds(60)}))
+    w.begin(c.activity("a", retry_policy={"initial_interval": seconds(HOUR)}))
     w.fail_activity(w.poll_activity(), application_failure())
     w.signal("s")
     w.step(c.cancel_activity(5))

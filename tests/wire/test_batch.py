@@ -6,7 +6,7 @@ import commands as c
 import grpc
 import history
 import pytest
-from client import Error, application_failure, eventually, payloads, seconds
+from client import HOUR, Error, application_failure, eventually, payloads, seconds
 from scene import Scene
 
 TERMINATE = {"termination_operation": {"identity": "me"}}
@@ -40,7 +40,7 @@ class Job:
             error = refused(self.client, "StartBatchOperation", **fields)
             return True if error is None else _not_its_turn(error)
 
-        eventually(started, timeout=30)
+        eventually(started)
 
     def describe(self):
         return self.client("DescribeBatchOperation", job_id=self.id)
@@ -50,7 +50,7 @@ class Job:
             described = self.describe()
             return described if described.HasField("close_time") else None
 
-        return eventually(done, timeout=30)
+        return eventually(done)
 
 
 def _not_its_turn(error):
@@ -322,7 +322,7 @@ def test_change_options_of_activities(w, job):
 
 
 def test_reset_activities(w, job):
-    w.begin(c.activity("a", type_=type_of(w), retry_policy={"initial_interval": seconds(60)}))
+    w.begin(c.activity("a", type_=type_of(w), retry_policy={"initial_interval": seconds(HOUR)}))
     w.fail_activity(w.poll_activity(), application_failure("not now"))
 
     def failed():

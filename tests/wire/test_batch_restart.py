@@ -3,7 +3,7 @@
 import uuid
 
 import pytest
-from client import eventually, payloads
+from client import TASK_TIMEOUT, eventually, payloads
 
 pytestmark = pytest.mark.own_server
 TARGETS = 150
@@ -19,6 +19,7 @@ def test_a_killed_server_resets_each_workflow_once(servers):
             workflow_id=f"{job}-{number}",
             workflow_type={"name": kind},
             task_queue={"name": "q"},
+            workflow_task_timeout=TASK_TIMEOUT,
         )
         task = first.client("PollWorkflowTaskQueue", task_queue={"name": "q"})
         first.client("RespondWorkflowTaskCompleted", task_token=task.task_token)
@@ -43,7 +44,7 @@ def test_a_killed_server_resets_each_workflow_once(servers):
         described = second.client("DescribeBatchOperation", job_id=job)
         return described if described.HasField("close_time") else None
 
-    described = eventually(finished, timeout=30)
+    described = eventually(finished)
     assert (described.total_operation_count, described.complete_operation_count) == (count, count)
     # Each workflow has its old run and its new one.
     assert second.client("CountWorkflowExecutions", query=query).count == 2 * count
@@ -79,7 +80,7 @@ def test_a_killed_server_continues_its_batch_operation(servers):
         described = second.client("DescribeBatchOperation", job_id=job)
         return described if described.HasField("close_time") else None
 
-    described = eventually(finished, timeout=30)
+    described = eventually(finished)
     assert described.state == 2  # BATCH_OPERATION_STATE_COMPLETED
     assert described.complete_operation_count == TARGETS
     assert described.failure_operation_count == 0

@@ -3,7 +3,7 @@
 
 import commands as c
 import history
-from client import payloads, seconds
+from client import payloads
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -168,7 +168,7 @@ def test_child_start_keeps_its_place(w):
 
 
 def test_long_workflow_task_with_many_signals(w):
-    w.start(workflow_task_timeout=seconds(30))
+    w.start()
     task = w.poll()
     for number in range(50):
         w.signal(f"s{number}", number)

@@ -144,24 +144,23 @@ def gone(w, run_id=""):
 def test_delete_an_open_run(w):
     w.start()
     w.call("DeleteWorkflowExecution", workflow_execution=w.execution())
-    eventually(lambda: gone(w), timeout=30)
+    eventually(lambda: gone(w))
     with refused("NOT_FOUND", detail="NotFoundFailure"):
         w.events()
     w.no_task()
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
 def test_delete_a_closed_run(w):
     w.begin(c.complete())
     w.call("DeleteWorkflowExecution", workflow_execution=w.execution())
-    eventually(lambda: gone(w), timeout=60)
+    eventually(lambda: gone(w))
 
 
 def test_deleted_id_can_be_started_again(w):
     w.start()
     w.call("DeleteWorkflowExecution", workflow_execution=w.execution())
-    eventually(lambda: gone(w), timeout=30)
+    eventually(lambda: gone(w))
     assert w.start().started
 
 
@@ -170,5 +169,5 @@ def test_delete_leaves_the_other_runs(w):
     w.terminate()
     second = w.start().run_id
     w.call("DeleteWorkflowExecution", workflow_execution=w.execution(run_id=second))
-    eventually(lambda: gone(w, second), timeout=30)
+    eventually(lambda: gone(w, second))
     assert w.status(w.run_id) == "TERMINATED"

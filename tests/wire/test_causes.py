@@ -6,7 +6,7 @@ import http_api
 import nexus
 import pytest
 import updates
-from client import WORKFLOW_SERVICE, eventually, seconds
+from client import HOUR, WORKFLOW_SERVICE, eventually, seconds
 from google.protobuf.any_pb2 import Any
 from scene import Scene
 from temporalio.api.failure.v1.message_pb2 import Failure
@@ -100,7 +100,7 @@ def activity_by_id(w, causes):
 
 
 def activity_that_is_retried(w, causes):
-    w.begin(c.activity("a", retry_policy={"initial_interval": seconds(60)}))
+    w.begin(c.activity("a", retry_policy={"initial_interval": seconds(HOUR)}))
     task = w.poll_activity()
     send(w, "RespondActivityTaskFailed", "failure", causes, task_token=task.task_token)
     return lambda: w.pending_activity().last_failure
@@ -223,7 +223,7 @@ def test_a_standalone_activity(client, causes):
         activity_id=w.id,
         activity_type={"name": "A"},
         task_queue={"name": w.queue},
-        start_to_close_timeout=seconds(30),
+        start_to_close_timeout=seconds(HOUR),
         retry_policy={"maximum_attempts": 1},
     )
     task = w.poll_activity()

@@ -3,7 +3,7 @@
 import commands as c
 import history
 import pytest
-from client import eventually, payload, payloads, seconds
+from client import PATIENCE, eventually, payload, payloads, seconds
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -34,7 +34,7 @@ class Family:
 
 
 def test_start(w, w2):
-    Family(w, w2, input=payloads("in"), memo={"fields": {"m": payload(1)}})
+    Family(w, w2, input=payloads("in"), memo={"fields": {"m": payload(1)}}, workflow_task_timeout=None)
     w.expect(
         HEAD
         + f"""
@@ -57,7 +57,7 @@ original_execution_run_id={w2.run_id} workflow_run_timeout=0s workflow_execution
 memo.fields.m=1 attempt=1
         2 WorkflowTaskScheduled
     """,
-        within=5,
+        within=PATIENCE,
     )
 
 
@@ -170,8 +170,8 @@ def test_terminated_child(w, w2):
     )
 
 
-def test_timed_out_child(w, w2):
-    family = Family(w, w2, workflow_run_timeout=seconds(1))
+def test_timed_out_child(w, w2, short):
+    family = Family(w, w2, workflow_run_timeout=seconds(short))
     family.settle()
     w.wait_for("ChildWorkflowExecutionTimedOut")
     w.expect(
@@ -308,9 +308,9 @@ POLICY = "PARENT_CLOSE_POLICY_"
 
 
 @pytest.mark.parametrize("how", ["complete", "fail", "cancel", "terminate", "timeout", "continue"])
-def test_child_is_terminated_with_its_parent(w, w2, how):
+def test_child_is_terminated_with_its_parent(w, w2, how, short):
     if how == "timeout":
-        w.begin(c.child(w2.id), workflow_run_timeout=seconds(2))
+        w.begin(c.child(w2.id), workflow_run_timeout=seconds(2 * short))
         w.wait_for("ChildWorkflowExecutionStarted")
     else:
         Family(w, w2)
@@ -373,12 +373,11 @@ def test_child_is_abandoned(w, w2):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
 def test_many_children_are_terminated(w, w2):
     ids = [f"{w2.id}-{n}" for n in range(15)]
     w.begin(*[c.child(id_, task_queue={"name": w2.queue}) for id_ in ids])
     w.wait_for("ChildWorkflowExecutionStarted", count=15)
     w.terminate()
     eventually(
-        lambda: {w.status(workflow_id=id_) for id_ in ids} == {"TERMINATED"} or None, timeout=30
+        lambda: {w.status(workflow_id=id_) for id_ in ids} == {"TERMINATED"} or None
     )

@@ -535,9 +535,9 @@ def test_command_to_an_unknown_namespace(w, command):
     left_started(w, task)
 
 
-def test_bad_command_on_a_second_attempt(w):
+def test_bad_command_on_a_second_attempt(w, short):
     """The server records nothing, and the task stays started until it times out."""
-    w.start(workflow_task_timeout=seconds(1))
+    w.start(workflow_task_timeout=seconds(short))
     w.fail_task(w.poll())
     task = w.poll()
     with refused("INVALID_ARGUMENT", prefix="BadStartTimerAttributes: "):
@@ -587,6 +587,7 @@ def test_close_with_a_buffered_event(w, command):
     assert w.status() == "COMPLETED"
 
 
+@pytest.mark.timed(3)
 def test_buffered_signal_after_a_failed_close_does_not_starve_it(w):
     """While a worker has the task after a failed close, the server refuses new signals."""
     w.start()

@@ -3,7 +3,7 @@
 
 import commands as c
 import pytest
-from client import payload, payloads, seconds
+from client import PATIENCE, payload, payloads, seconds
 
 
 def first_four():
@@ -54,12 +54,12 @@ def test_timer_of_zero_seconds(w):
         6 TimerFired
         7 WorkflowTaskScheduled
     """,
-        within=5,
+        within=PATIENCE,
     )
 
 
-def test_timers_fire_in_the_order_of_their_time(w):
-    w.begin(c.timer("late", after=4), c.timer("early", after=1))
+def test_timers_fire_in_the_order_of_their_time(w, short):
+    w.begin(c.timer("late", after=4 * short), c.timer("early", after=1))
     w.wait_for("TimerFired")
     w.step()
     w.wait_for("TimerFired", count=2)
@@ -273,10 +273,10 @@ def test_user_metadata_goes_to_the_event(w, name, command):
 
 
 def test_activity_summary_is_not_limited(w):
-    w.begin({**c.timer(after=30), "user_metadata": {"summary": payload("x" * 1000)}})
+    w.begin({**c.timer(), "user_metadata": {"summary": payload("x" * 1000)}})
     w.expect(first_four() + "5 TimerStarted")
 
 
 def test_run_timeout_bounds_nothing_of_a_timer(w):
-    w.begin(c.timer("t", after=100), workflow_run_timeout=seconds(50))
-    w.expect(first_four() + "5 TimerStarted start_to_fire_timeout=100s")
+    w.begin(c.timer("t", after=1000), workflow_run_timeout=seconds(500))
+    w.expect(first_four() + "5 TimerStarted start_to_fire_timeout=1000s")

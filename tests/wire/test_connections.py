@@ -13,12 +13,15 @@ import grpc
 import history
 import nexus
 import pytest
-from client import CALL_TIMEOUT, WORKFLOW_SERVICE, Client, eventually, payloads, refused, seconds
+from client import CALL_TIMEOUT, PATIENCE, TASK_TIMEOUT, WORKFLOW_SERVICE, Client, eventually, payloads, refused, seconds
 from hpack import Encoder
 from http2 import Http2
 from own_server import started
 
 MB = 1 << 20
+# No protobuf field begins with this byte. The server reads a run of "x" as fields when it counts the messages of a request,
+# which takes a debug build seconds for the requests of one test.
+FILLER = "w"
 DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED = 4, 8
 
 
@@ -44,15 +47,17 @@ def start(client, workflow_id, input_="", queue="q", **options):
         task_queue={"name": queue},
         input=payloads(input_),
         request_id=workflow_id,
+        workflow_task_timeout=TASK_TIMEOUT,
         **options,
     )
 
 
+@pytest.mark.timed(3)
 @pytest.mark.own_server
 def test_requests_that_never_end(server):
     neighbour = Client(server.address)
     attacker = Http2(server.address)
-    calls = [attacker.begin("StartWorkflowExecution", b"x" * MB, MB + 9) for _ in range(400)]
+    calls = [attacker.begin("StartWorkflowExecution", FILLER.encode() * MB, MB + 9) for _ in range(400)]
     while len(attacker.status) < len(calls) and not attacker.closed:
         attacker.exchange()
         start(neighbour, "w")
@@ -64,7 +69,7 @@ def test_requests_that_never_end(server):
 @pytest.mark.own_server
 def test_answers_that_the_client_does_not_read(server):
     neighbour = Client(server.address)
-    start(neighbour, "w", "x" * 1_900_000)
+    start(neighbour, "w", FILLER * 1_900_000)
     attacker = Http2(server.address, window=0)
     # A request with a namespace and a workflow id.
     read = b"\x0a\x07default\x12\x03\x0a\x01w"
@@ -75,13 +80,14 @@ def test_answers_that_the_client_does_not_read(server):
     assert server.megabytes() < 300
 
 
+@pytest.mark.timed(30)
 @pytest.mark.own_server
 def test_tasks_are_not_lost_when_a_worker_takes_them_slowly(server):
     """The tasks are larger than the limit of the connection. Each worker that gets a task must receive its answer."""
     client = Client(server.address)
     names = [f"w{number}" for number in range(40)]
     for name in names:
-        start(client, name, "x" * 1_900_000)
+        start(client, name, FILLER * 1_900_000)
     worker = Http2(server.address, window=0)
     # A request with a namespace and the name of a task queue.
     poll = b"\x0a\x07default\x12\x03\x0a\x01q"
@@ -103,6 +109,7 @@ def test_tasks_are_not_lost_when_a_worker_takes_them_slowly(server):
     assert set(worker.status.values()) == {0}
 
 
+@pytest.mark.timed(30)
 @pytest.mark.own_server
 def test_calls_that_wait_do_not_keep_others_waiting(server):
     """Callers and workers share a connection. The workers' calls must find room, because the callers wait for
@@ -116,16 +123,17 @@ def test_calls_that_wait_do_not_keep_others_waiting(server):
         client.future(
             "QueryWorkflow",
             execution={"workflow_id": id_},
-            query={"query_type": "q", "query_args": payloads("x" * MB)},
+            query={"query_type": "q", "query_args": payloads(FILLER * MB)},
             timeout=120,
         )
         for id_ in ids
     ]
     # Before that, the connection carries 80 MB.
-    start(client, "other", "x" * MB, timeout=60)
+    start(client, "other", FILLER * MB)
     assert not any(query.done() for query in queries)
 
 
+@pytest.mark.timed(30)
 @pytest.mark.own_server
 @pytest.mark.slow
 def test_a_worker_reports_while_callers_wait_for_room(server):
@@ -136,7 +144,7 @@ def test_a_worker_reports_while_callers_wait_for_room(server):
     ids = [f"w{number}" for number in range(110)]
     for id_ in ids:
         start(client, id_)
-    large = payloads("x" * 1_900_000)
+    large = payloads(FILLER * 1_900_000)
     queries = [
         client.future(
             "QueryWorkflow",
@@ -153,10 +161,10 @@ def test_a_worker_reports_while_callers_wait_for_room(server):
             client("SignalWorkflowExecution", signal_name="s", input=large, timeout=3)
         return True
 
-    eventually(finds_no_room, timeout=30)
-    task = client("PollWorkflowTaskQueue", task_queue={"name": "reports"}, timeout=60)
-    report = [c.marker("m", k="x" * MB)]
-    client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=report, timeout=60)
+    eventually(finds_no_room)
+    task = client("PollWorkflowTaskQueue", task_queue={"name": "reports"})
+    report = [c.marker("m", k=FILLER * MB)]
+    client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=report)
     assert not any(query.done() for query in queries)
 
 
@@ -188,7 +196,7 @@ def external_server():
 
 
 @pytest.mark.own_server
-def test_answers_of_nexus_endpoints_that_never_end(server, external_server):
+def test_answers_of_nexus_endpoints_that_never_end(server, external_server, short):
     client = Client(server.address)
     head = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: "
     urls = {
@@ -201,7 +209,7 @@ def test_answers_of_nexus_endpoints_that_never_end(server, external_server):
     def ask(workflow_id, endpoint, operations):
         start(client, workflow_id)
         task = client("PollWorkflowTaskQueue", task_queue={"name": "q"})
-        command = nexus.schedule(endpoint, schedule_to_close_timeout=seconds(4))
+        command = nexus.schedule(endpoint, schedule_to_close_timeout=seconds(4 * short))
         commands = [command] * operations
         client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=commands)
 
@@ -219,11 +227,12 @@ def test_answers_of_nexus_endpoints_that_never_end(server, external_server):
     assert server.megabytes() < 300
 
 
+@pytest.mark.timed(30)
 @pytest.mark.own_server
 def test_many_large_messages_of_a_good_client(server):
     """The messages are larger than the limit of the connection, so each waits for its turn."""
     client = Client(server.address)
-    large = "x" * 1_900_000
+    large = FILLER * 1_900_000
     starts = [
         client.future(
             "StartWorkflowExecution",
@@ -231,14 +240,13 @@ def test_many_large_messages_of_a_good_client(server):
             workflow_type={"name": "T"},
             task_queue={"name": "q"},
             input=payloads(large),
-            timeout=60,
         )
         for number in range(60)
     ]
     assert all(call.result().run_id for call in starts)
     reads = [
         client.future(
-            "GetWorkflowExecutionHistory", execution={"workflow_id": f"w{number}"}, timeout=60
+            "GetWorkflowExecutionHistory", execution={"workflow_id": f"w{number}"}
         )
         for number in range(60)
     ]
@@ -247,10 +255,11 @@ def test_many_large_messages_of_a_good_client(server):
         assert len(event.workflow_execution_started_event_attributes.input.payloads[0].data) > 1e6
 
 
+@pytest.mark.timed(30)
 @pytest.mark.own_server
 def test_many_connections_use_up_the_allowance(server):
     neighbour = Client(server.address)
-    poll = neighbour.future("PollWorkflowTaskQueue", task_queue={"name": "q"}, timeout=60)
+    poll = neighbour.future("PollWorkflowTaskQueue", task_queue={"name": "q"})
     # Each connection announces a message that has room, and sends none of it.
     attackers = [Http2(server.address) for _ in range(60)]
     for attacker in attackers:
@@ -262,12 +271,13 @@ def test_many_connections_use_up_the_allowance(server):
             attacker.closed or attacker.exchange()
         return any(attacker.closed for attacker in attackers) or None
 
-    eventually(some_are_closed, timeout=60)
+    eventually(some_are_closed)
     assert not all(attacker.closed for attacker in attackers)
-    start(neighbour, "w", "x" * 1_900_000)
+    start(neighbour, "w", FILLER * 1_900_000)
     assert poll.result().workflow_execution.workflow_id == "w"
 
 
+@pytest.mark.timed(10)
 @pytest.mark.own_server
 def test_more_connections_than_descriptors():
     with started(ulimit="-n 256") as server:
@@ -287,7 +297,7 @@ def test_more_connections_than_descriptors():
 @pytest.mark.slow
 def test_an_http_request_that_never_ends(server):
     host, port = server.http_address.split(":")
-    resting, slow = (socket.create_connection((host, int(port)), timeout=60) for _ in range(2))
+    resting, slow = (socket.create_connection((host, int(port)), timeout=PATIENCE) for _ in range(2))
     resting.sendall(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert resting.recv(999).startswith(b"HTTP/1.1 200")
     slow.sendall(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n")
@@ -323,16 +333,16 @@ def test_a_worker_that_stops_cancels_its_polls(server):
     client = Client(server.address)
     # These are more polls than the number of other calls that a client may cancel at once.
     polls = [
-        client.future("PollActivityTaskQueue", task_queue={"name": f"q{n % 50}"}, timeout=60)
+        client.future("PollActivityTaskQueue", task_queue={"name": f"q{n % 50}"})
         for n in range(15_000)
     ]
-    client("GetSystemInfo", timeout=60)
+    client("GetSystemInfo")
     states = []
     client.channel.subscribe(states.append)
     eventually(lambda: states or None)
     for poll in polls:
         poll.cancel()
-    client("GetSystemInfo", timeout=60)
+    client("GetSystemInfo")
     assert set(states) == {grpc.ChannelConnectivity.READY}
 
 

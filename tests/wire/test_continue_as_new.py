@@ -5,7 +5,7 @@ import uuid
 import commands as c
 import history
 import pytest
-from client import payload, payloads, seconds, value_of
+from client import HOUR, PATIENCE, payload, payloads, seconds, value_of
 
 
 def successor(w):
@@ -22,8 +22,8 @@ def test_continue(w):
             input=payloads("in"),
             header={"fields": {"h": payload(1)}},
             memo={"fields": {"m": payload(2)}},
-            workflow_run_timeout=seconds(77),
-            workflow_task_timeout=seconds(7),
+            workflow_run_timeout=seconds(770),
+            workflow_task_timeout=seconds(110),
             last_completion_result=payloads("last"),
         )
     )
@@ -34,7 +34,7 @@ def test_continue(w):
         3 WorkflowTaskStarted
         4 WorkflowTaskCompleted
         5 WorkflowExecutionContinuedAsNew new_execution_run_id={new} workflow_type.name=T2 \
-input='"in"' workflow_task_completed_event_id=4 workflow_run_timeout=77s workflow_task_timeout=7s \
+input='"in"' workflow_task_completed_event_id=4 workflow_run_timeout=770s workflow_task_timeout=110s \
 header.fields.h=1 memo.fields.m=2 last_completion_result='"last"' task_queue.name={w.queue}
     """)
     assert w.status(w.run_id) == "CONTINUED_AS_NEW"
@@ -42,12 +42,12 @@ header.fields.h=1 memo.fields.m=2 last_completion_result='"last"' task_queue.nam
         f"""
         1 WorkflowExecutionStarted workflow_type.name=T2 input='"in"' initiator=WORKFLOW \
 continued_execution_run_id={w.run_id} first_execution_run_id={w.run_id} \
-original_execution_run_id={new} attempt=1 workflow_run_timeout=77s workflow_task_timeout=7s \
+original_execution_run_id={new} attempt=1 workflow_run_timeout=770s workflow_task_timeout=110s \
 header.fields.h=1 memo.fields.m=2 last_completion_result='"last"' workflow_id={w.id}
         2 WorkflowTaskScheduled
     """,
         run_id=new,
-        within=5,
+        within=PATIENCE,
     )
     assert uuid.UUID(new)
 
@@ -55,15 +55,15 @@ header.fields.h=1 memo.fields.m=2 last_completion_result='"last"' workflow_id={w
 def test_defaults_are_those_of_the_old_run(w):
     w.begin(
         c.continue_as_new(""),
-        workflow_run_timeout=seconds(77),
-        workflow_task_timeout=seconds(7),
-        workflow_execution_timeout=seconds(300),
+        workflow_run_timeout=seconds(770),
+        workflow_task_timeout=seconds(110),
+        workflow_execution_timeout=seconds(3000),
     )
     new = successor(w)
     w.expect(
         f"""
         1 WorkflowExecutionStarted workflow_type.name=T task_queue.name={w.queue} \
-workflow_run_timeout=77s workflow_task_timeout=7s workflow_execution_timeout=300s
+workflow_run_timeout=770s workflow_task_timeout=110s workflow_execution_timeout=3000s
         ...
     """,
         run_id=new,
@@ -120,8 +120,8 @@ def test_execution_timeout_spans_the_chain(w):
     assert abs(first.ToNanoseconds() - second.ToNanoseconds()) < 1e9
 
 
-def test_execution_timeout_ends_the_chain(w):
-    w.begin(c.continue_as_new(), workflow_execution_timeout=seconds(2))
+def test_execution_timeout_ends_the_chain(w, short):
+    w.begin(c.continue_as_new(), workflow_execution_timeout=seconds(2 * short))
     new = successor(w)
     w.wait_for("WorkflowExecutionTimedOut", run_id=new)
     assert w.status() == "TIMED_OUT"
@@ -158,11 +158,11 @@ def test_another_queue(w, w2):
 
 
 def test_backoff_start_interval(w):
-    w.begin(c.continue_as_new(backoff_start_interval=seconds(60)))
+    w.begin(c.continue_as_new(backoff_start_interval=seconds(HOUR)))
     new = successor(w)
-    w.expect("1 WorkflowExecutionStarted first_workflow_task_backoff=60s", run_id=new)
+    w.expect("1 WorkflowExecutionStarted first_workflow_task_backoff=3600s", run_id=new)
     closed = w.events(run_id=w.run_id)[-1].workflow_execution_continued_as_new_event_attributes
-    assert closed.backoff_start_interval.seconds == 60
+    assert closed.backoff_start_interval.seconds == HOUR
 
 
 def test_only_the_new_run_shows_the_backoff_of_the_server(w):

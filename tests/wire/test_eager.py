@@ -4,7 +4,7 @@ activities."""
 import commands as c
 import history
 import pytest
-from client import seconds
+from client import HOUR, seconds
 
 
 def test_eager_start(w):
@@ -40,7 +40,7 @@ def test_eager_start_again_gives_the_same_task(w):
 
 
 def test_eager_start_with_a_delay(w):
-    answer = w.start(request_eager_execution=True, workflow_start_delay=seconds(60))
+    answer = w.start(request_eager_execution=True, workflow_start_delay=seconds(HOUR))
     assert not answer.HasField("eager_workflow_task")
     w.expect("1 WorkflowExecutionStarted eager_execution_accepted=-")
 
@@ -73,7 +73,7 @@ def test_eager_activity(w):
     (task,) = answer.activity_tasks
     assert (task.activity_id, task.activity_type.name, task.attempt) == ("a", "A", 1)
     assert task.workflow_execution.run_id == w.run_id
-    assert task.start_to_close_timeout.seconds == 60
+    assert task.start_to_close_timeout.seconds == HOUR
     assert history.show(w.pending_activity("a"), "state") == "STARTED"
     assert history.show(w.pending_activity("b"), "state") == "SCHEDULED"
     assert w.poll_activity().activity_id == "b"

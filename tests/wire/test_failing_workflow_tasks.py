@@ -17,7 +17,7 @@ def leave(w, identity, **fields):
 @pytest.mark.ours
 @pytest.mark.parametrize("named", [True, False], ids=["queue", "no-queue"])
 def test_the_task_of_a_worker_that_leaves_goes_to_another(w, named):
-    w.start(workflow_task_timeout=seconds(60))
+    w.start()
     # Without a queue, the worker leaves all queues. Other tests must not have its identity.
     broken = f"broken-{w.id}"
     w.fail_task(w.poll(identity=broken))
@@ -43,7 +43,7 @@ def test_the_task_of_a_worker_that_leaves_goes_to_another(w, named):
 
 @pytest.mark.ours
 def test_a_worker_that_leaves_may_still_finish_its_task(w):
-    w.start(workflow_task_timeout=seconds(60))
+    w.start()
     w.fail_task(w.poll(identity="slow"))
     task = w.poll(identity="slow")
     leave(w, "slow")
@@ -61,9 +61,9 @@ def test_a_worker_that_leaves_may_still_finish_its_task(w):
     ],
     ids=["identity", "process", "build"],
 )
-def test_another_worker_takes_over_from_one_that_was_killed(w, newcomer):
+def test_another_worker_takes_over_from_one_that_was_killed(w, newcomer, short):
     """The new worker gets the attempt of the killed worker, and need not wait for its timeout."""
-    w.start(workflow_task_timeout=seconds(1))
+    w.start(workflow_task_timeout=seconds(short))
     w.fail_task(w.poll(identity="broken"))
     while (task := w.poll(identity="broken")).attempt < 4:
         pass
@@ -72,6 +72,7 @@ def test_another_worker_takes_over_from_one_that_was_killed(w, newcomer):
     w.complete(taken, c.complete())
 
 
+@pytest.mark.timed(1)
 @pytest.mark.ours
 def test_a_run_that_keeps_failing_does_not_keep_its_worker_busy(w):
     """The worker reports each failure, as some workers do. Soon the pause is longer than a poll."""
@@ -89,12 +90,11 @@ def test_a_run_that_keeps_failing_does_not_keep_its_worker_busy(w):
 
 @pytest.mark.ours
 def test_many_events_at_once_do_not_fail_the_task(w):
-    w.start(workflow_task_timeout=seconds(60))
+    w.start()
     task = w.poll()
     waiting = [
         w.call.future(
             "SignalWorkflowExecution",
-            timeout=60,
             signal_name=f"s{n}",
             workflow_execution=w.execution(),
         )

@@ -5,13 +5,13 @@ import threading
 import commands as c
 import history
 import pytest
-from client import refused, seconds
+from client import HOUR, PATIENCE, refused, seconds
 
 CLOSE = "HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT"
 FOLLOWS = (("supported-features", "follows-next-run-id"),)
 
 
-def read(w, run_id=None, timeout=15, **fields):
+def read(w, run_id=None, timeout=PATIENCE, **fields):
     execution = {"workflow_id": w.id, "run_id": w.run_id if run_id is None else run_id}
     return w.call("GetWorkflowExecutionHistory", execution=execution, timeout=timeout, **fields)
 
@@ -147,7 +147,6 @@ def test_wait_on_a_closed_run_does_not_wait(w):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
 def test_idle_wait_gives_the_token_back(w):
     w.begin()
     token = read(w, wait_new_event=True).next_page_token
@@ -187,6 +186,7 @@ def test_close_event_of_a_closed_run(w):
     assert not page.next_page_token
 
 
+@pytest.mark.timed(1)
 def test_close_event_of_a_running_run(w):
     w.start()
     page = read(w, history_event_filter_type=CLOSE, timeout=3)
@@ -224,7 +224,6 @@ def test_waiting_for_the_close_event(w):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
 def test_wait_for_the_close_event_can_time_out(w):
     w.start()
     page = read(w, history_event_filter_type=CLOSE, wait_new_event=True, timeout=40)
@@ -241,7 +240,7 @@ def test_wait_for_the_close_event_can_time_out(w):
 
 
 def failed_with_successor(w):
-    w.begin(c.fail("boom"), retry_policy={"initial_interval": seconds(30)})
+    w.begin(c.fail("boom"), retry_policy={"initial_interval": seconds(HOUR)})
 
 
 def test_successor_is_rewritten_for_old_clients(w):

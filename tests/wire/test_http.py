@@ -5,7 +5,7 @@ import json
 import urllib.parse
 
 import pytest
-from client import eventually
+from client import TASK_TIMEOUT, eventually
 from http_api import get, post, request
 
 BOTH_FORMS = pytest.mark.parametrize("prefix", ["/api/v1", ""])
@@ -18,8 +18,13 @@ def workflow(w, prefix="/api/v1"):
     return f"{prefix}/namespaces/default/workflows/{w.id}"
 
 
+def start_fields(w, **fields):
+    """In JSON, a duration is a text."""
+    return w.start_fields(workflow_task_timeout=f"{TASK_TIMEOUT['seconds']}s", **fields)
+
+
 def start(w, prefix="/api/v1", headers=None, **fields):
-    fields = w.start_fields(**fields)
+    fields = start_fields(w, **fields)
     fields.pop("workflow_id")
     answer = post(workflow(w, prefix), fields, headers=headers)
     assert answer.status == 200, answer.text
@@ -42,7 +47,7 @@ def test_start_and_describe(w, prefix):
     assert info["execution"] == {"workflowId": w.id, "runId": w.run_id}
     assert info["status"] == "WORKFLOW_EXECUTION_STATUS_RUNNING"
     assert info["historyLength"] == "2"
-    assert described.json["executionConfig"]["defaultWorkflowTaskTimeout"] == "10s"
+    assert described.json["executionConfig"]["defaultWorkflowTaskTimeout"] == "120s"
 
 
 @BOTH_FORMS
@@ -132,7 +137,7 @@ def test_payloads_in_the_long_form(w, query, headers, content_type):
 
 def test_without_the_short_form_a_body_must_have_the_long_one(w):
     headers = {"Content-Type": "application/json+no-payload-shorthand"}
-    fields = w.start_fields(input=[1])
+    fields = start_fields(w, input=[1])
     assert post(workflow(w), fields, headers=headers).status == 400
     fields["input"] = {"payloads": [BINARY]}
     answer = post(workflow(w), fields, headers=headers)
@@ -229,7 +234,7 @@ def test_errors(path, status, code, message, detail):
 
 def test_already_started_is_a_conflict(w):
     start(w)
-    answer = post(workflow(w), w.start_fields() | {"workflow_id": w.id})
+    answer = post(workflow(w), start_fields(w) | {"workflow_id": w.id})
     assert (answer.status, answer.json["code"]) == (409, 6)
     assert answer.json["details"][0]["runId"] == w.run_id
 
@@ -271,7 +276,7 @@ def test_task_tokens_travel_in_bodies(w):
 
 def test_signal_with_start(w):
     path = workflow(w) + "/signal-with-start/s"
-    fields = w.start_fields()
+    fields = start_fields(w)
     answer = post(path, fields | {"signalInput": [1], "memo": {"fields": {"m": {"a": 1}}}})
     assert answer.status == 200, answer.text
     assert get(workflow(w)).json["workflowExecutionInfo"]["memo"] == {"fields": {"m": {"a": 1}}}

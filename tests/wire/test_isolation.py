@@ -5,7 +5,7 @@ import uuid
 import commands as c
 import grpc
 import pytest
-from client import Client, eventually, seconds
+from client import HOUR, Client, eventually, seconds
 from run_calls import ACTIVITY_CALLS, LEFT_OUT, METHODS, OPERATION_CALLS, WORKFLOW_CALLS, reached
 from scene import Scene
 
@@ -34,7 +34,7 @@ def new_namespace(client):
         except grpc.RpcError:
             return None
 
-    eventually(known, timeout=30)
+    eventually(known)
     return client
 
 
@@ -75,7 +75,7 @@ def test_a_standalone_activity_is_not_reached_either(client, stranger):
         activity_id=id_,
         activity_type={"name": "A"},
         task_queue={"name": id_},
-        start_to_close_timeout=seconds(30),
+        start_to_close_timeout=seconds(HOUR),
     ).run_id
     assert reached(stranger, ACTIVITY_CALLS, id_, run_id) == {}
     assert reached(client, ACTIVITY_CALLS, id_ + "x", run_id) == {}

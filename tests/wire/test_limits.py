@@ -3,7 +3,7 @@
 import commands as c
 import history
 import pytest
-from client import payload, payloads, refused, seconds
+from client import payload, payloads, refused
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -35,7 +35,7 @@ HEAD = """
     ids=["activities", "children", "cancels", "signals"],
 )
 def test_two_thousand_pending(w, command, cause, what):
-    w.start(workflow_task_timeout=seconds(60))
+    w.start()
     message = (
         f"{history.camel(cause)}: the number of pending {what}, 2000, has reached the "
         "per-workflow limit of 2000"
@@ -52,13 +52,13 @@ def test_two_thousand_pending(w, command, cause, what):
 
 
 def test_timers_have_no_limit(w):
-    w.start(workflow_task_timeout=seconds(60))
+    w.start()
     w.complete(w.poll(), *[c.timer(f"t{n}") for n in range(2500)])
     assert w.describe().workflow_execution_info.history_length == 2504
 
 
 def test_many_events_suggest_to_continue_as_new(w):
-    w.start(workflow_task_timeout=seconds(60))
+    w.start()
     w.complete(
         w.poll(), *[c.marker(f"m{n}") for n in range(4200)], force_create_new_workflow_task=True
     )
@@ -71,7 +71,7 @@ def test_many_events_suggest_to_continue_as_new(w):
 
 
 def test_big_history_suggests_to_continue_as_new(w):
-    w.start(workflow_task_timeout=seconds(60))
+    w.start()
     for _ in range(3):
         blob = c.marker("m", k="x" * 1_800_000)
         w.complete(w.poll(), blob, force_create_new_workflow_task=True)
@@ -116,15 +116,15 @@ def test_almost_four_mebibytes_in_one_completion(w):
 
 
 def test_history_of_too_many_events(w):
-    w.start(workflow_task_timeout=seconds(120))
+    w.start()
     markers = [c.marker("m") for _ in range(10_000)]
     for _ in range(5):
-        w.complete(w.poll(), *markers, force_create_new_workflow_task=True, timeout=60)
+        w.complete(w.poll(), *markers, force_create_new_workflow_task=True)
     before = w.describe().workflow_execution_info.history_length
     assert 50_000 < before < 51_200
     message = "Workflow history count exceeds limit."
     with refused("INVALID_ARGUMENT", message):
-        w.complete(w.poll(), *markers, timeout=60)
+        w.complete(w.poll(), *markers)
     last = w.events()[-1]
     assert history.event_name(last) == "WorkflowExecutionTerminated"
     attributes = history.attributes(last)
@@ -132,11 +132,11 @@ def test_history_of_too_many_events(w):
 
 
 def test_a_signal_with_start_that_overfills_the_history_is_refused(w):
-    w.start(workflow_task_timeout=seconds(120))
+    w.start()
     markers = [c.marker("m") for _ in range(10_000)]
     for _ in range(5):
-        w.complete(w.poll(), *markers, force_create_new_workflow_task=True, timeout=60)
-    w.complete(w.poll(), *markers[:1170], timeout=60)
+        w.complete(w.poll(), *markers, force_create_new_workflow_task=True)
+    w.complete(w.poll(), *markers[:1170])
     answered = 0
     with refused("INVALID_ARGUMENT", "Workflow history count exceeds limit."):
         for _ in range(30):

@@ -72,7 +72,7 @@ def test_a_queue_is_unserved_when_its_worker_is_gone(w):
 
 def test_sticky_queues_are_left_out(w):
     sticky = f"{w.queue}-sticky"
-    w.call("PollWorkflowTaskQueue", timeout=3, task_queue=w.sticky(sticky))
+    w.poll_once(w.sticky(sticky), timeout=3)
     queues = own("ListTaskQueues").json["taskQueues"]
     assert sticky not in [queue["name"] for queue in queues]
 

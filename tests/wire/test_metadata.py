@@ -3,7 +3,7 @@
 import commands as c
 import history
 import pytest
-from client import payload, refused, seconds
+from client import HOUR, payload, refused, seconds
 from test_links_workers import LINK, links
 
 
@@ -121,7 +121,7 @@ def test_links_of_a_buffered_signal(w):
 
 
 def test_summary_of_any_length(w):
-    w.start(user_metadata=metadata("s" * 5000), workflow_run_timeout=seconds(60))
+    w.start(user_metadata=metadata("s" * 5000), workflow_run_timeout=seconds(HOUR))
     assert len(w.describe().execution_config.user_metadata.summary.data) == 5002
 
 

@@ -160,7 +160,7 @@ def test_delete(client, fresh):
             client("DescribeNamespace", namespace=fresh)
         return True
 
-    eventually(gone, timeout=30)
+    eventually(gone)
 
 
 def test_duplicate(client, fresh):
@@ -211,15 +211,16 @@ def test_unknown_namespace_id(client):
         client("DescribeNamespace", namespace="", id=id_)
 
 
+@pytest.mark.timed(45)
 @pytest.mark.ours
 def test_a_deletion_ends_polls(client, fresh):
     # The worker then polls the next namespace of this name. Otherwise its tasks would wait until the old poll ends.
     queue = {"name": "q"}
-    poll = client.future("PollWorkflowTaskQueue", timeout=60, namespace=fresh, task_queue=queue)
+    poll = client.future("PollWorkflowTaskQueue", namespace=fresh, task_queue=queue)
     describe = {"namespace": fresh, "task_queue": queue, "task_queue_type": 1}
     eventually(lambda: client("DescribeTaskQueue", **describe).pollers or None)
     patient(client, "DeleteNamespace", namespace=fresh)
-    assert not poll.result(timeout=15).task_token
+    assert not poll.result(timeout=45).task_token
 
 
 def test_system_namespace_cannot_be_deleted(client):

@@ -9,6 +9,9 @@ import pytest
 from client import eventually, refused, seconds, value_of
 from scene import Scene
 
+# The time for a handler's answer.
+pytestmark = pytest.mark.timed(10)
+
 HEAD = """
     1 WorkflowExecutionStarted
     2 WorkflowTaskScheduled
@@ -309,7 +312,7 @@ def test_without_a_handler(w, ep):
         operation = nexus.pending(w)
         return operation if operation.attempt else None
 
-    failure = eventually(tried, timeout=20).last_attempt_failure
+    failure = eventually(tried).last_attempt_failure
     assert failure.message == "upstream timeout"
     assert failure.nexus_handler_failure_info.type == "UPSTREAM_TIMEOUT"
 

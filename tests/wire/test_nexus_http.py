@@ -13,6 +13,9 @@ from client import eventually, value_of
 from http_api import request
 from scene import reset
 
+# The time for a handler's answer.
+pytestmark = pytest.mark.timed(10)
+
 TYPED = {"Content-Type": "application/json"}
 WHOLE = {**TYPED, "Temporal-Nexus-Failure-Support": "true"}
 UNKNOWN = "11111111-1111-4111-8111-111111111111"
@@ -154,6 +157,7 @@ def test_refused_requests(w):
     assert refusal(reply) == (404, "NOT_FOUND", 'namespace not found: "nope"')
 
 
+@pytest.mark.timed(2)
 @pytest.mark.ours
 @pytest.mark.parametrize(
     "queue, text",

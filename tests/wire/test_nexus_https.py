@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import commands as c
 import pytest
-from client import eventually, value_of
+from client import PATIENCE, eventually, value_of
 from own_server import started
 from scene import Scene
 
@@ -108,7 +108,7 @@ def test_an_endpoint(scene, external_server):
     id_ = operation(scene, external_server.url)
     polled = scene.call("PollNexusOperationExecution", operation_id=id_)
     assert value_of(polled.result) == "out"
-    path, headers, _ = external_server.came.get(timeout=10)
+    path, headers, _ = external_server.came.get(timeout=PATIENCE)
     assert path.startswith("/svc/op?callback=") and headers["nexus-request-id"]
 
 
@@ -116,7 +116,7 @@ def test_a_callback(scene, external_server):
     nexus = {"url": f"{external_server.url}/done", "header": {"k": "v"}}
     scene.start(completion_callbacks=[{"nexus": nexus}])
     scene.complete(scene.poll(), c.complete("done"))
-    path, headers, body = external_server.came.get(timeout=10)
+    path, headers, body = external_server.came.get(timeout=PATIENCE)
     assert path == "/done" and headers["k"] == "v" and body == b'"done"'
     assert headers["nexus-operation-state"] == "succeeded"
 

@@ -100,8 +100,8 @@ def test_activities_wait_for_the_end_of_the_pause(w):
     w.complete(w.poll())
 
 
-def test_timers_fire_meanwhile(w):
-    w.begin(c.timer("t", 1))
+def test_timers_fire_meanwhile(w, short):
+    w.begin(c.timer("t", short))
     pause(w)
     w.wait_for("TimerFired")
     w.no_task()

@@ -4,7 +4,7 @@ import commands as c
 import grpc
 import history
 import pytest
-from client import eventually, payload, payloads, refused, seconds, values_of
+from client import HOUR, eventually, payload, payloads, refused, seconds, values_of
 
 REJECT = "QUERY_REJECT_CONDITION_"
 ANSWERED, FAILED = "QUERY_RESULT_TYPE_ANSWERED", "QUERY_RESULT_TYPE_FAILED"
@@ -226,11 +226,11 @@ def test_query_of_a_run_that_closed_before_its_first_task(w):
 
 
 def test_query_before_a_delayed_start(w):
-    w.start(workflow_start_delay=seconds(60))
+    w.start(workflow_start_delay=seconds(HOUR))
     with refused(
         "FAILED_PRECONDITION", "Workflow task is not scheduled yet.", "WorkflowNotReadyFailure"
     ):
-        w.query(timeout=5)
+        w.query()
 
 
 def test_query_of_a_workflow_whose_tasks_fail(w):
@@ -240,7 +240,7 @@ def test_query_of_a_workflow_whose_tasks_fail(w):
     w.poll()  # the third attempt
     message = "Unable to query workflow due to Workflow Task in failed state."
     with refused("FAILED_PRECONDITION", message, "WorkflowNotReadyFailure"):
-        w.query(timeout=5)
+        w.query()
 
 
 def test_query_without_a_worker(w):
@@ -250,7 +250,6 @@ def test_query_without_a_worker(w):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
 def test_query_long_after_the_last_worker(w):
     w.begin()
     message = "no poller seen for task queue recently, worker may be down"
@@ -260,7 +259,7 @@ def test_query_long_after_the_last_worker(w):
             w.query(timeout=5)
         return True
 
-    eventually(look, timeout=60)
+    eventually(look)
 
 
 @pytest.mark.parametrize(
@@ -324,9 +323,9 @@ def test_a_query_does_not_wait_for_a_task_that_keeps_failing(w):
         waiting.result()
 
 
-def test_answer_that_comes_too_late(w):
+def test_answer_that_comes_too_late(w, short):
     w.begin()
-    waiting = w.query_future(timeout=2)
+    waiting = w.query_future(timeout=2 * short)
     task = w.poll()
     with refused("DEADLINE_EXCEEDED", detail="any"):
         waiting.result()
@@ -357,9 +356,9 @@ def test_an_answer_that_is_too_large_fails(w):
         waiting.result()
 
 
-def test_query_waits_for_a_delayed_first_task(w):
+def test_query_waits_for_a_delayed_first_task(w, short):
     """The deadline of the caller must be long enough."""
-    w.start(workflow_start_delay=seconds(1))
+    w.start(workflow_start_delay=seconds(short))
     waiting = w.query_future()
     task = w.poll()
     (query_id,) = task.queries

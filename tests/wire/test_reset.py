@@ -9,7 +9,7 @@ import commands as c
 import grpc
 import history
 import pytest
-from client import ADDRESS, eventually, payloads, refused, seconds
+from client import ADDRESS, HOUR, PATIENCE, eventually, payloads, refused, seconds
 from scene import reset
 
 HEAD = """
@@ -85,8 +85,8 @@ def test_what_was_pending_is_pending_again(w):
     assert "ActivityTaskCompleted" in history.names(w.events(new))
 
 
-def test_a_timer_keeps_its_time(w):
-    w.begin(c.timer("t", 2))
+def test_a_timer_keeps_its_time(w, short):
+    w.begin(c.timer("t", 2 * short))
     w.signal()
     w.step()
     new = reset(w, 9)
@@ -331,7 +331,7 @@ def cli(*arguments):
         [temporal, *arguments, "--address", ADDRESS, "-o", "json"],
         capture_output=True,
         text=True,
-        timeout=30,
+        timeout=PATIENCE,
     )
     assert run.returncode == 0, run.stderr
     return json.loads(run.stdout or "{}")
@@ -449,7 +449,7 @@ def test_links_and_callbacks_of_a_second_start_are_attached(w):
         on_conflict_options={"attach_request_id": True, "attach_links": True},
         links=[link],
         input=payloads(1),
-        workflow_run_timeout=seconds(100),
+        workflow_run_timeout=seconds(HOUR),
     )
     updated = w.events()[-1]
     assert history.event_name(updated) == "WorkflowExecutionOptionsUpdated"

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 import commands as c
 import pytest
-from client import eventually, payload, payloads, refused, seconds, value_of
+from client import TASK_TIMEOUT, eventually, payload, payloads, refused, seconds, value_of
 from google.protobuf.timestamp_pb2 import Timestamp
 from test_search_attributes import indexed, prepared, s  # noqa: F401  (fixtures)
 
@@ -34,6 +34,7 @@ class Schedule:
         action.setdefault("workflow_id", self.w.id)
         action.setdefault("workflow_type", {"name": "T"})
         action.setdefault("task_queue", {"name": self.w.queue})
+        action.setdefault("workflow_task_timeout", TASK_TIMEOUT)
         return {
             "spec": spec,
             "action": {"start_workflow": action},
@@ -111,7 +112,7 @@ class Schedule:
             info = self.info()
             return info if check(info) else None
 
-        return eventually(look, timeout=20)
+        return eventually(look)
 
     def when_counts(self, **counts):
         return self.when(lambda info: all(getattr(info, k) == v for k, v in counts.items()))
@@ -351,8 +352,8 @@ def test_an_action_starts_a_workflow(schedule, w):
         header={"fields": {"h": payload("y")}},
         user_metadata={"summary": payload("sum")},
         priority={"priority_key": 2},
-        workflow_run_timeout=seconds(100),
-        workflow_execution_timeout=seconds(200),
+        workflow_run_timeout=seconds(1000),
+        workflow_execution_timeout=seconds(2000),
         workflow_task_timeout=seconds(7),
         retry_policy={"maximum_attempts": 3},
     )
@@ -374,7 +375,7 @@ def test_an_action_starts_a_workflow(schedule, w):
     assert value_of(event.user_metadata.summary) == "sum"
     assert a.priority.priority_key == 2
     timeouts = (a.workflow_run_timeout, a.workflow_execution_timeout, a.workflow_task_timeout)
-    assert [t.seconds for t in timeouts] == [100, 200, 7]
+    assert [t.seconds for t in timeouts] == [1000, 2000, 7]
     assert (a.retry_policy.maximum_attempts, a.retry_policy.backoff_coefficient) == (3, 2)
     assert (a.attempt, a.first_execution_run_id) == (1, execution.run_id)
     attributes = a.search_attributes.indexed_fields

@@ -5,7 +5,7 @@ import uuid
 import commands as c
 import grpc
 import pytest
-from client import Client, eventually, payload, refused, value_of
+from client import HOUR, Client, eventually, payload, refused, value_of
 from namespaces import CUSTOM, NAMESPACE, TYPES, patient, prepare
 from scene import Scene
 
@@ -184,7 +184,7 @@ def test_start_attributes_are_on_the_retry(s):
         c.upsert(MyInt=payload(8)),
         c.fail(),
         search_attributes=indexed(MyInt=7),
-        retry_policy={"initial_interval": {"seconds": 30}},
+        retry_policy={"initial_interval": {"seconds": HOUR}},
     )
     assert attributes_of(s)["MyInt"] == 7
 

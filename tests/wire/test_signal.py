@@ -6,7 +6,7 @@ import commands as c
 import pytest
 
 import history
-from client import payload, payloads, refused, seconds
+from client import HOUR, payload, payloads, refused, seconds
 from scene import reset
 
 UNKNOWN_RUN = "11111111-1111-4111-8111-111111111111"
@@ -240,9 +240,9 @@ def test_signal_with_start_obeys_the_reuse_policy(w):
 
 
 def test_signal_with_start_with_a_delay(w):
-    w.signal_with_start("go", workflow_start_delay=seconds(60))
+    w.signal_with_start("go", workflow_start_delay=seconds(HOUR))
     w.expect("""
-        1 WorkflowExecutionStarted first_workflow_task_backoff=60s
+        1 WorkflowExecutionStarted first_workflow_task_backoff=3600s
         2 WorkflowExecutionSignaled
     """)
 
@@ -268,16 +268,14 @@ def test_bad_signal_with_start(w, fields, message):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
 def test_ten_thousand_signals(w):
-    w.start(workflow_task_timeout=seconds(120))
+    w.start()
     for _ in range(200):
         calls = [
             w.client.future(
                 "SignalWorkflowExecution",
                 workflow_execution=w.execution(),
                 signal_name="s",
-                timeout=60,
             )
             for _ in range(50)
         ]

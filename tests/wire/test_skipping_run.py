@@ -6,7 +6,7 @@ import pytest
 
 import commands as c
 import history
-from client import application_failure, refused, seconds
+from client import PATIENCE, application_failure, refused, seconds
 
 HOUR = timedelta(hours=1)
 ON = {"enabled": True}
@@ -101,7 +101,6 @@ def test_a_fast_forward_is_waited_for(w):
     w.start(time_skipping_config=forward("f", 100))
     waiting = w.client.future(
         "PollWorkflowExecutionTimeSkipping",
-        timeout=30,
         workflow_execution=w.execution(),
         fast_forward_id="f",
     )
@@ -133,7 +132,7 @@ def test_a_fast_forward_continues_in_the_next_run(w):
     assert result(poll(w, "f")) == "FAST_FORWARD_COMPLETED"
     (skipped,) = transitions(w, run_id="")
     went = skipped.target_time.ToDatetime() - time_of(w.events()[0])
-    assert timedelta(0) <= went - timedelta(seconds=4000) < timedelta(seconds=10)
+    assert timedelta(0) <= went - timedelta(seconds=4000) < timedelta(seconds=PATIENCE)
 
 
 def test_the_end_of_a_run_ends_the_wait(w):

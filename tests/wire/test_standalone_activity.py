@@ -7,6 +7,8 @@ import pytest
 from temporalio.api.enums.v1 import activity_pb2, workflow_pb2
 
 from client import (
+    HOUR,
+    PATIENCE,
     application_failure,
     eventually,
     payload,
@@ -35,7 +37,7 @@ class Job:
         fields.setdefault("activity_id", self.id)
         fields.setdefault("activity_type", {"name": "A"})
         fields.setdefault("task_queue", {"name": self.queue})
-        fields.setdefault("start_to_close_timeout", seconds(30))
+        fields.setdefault("start_to_close_timeout", seconds(HOUR))
         fields.setdefault("request_id", uuid.uuid4().hex)
         return fields
 
@@ -44,7 +46,7 @@ class Job:
         self.run_id = self.run_id or answer.run_id
         return answer
 
-    def poll_task(self, identity="worker", timeout=10):
+    def poll_task(self, identity="worker", timeout=PATIENCE):
         return self.call(
             "PollActivityTaskQueue",
             timeout=timeout,
@@ -72,7 +74,7 @@ class Job:
     def status(self):
         return STATUS(self.info().status).removeprefix("ACTIVITY_EXECUTION_STATUS_")
 
-    def outcome(self, timeout=10, **fields):
+    def outcome(self, timeout=PATIENCE, **fields):
         answer = self.call("PollActivityExecution", timeout=timeout, activity_id=self.id, **fields)
         return answer.outcome
 
@@ -109,7 +111,7 @@ def test_a_job(job):
     assert (task.activity_type.name, task.attempt) == ("A", 1)
     assert values_of(task.input) == [1, "two"]
     assert value_of(task.header.fields["h"]) == "x"
-    assert task.start_to_close_timeout.seconds == 30
+    assert task.start_to_close_timeout.seconds == HOUR
     assert task.retry_policy.initial_interval.seconds == 1
     assert task.HasField("scheduled_time") and task.HasField("started_time")
     job.complete(task, "done")
@@ -121,13 +123,14 @@ def test_a_job(job):
 
 def test_the_outcome_is_waited_for(job):
     job.start()
-    waiting = job.call.future("PollActivityExecution", timeout=15, activity_id=job.id)
+    waiting = job.call.future("PollActivityExecution", activity_id=job.id)
     job.complete(job.poll_task(), 7)
     answer = waiting.result()
     assert values_of(answer.outcome.result) == [7]
     assert answer.run_id == job.run_id
 
 
+@pytest.mark.timed(1)
 def test_a_wait_without_a_result_gets_an_empty_answer(job):
     job.start()
     answer = job.call("PollActivityExecution", timeout=3, activity_id=job.id)
@@ -300,11 +303,11 @@ S2C, S2S, STC, HB = (
 @pytest.mark.parametrize(
     "given, stored",
     [
-        ({STC: 5}, {S2C: 0, S2S: 0, STC: 5, HB: 0}),
-        ({S2C: 5}, {S2C: 5, S2S: 5, STC: 5, HB: 0}),
-        ({S2C: 5, STC: 9}, {S2C: 5, S2S: 5, STC: 5, HB: 0}),
-        ({S2C: 9, STC: 5, S2S: 3}, {S2C: 9, S2S: 3, STC: 5, HB: 0}),
-        ({STC: 5, HB: 9}, {S2C: 0, S2S: 0, STC: 5, HB: 5}),
+        ({STC: 500}, {S2C: 0, S2S: 0, STC: 500, HB: 0}),
+        ({S2C: 500}, {S2C: 500, S2S: 500, STC: 500, HB: 0}),
+        ({S2C: 500, STC: 900}, {S2C: 500, S2S: 500, STC: 500, HB: 0}),
+        ({S2C: 900, STC: 500, S2S: 300}, {S2C: 900, S2S: 300, STC: 500, HB: 0}),
+        ({STC: 500, HB: 900}, {S2C: 0, S2S: 0, STC: 500, HB: 500}),
     ],
     ids=str,
 )
@@ -320,7 +323,7 @@ def test_description(job):
         input=payloads("in"),
         user_metadata={"summary": payload("s")},
         priority={"priority_key": 2},
-        heartbeat_timeout=seconds(20),
+        heartbeat_timeout=seconds(HOUR),
     )
     plain = job.describe()
     info = plain.info
@@ -356,6 +359,7 @@ def common_pb2_state(name):
     return workflow_pb2.PendingActivityState.Value(f"PENDING_ACTIVITY_STATE_{name}")
 
 
+@pytest.mark.timed(1)
 def test_a_description_can_be_waited_for(job):
     job.start()
     seen = job.describe()
@@ -365,7 +369,6 @@ def test_a_description_can_be_waited_for(job):
         job.describe(long_poll_token=seen.long_poll_token)
     waiting = job.call.future(
         "DescribeActivityExecution",
-        timeout=15,
         activity_id=job.id,
         run_id=job.run_id,
         long_poll_token=seen.long_poll_token,
@@ -415,11 +418,11 @@ def test_a_failure_is_tried_again(job):
 
 
 def test_a_wait_between_attempts_shows(job):
-    job.start(retry_policy={"initial_interval": seconds(20)})
+    job.start(retry_policy={"initial_interval": seconds(HOUR)})
     job.fail(job.poll_task(), application_failure())
     info = job.info()
     assert info.run_state == common_pb2_state("SCHEDULED")
-    assert (info.attempt, info.current_retry_interval.seconds) == (2, 20)
+    assert (info.attempt, info.current_retry_interval.seconds) == (2, HOUR)
     assert info.HasField("next_attempt_schedule_time")
 
 
@@ -433,11 +436,11 @@ def test_a_wait_between_attempts_shows(job):
             application_failure(type_="X"),
             "NON_RETRYABLE_FAILURE",
         ),
-        ({"initial_interval": seconds(100)}, application_failure(), "TIMEOUT"),
+        ({"initial_interval": seconds(HOUR)}, application_failure(), "TIMEOUT"),
     ],
 )
 def test_a_failure_that_is_final(job, policy, failure, retry_state):
-    job.start(retry_policy=policy, schedule_to_close_timeout=seconds(60))
+    job.start(retry_policy=policy, schedule_to_close_timeout=seconds(600))
     job.fail(job.poll_task(), failure)
     outcome = job.outcome()
     assert outcome.failure.message == "boom"
@@ -455,9 +458,9 @@ def test_a_report_without_a_failure(job):
     "timeouts, started, type_, message",
     [
         ({STC: 1}, True, "START_TO_CLOSE", "activity StartToClose timeout"),
-        ({STC: 30, HB: 1}, True, "HEARTBEAT", "activity Heartbeat timeout"),
-        ({STC: 30, S2S: 1}, False, "SCHEDULE_TO_START", "activity ScheduleToStart timeout"),
-        ({STC: 30, S2C: 1}, False, "SCHEDULE_TO_START", "activity ScheduleToStart timeout"),
+        ({STC: HOUR, HB: 1}, True, "HEARTBEAT", "activity Heartbeat timeout"),
+        ({STC: HOUR, S2S: 1}, False, "SCHEDULE_TO_START", "activity ScheduleToStart timeout"),
+        ({STC: HOUR, S2C: 1}, False, "SCHEDULE_TO_START", "activity ScheduleToStart timeout"),
         ({S2C: 1, STC: 1, S2S: 1}, True, "SCHEDULE_TO_CLOSE", None),
     ],
 )
@@ -485,8 +488,8 @@ def common_pb2_timeout(number):
     return workflow_pb2.TimeoutType.Name(number).removeprefix("TIMEOUT_TYPE_")
 
 
-def test_a_timeout_is_tried_again(job):
-    job.start(start_to_close_timeout=seconds(1), retry_policy={"initial_interval": seconds(0.1)})
+def test_a_timeout_is_tried_again(job, short):
+    job.start(start_to_close_timeout=seconds(short), retry_policy={"initial_interval": seconds(0.1)})
     first = job.poll_task()
     second = job.poll_task()
     assert (first.attempt, second.attempt) == (1, 2)
@@ -494,12 +497,12 @@ def test_a_timeout_is_tried_again(job):
     assert job.outcome().HasField("result")
 
 
-def test_a_start_delay(job):
-    job.start(start_delay=seconds(1))
+def test_a_start_delay(job, short):
+    job.start(start_delay=seconds(short))
     info = job.info()
-    assert info.start_delay.seconds == 1
+    assert info.start_delay.seconds == short
     delay = info.execution_time.ToNanoseconds() - info.schedule_time.ToNanoseconds()
-    assert delay == 1_000_000_000
+    assert delay == short * 1_000_000_000
     assert info.HasField("next_attempt_schedule_time")
     task = job.poll_task()
     assert task.started_time.ToNanoseconds() >= info.execution_time.ToNanoseconds()
@@ -522,7 +525,7 @@ def test_cancel_before_a_worker_has_it(job):
 
 
 def test_cancel_shows_with_the_next_heartbeat(job):
-    job.start(heartbeat_timeout=seconds(20))
+    job.start(heartbeat_timeout=seconds(HOUR))
     task = job.poll_task()
     with refused(
         "INVALID_ARGUMENT",
@@ -730,7 +733,7 @@ def test_a_paused_activity_is_not_retried(job):
 
 
 def test_reset(job):
-    job.start(retry_policy={"initial_interval": seconds(100)})
+    job.start(retry_policy={"initial_interval": seconds(HOUR)})
     job.fail(job.poll_task(), application_failure())
     assert job.info().attempt == 2
     operate(job, "ResetActivityExecution")
@@ -764,22 +767,22 @@ def update(job, paths, options, **fields):
 
 def test_update_options(job, client):
     other = f"{job.queue}-other"
-    job.start(schedule_to_close_timeout=seconds(50))
+    job.start(schedule_to_close_timeout=seconds(5000))
     options = update(
         job,
         ["task_queue.name", "startToCloseTimeout", "retry_policy.maximum_attempts", "priority"],
         {
             "task_queue": {"name": other},
-            "start_to_close_timeout": seconds(20),
+            "start_to_close_timeout": seconds(2000),
             "retry_policy": {"maximum_attempts": 4},
             "priority": {"priority_key": 2},
         },
     )
-    assert (options.task_queue.name, options.start_to_close_timeout.seconds) == (other, 20)
+    assert (options.task_queue.name, options.start_to_close_timeout.seconds) == (other, 2000)
     assert (options.retry_policy.maximum_attempts, options.priority.priority_key) == (4, 2)
-    assert options.schedule_to_close_timeout.seconds == 50
+    assert options.schedule_to_close_timeout.seconds == 5000
     info = job.info()
-    assert (info.task_queue, info.start_to_close_timeout.seconds) == (other, 20)
+    assert (info.task_queue, info.start_to_close_timeout.seconds) == (other, 2000)
     queue, job.queue = job.queue, other
     job.complete(job.poll_task())
     job.queue = queue
@@ -793,11 +796,11 @@ def test_original_options(job):
     job.start()
     update(job, ["start_to_close_timeout"], {"start_to_close_timeout": seconds(20)})
     operate(job, "UpdateActivityExecutionOptions", restore_original=True)
-    assert job.info().start_to_close_timeout.seconds == 30
+    assert job.info().start_to_close_timeout.seconds == HOUR
 
 
 def test_a_delay_is_changed(job):
-    job.start(start_delay=seconds(100))
+    job.start(start_delay=seconds(HOUR))
     options = update(job, ["start_delay"], {"start_delay": seconds(0.5)})
     assert options.start_delay.nanos == 500_000_000
     task = job.poll_task()
@@ -834,6 +837,6 @@ def test_the_sdk_of_the_worker_is_shown(job):
     job.start()
     says = (("client-name", "temporal-python"), ("client-version", "1.35.0"))
     queue = {"name": job.queue}
-    task = job.call("PollActivityTaskQueue", timeout=10, metadata=says, task_queue=queue)
+    task = job.call("PollActivityTaskQueue", metadata=says, task_queue=queue)
     assert task.task_token
     assert (job.info().sdk_name, job.info().sdk_version) == ("temporal-python", "1.35.0")

@@ -10,6 +10,9 @@ import commands as c
 import nexus
 from client import eventually, payload, refused, seconds, value_of
 
+# The time for a handler's answer.
+pytestmark = pytest.mark.timed(10)
+
 STATUS = nexus_pb2.NexusOperationExecutionStatus.Name
 STAGE = nexus_pb2.NexusOperationWaitStage.Name
 STATE = common_pb2.PendingNexusOperationState.Name
@@ -264,6 +267,7 @@ def test_timeouts(op, which):
     op.status("TIMED_OUT")
 
 
+@pytest.mark.timed(0.9)
 def test_no_time_for_a_request(op):
     op.start(schedule_to_close_timeout=seconds(1))
     failure = op.poll().failure
@@ -385,6 +389,7 @@ def test_ids(op):
     assert op.start().started
 
 
+@pytest.mark.timed(1)
 def test_poll_waits_for_a_change(op):
     op.start()
     described = op.describe()
@@ -410,6 +415,7 @@ def test_poll_waits_for_a_change(op):
     assert not silent.run_id and not silent.HasField("info")
 
 
+@pytest.mark.timed(1)
 def test_a_poll_ends_without_an_answer(op):
     op.start()
     polled = op.poll(timeout=3)

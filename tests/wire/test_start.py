@@ -5,12 +5,12 @@ import uuid
 import commands as c
 import history
 import pytest
-from client import payload, payloads, refused, seconds, values_of
+from client import HOUR, payload, payloads, refused, seconds, values_of
 from scene import reset
 
 
 def test_first_events(w):
-    answer = w.start(identity="me", input=payloads("x", 1))
+    answer = w.start(identity="me", input=payloads("x", 1), workflow_task_timeout=None)
     assert answer.started
     assert answer.status == 1  # RUNNING
     assert answer.first_execution_run_id == answer.run_id
@@ -32,10 +32,10 @@ def test_answer_links_to_the_first_event(w):
 
 
 def test_run_timeout_caps_workflow_task_timeout(w):
-    w.start(workflow_run_timeout=seconds(5))
+    w.start(workflow_run_timeout=seconds(100))
     w.expect("""
-        1 WorkflowExecutionStarted workflow_run_timeout=5s workflow_task_timeout=5s
-        2 WorkflowTaskScheduled start_to_close_timeout=5s
+        1 WorkflowExecutionStarted workflow_run_timeout=100s workflow_task_timeout=100s
+        2 WorkflowTaskScheduled start_to_close_timeout=100s
     """)
 
 
@@ -49,7 +49,7 @@ def test_workflow_task_timeout_is_capped_at_two_minutes(w):
 
 @pytest.mark.parametrize(
     "execution, run, expected",
-    [(100, None, "100s"), (100, 50, "50s"), (50, 100, "50s")],
+    [(1000, None, "1000s"), (1000, 500, "500s"), (500, 1000, "500s")],
 )
 def test_run_timeout_is_bounded_by_execution_timeout(w, execution, run, expected):
     fields = {"workflow_execution_timeout": seconds(execution)}
@@ -399,20 +399,20 @@ def test_first_poll(w):
 
 
 def test_start_delay(w):
-    w.start(workflow_start_delay=seconds(60))
-    w.expect("1 WorkflowExecutionStarted first_workflow_task_backoff=60s")
+    w.start(workflow_start_delay=seconds(HOUR))
+    w.expect("1 WorkflowExecutionStarted first_workflow_task_backoff=3600s")
     info = w.describe().workflow_execution_info
-    assert info.execution_time.ToSeconds() - info.start_time.ToSeconds() in (60, 61)
+    assert info.execution_time.ToSeconds() - info.start_time.ToSeconds() in (3600, 3601)
 
 
-def test_start_delay_ends(w):
-    w.start(workflow_start_delay=seconds(1))
+def test_start_delay_ends(w, short):
+    w.start(workflow_start_delay=seconds(short))
     w.expect("1 WorkflowExecutionStarted")
     assert w.poll().attempt == 1
 
 
 def test_signal_does_not_end_a_start_delay(w):
-    w.start(workflow_start_delay=seconds(60))
+    w.start(workflow_start_delay=seconds(HOUR))
     w.signal("s")
     w.expect("""
         1 WorkflowExecutionStarted
@@ -421,7 +421,7 @@ def test_signal_does_not_end_a_start_delay(w):
 
 
 def test_signal_with_start_ends_a_start_delay(w):
-    w.start(workflow_start_delay=seconds(60))
+    w.start(workflow_start_delay=seconds(HOUR))
     assert not w.signal_with_start("s").started
     w.expect("""
         1 WorkflowExecutionStarted
@@ -431,7 +431,7 @@ def test_signal_with_start_ends_a_start_delay(w):
 
 
 def test_cancel_ends_a_start_delay(w):
-    w.start(workflow_start_delay=seconds(60))
+    w.start(workflow_start_delay=seconds(HOUR))
     w.cancel()
     w.expect("""
         1 WorkflowExecutionStarted
@@ -441,7 +441,7 @@ def test_cancel_ends_a_start_delay(w):
 
 
 def test_terminate_during_a_start_delay(w):
-    w.start(workflow_start_delay=seconds(60))
+    w.start(workflow_start_delay=seconds(HOUR))
     w.terminate()
     w.expect("""
         1 WorkflowExecutionStarted

@@ -3,12 +3,12 @@
 import commands as c
 import history
 import pytest
-from client import payloads, refused, seconds, values_of
+from client import HOUR, payloads, refused, seconds, values_of
 from scene import sticky_attributes
 from test_query import answer
 
 
-def stick(w, *commands, schedule_to_start=10):
+def stick(w, *commands, schedule_to_start=HOUR):
     """Starts a workflow with a sticky queue, and returns the name of the queue."""
     name = w.queue + "-sticky"
     w.start()
@@ -53,12 +53,10 @@ def test_completion_without_attributes_ends_stickiness(w):
     assert (scheduled.task_queue.name, scheduled.task_queue.kind) == (w.queue, 1)
 
 
+@pytest.mark.timed(10)
 def test_schedule_to_start_timeout_falls_back_to_the_normal_queue(w):
     name = stick(w, schedule_to_start=1)
-    warm = w.client.future(
-        "PollWorkflowTaskQueue", task_queue=w.sticky(name), identity="worker", timeout=3
-    )
-    warm.result()  # the queue had a poller recently, so the task waits for it
+    w.poll_once(w.sticky(name), timeout=3)  # the queue had a poller recently, so the task waits for it
     w.signal("s")
     w.wait_for("WorkflowTaskTimedOut")
     w.expect(f"""
@@ -67,7 +65,7 @@ def test_schedule_to_start_timeout_falls_back_to_the_normal_queue(w):
         3 WorkflowTaskStarted
         4 WorkflowTaskCompleted
         5 WorkflowExecutionSignaled
-        6 WorkflowTaskScheduled task_queue.name={name} start_to_close_timeout=10s
+        6 WorkflowTaskScheduled task_queue.name={name} start_to_close_timeout=120s
         7 WorkflowTaskTimedOut scheduled_event_id=6 started_event_id=- \
 timeout_type=SCHEDULE_TO_START
         8 WorkflowTaskScheduled task_queue.name={w.queue} task_queue.kind=NORMAL attempt=1
@@ -91,9 +89,9 @@ def test_failed_sticky_task_goes_to_the_normal_queue(w):
     ]
 
 
-def test_sticky_task_that_times_out_goes_to_the_normal_queue(w):
+def test_sticky_task_that_times_out_goes_to_the_normal_queue(w, short):
     name = w.queue + "-sticky"
-    w.start(workflow_task_timeout=seconds(1))
+    w.start(workflow_task_timeout=seconds(short))
     w.complete(w.poll(), sticky_attributes=sticky_attributes(name))
     sticky_task(w, name)
     task = w.poll()
@@ -109,7 +107,7 @@ def test_sticky_task_that_times_out_goes_to_the_normal_queue(w):
 
 def test_task_of_a_dead_sticky_queue_is_offered_on_the_normal_queue(w):
     """The sticky queue never had a poller."""
-    stick(w, schedule_to_start=60)
+    stick(w)
     w.signal("s")
     task = w.poll()
     assert task.history.events[0].event_id == 1
@@ -120,7 +118,7 @@ def test_task_of_a_dead_sticky_queue_is_offered_on_the_normal_queue(w):
 
 
 def test_reset_stickiness(w):
-    name = stick(w, schedule_to_start=60)
+    name = stick(w)
     w.poll_once(w.sticky(name), timeout=3)
     w.call("ResetStickyTaskQueue", execution=w.execution())
     w.signal("s")
@@ -131,7 +129,7 @@ def test_reset_stickiness(w):
 
 @pytest.mark.ours
 def test_reset_stickiness_frees_a_waiting_task(w):
-    name = stick(w, schedule_to_start=60)
+    name = stick(w)
     w.poll_once(w.sticky(name), timeout=3)
     w.signal("s")
     w.call("ResetStickyTaskQueue", execution=w.execution())
@@ -185,7 +183,7 @@ def test_return_new_workflow_task_on_a_sticky_queue(w):
 
 
 def test_shutdown_of_a_worker_frees_its_tasks(w):
-    name = stick(w, schedule_to_start=60)
+    name = stick(w)
     # The request names no task queue, so the worker leaves all queues. Other tests must not have its identity.
     w.poll_once(w.sticky(name), timeout=3, identity=w.id)
     w.call("ShutdownWorker", sticky_task_queue=name, identity=w.id, reason="done")

@@ -4,7 +4,7 @@ import uuid
 
 import grpc
 import pytest
-from client import OPERATOR_SERVICE, WORKFLOW_SERVICE, refused
+from client import OPERATOR_SERVICE, PATIENCE, WORKFLOW_SERVICE, refused
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
@@ -145,20 +145,20 @@ def test_unknown_headers_are_ignored(client):
 @pytest.mark.parametrize("service", ["", WORKFLOW_SERVICE, OPERATOR_SERVICE])
 def test_health(client, service):
     stub = health_pb2_grpc.HealthStub(client.channel)
-    answer = stub.Check(health_pb2.HealthCheckRequest(service=service), timeout=10)
+    answer = stub.Check(health_pb2.HealthCheckRequest(service=service), timeout=PATIENCE)
     assert answer.status == health_pb2.HealthCheckResponse.SERVING
 
 
 def test_health_of_an_unknown_service(client):
     stub = health_pb2_grpc.HealthStub(client.channel)
     with refused("NOT_FOUND", "unknown service"):
-        stub.Check(health_pb2.HealthCheckRequest(service="no.such.Service"), timeout=10)
+        stub.Check(health_pb2.HealthCheckRequest(service="no.such.Service"), timeout=PATIENCE)
 
 
 def test_health_of_all_services(client):
     # The generated stub does not have this method yet.
     method = client.channel.unary_unary("/grpc.health.v1.Health/List")
-    listed = method(b"", timeout=10)
+    listed = method(b"", timeout=PATIENCE)
     for service in [WORKFLOW_SERVICE, OPERATOR_SERVICE]:
         serving = health_pb2.HealthCheckResponse(status="SERVING").SerializeToString()
         name = service.encode()
@@ -170,7 +170,7 @@ def test_health_of_all_services(client):
 )
 def test_watch_of_the_health(client, service, status):
     stub = health_pb2_grpc.HealthStub(client.channel)
-    watch = stub.Watch(health_pb2.HealthCheckRequest(service=service), timeout=10)
+    watch = stub.Watch(health_pb2.HealthCheckRequest(service=service), timeout=PATIENCE)
     assert next(watch) == health_pb2.HealthCheckResponse(status=status)
     watch.cancel()
 
@@ -178,7 +178,7 @@ def test_watch_of_the_health(client, service, status):
 def reflected(client, **request):
     stub = reflection_pb2_grpc.ServerReflectionStub(client.channel)
     requests = iter([reflection_pb2.ServerReflectionRequest(**request)])
-    return next(stub.ServerReflectionInfo(requests, timeout=10))
+    return next(stub.ServerReflectionInfo(requests, timeout=PATIENCE))
 
 
 def test_reflection_lists_the_services(client):

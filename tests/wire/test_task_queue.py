@@ -4,15 +4,17 @@ import time
 
 import commands as c
 import pytest
-from client import eventually, refused, seconds
+from client import PATIENCE, eventually, refused, seconds
 
 
+@pytest.mark.timed(1)
 @pytest.mark.parametrize("kind", ["Workflow", "Activity"])
 def test_poll_that_finds_nothing_ends_before_the_deadline(w, kind):
     answer = w.call(f"Poll{kind}TaskQueue", timeout=4, task_queue={"name": w.queue})
     assert answer == type(answer)()
 
 
+@pytest.mark.timed(1)
 @pytest.mark.parametrize("kind", ["Workflow", "Activity"])
 def test_too_short_a_deadline(w, kind):
     with refused("FAILED_PRECONDITION", "Context timeout is too short."):
@@ -36,11 +38,10 @@ def test_no_deadline(w, kind):
 )
 def test_bad_poll(client, kind, fields, message):
     with refused("INVALID_ARGUMENT", message):
-        client(f"Poll{kind}TaskQueue", timeout=5, **fields)
+        client(f"Poll{kind}TaskQueue", **fields)
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
 def test_long_poll_ends_after_a_minute(w):
     started = time.monotonic()
     answer = w.poll_once(timeout=75)
@@ -67,8 +68,8 @@ def test_cancelled_poll_takes_no_task(w):
     assert w.poll().workflow_execution.workflow_id == w.id
 
 
-def test_one_task_for_one_of_many_pollers(w):
-    polls = [w.waiting_poll(timeout=4) for _ in range(3)]
+def test_one_task_for_one_of_many_pollers(w, short):
+    polls = [w.waiting_poll(timeout=4 * short) for _ in range(3)]
     w.start()
     tasks = [poll.result() for poll in polls]
     assert sorted(bool(task.task_token) for task in tasks) == [False, False, True]
@@ -248,10 +249,9 @@ def test_other_partitions_can_be_described(w):
 
 
 def test_workers_rate_limit_is_in_force(w):
-    w.call(
-        "PollActivityTaskQueue",
+    w.poll_once(
         timeout=3,
-        task_queue={"name": w.queue},
+        kind="Activity",
         identity="me",
         task_queue_metadata={"max_tasks_per_second": {"value": 8}},
     )
@@ -297,8 +297,8 @@ def backlog(w, kind="WORKFLOW"):
     return describe(w, kind, report_stats=True).stats.approximate_backlog_count
 
 
-def test_timed_out_activity_leaves_the_backlog(w):
-    w.begin(c.activity("a", schedule_to_start_timeout=seconds(1)), c.activity("b"))
+def test_timed_out_activity_leaves_the_backlog(w, short):
+    w.begin(c.activity("a", schedule_to_start_timeout=seconds(short)), c.activity("b"))
     eventually(lambda: len(partitions(w)) > 1 or backlog(w, "ACTIVITY") == 2 or None)
     w.wait_for("ActivityTaskTimedOut")
     eventually(lambda: len(partitions(w)) > 1 or backlog(w, "ACTIVITY") == 1 or None)
@@ -382,10 +382,9 @@ def test_weights_of_a_workflow_queue(w):
 
 
 def test_rate_limit_of_the_config_goes_before_the_workers(w):
-    w.call(
-        "PollActivityTaskQueue",
+    w.poll_once(
         timeout=3,
-        task_queue={"name": w.queue},
+        kind="Activity",
         task_queue_metadata={"max_tasks_per_second": {"value": 100}},
     )
     configure(w, update_queue_rate_limit=rate(0))
@@ -527,7 +526,7 @@ def test_too_many_weights_in_all(w):
 @pytest.mark.ours
 @pytest.mark.parametrize("kind", ["Workflow", "Activity"])
 def test_shutdown_ends_the_polls_of_a_worker(w, kind):
-    def poll(instance, timeout=20):
+    def poll(instance, timeout=PATIENCE):
         return w.client.future(
             f"Poll{kind}TaskQueue",
             timeout=timeout,
@@ -549,7 +548,7 @@ def test_shutdown_ends_the_polls_of_a_worker(w, kind):
     assert leaving.result() == type(leaving.result())()
     assert not staying.done()
     # A poll that arrives after the shutdown also ends.
-    late = poll(ours, timeout=10).result()
+    late = poll(ours).result()
     assert late == type(late)()
     if kind == "Workflow":
         w.start()

@@ -7,6 +7,9 @@ import pytest
 import updates as u
 from client import eventually, refused, seconds, values_of
 
+# The time for a worker to take the task of an update.
+pytestmark = pytest.mark.timed(5)
+
 FAILED_BY_CLOSE = (
     "Workflow Update failed because the Workflow completed before the Update completed."
 )
@@ -197,7 +200,7 @@ def test_rejection_with_news_is_stored(w):
 
 @pytest.mark.parametrize("takes_again", [False, True], ids=["stored", "vanishes"])
 def test_a_task_with_earlier_events_is_stored_unless_the_worker_takes_them_again(w, takes_again):
-    w.begin(c.timer("t", 60), c.marker("m"))
+    w.begin(c.timer("t"), c.marker("m"))
     waiting = u.send(w, "u1")
     task = sent(w, "u1")
     answer = u.complete(
@@ -345,7 +348,7 @@ def test_redelivered_after_a_failed_task(w):
 def test_no_worker_for_a_speculative_task(w):
     """After five seconds the task times out, and an ordinary one follows."""
     w.begin()
-    waiting = u.send(w, "u1", timeout=30)
+    waiting = u.send(w, "u1")
     w.wait_for("WorkflowTaskTimedOut")
     tail(
         w,

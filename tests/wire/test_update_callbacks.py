@@ -8,7 +8,8 @@ import pytest
 import updates as u
 from client import eventually, refused, value_of
 
-pytestmark = pytest.mark.ours
+# The time for a worker to take the task of an update.
+pytestmark = [pytest.mark.ours, pytest.mark.timed(5)]
 
 
 @pytest.fixture

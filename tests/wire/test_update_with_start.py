@@ -5,7 +5,10 @@ import uuid
 import commands as c
 import pytest
 import updates as u
-from client import refused, seconds, values_of
+from client import HOUR, PATIENCE, refused, seconds, values_of
+
+# The time for a worker to take the task of an update.
+pytestmark = pytest.mark.timed(5)
 
 ABORTED = (10, "Operation was aborted.", "MultiOperationExecutionAborted")
 
@@ -18,7 +21,7 @@ def operations(w, id_="u1", stage="COMPLETED", start=(), update=()):
     return [{"start_workflow": start}, {"update_workflow": update}]
 
 
-def send(w, *args, timeout=15, **kwargs):
+def send(w, *args, timeout=PATIENCE, **kwargs):
     return w.client.future(
         "ExecuteMultiOperation", timeout=timeout, operations=operations(w, *args, **kwargs)
     )
@@ -162,7 +165,7 @@ def test_the_same_request_again(w):
 @pytest.mark.parametrize("closed", [False, True])
 def test_the_same_request_after_the_chain_has_moved_on(w, close, closed):
     """Neither the update nor the workflow runs again. On the reference both do."""
-    retry = {"initial_interval": {"seconds": 60}}
+    retry = {"initial_interval": {"seconds": HOUR}}
     fields = {"request_id": uuid.uuid4().hex, "retry_policy": retry}
     waiting = send(w, start=fields)
     task = w.poll()
@@ -181,7 +184,7 @@ def test_the_same_request_after_the_chain_has_moved_on(w, close, closed):
 def test_a_run_that_closes_before_it_accepts(w):
     """The server tries the update once more with a new run."""
     w.begin()
-    waiting = send(w, timeout=20)
+    waiting = send(w)
     task = w.poll()
     w.complete(task, c.complete())
     task = w.poll()

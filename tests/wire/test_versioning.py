@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 import client as wire
-from client import eventually
+from client import PATIENCE, eventually
 from commands import activity, child, complete, continue_as_new
 
 VERSIONED = "WORKER_VERSIONING_MODE_VERSIONED"
@@ -30,7 +30,7 @@ def name_of(message, field):
     return descriptor.values_by_number[getattr(message, field)].name
 
 
-def holds(condition, timeout=10):
+def holds(condition, timeout=PATIENCE):
     """Waits until a condition is true."""
     eventually(lambda: condition() or None, timeout=timeout)
 
@@ -59,7 +59,6 @@ class Deployment:
             for poll in polls:
                 future = self.w.client.future(
                     poll,
-                    timeout=30,
                     task_queue={"name": self.w.queue},
                     identity="worker",
                     deployment_options=self.options(build),
@@ -144,7 +143,7 @@ class Deployment:
 
         holds(look)
 
-    def poll(self, build, timeout=10, **fields):
+    def poll(self, build, timeout=PATIENCE, **fields):
         return self.w.poll(timeout=timeout, deployment_options=self.options(build), **fields)
 
     def finish(self, task, build, behavior, *commands, **fields):
@@ -491,7 +490,7 @@ def test_a_task_that_keeps_failing_moves_to_a_new_version(w, d, how):
     d.register("b1", "b2")
     d.current("b1")
     d.routed("b1")
-    w.start(workflow_task_timeout=wire.seconds(60))
+    w.start()
     w.fail_task(d.poll("b1"))
     assert d.poll("b1").attempt == 2
     if how == "current":
@@ -527,13 +526,12 @@ def test_an_activity_waits_until_the_workflow_has_moved(w, d):
     d.routed("b2")
     poll = w.client.future(
         "PollActivityTaskQueue",
-        timeout=30,
         task_queue={"name": w.queue},
         deployment_options=d.options("b2"),
     )
     # The activity is for the new version, so the workflow must move first. The activity causes a workflow task for
     # this.
-    task = d.poll("b2", timeout=20)
+    task = d.poll("b2")
     d.finish(task, "b2", AUTO_UPGRADE)
     assert poll.result().activity_id == "a"
 
@@ -553,7 +551,6 @@ def test_activities_move_after_a_task_of_the_old_version(w, d, end):
     polls = [
         w.client.future(
             "PollActivityTaskQueue",
-            timeout=60,
             task_queue={"name": w.queue},
             deployment_options=d.options("b2"),
         )
@@ -565,7 +562,7 @@ def test_activities_move_after_a_task_of_the_old_version(w, d, end):
     else:
         more = [activity("c", w.queue)] if end == "schedule" else []
         d.finish(task, "b1", AUTO_UPGRADE, *more)
-    d.finish(d.poll("b2", timeout=20), "b2", AUTO_UPGRADE)
+    d.finish(d.poll("b2"), "b2", AUTO_UPGRADE)
     assert len({poll.result().activity_id for poll in polls}) == 2
 
 

@@ -3,7 +3,7 @@
 import commands as c
 import history
 import pytest
-from client import eventually, payload, refused, seconds, value_of
+from client import HOUR, eventually, payload, refused, seconds, value_of
 from scene import Scene
 from test_search_attributes import indexed, prepared, s  # noqa: F401  (fixtures)
 
@@ -84,7 +84,7 @@ def test_deleted_run_leaves_the_list(w):
     def look():
         return not ids(w, f"WorkflowId = '{w.id}'") or None
 
-    eventually(look, timeout=30)
+    eventually(look)
 
 
 def test_every_run_of_a_chain_is_listed(w):
@@ -569,14 +569,14 @@ def test_run_id_filter(w):
 
 
 def test_execution_time_of_a_delayed_start(w):
-    w.start(workflow_start_delay=seconds(60))
+    w.start(workflow_start_delay=seconds(HOUR))
 
     def look():
         found = listed(w, f"WorkflowId = '{w.id}'")
         return found[0] if found else None
 
     info = eventually(look)
-    assert 59 <= info.execution_time.ToSeconds() - info.start_time.ToSeconds() <= 61
+    assert HOUR - 1 <= info.execution_time.ToSeconds() - info.start_time.ToSeconds() <= HOUR + 1
 
 
 def test_memo_is_kept_as_given(w):

@@ -6,7 +6,7 @@ from itertools import pairwise
 import commands as c
 import history
 import pytest
-from client import payload, payloads, refused, seconds
+from client import HOUR, payload, payloads, refused, seconds
 from test_continue_as_new import successor
 
 FAST = {"initial_interval": seconds(0.1), "maximum_attempts": 2}
@@ -15,7 +15,7 @@ FAST = {"initial_interval": seconds(0.1), "maximum_attempts": 2}
 def test_retry(w):
     w.begin(
         c.fail("boom", type_="X"),
-        retry_policy={"initial_interval": seconds(30)},
+        retry_policy={"initial_interval": seconds(HOUR)},
         input=payloads("in"),
         memo={"fields": {"m": payload(1)}},
         header={"fields": {"h": payload(1)}},
@@ -34,8 +34,8 @@ new_execution_run_id={new}
         f"""
         1 WorkflowExecutionStarted attempt=2 initiator=RETRY input='"in"' memo.fields.m=1 \
 header.fields.h=1 continued_execution_run_id={w.run_id} first_execution_run_id={w.run_id} \
-original_execution_run_id={new} first_workflow_task_backoff=30s continued_failure.message=boom \
-continued_failure.application_failure_info.type=X retry_policy.initial_interval=30s \
+original_execution_run_id={new} first_workflow_task_backoff=3600s continued_failure.message=boom \
+continued_failure.application_failure_info.type=X retry_policy.initial_interval=3600s \
 priority.priority_key=2 last_completion_result=-
     """,
         run_id=new,
@@ -70,7 +70,7 @@ def test_not_retryable(w, policy, command):
 
 
 def test_run_timeout_is_retried(w):
-    w.start(workflow_run_timeout=seconds(1), retry_policy={"initial_interval": seconds(30)})
+    w.start(workflow_run_timeout=seconds(1), retry_policy={"initial_interval": seconds(HOUR)})
     timed_out = history.attributes(w.wait_for("WorkflowExecutionTimedOut", run_id=w.run_id))
     assert history.show(timed_out, "retry_state") == "IN_PROGRESS"
     new = timed_out.new_execution_run_id
@@ -101,10 +101,10 @@ def test_completed_run_is_not_retried(w):
 
 
 def test_next_retry_delay(w):
-    policy = {"initial_interval": seconds(1), "maximum_interval": seconds(50)}
-    w.begin(c.fail(next_retry_delay=20), retry_policy=policy)
+    policy = {"initial_interval": seconds(1), "maximum_interval": seconds(5000)}
+    w.begin(c.fail(next_retry_delay=2000), retry_policy=policy)
     w.expect(
-        "1 WorkflowExecutionStarted attempt=2 first_workflow_task_backoff=20s", run_id=successor(w)
+        "1 WorkflowExecutionStarted attempt=2 first_workflow_task_backoff=2000s", run_id=successor(w)
     )
 
 
@@ -119,8 +119,8 @@ def test_intervals_grow(w):
 def test_execution_timeout_leaves_no_room_for_a_retry(w):
     w.begin(
         c.fail(),
-        retry_policy={"initial_interval": seconds(60)},
-        workflow_execution_timeout=seconds(20),
+        retry_policy={"initial_interval": seconds(HOUR)},
+        workflow_execution_timeout=seconds(600),
     )
     failed = history.attributes(w.events()[4])
     assert history.show(failed, "retry_state") == "TIMEOUT"

@@ -299,8 +299,8 @@ def test_start_to_close_timeout(w):
     assert w.poll().attempt == 2
 
 
-def test_events_buffered_before_a_timeout(w):
-    w.start(workflow_task_timeout=seconds(1))
+def test_events_buffered_before_a_timeout(w, short):
+    w.start(workflow_task_timeout=seconds(short))
     w.poll()
     w.signal("s")
     w.wait_for("WorkflowTaskTimedOut")
@@ -314,8 +314,8 @@ def test_events_buffered_before_a_timeout(w):
     """)
 
 
-def test_run_timeout_with_a_started_task(w):
-    w.start(workflow_run_timeout=seconds(2), workflow_task_timeout=seconds(2))
+def test_run_timeout_with_a_started_task(w, short):
+    w.start(workflow_run_timeout=seconds(2 * short), workflow_task_timeout=seconds(2 * short))
     w.poll()
     w.wait_for("WorkflowExecutionTimedOut")
     names = history.names(w.events())
@@ -335,8 +335,8 @@ def test_run_timeout(w):
     assert w.status() == "TIMED_OUT"
 
 
-def test_run_timeout_after_a_completed_task(w):
-    w.begin(c.timer(after=60), workflow_run_timeout=seconds(1))
+def test_run_timeout_after_a_completed_task(w, short):
+    w.begin(c.timer(), workflow_run_timeout=seconds(short))
     w.wait_for("WorkflowExecutionTimedOut")
     w.expect("""
         1 WorkflowExecutionStarted
@@ -494,8 +494,8 @@ def test_signals_keep_their_place_in_front_of_the_next_task(w):
     """)
 
 
-def test_fourth_attempt_has_a_longer_timeout(w):
-    w.start(workflow_task_timeout=seconds(1))
+def test_fourth_attempt_has_a_longer_timeout(w, short):
+    w.start(workflow_task_timeout=seconds(short))
     for _ in range(3):
         w.fail_task(w.poll())
     task = w.poll()
@@ -507,9 +507,9 @@ def test_fourth_attempt_has_a_longer_timeout(w):
         pending = w.describe().pending_workflow_task
         return pending if pending.attempt == 5 else None
 
-    pending = eventually(attempt_five, timeout=30)
+    pending = eventually(attempt_five)
     waited = (pending.scheduled_time.ToNanoseconds() - started.ToNanoseconds()) / 1e9
-    assert 4 < waited < 8  # 1 s, and 5 s with jitter
+    assert 3 < waited - short < 7  # 5 s with jitter
 
 
 def test_failure_payloads_of_a_failed_task_are_kept(w):

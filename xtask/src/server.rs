@@ -150,12 +150,12 @@ fn free_ports() -> Result<Ports, String> {
 }
 
 fn wait_until_healthy(port: u16) -> Result<(), String> {
-    let deadline = Instant::now() + Duration::from_secs(20);
+    let deadline = Instant::now() + Duration::from_secs(90);
     while !healthy(port) {
         if Instant::now() > deadline {
             return Err("the server did not start".to_owned());
         }
-        std::thread::yield_now();
+        std::thread::sleep(Duration::from_millis(10));
     }
     Ok(())
 }

@@ -1,16 +1,21 @@
 """What the SDK tests share: a connection, and a worker for a test's workflows and activities."""
 
 import asyncio
+import time
 import uuid
 from contextlib import asynccontextmanager
 from datetime import timedelta
 
-from client import ADDRESS
+from client import ADDRESS, PATIENCE
 from history import event_name
 from temporalio.client import Client
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 SECOND = timedelta(seconds=1)
+# A timeout that must not fire during a test.
+HOUR = timedelta(hours=1)
+# Long enough for a busy machine. But a worker that ends can lose a task, and then a test waits for so long.
+TASK_TIMEOUT = timedelta(seconds=60)
 
 
 class Sdk:
@@ -32,6 +37,8 @@ class Sdk:
         options.setdefault("graceful_shutdown_timeout", timedelta(seconds=0))
         # Otherwise the SDK fails a workflow task whose thread gets no CPU for 2 s.
         options.setdefault("debug_mode", True)
+        # Otherwise only a short heartbeat timeout would make an activity hear of its cancellation soon.
+        options.setdefault("max_heartbeat_throttle_interval", SECOND / 20)
         worker = Worker(
             self.client,
             task_queue=options.pop("queue", self.queue),
@@ -45,6 +52,7 @@ class Sdk:
     async def start(self, workflow, *args, **options):
         options.setdefault("id", self.id())
         options.setdefault("task_queue", self.queue)
+        options.setdefault("task_timeout", TASK_TIMEOUT)
         return await self.client.start_workflow(workflow, args=args, **options)
 
     async def run(self, workflow, *args, **options):
@@ -62,12 +70,11 @@ async def event_names(handle):
 
 async def eventually(look):
     """Calls `look` until it returns a true value, and returns this value."""
-    for _ in range(200):
-        found = await look()
-        if found:
-            return found
+    deadline = time.monotonic() + PATIENCE
+    while not (found := await look()):
+        assert time.monotonic() < deadline, "the condition was not fulfilled in time"
         await asyncio.sleep(0.05)
-    raise AssertionError("the condition was not fulfilled in time")
+    return found
 
 
 async def until_event(handle, name):

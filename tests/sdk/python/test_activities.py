@@ -18,7 +18,6 @@ from temporalio.exceptions import (
     TimeoutType,
 )
 
-TEN = timedelta(seconds=10)
 ONCE = RetryPolicy(maximum_attempts=1)
 FAST = RetryPolicy(initial_interval=timedelta(milliseconds=10), maximum_attempts=3)
 
@@ -67,7 +66,7 @@ async def sleep_and_heartbeat() -> None:
 
 @activity.defn
 async def sleep_long() -> None:
-    await asyncio.sleep(30)
+    await asyncio.Event().wait()
 
 
 @activity.defn
@@ -94,7 +93,7 @@ class OneActivity:
     @workflow.run
     async def run(self, name: str, args: list, options: dict) -> Any:
         timeouts = {k: timedelta(seconds=v) for k, v in options.get("timeouts", {}).items()}
-        timeouts = timeouts or {"start_to_close_timeout": TEN}
+        timeouts = timeouts or {"start_to_close_timeout": sdk.HOUR}
         policy = {"fast": FAST, "once": ONCE}.get(options.get("retry"))
         return await workflow.execute_activity(name, args=args, retry_policy=policy, **timeouts)
 
@@ -104,7 +103,7 @@ class ManyActivities:
     @workflow.run
     async def run(self, count: int) -> list[str]:
         calls = [
-            workflow.execute_activity(greet, str(n), start_to_close_timeout=TEN)
+            workflow.execute_activity(greet, str(n), start_to_close_timeout=sdk.HOUR)
             for n in range(count)
         ]
         return await asyncio.gather(*calls)
@@ -114,9 +113,9 @@ class ManyActivities:
 class LocalActivities:
     @workflow.run
     async def run(self) -> list:
-        first = await workflow.execute_local_activity(greet, "local", schedule_to_close_timeout=TEN)
+        first = await workflow.execute_local_activity(greet, "local", schedule_to_close_timeout=sdk.HOUR)
         second = await workflow.execute_local_activity(
-            fail_until_third, schedule_to_close_timeout=TEN, retry_policy=FAST
+            fail_until_third, schedule_to_close_timeout=sdk.HOUR, retry_policy=FAST
         )
         return [first, second]
 
@@ -128,8 +127,8 @@ class CancelActivity:
         handle = workflow.start_activity(
             sleep_and_heartbeat,
             task_queue=None if started else "nobody-polls-here",
-            start_to_close_timeout=TEN,
-            heartbeat_timeout=TEN,
+            start_to_close_timeout=sdk.HOUR,
+            heartbeat_timeout=sdk.HOUR,
             cancellation_type=workflow.ActivityCancellationType.WAIT_CANCELLATION_COMPLETED,
         )
         await workflow.sleep(0.3)
@@ -207,7 +206,7 @@ async def test_heartbeat_details_on_the_next_attempt(s):
     async with worker(s):
         options = {
             "retry": "fast",
-            "timeouts": {"start_to_close_timeout": 10, "heartbeat_timeout": 5},
+            "timeouts": {"start_to_close_timeout": 3600, "heartbeat_timeout": 3600},
         }
         start, attempt = await s.run(OneActivity.run, "count_up", [], options)
     assert (start, attempt) == (3, 2)
@@ -217,12 +216,12 @@ async def test_heartbeat_details_on_the_next_attempt(s):
     "timeouts, expected",
     [
         ({"start_to_close_timeout": 1}, TimeoutType.START_TO_CLOSE),
-        ({"start_to_close_timeout": 10, "heartbeat_timeout": 1}, TimeoutType.HEARTBEAT),
+        ({"start_to_close_timeout": 3600, "heartbeat_timeout": 1}, TimeoutType.HEARTBEAT),
         ({"schedule_to_close_timeout": 1}, TimeoutType.SCHEDULE_TO_CLOSE),
     ],
 )
-async def test_timeouts(s, timeouts, expected):
-    options = {"retry": "once", "timeouts": timeouts}
+async def test_timeouts(s, timeouts, expected, short):
+    options = {"retry": "once", "timeouts": {name: value * short for name, value in timeouts.items()}}
     async with worker(s):
         cause = await cause_of(s.run(OneActivity.run, "sleep_long", [], options))
     assert isinstance(cause, TimeoutError)
@@ -240,7 +239,7 @@ async def test_an_activity_without_a_worker(s):
 
 @pytest.mark.parametrize("started", [True, False])
 async def test_cancel(s, started):
-    async with worker(s, max_heartbeat_throttle_interval=timedelta(milliseconds=50)):
+    async with worker(s):
         assert await s.run(CancelActivity.run, started) == "cancelled"
 
 

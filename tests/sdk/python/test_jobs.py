@@ -54,7 +54,7 @@ class AddsJob:
         retry = RetryPolicy(initial_interval=SECOND / 100, maximum_attempts=2)
         try:
             return await workflow.execute_activity(
-                name, args=arguments, task_queue=f"jobs://{queue}", start_to_close_timeout=60 * SECOND, retry_policy=retry
+                name, args=arguments, task_queue=f"jobs://{queue}", start_to_close_timeout=sdk.HOUR, retry_policy=retry
             )
         except ActivityError as error:
             return [getattr(error.cause, "type", None), error.cause.message, error.retry_state and error.retry_state.name]
@@ -165,13 +165,13 @@ async def test_a_due_job_without_a_worker_is_a_problem_until_one_comes():
     call(queue, "add", addedAt=0, delayMs=1)
     problems = lambda: request("GET", "/api/v1/namespaces/default/problems").json.get("problems", [])
     # After a start, the server gives workers 30 seconds to connect.
-    problem = eventually(lambda: next((it for it in problems() if it.get("jobQueue") == queue), None), timeout=50, every=0.5)
+    problem = eventually(lambda: next((it for it in problems() if it.get("jobQueue") == queue), None), every=0.5)
     assert problem["reason"] == "REASON_NO_JOB_WORKER"
     assert why(f"job-queues/{queue}/jobs/1/why") == f"No worker is connected to the queue {queue}."
     call(queue, "add")
     await take(queue)
     assert why(f"job-queues/{queue}/why") == f"1 job waits for a free worker of {queue}."
-    eventually(lambda: all(it.get("jobQueue") != queue for it in problems()), timeout=30, every=0.5)
+    eventually(lambda: all(it.get("jobQueue") != queue for it in problems()), every=0.5)
 
 
 async def test_no_workflow_starts_on_a_job_queue():

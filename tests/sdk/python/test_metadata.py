@@ -1,6 +1,5 @@
 """Summaries and details of workflows, as the Python SDK writes and reads them."""
 
-from datetime import timedelta
 
 import pytest
 import sdk
@@ -9,7 +8,7 @@ from temporalio import activity, workflow
 
 pytestmark = pytest.mark.asyncio
 
-TIMEOUT = timedelta(seconds=30)
+TIMEOUT = sdk.HOUR
 
 
 @activity.defn

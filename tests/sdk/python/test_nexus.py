@@ -21,7 +21,7 @@ from temporalio import workflow
 from temporalio.client import WorkflowFailureError
 from temporalio.exceptions import ApplicationError, CancelledError, NexusOperationError
 
-TIMEOUT = sdk.SECOND * 30
+TIMEOUT = sdk.HOUR
 
 
 @service(name="Greeter")

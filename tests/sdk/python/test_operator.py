@@ -55,7 +55,7 @@ class Adder:
     @workflow.run
     async def run(self, key: str) -> int:
         first = await workflow.execute_activity(
-            count, key, start_to_close_timeout=timedelta(seconds=20)
+            count, key, start_to_close_timeout=sdk.HOUR
         )
         self.sum += first
         await workflow.wait_condition(lambda: self.stopped)
@@ -86,8 +86,8 @@ class Patient:
             patient,
             key,
             activity_id="a",
-            start_to_close_timeout=timedelta(seconds=30),
-            heartbeat_timeout=timedelta(seconds=2),
+            start_to_close_timeout=sdk.HOUR,
+            heartbeat_timeout=sdk.HOUR,
             retry_policy=RetryPolicy(initial_interval=timedelta(milliseconds=100)),
         )
 

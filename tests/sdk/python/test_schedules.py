@@ -9,6 +9,7 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 import sdk
+from client import PATIENCE
 from client import ADDRESS, Client as RawClient
 from temporalio import workflow
 from temporalio.client import (
@@ -36,7 +37,7 @@ class Count:
         return before + 1
 
 
-async def until(check, timeout=20):
+async def until(check, timeout=PATIENCE):
     """Waits until `check` returns a true value."""
     end = asyncio.get_running_loop().time() + timeout
     while True:
@@ -156,7 +157,7 @@ async def test_backfill():
 
 def temporal(*arguments):
     command = [os.environ["TEMPORAL"], "schedule", *arguments, "--address", ADDRESS, "-o", "json"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=30)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout) if done.stdout.strip().startswith(("{", "[")) else done.stdout
 

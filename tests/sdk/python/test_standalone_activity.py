@@ -71,7 +71,7 @@ def worker(s, **options):
 async def start(s, function, *args, **options):
     options.setdefault("id", s.id())
     options.setdefault("task_queue", s.queue)
-    options.setdefault("start_to_close_timeout", timedelta(seconds=30))
+    options.setdefault("start_to_close_timeout", sdk.HOUR)
     return await s.client.start_activity(function, args=args, **options)
 
 
@@ -123,7 +123,7 @@ async def test_timeout(s):
 
 async def test_cancel(s):
     async with worker(s):
-        handle = await start(s, wait, heartbeat_timeout=timedelta(seconds=2))
+        handle = await start(s, wait, heartbeat_timeout=sdk.HOUR)
         await until_heartbeat(handle)
         await handle.cancel(reason="enough")
         assert isinstance(await failure(handle), CancelledError)
@@ -132,7 +132,7 @@ async def test_cancel(s):
 
 async def test_terminate(s):
     async with worker(s):
-        handle = await start(s, wait, heartbeat_timeout=timedelta(seconds=2))
+        handle = await start(s, wait, heartbeat_timeout=sdk.HOUR)
         await until_heartbeat(handle)
         await handle.terminate(reason="enough")
         cause = await failure(handle)
@@ -194,7 +194,7 @@ async def until_heartbeat(handle):
 async def test_pause_and_unpause(s):
     async with worker(s):
         handle = await start(
-            s, wait, heartbeat_timeout=timedelta(seconds=2), retry_policy=QUICK
+            s, wait, heartbeat_timeout=sdk.HOUR, retry_policy=QUICK
         )
         await until_heartbeat(handle)
         await handle.pause(reason="look")
@@ -223,7 +223,7 @@ async def test_options_are_changed_and_restored(s):
     )
     assert options.start_to_close_timeout == timedelta(seconds=7)
     restored = await handle.restore_original_options()
-    assert restored.start_to_close_timeout == timedelta(seconds=30)
+    assert restored.start_to_close_timeout == sdk.HOUR
     await handle.update_options([ActivityOptionsKeys.task_queue.value_set(s.queue)])
     async with worker(s):
         assert await handle.result() == "hello you"

@@ -9,6 +9,7 @@ import uuid
 from datetime import timedelta
 
 import pytest
+from client import PATIENCE
 from own_server import binary
 from temporalio import activity, workflow
 from temporalio.client import WorkflowFailureError
@@ -126,7 +127,7 @@ async def test_two_weeks_pass_at_once(env, queue):
     passed = await env.get_current_time() - before
     assert FORTNIGHT + timedelta(hours=1) <= passed < FORTNIGHT + timedelta(hours=2)
     # This takes milliseconds, so the limit is long enough for a busy machine.
-    assert took < 30
+    assert took < PATIENCE
     events = [event async for event in handle.fetch_history_events()]
     waited = events[-1].event_time.ToDatetime() - events[0].event_time.ToDatetime()
     assert waited >= FORTNIGHT
@@ -202,7 +203,7 @@ async def test_locks_are_counted(env):
     await service.lock_time_skipping(LockTimeSkippingRequest())
     await service.unlock_time_skipping_with_sleep(request)
     with pytest.raises(RPCError):
-        await asyncio.wait_for(service.sleep(request, timeout=timedelta(seconds=1)), timeout=10)
+        await asyncio.wait_for(service.sleep(request, timeout=timedelta(seconds=1)), timeout=PATIENCE)
 
 
 # The activity must begin after `result()` has unlocked the clock. Otherwise its sleep takes the lock that `result()` wants to remove.

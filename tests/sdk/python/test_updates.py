@@ -50,7 +50,7 @@ class Counter:
     @workflow.update
     async def add_doubled(self, number: int) -> int:
         self.total += await workflow.execute_activity(
-            double, number, start_to_close_timeout=10 * sdk.SECOND
+            double, number, start_to_close_timeout=sdk.HOUR
         )
         return self.total
 

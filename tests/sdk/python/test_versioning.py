@@ -5,10 +5,9 @@ import json
 import os
 import subprocess
 import uuid
-from datetime import timedelta
 
 import sdk
-from client import ADDRESS
+from client import ADDRESS, PATIENCE
 from google.protobuf.json_format import ParseDict
 from temporalio import activity, workflow
 from temporalio.api.workflowservice.v1 import UpdateWorkflowExecutionOptionsRequest
@@ -31,7 +30,7 @@ class Waits:
     @workflow.run
     async def run(self) -> list[str]:
         builds = [self.here()]
-        await workflow.execute_activity(build, start_to_close_timeout=timedelta(seconds=10))
+        await workflow.execute_activity(build, start_to_close_timeout=sdk.HOUR)
         await workflow.wait_condition(lambda: self.go_on)
         return builds + [self.here()]
 
@@ -63,7 +62,7 @@ def command_line(*arguments):
     """Runs `temporal` and returns its JSON output."""
     fixed = ["--address", ADDRESS, "--output", "json"]
     done = subprocess.run(
-        [os.environ["TEMPORAL"], *arguments, *fixed], capture_output=True, text=True, timeout=60, check=False
+        [os.environ["TEMPORAL"], *arguments, *fixed], capture_output=True, text=True, timeout=PATIENCE, check=False
     )
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout) if done.stdout.strip() else None

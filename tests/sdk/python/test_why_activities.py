@@ -12,7 +12,8 @@ pytestmark = [pytest.mark.asyncio, pytest.mark.ours]
 
 async def order(s, what, **options):
     # Short, so that the worker soon says that it runs a local activity.
-    return await s.begin("Order", what, options, task_timeout=3 * sdk.SECOND)
+    task_timeout = 3 * sdk.SECOND if "local" in options else sdk.TASK_TIMEOUT
+    return await s.begin("Order", what, options, task_timeout=task_timeout)
 
 
 async def test_it_failed_once():
@@ -78,6 +79,7 @@ async def test_a_local_activity_runs_for_long():
         await until(path, "RUNNING", "WORKFLOW_CODE_RUNS", "local activity")
 
 
+@pytest.mark.timed(3)
 async def test_a_local_activity_keeps_failing():
     s = await situation()
     async with s.process():

@@ -24,10 +24,10 @@ async def test_an_unknown_workflow_type():
         await until(path, "STUCK", "UNKNOWN_WORKFLOW_TYPE", "knows the workflow type OrderPaymnet")
 
 
-async def test_code_that_raises():
+async def test_code_that_raises(short):
     s = await situation()
     async with s.worker():
-        path = await s.begin("Faulty", "raise", **SHORT)
+        path = await s.begin("Faulty", "raise", task_timeout=stuck.timedelta(seconds=short))
         await until(
             path, "RETRYING", "WORKFLOW_CODE_FAILS", "TypeError: 'NoneType'", "handle_order, line"
         )
@@ -42,10 +42,10 @@ async def test_code_that_raises():
         )
 
 
-async def test_code_that_blocks():
+async def test_code_that_blocks(short):
     s = await situation()
     async with s.process():
-        path = await s.begin("Faulty", "block", **SHORT)
+        path = await s.begin("Faulty", "block", task_timeout=stuck.timedelta(seconds=short))
         await until(path, "RETRYING", "WORKFLOW_CODE_TIMES_OUT", "did not answer in time")
 
 

@@ -5,6 +5,7 @@ import asyncio
 import http_api
 import pytest
 import stuck
+from client import PATIENCE
 from why import plain, situation, until
 
 pytestmark = [pytest.mark.asyncio, pytest.mark.ours]
@@ -22,7 +23,7 @@ async def is_listed(sentence):
 
 
 async def becomes(look, wanted):
-    async with asyncio.timeout(30):
+    async with asyncio.timeout(PATIENCE):
         while (seen := await look()) != wanted:
             print(seen)
             await asyncio.sleep(0.1)

@@ -130,7 +130,7 @@ async def test_a_nexus_endpoint_without_workers():
         path = await s.begin("Faulty", endpoint)
         await until(path, "STUCK", "NO_WORKER", f"No worker handles the Nexus endpoint {endpoint}")
         async with s.worker(queue="ledger-" + s.queue, nexus_service_handlers=[LedgerHandler()]):
-            await until(path, "RETRYING", "NEXUS_OPERATION_FAILS", "ledger is closed", timeout=40)
+            await until(path, "RETRYING", "NEXUS_OPERATION_FAILS", "ledger is closed")
         scene.close()
         # The endpoint is deleted, and the server gives up.
         await until(
@@ -138,7 +138,7 @@ async def test_a_nexus_endpoint_without_workers():
         )
 
 
-async def test_it_has_ended():
+async def test_it_has_ended(short):
     s = await situation()
     async with s.worker():
 
@@ -157,7 +157,7 @@ async def test_it_has_ended():
             "FAILED",
             "reserveStock failed with card declined",
         )
-        late = await begin("Order", "hang", {}, run_timeout=stuck.timedelta(seconds=1))
+        late = await begin("Order", "hang", {}, run_timeout=stuck.timedelta(seconds=short))
         await until(path(late.id), "TIMED_OUT", "TIMED_OUT", "while reserveStock was running")
         handle = await begin("Decision")
         await handle.terminate(reason="test order")

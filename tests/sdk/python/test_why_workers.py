@@ -8,7 +8,7 @@ import namespaces
 import pytest
 import stuck
 from client import Client as RawClient
-from client import payloads
+from client import PATIENCE, payloads
 from own_server import Server
 from temporalio import workflow
 from temporalio.api.taskqueue.v1 import RateLimit
@@ -58,7 +58,8 @@ async def test_the_worker_was_killed():
     async with s.process() as worker:
         await (await s.start("Order", "fine", {})).result()
         worker.kill()
-        path = await s.begin("Order", "fine", {})
+        # The last poll of the worker may still get the task, which then must time out.
+        path = await s.begin("Order", "fine", {}, task_timeout=stuck.timedelta(seconds=1))
         await until(path, "STUCK", "NO_WORKER", f"{s.queue}-worker, was killed, or lost")
 
 
@@ -146,7 +147,7 @@ async def test_a_rate_limit():
 
 
 async def wait_for(look, is_right):
-    async with asyncio.timeout(30):
+    async with asyncio.timeout(PATIENCE):
         while True:
             found = await look()
             if is_right(found):

@@ -76,7 +76,7 @@ class Many:
         return len(results)
 
 
-TIMEOUT = timedelta(seconds=30)
+TIMEOUT = sdk.HOUR
 
 
 async def test_health():

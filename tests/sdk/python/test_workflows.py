@@ -88,7 +88,7 @@ class CleanUp:
     @workflow.run
     async def run(self, obey: bool) -> str:
         try:
-            await workflow.sleep(60)
+            await workflow.sleep(3600)
         except asyncio.CancelledError:
             await workflow.sleep(0.1)
             if obey:
@@ -146,7 +146,7 @@ class Parent:
             )
             return id_
         if kind == "leave":
-            await workflow.start_child_workflow(Sleep.run, 60, id=id_)
+            await workflow.start_child_workflow(Sleep.run, 3600, id=id_)
             return id_
         if kind == "many":
             children = [
@@ -154,9 +154,9 @@ class Parent:
             ]
             return await asyncio.gather(*children)
         if kind == "duplicate":
-            await workflow.start_child_workflow(Sleep.run, 60, id=id_)
+            await workflow.start_child_workflow(Sleep.run, 3600, id=id_)
             try:
-                await workflow.start_child_workflow(Sleep.run, 60, id=id_)
+                await workflow.start_child_workflow(Sleep.run, 3600, id=id_)
             except WorkflowAlreadyStartedError:
                 return "already started"
         return "nothing"
@@ -188,7 +188,7 @@ class Race:
             await workflow.sleep(seconds)
             return name
 
-        tasks = [asyncio.create_task(after(s, n)) for s, n in ((60, "slow"), (0.1, "fast"))]
+        tasks = [asyncio.create_task(after(s, n)) for s, n in ((3600, "slow"), (0.1, "fast"))]
         done, pending = await workflow.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         for task in pending:
             task.cancel()
@@ -299,21 +299,21 @@ async def test_retry(s):
 
 async def test_run_timeout(s):
     async with worker(s):
-        cause = await failure_of(s.run(Sleep.run, 60, run_timeout=sdk.SECOND))
+        cause = await failure_of(s.run(Sleep.run, 3600, run_timeout=sdk.SECOND))
     assert isinstance(cause, TimeoutError)
 
 
 async def test_terminate(s):
     async with worker(s):
-        handle = await s.start(Sleep.run, 60)
+        handle = await s.start(Sleep.run, 3600)
         await handle.terminate(reason="why")
         cause = await failure_of(handle.result())
     assert isinstance(cause, TerminatedError) and cause.message == "why"
 
 
-async def test_a_failed_workflow_task_does_not_end_the_workflow(s):
+async def test_a_failed_workflow_task_does_not_end_the_workflow(s, short):
     async with worker(s):
-        handle = await s.start(Unstable.run, task_timeout=sdk.SECOND)
+        handle = await s.start(Unstable.run, task_timeout=short * sdk.SECOND)
         assert await handle.result() == "fixed"
         names = await sdk.event_names(handle)
     assert names.count("WorkflowTaskFailed") == 1
@@ -326,9 +326,9 @@ async def test_start_delay(s):
 
 async def test_id_in_use(s):
     async with worker(s):
-        handle = await s.start(Sleep.run, 60)
+        handle = await s.start(Sleep.run, 3600)
         with pytest.raises(WorkflowAlreadyStartedError):
-            await s.start(Sleep.run, 60, id=handle.id)
+            await s.start(Sleep.run, 3600, id=handle.id)
         again = await s.start(
             Sleep.run,
             60,

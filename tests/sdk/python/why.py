@@ -11,7 +11,7 @@ from urllib.parse import quote
 import http_api
 import sdk
 import stuck
-from client import ADDRESS
+from client import ADDRESS, PATIENCE
 from temporalio.client import Client
 
 
@@ -53,7 +53,7 @@ async def ask(path, address=None):
     return Why(reply.json)
 
 
-async def until(path, condition, reason, *words, timeout=30, never=(), address=None):
+async def until(path, condition, reason, *words, timeout=PATIENCE, never=(), address=None):
     """Asks until the answer has this condition, this reason and these words. No earlier answer may have a reason of
     `never`."""
     wanted = f"{condition} {reason}: "

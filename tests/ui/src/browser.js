@@ -5,7 +5,7 @@ import { mkdir } from 'node:fs/promises';
 import { after, before } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
-import { until } from './until.js';
+import { PATIENCE_MS, until } from './until.js';
 
 export const UI = process.env.STEADFAST_UI ?? 'http://127.0.0.1:8233';
 /// A wide screen, a small laptop and a phone.
@@ -22,6 +22,7 @@ after(() => browser?.close());
 /// Opens a page of the UI. Errors in the browser's console fail the test that calls `close`.
 export async function open(path, options = {}) {
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, timezoneId: 'Europe/Berlin', ...options });
+  context.setDefaultTimeout(PATIENCE_MS);
   // Without it, the script reads the first page again in the browser's zone.
   await context.addCookies([{ name: 'zone', value: 'Europe%2FBerlin', url: UI }]);
   const page = await context.newPage();

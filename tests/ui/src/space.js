@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { Connection } from '@temporalio/client';
+import { PATIENCE_MS } from './until.js';
 
 export const ADDRESS = process.env.STEADFAST_ADDRESS ?? '127.0.0.1:7233';
 /// Names that break pages which do not escape them.
@@ -18,6 +19,8 @@ export const ATTRIBUTES = {
 /// Their types, as the API numbers them.
 const TYPES = { Text: 1, Keyword: 2, Int: 3, Double: 4, Bool: 5, Datetime: 6, KeywordList: 7 };
 const identity = 'worker-1';
+/// The longest that a server allows.
+const workflowTaskTimeout = { seconds: 120 };
 
 const json = (value, type) => ({
   metadata: { encoding: Buffer.from('json/plain'), ...(type && { type: Buffer.from(type) }) },
@@ -28,14 +31,14 @@ const json = (value, type) => ({
 export async function space(name, attributes = {}) {
   const { TEMPORAL_API_KEY: key, TEMPORAL_TLS_SERVER_CA_CERT_PATH: ca } = process.env;
   const tls = ca && { serverRootCACertificate: readFileSync(ca), serverNameOverride: 'localhost' };
-  const connection = await Connection.connect({ address: ADDRESS, tls, metadata: key ? { authorization: `Bearer ${key}` } : {} });
+  const connection = await Connection.connect({ address: ADDRESS, connectTimeout: PATIENCE_MS, tls, metadata: key ? { authorization: `Bearer ${key}` } : {} });
   const service = connection.workflowService;
   const namespace = `${name}-${randomUUID().slice(0, 8)}`;
   await service.registerNamespace({ namespace, workflowExecutionRetentionPeriod: { seconds: 259_200 } });
   const searchAttributes = Object.fromEntries(Object.entries(attributes).map(([key, type]) => [key, TYPES[type]]));
   if (Object.keys(attributes).length) await connection.operatorService.addSearchAttributes({ namespace, searchAttributes });
   // The server wants a deadline for polls.
-  const poll = (method, request) => connection.withDeadline(Date.now() + 20_000, () => service[method]({ namespace, identity, ...request }));
+  const poll = (method, request) => connection.withDeadline(Date.now() + PATIENCE_MS, () => service[method]({ namespace, identity, ...request }));
 
   return {
     service,
@@ -51,6 +54,7 @@ export async function space(name, attributes = {}) {
       const indexedFields = Object.fromEntries(Object.entries(values).map(([key, value]) => [key, json(value, attributes[key])]));
       const started = await service.startWorkflowExecution({
         namespace, workflowId, identity, workflowType: { name: type }, taskQueue: { name: queue }, requestId: randomUUID(), searchAttributes: { indexedFields },
+        workflowTaskTimeout,
       });
       return started.runId;
     },
@@ -99,7 +103,7 @@ export async function space(name, attributes = {}) {
     schedule: (scheduleId, spec, { state, policies, type = 'Stock', queue = 'stock' } = {}) => {
       // A number that JavaScript would change.
       const input = { payloads: [{ ...json(0), data: Buffer.from('{"id": 9007199254740993}') }] };
-      const startWorkflow = { workflowId: scheduleId, workflowType: { name: type }, taskQueue: { name: queue }, input };
+      const startWorkflow = { workflowId: scheduleId, workflowType: { name: type }, taskQueue: { name: queue }, input, workflowTaskTimeout };
       return service.createSchedule({ namespace, scheduleId, requestId: randomUUID(), schedule: { spec, state, policies, action: { startWorkflow } } });
     },
 
@@ -115,12 +119,12 @@ export const fail = (message) => [{
 }];
 export const startChild = (workflowId) => [{
   commandType: 11,
-  startChildWorkflowExecutionCommandAttributes: { workflowId, workflowType: { name: 'Shipment' }, taskQueue: { name: 'shipments' } },
+  startChildWorkflowExecutionCommandAttributes: { workflowId, workflowType: { name: 'Shipment' }, taskQueue: { name: 'shipments' }, workflowTaskTimeout },
 }];
 /// Schedules an activity that a test answers with `workActivity`.
 export const runActivity = (retryPolicy) => [{
   commandType: 1,
   scheduleActivityTaskCommandAttributes: {
-    activityId: 'a', activityType: { name: 'reserveStock' }, taskQueue: { name: 'exports' }, startToCloseTimeout: { seconds: 60 }, retryPolicy,
+    activityId: 'a', activityType: { name: 'reserveStock' }, taskQueue: { name: 'exports' }, startToCloseTimeout: { seconds: 3600 }, retryPolicy,
   },
 }];

@@ -5,7 +5,7 @@ import { after, before } from 'node:test';
 import { Client, Connection } from '@temporalio/client';
 import { open } from './browser.js';
 import { ADDRESS } from './space.js';
-import { until as untilHolds } from './until.js';
+import { PATIENCE_MS, until as untilHolds } from './until.js';
 import { startWorker } from './worker.js';
 
 export const taskQueue = `ui-${randomUUID()}`;
@@ -13,7 +13,7 @@ export let client;
 let worker;
 
 before(async () => {
-  client = new Client({ connection: await Connection.connect({ address: ADDRESS }) });
+  client = new Client({ connection: await Connection.connect({ address: ADDRESS, connectTimeout: PATIENCE_MS }) });
   worker = await startWorker(taskQueue);
 });
 after(async () => {
@@ -22,7 +22,7 @@ after(async () => {
 });
 
 export const start = (type, ...args) => startAs(type, `${type}-${randomUUID()}`, ...args);
-export const startAs = (type, workflowId, ...args) => client.workflow.start(type, { taskQueue, workflowId, args });
+export const startAs = (type, workflowId, ...args) => client.workflow.start(type, { taskQueue, workflowId, args, workflowTaskTimeout: PATIENCE_MS });
 export const address = (handle, rest = '') => `/namespaces/default/workflows/${encodeURIComponent(handle.workflowId)}${rest}`;
 
 /// Waits until the server says that the workflow is as the test needs it.

@@ -10,7 +10,7 @@ import { createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { connect } from 'node:tls';
 import { fileURLToPath } from 'node:url';
-import { until } from './until.js';
+import { PATIENCE_MS, until } from './until.js';
 
 const HOST = '127.0.0.1';
 /// `--log-config` prints the settings between the two steps. SQLite ignores these pragmas, but they make the text longer than
@@ -41,7 +41,7 @@ export async function startTemporalUi(address, ca) {
   // The program refuses a port that is in use, so we take it only after that check.
   await once(temporal.stderr, 'readable');
   const door = await listen(port);
-  const [fromUi] = await once(door, 'connection', { signal: AbortSignal.timeout(40_000) })
+  const [fromUi] = await once(door, 'connection', { signal: AbortSignal.timeout(PATIENCE_MS) })
     .catch(() => {
       stop();
       throw new Error(`the UI did not connect while ${program} started: ${temporal.stderr.read(500)}`);

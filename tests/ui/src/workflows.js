@@ -5,14 +5,14 @@ import {
   setCurrentDetails, setHandler, sleep,
 } from '@temporalio/workflow';
 
-const quick = proxyActivities({ startToCloseTimeout: '30s', retry: { maximumAttempts: 1 } });
+const quick = proxyActivities({ startToCloseTimeout: '10m', retry: { maximumAttempts: 1 } });
 const stubborn = proxyActivities({
-  startToCloseTimeout: '30s',
+  startToCloseTimeout: '10m',
   scheduleToCloseTimeout: '1h',
   retry: { initialInterval: '100ms', backoffCoefficient: 2, maximumInterval: '5m' },
 });
 const limited = proxyActivities({
-  startToCloseTimeout: '30s',
+  startToCloseTimeout: '10m',
   retry: { initialInterval: '100ms', backoffCoefficient: 1.5, maximumAttempts: 5 },
 });
 

@@ -6,7 +6,7 @@ import test, { after, before } from 'node:test';
 import { Client, Connection } from '@temporalio/client';
 import { codec, startCodecServer } from '../src/codec.js';
 import { startServer } from '../src/own_server.js';
-import { until } from '../src/until.js';
+import { PATIENCE_MS, until } from '../src/until.js';
 
 const codecServer = await startCodecServer();
 const stopServer = await startServer('--ui-codec-endpoint', `${codecServer.address}/{namespace}`, '--ui-codec-pass-access-token');
@@ -19,7 +19,7 @@ const taskQueue = 'encrypted';
 let client;
 let worker;
 before(async () => {
-  client = new Client({ connection: await Connection.connect({ address: ADDRESS }), dataConverter });
+  client = new Client({ connection: await Connection.connect({ address: ADDRESS, connectTimeout: PATIENCE_MS }), dataConverter });
   worker = await startWorker(taskQueue, { dataConverter });
 });
 after(async () => {

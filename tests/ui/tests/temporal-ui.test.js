@@ -11,6 +11,7 @@ import { chromium } from 'playwright-core';
 import { binary } from '../src/own_server.js';
 import { startSecured } from '../src/secured.js';
 import { startTemporalUi } from '../src/temporal_ui.js';
+import { PATIENCE_MS } from '../src/until.js';
 
 /// Chromium needs less CPU time if it imitates no GPU, and prepares no address bar.
 const FRUGAL = ['--disable-gpu', '--disable-software-rasterizer', '--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup'];
@@ -44,7 +45,7 @@ after(async () => {
 /// Opens a page for a visitor who has signed in. `failures` are the UI's calls that have failed, and the errors of its script.
 async function visit(path, token) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 } });
-  context.setDefaultTimeout(40_000);
+  context.setDefaultTimeout(PATIENCE_MS);
   // `start-dev` cannot switch the UI's sign-in on. So we set the cookie that a sign-in leaves, and change this one setting.
   const user = JSON.stringify({ Name: 'Ann', AccessToken: token, IDToken: jwt({ aud: 'temporal-ui' }) });
   await context.addCookies([{ name: 'user0', value: Buffer.from(user).toString('base64'), url: ui.address }]);

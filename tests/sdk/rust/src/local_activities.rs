@@ -39,7 +39,7 @@ impl StaysHere {
         // If the wait between two attempts is longer than this, the worker uses a timer of the server.
         let longest = Duration::from_millis(if by_timers { 1 } else { 10_000 });
         let options = LocalActivityOptions::builder()
-            .start_to_close_timeout(Duration::from_secs(10))
+            .start_to_close_timeout(Duration::from_secs(60))
             .retry_policy(retries)
             .timer_backoff_threshold(longest)
             .build();

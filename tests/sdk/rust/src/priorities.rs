@@ -53,7 +53,7 @@ impl Parent {
     #[run]
     async fn run(ctx: &mut WorkflowContext<Self>) -> WorkflowResult<Vec<Seen>> {
         let options = || {
-            ActivityOptions::with_start_to_close_timeout(Duration::from_secs(10))
+            ActivityOptions::with_start_to_close_timeout(Duration::from_secs(60))
                 .do_not_eagerly_execute(true)
         };
         let inherited = ctx.execute_activity(Looks::look, (), options().build()).await?;

@@ -15,6 +15,8 @@ import { BUNDLE } from './paths';
 
 export const ADDRESS = process.env.STEADFAST_ADDRESS ?? '127.0.0.1:7233';
 export const NAMESPACE = 'default';
+/** A timeout that is long enough for a busy machine. */
+export const PATIENCE_MS = 90_000;
 
 /** The options to start a workflow. Id and task queue have defaults. */
 export type StartOptions<T extends Workflow> = Partial<Omit<WorkflowStartOptions<T>, 'args'>> & {
@@ -58,7 +60,8 @@ export class Stage {
 
   async open(): Promise<void> {
     Runtime.install({ logger: new DefaultLogger('ERROR') });
-    this.client = new Client({ connection: await Connection.connect({ address: ADDRESS }), namespace: NAMESPACE });
+    const connection = await Connection.connect({ address: ADDRESS, connectTimeout: PATIENCE_MS });
+    this.client = new Client({ connection, namespace: NAMESPACE });
     this.native = await NativeConnection.connect({ address: ADDRESS });
   }
 
@@ -94,7 +97,7 @@ export class Stage {
     taskQueue: string,
     options: StartOptions<T> = {},
   ): Promise<WorkflowHandleWithFirstExecutionRunId<T>> {
-    const all = { workflowId: unique(workflow.name), taskQueue, ...options };
+    const all = { workflowId: unique(workflow.name), taskQueue, workflowTaskTimeout: PATIENCE_MS, ...options };
     return await this.client.workflow.start<T>(workflow, all as unknown as WorkflowStartOptions<T>);
   }
 

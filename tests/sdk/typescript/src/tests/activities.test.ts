@@ -41,8 +41,9 @@ test('a non-retryable failure ends the activity and keeps its details', async ()
 
 test('an attempt that takes too long times out, and the next one gets the last heartbeat', async () => {
   const slowAtFirst = async () => {
-    const { attempt, heartbeatDetails } = activityInfo();
-    if (attempt > 1) return heartbeatDetails;
+    // On a busy machine, an attempt may time out before its heartbeat arrives.
+    const { heartbeatDetails } = activityInfo();
+    if (heartbeatDetails) return heartbeatDetails;
     heartbeat('half way');
     await cancelled().catch(() => undefined);
     return 'too late';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { activityInfo } from '@temporalio/activity';
-import { NAMESPACE, Stage, unique } from '../stage';
+import { NAMESPACE, PATIENCE_MS, Stage, unique } from '../stage';
 import { counter, tellsPriority } from '../workflows';
 
 const stage = Stage.forThisFile();
@@ -23,7 +23,7 @@ test('waiting tasks are handed out by priority', async () => {
   const order: string[] = [];
   for (let count = 0; count < 5; count += 1) {
     const poll = { namespace: NAMESPACE, taskQueue: { name: taskQueue }, identity: 'a test' };
-    const deadline = Date.now() + 30_000;
+    const deadline = Date.now() + PATIENCE_MS;
     const task = await stage.client.withDeadline(deadline, () => stage.api.pollWorkflowTaskQueue(poll));
     order.push(task.workflowExecution!.workflowId!.split('-')[1]!);
   }

@@ -49,7 +49,7 @@ test('a job is retried, or fails without a retry', () =>
 
 test('a job is cancelled and another terminated', () =>
   stage.withWorker({ activities, maxHeartbeatThrottleInterval: 20 }, async (taskQueue) => {
-    const start = () => stage.client.activity.start('waits', { ...job(taskQueue), heartbeatTimeout: '30 seconds' });
+    const start = () => stage.client.activity.start('waits', { ...job(taskQueue), heartbeatTimeout: '1 minute' });
     const [one, other] = [await start(), await start()];
     await until(async () => (await one.describe()).runState === 'STARTED');
     await one.cancel('enough');

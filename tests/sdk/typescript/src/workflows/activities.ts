@@ -47,7 +47,7 @@ export const activityRuns = wf.defineSignal('activityRuns');
 export async function cancelActivity(name: string): Promise<string> {
   const activities = wf.proxyActivities<Activities>({
     startToCloseTimeout: '1 minute',
-    heartbeatTimeout: '30 seconds',
+    heartbeatTimeout: '1 minute',
     cancellationType: 'WAIT_CANCELLATION_COMPLETED',
   });
   const scope = new wf.CancellationScope();
