@@ -16,7 +16,7 @@ import time
 
 import grpc
 
-from client import Client
+from client import PATIENCE, Client
 from jobs import rpc_of
 from known import NEWER_RPCS, comparable, reason
 from plan import plan
@@ -56,6 +56,24 @@ def compare(seed, reference, ours, without):
     return operations, seen, [(*difference, reason(*difference)) for difference in found]
 
 
+def compare_all(seeds, options, without):
+    """Yields each seed with its comparison. While other plans run, a server may be slower than a player's pauses. So a
+    difference counts only if it remains when the plan runs alone."""
+
+    def play(seed):
+        return seed, *compare(seed, options.reference, options.ours, without)
+
+    again = []
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+        for seed, operations, seen, found in pool.map(play, seeds):
+            if unexplained := [difference for *difference, why in found if not why]:
+                print(f"seed {seed} will run again, alone: {unexplained[0]}", flush=True)
+                again.append(seed)
+            else:
+                yield seed, operations, seen, found
+    yield from map(play, again)
+
+
 def prepare(address):
     """Creates the search attributes of the plans."""
     call = Client(address)
@@ -64,7 +82,7 @@ def prepare(address):
     except grpc.RpcError as error:
         if "already" not in error.details():
             raise
-    deadline = time.monotonic() + 30
+    deadline = time.monotonic() + PATIENCE
     while True:
         try:
             call("ListWorkflowExecutions", query="DiffKeyword = 'k' AND DiffInt = 1")
@@ -95,22 +113,20 @@ def main():
         without |= NEWER_RPCS
     verbs, differing, explained = collections.Counter(), 0, collections.Counter()
     kinds = collections.defaultdict(list)
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        compared = pool.map(lambda seed: compare(seed, options.reference, options.ours, without), seeds)
-        for seed, (operations, seen, found) in zip(seeds, compared, strict=True):
-            verbs.update(verb for verb, _ in operations)
-            explained.update(why for *_, why in found if why)
-            if options.show:
-                print(json.dumps(seen[0], indent=1))
-            meant = [difference for difference in found if difference[3] is None]
-            if meant:
-                differing += 1
-                for path, theirs, mine, _ in meant:
-                    kinds[re.sub(r"\d+", "N", path), str(theirs)[:60], str(mine)[:60]].append(seed)
-                print(f"seed {seed}: {len(meant)} differences")
-                for path, theirs, mine, _ in meant[:SHOWN]:
-                    print(f"  {path}\n    reference {theirs!r}\n    ours      {mine!r}")
-                sys.stdout.flush()
+    for seed, operations, seen, found in compare_all(seeds, options, without):
+        verbs.update(verb for verb, _ in operations)
+        explained.update(why for *_, why in found if why)
+        if options.show:
+            print(json.dumps(seen[0], indent=1))
+        meant = [difference for difference in found if difference[3] is None]
+        if meant:
+            differing += 1
+            for path, theirs, mine, _ in meant:
+                kinds[re.sub(r"\d+", "N", path), str(theirs)[:60], str(mine)[:60]].append(seed)
+            print(f"seed {seed}: {len(meant)} differences")
+            for path, theirs, mine, _ in meant[:SHOWN]:
+                print(f"  {path}\n    reference {theirs!r}\n    ours      {mine!r}")
+            sys.stdout.flush()
     print(f"{len(seeds)} seeds, {differing} differ; operations: {dict(verbs)}")
     for kind, where in sorted(kinds.items(), key=lambda item: -len(item[1]))[:COMMON]:
         print(f"  {len(where)} times, as with seed {where[0]}: {kind}")

@@ -12,7 +12,7 @@ from temporalio.api.update.v1 import message_pb2 as updates
 
 import commands as c
 import history
-from client import Client, Error, payloads
+from client import TASK_TIMEOUT, Client, Error, payloads
 from jobs import JobPlayer
 from normal import Names
 from plan import SOON, failure
@@ -101,6 +101,7 @@ class Player(JobPlayer, SchedulePlayer):
             workflow_type={"name": "T"},
             task_queue=self.queue(role),
             identity="client",
+            workflow_task_timeout=TASK_TIMEOUT,
             **self.own_request(fields),
         )
 
@@ -155,6 +156,7 @@ class Player(JobPlayer, SchedulePlayer):
             "workflow_type": {"name": "T"},
             "task_queue": self.queue(role),
             "identity": "client",
+            "workflow_task_timeout": TASK_TIMEOUT,
             **self.own_request(fields),
         }
         update = {
