@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { ApplicationFailure, Context } from '@temporalio/activity';
 import { bundleWorkflowCode, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { ADDRESS } from './space.js';
+import { PATIENCE_MS } from './until.js';
 
 Runtime.install({ logger: { log() {}, trace() {}, debug() {}, info() {}, warn() {}, error() {} } });
 
@@ -31,7 +32,7 @@ const activities = {
     if (String(values[0]).includes('fail')) throw ApplicationFailure.create({ type: String(values[0]), message: String(values[0]) });
     return values;
   },
-  rest: () => Context.current().sleep(60_000),
+  rest: () => Context.current().sleep('1 hour'),
   fail: async (text) => {
     throw ApplicationFailure.create({ type: text, message: text, details: [text] });
   },
@@ -58,7 +59,7 @@ async function bundle() {
 export async function startWorker(taskQueue, options) {
   const workflowBundle = await bundle();
   const connection = await NativeConnection.connect({ address: ADDRESS });
-  const worker = await Worker.create({ connection, taskQueue, workflowBundle, activities, identity: 'payments-6f7c9-k2x', shutdownForceTime: '1s', ...options });
+  const worker = await Worker.create({ connection, taskQueue, workflowBundle, activities, identity: 'payments-6f7c9-k2x', shutdownForceTime: PATIENCE_MS, ...options });
   const running = worker.run();
   return {
     stop: async () => {
