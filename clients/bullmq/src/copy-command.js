@@ -1,26 +1,63 @@
 #!/usr/bin/env node
 'use strict';
 const { parseArgs } = require('node:util');
-const { Copy } = require('./copy');
+const { connect } = require('./copy/connect');
+const { move } = require('./copy/move');
 const { steadfast } = require('./index');
 
-const USAGE = `Pauses BullMQ's queues in Redis, and copies their jobs and schedulers to Steadfast.
+const USAGE = `Pauses the queues of BullMQ and Bull in Redis, and copies their jobs and schedulers to Steadfast.
 
-Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] [--namespace NAME] [--prefix bull] [QUEUE ...]
+Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] [OPTIONS] [QUEUE ...]
 
-Without a QUEUE, it copies all queues. STEADFAST_API_KEY has the key, if the server needs one.`;
+  --dry-run         Only say what it would copy, and what it cannot. Changes nothing.
+  --namespace NAME  The namespace on Steadfast.
+  --prefix PREFIX   The prefix of the queues (default: bull). Can be given several times.
+  --finished        Also copy completed and failed jobs.
+  --wait SECONDS    Wait at most so long for the jobs that old workers run (default: until they end).
+  --again           Copy queues anew that an earlier run has copied to another server.
+
+Without a QUEUE, it copies all queues. STEADFAST_API_KEY has the key, if the server needs one.
+It exits with 1 if any work stays in Redis. You can stop it and run it again at any time.`;
+
+const GO_ON = 'Queues that it has paused in Redis must stay paused. Run the command again: it goes on where it has stopped.';
+
+function readArguments() {
+  const strings = ['redis', 'url', 'namespace', 'wait'].map((name) => [name, { type: 'string' }]);
+  const flags = ['dry-run', 'finished', 'again'].map((name) => [name, { type: 'boolean' }]);
+  const options = { ...Object.fromEntries([...strings, ...flags]), prefix: { type: 'string', multiple: true }, help: { type: 'boolean', short: 'h' } };
+  return parseArgs({ options, allowPositionals: true });
+}
+
+function summaryOf({ counts: { jobs, finished, schedulers }, problems }, dryRun) {
+  const what = `${jobs} jobs and ${schedulers} schedulers${finished > 0 ? `, and ${finished} jobs that have ended` : ''}`;
+  const left = problems.length > 0 ? ` The ${problems.length} above ${dryRun ? 'would stay' : 'stay'} in Redis: mend or remove them, and run the command again.` : '';
+  return dryRun ? `Would copy ${what}. Nothing has changed.${left}` : `Copied ${what}. The queues in Redis stay paused.${left}`;
+}
 
 async function main() {
-  const options = Object.fromEntries(['redis', 'url', 'namespace', 'prefix'].map((name) => [name, { type: 'string' }]));
-  const { values, positionals } = parseArgs({ options: { ...options, help: { type: 'boolean', short: 'h' } }, allowPositionals: true });
+  const { values, positionals } = readArguments();
+  const { url, namespace, prefix, finished, again, 'dry-run': dryRun, wait = 'Infinity' } = values;
   if (values.help) return console.log(USAGE);
   if (!values.redis) throw new Error(`--redis is missing\n\n${USAGE}`);
-  const redis = new (require('ioredis'))(values.redis, { lazyConnect: true, retryStrategy: null });
-  await new Promise((resolve, reject) => redis.on('error', reject).connect().then(resolve, reject));
+  if (!(wait.trim() && Number(wait) >= 0)) throw new Error(`--wait must be a number of seconds, but is ${wait}`);
+  const backend = steadfast({ url, namespace, timeoutMs: 5000 });
+  const redis = await connect(values.redis.trim());
+  let hasPaused = false;
+  for (const signal of ['SIGINT', 'SIGTERM']) {
+    process.once(signal, () => {
+      console.error(`steadfast-bullmq-copy: stopped. ${hasPaused ? GO_ON : 'Nothing has changed.'}`);
+      process.kill(process.pid, signal);
+    });
+  }
   try {
-    const backend = steadfast({ url: values.url, namespace: values.namespace, timeoutMs: 5000 });
-    const { jobs, schedulers } = await new Copy({ redis, backend, prefix: values.prefix, report: console.log }).run(positionals);
-    console.log(`Copied ${jobs} jobs and ${schedulers} schedulers. The queues in Redis stay paused.`);
+    const options = { redis, backend, prefix, finished, again, dryRun, waitMs: wait * 1000, report: console.log, onPause: () => (hasPaused = true) };
+    const findings = await move(options, positionals);
+    for (const problem of findings.problems) console.error(problem);
+    (findings.problems.length > 0 ? console.error : console.log)(summaryOf(findings, dryRun));
+    if (findings.problems.length > 0) process.exitCode = 1;
+  } catch (error) {
+    const why = redis.status === 'ready' ? error.message : `the connection to Redis has broken: ${error.message}`;
+    throw new Error(`${why}\n${hasPaused ? GO_ON : 'Nothing has changed.'}`, { cause: error });
   } finally {
     redis.disconnect();
   }

@@ -1,0 +1,97 @@
+'use strict';
+// One run of the copy, over all its queues (docs/move-from-redis.md).
+const { Findings } = require('./findings');
+const { Flows } = require('./flows');
+const { QueueMove } = require('./queue-move');
+const { Source } = require('./source');
+const { Target } = require('./target');
+const { awaitWorkers } = require('./workers');
+
+/**
+ * @typedef {object} Options
+ * @property {import('ioredis').Redis} redis
+ * @property {(name: string, options: object) => any} backend The result of `steadfast()`.
+ * @property {string | string[]} [prefix]
+ * @property {(line: string) => void} [report] Gets the progress, and the notes for the operator.
+ * @property {() => void} [onPause] Called before the first change.
+ * @property {boolean} [dryRun] Changes nothing on either side.
+ * @property {boolean} [finished] Also copies completed and failed jobs.
+ * @property {boolean} [again] Copies a queue anew that an earlier run has copied to another server.
+ * @property {number} [waitMs] How long to wait for the jobs of old workers.
+ */
+/**
+ * @typedef {object} Context What the parts of a run share.
+ * @property {Source} source
+ * @property {Target} target
+ * @property {Findings} findings
+ * @property {Flows} flows
+ * @property {boolean} isDry
+ * @property {boolean} withFinished
+ * @property {() => void} progress
+ */
+
+/** A run ends when a pass finds no new job. If so many do not get there, the old producers still work. */
+const PASSES_MAX = 5;
+const PROGRESS_MS = 5000;
+
+/**
+ * @param {Options} options
+ * @param {string[]} names
+ * @returns {Promise<Findings>}
+ */
+async function move(options, names) {
+  const { redis, backend, prefix = 'bull', report = () => {}, dryRun: isDry = false, finished: withFinished = false } = options;
+  const [source, findings] = [new Source(redis), new Findings()];
+  const { queues, others } = await source.choose([prefix].flat(), names);
+  if (others.length > 0) report(`These queues stay in Redis as they are: ${others.join(', ')}`);
+  const databases = await source.otherDatabases();
+  if (databases.length > 0) report(`These databases of Redis also have keys, and are not read: ${databases.join(', ')}`);
+  const flows = new Flows(source, findings, withFinished, isDry);
+  const context = { source, findings, flows, isDry, withFinished, target: new Target(backend), progress: progressOf(findings, report) };
+  try {
+    const moves = queues.map((queue) => new QueueMove(queue, context));
+    for (const move of moves) await move.check(options.again ?? false);
+    report(`${isDry ? 'Checking' : 'Pausing and copying'} ${queues.map(({ name }) => name).join(', ')} for ${context.target.address}`);
+    if (!isDry) options.onPause?.();
+    if (!isDry) for (const queue of queues) await queue.pause();
+    for (const move of moves) await move.copySettings();
+    if (!isDry) for (const move of moves) await move.outbox.recover();
+    if (!isDry) await awaitWorkers(queues, options.waitMs ?? Infinity, report);
+    await copyAll(moves, context);
+    for (const move of moves) await move.end();
+    return findings;
+  } finally {
+    findings.notes.forEach((note) => report(note));
+    await context.target.close();
+  }
+}
+
+/**
+ * @param {QueueMove[]} moves
+ * @param {Context} context
+ */
+async function copyAll(moves, { findings, isDry }) {
+  /** @type {QueueMove[]} */
+  let busy = [];
+  for (let pass = 0; pass < PASSES_MAX; pass++) {
+    busy = [];
+    for (const move of moves) if (await move.pass()) busy.push(move);
+    if (isDry || (busy.length === 0 && pass > 0)) return;
+  }
+  for (const { queue } of busy) findings.problem(`what ${queue.qualified} gets from now on`, 'a program still adds jobs to Redis; run the command again when it has stopped');
+}
+
+/**
+ * @param {Findings} findings
+ * @param {(line: string) => void} report
+ */
+function progressOf({ counts }, report) {
+  let reportAt = performance.now() + PROGRESS_MS;
+  return () => {
+    if (performance.now() < reportAt) return;
+    report(`${counts.jobs + counts.finished} jobs so far`);
+    reportAt = performance.now() + PROGRESS_MS;
+  };
+}
+
+module.exports = { move };

@@ -1,0 +1,114 @@
+'use strict';
+// The copy in the hands of an operator: dry runs, mistakes, and runs that are cut off.
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { steadfast } = require('..');
+const { READ } = require('../src/copy/scripts');
+const { RARELY, both, finish, names } = require('./copy-support');
+const { eventually, url } = require('./support');
+
+/** How often Redis has been written to. */
+const changes = async (redis) => /rdb_changes_since_last_save:(\d+)/.exec(await redis.info('persistence'))[1];
+
+test('a dry run says what the copy does, and changes nothing', async (t) => {
+  const { name, queue, redis, v5, bull, command } = await both(t);
+  await v5.flows().add({ name: 'parent', queueName: name, children: [{ name: 'child', queueName: name }] });
+  await v5.queue().add('nightly', {}, { repeat: { pattern: RARELY } });
+  await v5.queue().upsertJobScheduler('due', { every: 1e8 });
+  await bull(`${name}-bull`).add({});
+  await queue.waitUntilReady();
+  const state = async () => [await changes(redis), await queue.count(), (await queue.getBackend().call('describe', {}, `${name}-bull`)).exists];
+  const before = await state();
+  const dry = await command('--dry-run');
+  assert.deepEqual([dry.code, await state()], [0, before]);
+  assert.match(dry.said, /Would copy 4 jobs and 2 schedulers/);
+  const real = await command();
+  assert.deepEqual([real.code, real.said.split('\n').at(-2)], [0, 'Copied 4 jobs and 2 schedulers. The queues in Redis stay paused.']);
+});
+
+test('a mistake in the arguments is explained, and changes nothing', async (t) => {
+  const { name, redis, connection, v6, command } = await both(t);
+  await v6.queue().add('job', {});
+  const before = await changes(redis);
+  const mistakes = [
+    [['--prefix', 'bul'], `no queue with the prefix bul. It has these queues, as PREFIX:NAME: bull:${name}`],
+    [[name, 'typo'], 'no queue typo with the prefix bull'],
+    [['--namespace', 'nowhere'], 'nowhere'],
+    [['--redis', `${connection.path}?db=2`], 'Other databases have keys: 0'],
+    [['--redis', `${connection.path}?username=ada&password=secret`], 'WRONGPASS'],
+    [['--redis', 'redis://:secret@127.0.0.1/first'], '--redis must look like'],
+  ];
+  for (const [args, text] of mistakes) {
+    const { code, said } = await command(...args);
+    assert.deepEqual([code, said.includes(text), said.includes('secret')], [1, true, false], said);
+  }
+  assert.equal(await changes(redis), before);
+});
+
+test('it does not take jobs as copied that went to another server', async (t) => {
+  const { queue, v5, copy } = await both(t);
+  await v5.queue().add('job', {});
+  await v5.queue().add('nightly', { customer: 7 }, { repeat: { pattern: RARELY } });
+  await copy();
+  await queue.obliterate();
+  await assert.rejects(copy(), /has no trace of that/);
+  await copy({ again: true });
+  assert.deepEqual([await names(queue), (await queue.getDelayed())[0].data], [['job', 'nightly'], { customer: 7 }]);
+  assert.equal((await copy({ again: true })).jobs, 0);
+});
+
+test('Ctrl-C says how to go on, and a second run stops the first', async (t) => {
+  const { queue, v6, start, command } = await both(t);
+  await v6.queue().addBulk([{ name: 'running' }, { name: 'waiting' }]);
+  const running = await v6.worker(null, { lockDuration: 1e6 }).getNextJob('token');
+  const waits = (run) => eventually(() => run.said().includes('waiting until')).then(() => run);
+  const first = await waits(start());
+  first.child.kill('SIGINT');
+  assert.deepEqual([(await first.ended).code, first.said().includes('Run the command again')], ['SIGINT', true]);
+  const second = await waits(start());
+  assert.equal((await command('--wait', '0')).code, 1);
+  await running.moveToCompleted(1, 'token', false);
+  assert.deepEqual([(await second.ended).code, second.said().includes('has taken over'), await names(queue)], [1, true, ['waiting']]);
+});
+
+/** Options for a run that dies right after its change number `last`, on either side. It does not learn the outcome of that one. */
+function dying(redis, last) {
+  let count = 0;
+  const guard = (isChange, call) => async (...args) => {
+    if (count >= last) throw new Error('killed');
+    const isLast = isChange(...args) && ++count === last;
+    return call(...args).finally(() => isLast && Promise.reject(new Error('killed')));
+  };
+  const reads = ['describe', 'get', 'schedulers', 'deduplication', 'flow'];
+  const backend = (...args) => {
+    const real = steadfast({ url })(...args);
+    return Object.assign(real, { call: guard((operation) => !reads.includes(operation), real.call.bind(real)) });
+  };
+  return { backend, redis: Object.assign(Object.create(redis), { call: guard((_, [script]) => script !== READ, redis.call.bind(redis)) }) };
+}
+
+test('wherever it is killed, the next run loses no job and runs none twice', async (t) => {
+  const { name, queueOf, worker, redis, v6, copy } = await both(t);
+  const flows = v6.flows();
+  for (let last = 1, isKilled = true; isKilled; last++) {
+    const [queueName, opts, ran] = [`${name}-${last}`, { removeOnComplete: true }, []];
+    const [old, queue, ours] = [v6.queue(queueName), queueOf(queueName), worker(null, { queue: queueName })];
+    // The flow needs two calls.
+    const children = [...'ab'].map((name) => ({ name, queueName, opts, data: 'x'.repeat(300_000) }));
+    await old.add('plain', {}, opts);
+    await flows.add({ name: 'parent', queueName, opts, children });
+    await old.upsertJobScheduler('due', { every: 1e8 }, { opts });
+    const work = async () => {
+      while ((await queue.getWaitingCount()) > 0) ran.push((await finish(ours)).name);
+    };
+    isKilled = await copy(dying(redis, last), queueName).then(() => false, (error) => assert.equal(error.message, 'killed') ?? true);
+    await work();
+    assert.deepEqual((await copy({}, queueName)).problems, []);
+    await work();
+    assert.deepEqual([[...ran].sort(), await names(queue)], [['a', 'b', 'due', 'parent', 'plain'], ['due']], `killed after change ${last}`);
+    assert.ok(ran.indexOf('parent') > ran.indexOf('b'));
+    const ledger = `steadfast-copy-${await redis.hget(old.toKey('steadfast-move'), 'move')}`;
+    assert.equal((await queue.getBackend().call('describe', {}, ledger)).exists, false);
+    await Promise.all([old.close(), ours.close(true)]);
+  }
+});
