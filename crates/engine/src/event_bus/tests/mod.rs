@@ -1,6 +1,8 @@
 //! Stories of a bus together with its runs. The real SDKs are in `tests/functions`.
 
 mod app;
+mod attached;
+mod endpoints;
 mod events;
 mod flow;
 mod runs;

@@ -14,6 +14,7 @@ use crate::event_bus::keys::{TIMER_ROW_AT, Table};
 use crate::event_bus::read::{Found, Search};
 use crate::event_bus::{Request, Response, State, Surroundings};
 use crate::function_run::answer::Answer;
+use crate::function_run::endpoint::EndpointStart;
 use crate::function_run::{self, Input};
 use crate::functions::event::{self, FirstId};
 use crate::functions::{Catalog, Event, LimitRule, id_bits, read_functions};
@@ -350,6 +351,20 @@ impl World {
         }
         let ends = self.time.after(Duration::from_secs(reaction.seconds));
         self.calls.push(Call { run_id, token, body, ends, answer: reaction.answer });
+    }
+
+    pub(super) fn start_endpoint(&mut self, start: EndpointStart) {
+        let (id, mut now) = (start.run_id().to_owned(), self.now());
+        let current = self.runs.get(&id).and(id_bits(&id));
+        let started = function_run::start_endpoint(current, start, &mut now, self.env.env());
+        if let Some(new) = started.unwrap().new_run {
+            self.runs.insert(id.clone(), Run { state: new.state, records: vec![new.record] });
+            self.carry_out(&id, new.effects);
+        }
+    }
+
+    pub(super) fn state(&self, id: &str) -> &function_run::State {
+        &self.runs[id].state
     }
 
     pub(super) fn give(&mut self, id: &str, input: Input) -> Result<Reply, Rejection> {
