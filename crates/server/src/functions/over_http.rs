@@ -209,8 +209,9 @@ pub(super) async fn call(
     if let Some(version) = invocation.call.version {
         request = request.header("x-inngest-req-version", version);
     }
+    let asked = (&*invocation.offer.step_id, invocation.call.only_plans);
     let (address, (request, body)) = match &invocation.call.endpoint {
-        Some(it) => (url.to_owned(), endpoint::repeat(request, it, &invocation, key.as_ref())),
+        Some(it) => (url.to_owned(), endpoint::repeat(request, it, asked, key.as_ref())),
         None => (format!("{base}?{}", query.join("&")), (request, invocation.call.body)),
     };
     match send(web, request, &address, key.as_ref(), body).await {

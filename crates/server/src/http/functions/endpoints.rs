@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::{Path, RawQuery, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use proto::steadfast::api::v1::{self as own, FunctionRunStatus as Status};
 use serde::{Deserialize, Serialize};
@@ -191,12 +192,21 @@ pub(super) fn for_pages(answer: Answer) -> Response {
     (headers, answer).into_response()
 }
 
+/// For any method: a client that follows the redirect of a `PUT` or `DELETE` keeps its method.
 pub(super) async fn output(
+    method: Method,
     State(frontend): State<Arc<Frontend>>,
-    axum::Extension(caller): axum::Extension<Caller>,
+    Extension(caller): Extension<Caller>,
     Path(run_id): Path<String>,
     RawQuery(asked): RawQuery,
 ) -> Response {
+    if method == Method::OPTIONS {
+        let allowed = [
+            (header::ACCESS_CONTROL_ALLOW_METHODS, "*"),
+            (header::ACCESS_CONTROL_ALLOW_HEADERS, "*"),
+        ];
+        return for_pages(Ok((StatusCode::NO_CONTENT, allowed).into_response()));
+    }
     let waiting = async {
         let reader = Reader::of(&frontend, caller, asked.as_deref())?;
         if reader.run_id != run_id {

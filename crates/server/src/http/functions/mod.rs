@@ -22,7 +22,7 @@ use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::http::request::Parts;
 use axum::middleware::map_response;
-use axum::routing::{delete, get, post};
+use axum::routing::{any, delete, get, post};
 
 pub(super) use self::browsers::is_for_all_pages;
 pub(super) use self::client::has_key;
@@ -76,6 +76,6 @@ pub(super) fn subscribers(frontend: Arc<Frontend>) -> Router {
     Router::new()
         .route("/v1/realtime/connect", get(realtime::accept))
         .route("/v1/realtime/sse", get(endpoint_streams::subscribe))
-        .route("/v1/http/runs/{run}/output", get(endpoints::output))
+        .route("/v1/http/runs/{run}/output", any(endpoints::output))
         .with_state(frontend)
 }

@@ -10,8 +10,11 @@ use crate::view::View;
 use crate::words::{span_between, time};
 
 /// Each table shows the first so many rows. The API has all.
-const ROWS_MAX: usize = 200;
-const JSON_CHARACTERS: usize = 300;
+const ROWS_MAX: usize = 50;
+const VALUES_CHARACTERS: usize = 1000;
+const ATTRIBUTES_CHARACTERS: usize = 300;
+/// The span in which the SDK wraps a whole call. It says no more than the steps do.
+const CALL_SPAN: &str = "inngest.execution";
 
 /// The names of a run's steps, by their ids.
 struct Steps<'r>(BTreeMap<&'r str, &'r str>);
@@ -28,6 +31,7 @@ impl Steps<'_> {
 
 pub(super) fn sections(view: &View, run: &FunctionRun) -> Markup {
     let steps = Steps(run.steps.iter().map(|step| (&*step.id, &*step.name)).collect());
+    let spans = Vec::from_iter(run.spans.iter().filter(|span| span.name != CALL_SPAN));
     html! {
         @for warning in &run.warnings { p.note { (warning) } }
         @if !run.deferred.is_empty() {
@@ -45,16 +49,16 @@ pub(super) fn sections(view: &View, run: &FunctionRun) -> Markup {
                     tr {
                         td.all { (steps.name(&entry.step_id)) @if !entry.span_id.is_empty() { " " span.soft { "span " (entry.span_id) } } }
                         td.all { (name::shown(&entry.kind, 100)) }
-                        td.all { code { (name::cut(&entry.values_json, JSON_CHARACTERS)) } }
+                        td.all { code { (name::cut(&entry.values_json, VALUES_CHARACTERS)) } }
                     }
                 } }
             }
         }
-        @if !run.spans.is_empty() {
-            (heading("Spans", run.spans.len()))
+        @if !spans.is_empty() {
+            (heading("Spans", spans.len()))
             table.cards {
                 thead { tr { th { "Status" } th { "Span" } th { "Of" } th { "Attributes" } th.r { "Duration" } } }
-                tbody { @for span in run.spans.iter().take(ROWS_MAX) { (span_row(&steps, span)) } }
+                tbody { @for span in spans.iter().take(ROWS_MAX) { (span_row(&steps, span)) } }
             }
         }
     }
@@ -89,7 +93,7 @@ fn span_row(steps: &Steps<'_>, span: &FunctionSpan) -> Markup {
             td { (st(&look, look.word)) }
             td.all { b { (name::shown(&span.name, 100)) } " " span.soft { (name::cut(&span.status_message, 200)) } }
             td.all { (steps.name(&span.step_id)) @if span.attempt > 0 { " " span.soft { "attempt " (span.attempt.saturating_add(1)) } } }
-            td.all { code { (name::cut(&span.attributes_json, JSON_CHARACTERS)) } }
+            td.all { code { (name::cut(&span.attributes_json, ATTRIBUTES_CHARACTERS)) } }
             td.r.nw { @if let Some((began, ended)) = times { (span_between(began, ended)) } }
         }
     }
