@@ -33,7 +33,7 @@ pub(crate) fn new(cluster: &Arc<Cluster>, subjects: &[Subject], is_gentle: bool)
 
 /// Begins scenarios until a time. Returns when all have ended.
 pub(crate) async fn play(scenarios: Arc<Scenarios>, subjects: &'static [Subject], until: Millis) {
-    let pause_max = chance::one_of(&[800, 1_500, 3_000]);
+    let pause_max = chance::one_of(&[1_200, 2_000, 3_000]);
     let mut clients = JoinSet::new();
     while !subjects.is_empty() && scheduler::now() < until {
         let (scenarios, subject) = (Arc::clone(&scenarios), chance::one_of(subjects));

@@ -28,9 +28,13 @@ use self::limits::Limits;
 use self::world::{Caller, NAMESPACE, lock};
 pub use self::world::{Millis, World, is_retryable};
 
-/// The settings that a server needs for the scenarios, as names and JSON values. Each broken call is a failed attempt, and the usual
-/// pauses between attempts grow to hours.
-pub const SETTINGS: [(&str, &str); 1] = [("functions.retryInterval", r#""300ms""#)];
+/// The settings that a server needs for the scenarios, as names and JSON values.
+pub const SETTINGS: [(&str, &str); 2] = [
+    // Each broken call is a failed attempt, and the usual pauses between attempts grow to hours.
+    ("functions.retryInterval", r#""300ms""#),
+    // So short chains of events are slowed down, too.
+    ("functions.eventChainMax", "2"),
+];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Subject {

@@ -41,10 +41,11 @@ impl Workload {
 
     /// Begins requests until a time. Returns when all have their answers, and all workflows have ended.
     pub(crate) async fn run(self: Arc<Self>, until: Millis, is_busy: bool) {
-        (0..chance::within(1..4)).for_each(|_| self.start_worker(NAMESPACE));
+        let workers = if is_busy { chance::within(1..4) } else { 1 };
+        (0..workers).for_each(|_| self.start_worker(NAMESPACE));
         let shared_ids = chance::within(1..5);
         // Long pauses let the nodes become idle.
-        let pause_max = if is_busy { chance::one_of(&[150, 250, 400]) } else { 1_500 };
+        let pause_max = if is_busy { chance::one_of(&[150, 250, 400]) } else { 2_500 };
         let mut clients = JoinSet::new();
         while scheduler::now() < until {
             let mark = self.ledger.lock().mark("m");

@@ -188,6 +188,11 @@ impl App {
                 caller.must(&child.mark, &request).await;
                 caller.count("events that steps have sent");
             }
+            Step::Ask => {
+                let reply = Plan::new(&call.event.data.mark, &caller.mark("reply"), Vec::new());
+                events::send(caller, REPLY, &[reply]).await;
+                caller.sleep(caller.one_of(&[1, 100])).await;
+            }
             Step::Gather => self.gather(&call.event.data).await,
             _ => caller.sleep(caller.one_of(&[1, 100])).await,
         }
@@ -211,7 +216,7 @@ impl App {
         }
     }
 
-    /// Returns whether the server has acknowledged the result. Otherwise the answer has it.
+    /// Returns whether the call may go on. Otherwise its answer has the result.
     async fn checkpoint(&self, call: &Call, id: &str, operation: &Value) -> bool {
         let request = CheckpointFunctionRunRequest {
             namespace: NAMESPACE.to_owned(),
@@ -220,12 +225,12 @@ impl App {
             steps_json: json!([operation]).to_string(),
             ..Default::default()
         };
-        let is_stored = self.caller.attempt(&call.event.data.mark, &request).await.is_ok();
-        if is_stored {
-            self.caller.count("checkpoints");
-            self.learn(call, id, &json!({ "data": operation["data"] }));
-        }
-        is_stored
+        let Ok(response) = self.caller.attempt(&call.event.data.mark, &request).await else {
+            return false;
+        };
+        self.caller.count("checkpoints");
+        self.learn(call, id, &json!({ "data": operation["data"] }));
+        !response.is_draining
     }
 
     /// Whether the call has the result of a step. Checks that result.

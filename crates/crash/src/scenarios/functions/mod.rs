@@ -72,6 +72,10 @@ impl Functions {
             14 => self.singleton_that_skips(mark).await,
             15 => self.singleton_that_cancels(mark).await,
             16 => self.chain(mark).await,
+            17 => {
+                self.run(PLAIN, &[Plan::new(mark, key, vec![Step::Ask, LONG_WAIT])], &[COMPLETED])
+                    .await
+            }
             _ => self.rules.play(mark).await,
         }
     }

@@ -52,6 +52,8 @@ pub(super) enum Step {
     Parallel(usize),
     /// A `step.run` that lasts until [`CONCURRENCY`] runs with its key have begun it.
     Gather,
+    /// A `step.run` that gets its reply before it ends. The wait after it must have that reply.
+    Ask,
     Sleep(Millis),
     /// `step.waitForEvent`. If it `is_answered`, the app sends the reply.
     Wait {
