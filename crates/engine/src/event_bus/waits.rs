@@ -101,8 +101,8 @@ impl Transaction<'_> {
             _ if to < last => return Ok(Some(to)),
             _ => {}
         }
-        // The dispatch of the events that it has seen may be still to come.
-        stored.wait.since = stored.wait.since.max(self.head.last_time);
+        // The dispatch of the events that it has seen may be still to come. All later ones count, also if the clock of the run's node is ahead.
+        stored.wait.since = self.head.last_time;
         stored.wait.own_events.clear();
         self.store_wait(
             Table::Waits

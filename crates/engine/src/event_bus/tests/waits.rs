@@ -41,6 +41,19 @@ fn the_first_event_that_matches_ends_a_wait() {
 }
 
 #[test]
+fn a_stored_wait_gets_its_event_although_the_clock_of_the_bus_is_behind() {
+    let sleep = json!({"id": "s", "op": "Sleep", "name": "10s"});
+    story(&json!({"id": "f", "program": [sleep, wait(SAME_KEY)]}), |world| {
+        world.send("f", 0, "x");
+        world.until(11);
+        world.set_clock_back(5);
+        world.send("paid", 1, "x");
+        world.until(20);
+        assert_eq!(got(world), 1);
+    });
+}
+
+#[test]
 fn the_index_finds_all_that_is_equal() {
     let (null, missing) = (json!({"key": null}), json!({}));
     for (own, unequal, equal) in [

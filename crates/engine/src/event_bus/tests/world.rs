@@ -192,6 +192,11 @@ impl World {
         }
     }
 
+    /// As if a node whose clock is behind did the next work.
+    pub(super) fn set_clock_back(&mut self, seconds: u64) {
+        self.time = self.time.before(Duration::from_secs(seconds));
+    }
+
     /// The server loses all that is not durable, and is down until then.
     pub(super) fn crash_until(&mut self, seconds: u64) {
         self.time = self.time.max(BEGIN.after(Duration::from_secs(seconds)));
