@@ -28,6 +28,8 @@ pub(crate) struct Cluster {
     pub(crate) network: Network,
     pub(crate) database: Arc<Database>,
     pub(crate) app: App,
+    /// By how much the wall clock of a new process may be wrong.
+    clock_offset_max: Millis,
     ports: ClusterPorts,
     /// The node that gets all calls, after the others have ended for good.
     only_node: Shared<Option<usize>>,
@@ -50,6 +52,7 @@ impl Cluster {
             database: Database::start(network.clone()),
             network,
             app: Shared::default(),
+            clock_offset_max: chance::one_of(&[0, 200]),
             ports: Shared::default(),
             only_node: Shared::default(),
             nodes: Shared::default(),
@@ -63,7 +66,7 @@ impl Cluster {
         }
         let error = |most: u64| chance::within(0..2 * most + 1).cast_signed() - most.cast_signed();
         // A promise allows for clocks whose speeds differ by a twentieth.
-        let clock_error = ClockError { drift: error(20), offset: error(chance::one_of(&[0, 200])) };
+        let clock_error = ClockError { drift: error(20), offset: error(self.clock_offset_max) };
         let process = scheduler::start(&format!("node-{number}"), clock_error);
         trace::outline(format_args!("node {number} starts with {clock_error:?}"));
         let (stop, stopping) = watch::channel(false);

@@ -32,7 +32,7 @@ fn the_cluster_keeps_its_guarantees_under_faults() {
         "namespaces",
         "jobs that have stalled",
         "deduplicated jobs",
-        "flows",
+        "flows across tags",
         "retries of steps",
         "checkpoints",
         "runs that have deferred a function",

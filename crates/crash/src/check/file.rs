@@ -248,6 +248,10 @@ fn check_row(state: &Execution, namespace: &Namespace, row: &Row) -> Vec<String>
 
 /// Checks that a server finds the run in time after a restart, if the run has something to do.
 fn check_wake(state: &Execution, namespace: &Namespace, stored: Option<i64>) -> Option<String> {
+    // A queue set or a bus only knows what it has to do when it has read its rows.
+    if state.row_owner().is_some() {
+        return None;
+    }
     let expires = state.close_time().map(|closed| {
         if state.is_deleting() && !state.has_messages() {
             Timestamp::MIN

@@ -98,6 +98,10 @@ impl World for Processes {
         500
     }
 
+    fn clocks_agree(&self) -> bool {
+        true
+    }
+
     fn is_gentle(&self) -> bool {
         false
     }

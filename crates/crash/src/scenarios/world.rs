@@ -38,6 +38,8 @@ pub trait World: Send + Sync {
     fn poll_time(&self) -> Millis;
     /// By how much the clocks of the servers may have shortened a span so far.
     fn clock_error(&self) -> Millis;
+    /// Whether all servers have had the same time so far.
+    fn clocks_agree(&self) -> bool;
     /// Whether planned restarts are the only faults. Then nothing may run twice.
     fn is_gentle(&self) -> bool;
     /// Records an error of the server.

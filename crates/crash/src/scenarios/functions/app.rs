@@ -163,9 +163,7 @@ impl App {
         });
         if is_first && matches!(step, Step::Wait { is_answered: true }) {
             // The step before has ended, so the wait must get this event, even if it arrives first.
-            let reply = Plan::new(&call.event.data.mark, id, Vec::new());
-            let caller = self.caller.clone();
-            tokio::spawn(async move { events::send(&caller, REPLY, &[reply]).await });
+            tokio::spawn(events::reply(self.caller.clone(), call.event.data.mark.clone()));
         }
         Some(json!({ "id": id, "op": op, "opts": options }))
     }
@@ -189,8 +187,7 @@ impl App {
                 caller.count("events that steps have sent");
             }
             Step::Ask => {
-                let reply = Plan::new(&call.event.data.mark, &caller.mark("reply"), Vec::new());
-                events::send(caller, REPLY, &[reply]).await;
+                events::reply(caller.clone(), call.event.data.mark.clone()).await;
                 caller.sleep(caller.one_of(&[1, 100])).await;
             }
             Step::Gather => self.gather(&call.event.data).await,

@@ -6,8 +6,11 @@ use proto::steadfast::api::v1::{
 };
 use serde_json::{Value, json};
 
-use super::plan::Plan;
-use crate::scenarios::world::{Caller, NAMESPACE};
+use super::plan::{Plan, REPLY};
+use crate::scenarios::world::{Caller, Millis, NAMESPACE};
+
+/// No two clocks of a cluster differ by more.
+const SKEW_MAX: Millis = 9_000;
 
 /// What becomes of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +54,21 @@ pub(super) async fn send(caller: &Caller, name: &str, plans: &[Plan]) -> Option<
         caller.count("repeated events");
     }
     Some(ids)
+}
+
+/// Sends the event that the run with this mark waits for, or will wait for after its present step.
+///
+/// The run's node says since when events count, and the bus's node says when one has come. If their clocks differ, the wait may miss an
+/// event that comes before it, so a second one follows.
+pub(super) async fn reply(caller: Caller, mark: String) {
+    let [first, second] = [(); 2].map(|()| [Plan::new(&mark, &caller.mark("reply"), Vec::new())]);
+    send(&caller, REPLY, &first).await;
+    tokio::spawn(async move {
+        caller.sleep(SKEW_MAX).await;
+        if !caller.clocks_agree() {
+            send(&caller, REPLY, &second).await;
+        }
+    });
 }
 
 /// Waits until an event for one function has started a run, or has been dropped.

@@ -11,11 +11,12 @@ mod worker;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use engine::jobs::set_of;
 use futures_util::future::{join, join_all};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    AddMany, Backoff, Configure, Deduplication, Get, JobId, JobState, Limits, NewJob, Nothing,
-    Parent, Settings, outcome,
+    AddFlow, AddMany, Backoff, Configure, Deduplication, FlowId, Get, JobId, JobState, Limits,
+    NewJob, Nothing, Parent, Settings, StageFlow, outcome,
 };
 
 use self::ledger::{Added, CONCURRENCY, GROUPED, LIMITED, Ledger, PLAIN, Plan, QUEUES};
@@ -24,6 +25,8 @@ use self::worker::{LOCK_TIME, Worker};
 use super::world::{Caller, Millis, lock};
 
 const ATTEMPTS: u32 = 3;
+/// More jobs than the server changes in one step.
+const LARGE_FLOW: usize = 220;
 const GROUPS: [&str; 2] = ["group-a", "group-b"];
 
 pub(super) struct Jobs {
@@ -187,11 +190,21 @@ impl Jobs {
 
     /// A tree of jobs, each of which waits for its children.
     async fn flow(&self, mark: &str) -> Option<()> {
-        let queues = self.caller.one_of(&[&[PLAIN][..], &[LIMITED, GROUPED]]);
-        let jobs = self.tree(mark, queues, 2 + self.caller.below(4) as usize);
+        let size = 2 + self.caller.below(4) as usize;
+        let (queues, size, is_in_parts) = match self.caller.below(100) {
+            0 => (&[PLAIN][..], LARGE_FLOW, true),
+            1..50 => (&QUEUES[..], size, true),
+            50..75 => (&[PLAIN][..], size, false),
+            _ => (&[LIMITED, GROUPED][..], size, false),
+        };
+        let jobs = self.tree(mark, queues, size);
         let (queue, root) = (jobs[0].queue().to_owned(), jobs[0].id().to_owned());
         let mut session = Session::new(&self.caller, mark);
-        add_many(&mut session, &queue, jobs.clone()).await?;
+        if is_in_parts {
+            self.add_in_parts(&mut session, mark, &jobs).await?;
+        } else {
+            add_many(&mut session, &queue, jobs.clone()).await?;
+        }
         for job in &jobs {
             let is_child =
                 |other: &&NewJob| other.parent.as_ref().is_some_and(|it| it.id == job.id());
@@ -199,8 +212,34 @@ impl Jobs {
                 jobs.iter().filter(is_child).map(|child| child.id().to_owned()).collect();
             self.record(job.id(), job.queue(), job.id(), 0, children);
         }
-        self.caller.count("flows");
+        self.caller.count(if size == LARGE_FLOW { "large flows" } else { "flows" });
         self.await_end(&mut session, &queue, &root).await
+    }
+
+    /// Stages the jobs with any queue, has the server add them, and waits until it has.
+    async fn add_in_parts(&self, session: &mut Session, id: &str, jobs: &[NewJob]) -> Option<()> {
+        let (queue, id) = (self.caller.one_of(&QUEUES), id.to_owned());
+        let has_same_tag =
+            |one: &NewJob, next: &NewJob| set_of(one.queue()) == set_of(next.queue());
+        let all: Vec<Vec<NewJob>> = jobs.chunk_by(has_same_tag).map(<[NewJob]>::to_vec).collect();
+        let parts = all.len() as u32;
+        for (part, jobs) in (0..).zip(all) {
+            session.must(queue, Kind::StageFlow(StageFlow { id: id.clone(), part, jobs })).await?;
+        }
+        session.must(queue, Kind::AddFlow(AddFlow { id: id.clone(), parts })).await?;
+        if parts > 1 {
+            self.caller.count("flows across tags");
+        }
+        let mut backoff = self.caller.backoff();
+        loop {
+            match session.must(queue, Kind::Flow(FlowId { id: id.clone() })).await? {
+                outcome::Kind::Flow(flow) if flow.is_done && flow.refused.is_empty() => {
+                    return Some(());
+                }
+                outcome::Kind::Flow(flow) if flow.exists && !flow.is_done => backoff.wait().await,
+                other => return session.unexpected(&other),
+            }
+        }
     }
 
     /// Parents come before their children. The id of a job is its mark.

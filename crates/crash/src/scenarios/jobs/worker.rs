@@ -59,7 +59,7 @@ impl Worker {
         let (plan, began) = (Plan::of(&job), self.caller.now());
         self.caller.note(&format_args!("{} begins as job {} with {token}", plan.mark, job.id));
         if plan.stalls && job.attempts_started == 1 {
-            self.caller.sleep(LOCK_TIME + 500).await;
+            self.caller.sleep(LOCK_TIME + self.caller.one_of(&[50, 200, 500])).await;
         } else {
             self.work(&job, &token, plan.time).await?;
         }
