@@ -22,17 +22,14 @@ const ownTurn = () => new Promise((resolve) => clock.setImmediate(resolve));
  * @property {unknown} closing
  * @property {{ begin(tokens: string[]): void }} connection
  * @property {(operation: string, args: object) => Promise<{ ids: string[] }>} call
- *
- * @typedef {object} Arrival
- * @property {string} id
- * @property {string} token
- * @property {number} askedAt When the call was made that has locked the job, by `elapsed`.
  */
 
 class HandOver {
   #backend;
-  /** @type {Set<Arrival>} Those that wait for their turn, and that the server has not heard of. */
-  #unreported = new Set();
+  /** @type {{ token: string, askedAt: number }[]} The jobs that wait for the worker's turn. */
+  #arrived = [];
+  /** @type {Promise<number> | undefined} */
+  #turn;
 
   /** @param {Backend} backend */
   constructor(backend) {
@@ -40,23 +37,23 @@ class HandOver {
   }
 
   /**
-   * Whether the job may begin now. If not, it goes back to the other workers.
-   * @param {Arrival} arrival
+   * A job has arrived. All that a worker gets together share a turn and a frame, because one for each would slow it down.
+   * @param {string} token
+   * @param {number} askedAt When the call was made that has locked the job, by `elapsed`.
+   * @returns {Promise<number>} The job begins now if `askedAt` is later than this. Otherwise it needs `renew`.
    */
-  async admit(arrival) {
-    this.#unreported.add(arrival);
-    await ownTurn();
-    if (this.#backend.closing || !this.#isFresh(arrival)) {
-      this.#unreported.delete(arrival);
-      return this.#renew(arrival);
-    }
-    if (this.#unreported.has(arrival)) {
-      // One frame for all jobs that this worker has got together.
-      const fresh = [...this.#unreported].filter((other) => other === arrival || this.#isFresh(other));
-      this.#unreported.clear();
-      this.#backend.connection.begin(fresh.map(({ token }) => token));
-    }
-    return true;
+  turn(token, askedAt) {
+    this.#arrived.push({ token, askedAt });
+    return (this.#turn ??= ownTurn().then(() => this.#reportFresh()));
+  }
+
+  #reportFresh() {
+    const freshMs = Math.min(Math.max(this.#lockMs / 8, FRESH_MS.min), FRESH_MS.max);
+    const oldUntil = this.#backend.closing ? Infinity : elapsed() - freshMs;
+    const fresh = this.#arrived.filter(({ askedAt }) => askedAt > oldUntil);
+    [this.#arrived, this.#turn] = [[], undefined];
+    if (fresh.length > 0) this.#backend.connection.begin(fresh.map(({ token }) => token));
+    return oldUntil;
   }
 
   /** @param {{ id: string, token: string }} job */
@@ -69,13 +66,11 @@ class HandOver {
     return this.#backend.options.lockDuration || LOCK_MS;
   }
 
-  /** @param {Arrival} arrival */
-  #isFresh({ askedAt }) {
-    return elapsed() - askedAt < Math.min(Math.max(this.#lockMs / 8, FRESH_MS.min), FRESH_MS.max);
-  }
-
-  /** @param {Arrival} arrival */
-  async #renew({ id, token }) {
+  /**
+   * Whether a job may begin whose answer is old. If not, it goes back to the other workers.
+   * @param {{ id: string, token: string }} job
+   */
+  async renew({ id, token }) {
     const locks = [{ id, token }];
     while (!this.#backend.closing) {
       const askedAt = elapsed();

@@ -76,17 +76,20 @@ class WorkerBackend extends Getters {
     };
   }
 
-  /** Makes a call that may take a job. `ask` resolves with what it has taken. Returns that as BullMQ wants it. */
-  async #fetch(take, ask) {
-    const askedAt = elapsed();
+  /** Awaits a call that was made at `askedAt`, and may take a job. `result` is that job as BullMQ wants it. */
+  async #fetch(take, askedAt, call) {
+    if (!take) return { finishedOn: (await call).at };
     this.#taking.add(take);
     try {
-      const { jobs: [job] = [], limitedMs, ready } = (await ask()) ?? {};
+      const outcome = await call;
+      const { jobs, limitedMs, ready } = outcome.next ?? outcome;
+      const job = jobs?.[0];
       if (ready) return await this.#takeNow(take);
-      if (!job) return limitedMs > 0 ? [null, 0, limitedMs, 0] : [];
-      if (!(await this.#handOver.admit({ id: job.id, token: take.token, askedAt }))) return [];
+      if (!job) return { result: limitedMs > 0 ? [null, 0, limitedMs, 0] : [], finishedOn: outcome.at };
+      const isFresh = askedAt > (await this.#handOver.turn(take.token, askedAt));
+      const begins = isFresh || (await this.#handOver.renew({ id: job.id, token: take.token }));
       this.#isBusy = true;
-      return [jobJson(job), job.id, 0, 0];
+      return { result: begins ? [jobJson(job), job.id, 0, 0] : [], finishedOn: outcome.at };
     } finally {
       this.#taking.delete(take);
     }
@@ -99,7 +102,7 @@ class WorkerBackend extends Getters {
 
   #takeNow(take) {
     // A worker that closes must not wait for a server that is away.
-    return this.#fetch(take, () => (this.connection.isOpen && !this.closing ? this.call('take', take) : this.#takeUntilInterrupt(take)));
+    return this.#fetch(take, elapsed(), this.connection.isOpen && !this.closing ? this.call('take', take) : this.#takeUntilInterrupt(take));
   }
 
   async #takeNext(take, waitMs) {
@@ -108,11 +111,11 @@ class WorkerBackend extends Getters {
     // The server also waits for the end of a rate limit.
     const wait = async () => ({ ...(await this.#takeUntilInterrupt({ ...take, waitMs, lockWithinMs })), limitedMs: 0 });
     try {
-      return await this.#fetch(take, wait);
+      return await this.#fetch(take, elapsed(), wait());
     } catch (error) {
       if (!isAway(error)) this.report(error);
       if (this.#waiting === take) await new Promise((resolve) => clock.setTimeout(resolve, ERROR_PAUSE_MS));
-      return [];
+      return { result: [] };
     } finally {
       if (this.#waiting === take) this.#waiting = undefined;
     }
@@ -123,10 +126,10 @@ class WorkerBackend extends Getters {
     return null;
   }
 
-  moveToActive(token, name) {
+  async moveToActive(token, name) {
     const [take, waitMs] = [this.#take(token, name), this.#waitMs];
     this.#waitMs = 0;
-    return waitMs > 0 ? this.#takeNext(take, waitMs) : this.#takeNow(take);
+    return (await (waitMs > 0 ? this.#takeNext(take, waitMs) : this.#takeNow(take))).result;
   }
 
   async disconnectBlocking() {
@@ -155,31 +158,19 @@ class WorkerBackend extends Getters {
     return this.call(operation, more.length > 0 ? withJson(fields, ...more) : fields).catch(asBullMq(command, { id }));
   }
 
-  /** Ends an attempt. `report` gets the `take` for the next job, if the worker wants one. */
-  async #end(token, fetchNext, report) {
-    if (!fetchNext || this.closing) return { finishedOn: (await report()).at };
-    const next = this.#take(token);
-    let ended;
-    const result = await this.#fetch(next, async () => (ended = await report(next)).next);
-    return { result, finishedOn: ended.at };
-  }
-
-  #finish(keep, next) {
+  #end(keep, token, fetchNext) {
+    const next = fetchNext && !this.closing ? this.#take(token) : undefined;
     return { keep: keepOf(keep), metricsMinutes: metricsMinutesOf(this.options.metrics), next };
   }
 
-  async moveToCompleted(job, value, remove, token, fetchNext) {
-    return this.#end(token, fetchNext, (next) => {
-      const fields = this.#finish(remove ?? this.options.removeOnComplete, next);
-      return this.#report('complete', 'moveToFinished', job.id, token, fields, 'result', JSON.stringify(value)).catch(asFinal);
-    });
+  moveToCompleted(job, value, remove, token, fetchNext) {
+    const fields = this.#end(remove ?? this.options.removeOnComplete, token, fetchNext);
+    return this.#fetch(fields.next, elapsed(), this.#report('complete', 'moveToFinished', job.id, token, fields, 'result', JSON.stringify(value)).catch(asFinal));
   }
 
-  async moveToFailed(job, failedReason, remove, token, fetchNext, update) {
-    return this.#end(token, fetchNext, (next) => {
-      const fields = { ...this.#finish(remove ?? this.options.removeOnFail, next), noRetry: true, ...kindOfError(job) };
-      return this.#fail('moveToFinished', job.id, token, fields, { ...update, failedReason });
-    });
+  moveToFailed(job, failedReason, remove, token, fetchNext, update) {
+    const fields = { ...this.#end(remove ?? this.options.removeOnFail, token, fetchNext), noRetry: true, ...kindOfError(job) };
+    return this.#fetch(fields.next, elapsed(), this.#fail('moveToFinished', job.id, token, fields, { ...update, failedReason }));
   }
 
   async #fail(command, id, token, fields, { failedReason, stacktrace = '[]', tm } = {}) {
@@ -191,8 +182,8 @@ class WorkerBackend extends Getters {
 
   async moveToDelayed(id, from, delay, token = ANY_TOKEN, { skipAttempt, fieldsToUpdate, fetchNext } = {}) {
     if (skipAttempt) return void (await this.#report('postpone', 'moveToDelayed', id, token, { delayMs: whole(delay) }));
-    const fail = (next) => this.#fail('moveToDelayed', id, token, { retryInMs: whole(delay) || 1, next }, fieldsToUpdate);
-    return (await this.#end(token, fetchNext, fail)).result ?? [];
+    const fields = { retryInMs: whole(delay) || 1, next: this.#end(undefined, token, fetchNext).next };
+    return (await this.#fetch(fields.next, elapsed(), this.#fail('moveToDelayed', id, token, fields, fieldsToUpdate))).result ?? [];
   }
 
   async retryJob(id, lifo, token = ANY_TOKEN, { fieldsToUpdate } = {}) {
