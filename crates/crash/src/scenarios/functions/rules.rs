@@ -22,7 +22,7 @@ const SIGNALS: &str = "signals";
 
 pub(super) struct Rules {
     caller: Caller,
-    /// The marks of the events that each workflow must have got, in order.
+    /// The marks of the events that each workflow must have got, sorted.
     sent: Mutex<BTreeMap<String, Vec<String>>>,
 }
 
@@ -83,7 +83,9 @@ impl Rules {
                 ..Default::default()
             };
             let runs = self.caller.must(&id, &list).await?.executions.len();
-            let received = self.received(&id).await?;
+            let mut received = self.received(&id).await?;
+            // A message that the bus must send again comes after later ones.
+            received.sort();
             let is_once = runs == 1 && received == marks;
             self.caller.check(
                 is_once,
