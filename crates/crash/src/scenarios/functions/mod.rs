@@ -149,14 +149,24 @@ impl Functions {
                 function_run_id: events::await_outcome(caller, mark, ids.first()?).await?.run_id,
                 ..Default::default()
             };
-            // The event names its run before that exists.
-            let mut backoff = caller.backoff();
-            while !caller.may(mark, &request, Code::NotFound).await? {
-                backoff.wait().await;
-            }
+            self.cancel(mark, &request).await?;
         }
         caller.count("canceled runs");
         self.expect(&plans, &ids, &[CANCELED]).await
+    }
+
+    async fn cancel(&self, mark: &str, request: &api::CancelFunctionRunRequest) -> Option<()> {
+        let mut backoff = self.caller.backoff();
+        while let Err(status) = self.caller.call(mark, request).await {
+            match status.code() {
+                // The event names its run before that exists.
+                Code::NotFound => backoff.wait().await,
+                // An earlier attempt has ended the run.
+                Code::FailedPrecondition => break,
+                _ => return self.caller.fail(mark, status),
+            }
+        }
+        Some(())
     }
 
     async fn throttled(&self, mark: &str) -> Option<()> {
