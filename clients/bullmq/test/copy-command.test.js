@@ -71,6 +71,19 @@ test('Ctrl-C says how to go on, and a second run stops the first', async (t) => 
   assert.deepEqual([(await second.ended).code, second.said().includes('has taken over'), await names(queue)], [1, true, ['waiting']]);
 });
 
+test('it copies no further job when somebody resumes the queue', async (t) => {
+  const { queue, bull, copy } = await both(t);
+  const old = bull();
+  await old.add({});
+  const backend = (...args) => {
+    const real = steadfast({ url })(...args);
+    const call = real.call.bind(real);
+    return Object.assign(real, { call: async (operation, ...rest) => (operation === 'get' && (await old.resume()), call(operation, ...rest)) });
+  };
+  await assert.rejects(copy({ backend }), /somebody has resumed/);
+  assert.equal(await queue.count(), 0);
+});
+
 /** Options for a run that dies right after its change number `last`, on either side. It does not learn the outcome of that one. */
 function dying(redis, last) {
   let count = 0;

@@ -77,6 +77,8 @@ const hasDistantParent = ({ queue, fields }) => fields.parent !== undefined && t
  * @param {Member} parent
  */
 function hold({ fields }) {
+  // If another job took its deduplication id meanwhile, its children would have no parent.
+  fields.deduplication = undefined;
   if (fields.waitsForChildren || fields.history?.state) return;
   // The delay of a parent begins when it no longer waits.
   Object.assign(fields, { waitsForChildren: true, delayMs: fields.delayMs && whole(fields.addedAt + fields.delayMs - Date.now()) });

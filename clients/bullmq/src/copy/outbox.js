@@ -24,6 +24,9 @@ const { codeOf, isRefusal, tagOf } = require('./target');
 
 /** It begins the fields of a queue's record that name its ledgers. */
 const LEDGER = 'ledger:';
+/** It begins the fields that name flows of which the server has refused more jobs than it has named. */
+const INCOMPLETE = 'incomplete:';
+const REFUSALS_NAMED = 100;
 const POLL_MS = { first: 2, max: 200 };
 
 /** @param {Member[]} members */
@@ -65,6 +68,14 @@ class Outbox {
   async recover() {
     const json = await this.queue.redis.get(this.queue.outbox);
     if (json) await this.#deliver(JSON.parse(json)).catch((error) => (isRefusal(error) ? undefined : Promise.reject(error)));
+  }
+
+  /** Tells of the flows whose marks cannot be trusted. Each run does, until the operator has dealt with them. */
+  reportIncomplete() {
+    for (const field of Object.keys(this.queue.record).filter((field) => field.startsWith(INCOMPLETE))) {
+      const advice = `add what it lacks there, and then remove the field ${field} from the hash ${this.queue.recordKey}`;
+      this.findings.problem(`a part of the flow of ${field.slice(INCOMPLETE.length)}`, `Steadfast has refused it; ${advice}`);
+    }
   }
 
   /** Removes the ledgers. The outbox must be empty. */
@@ -134,7 +145,10 @@ class Outbox {
     });
     let flow;
     for (let ms = POLL_MS.first; (flow = await this.target.call(queue, 'flow', { id })).exists && !flow.isDone; ms *= 2) await sleep(Math.min(ms, POLL_MS.max));
-    return /** @type {import('./translate').Fields[]} */ (flow.refused).flatMap(({ job, refusal }) => {
+    /** @type {import('./translate').Fields[]} */
+    const refusals = flow.refused;
+    if (refusals.length >= REFUSALS_NAMED || refusals.some(({ job }) => !job)) await this.queue.remember(INCOMPLETE + jobs[0].key, '');
+    return refusals.flatMap(({ job, refusal }) => {
       const refused = jobs.filter(({ fields }) => fields.queue === job?.queue && fields.id === job?.id);
       this.findings.problem(refused[0]?.key ?? `a part of the flow of ${jobs[0].key}`, refusal.message);
       return refused;

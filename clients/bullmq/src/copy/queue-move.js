@@ -173,6 +173,7 @@ class QueueMove {
     const { queue } = this;
     const { findings, isDry, withFinished } = this.context;
     await this.schedulers.end();
+    this.outbox.reportIncomplete();
     const [completed, failed] = await Promise.all(['completed', 'failed'].map((state) => queue.redis.zcard(queue.key(state))));
     if (completed + failed > 0 && !withFinished) findings.note(queue, `${completed} completed and ${failed} failed jobs stay in Redis; --finished copies them`);
     if (isDry) return;

@@ -68,6 +68,7 @@ class RedisQueue {
     /** Its name on Steadfast. */
     this.name = /** @type {string} */ (queueOf(qualified));
     this.prefix = qualified.slice(0, qualified.lastIndexOf(':'));
+    this.recordKey = this.key(RECORD);
     this.outbox = this.key(`${RECORD}:outbox`);
   }
 
@@ -82,7 +83,7 @@ class RedisQueue {
   }
 
   async load() {
-    [this.meta, this.record] = await Promise.all([this.redis.hgetall(this.key('meta')), this.redis.hgetall(this.key(RECORD))]);
+    [this.meta, this.record] = await Promise.all([this.redis.hgetall(this.key('meta')), this.redis.hgetall(this.recordKey)]);
     const [hasJobs, hasEvents, hasPriorities] = await Promise.all(['id', 'events', 'priority'].map((end) => this.has(end)));
     // BullMQ writes an event for each job.
     this.library = hasJobs && !hasEvents ? 'Bull' : /^bullmq:6\./.test(this.meta.version ?? '') ? 'BullMQ 6' : 'BullMQ 5';
@@ -108,13 +109,13 @@ class RedisQueue {
    * @param {string[]} args
    */
   #eval(script, keys, args) {
-    return this.redis.call('eval', [script, keys.length + 1, this.key(RECORD), ...keys, this.key(''), ...args]);
+    return this.redis.call('eval', [script, keys.length + 1, this.recordKey, ...keys, this.key(''), ...args]);
   }
 
   async pause() {
     await this.#eval(scripts.PAUSE, [this.outbox], [this.run, this.library, this.move, String(this.record.wasPaused), this.record.move ?? '']);
     // An earlier run may have gone on until now.
-    this.record = await this.redis.hgetall(this.key(RECORD));
+    this.record = await this.redis.hgetall(this.recordKey);
   }
 
   /**

@@ -52,7 +52,7 @@ if ARGV[4] ~= ARGV[6] then
   redis.call('HDEL', KEYS[1], 'target')
   redis.call('DEL', KEYS[2])
 end
-redis.call('HSET', KEYS[1], 'owner', ARGV[2], 'move', ARGV[4])
+redis.call('HSET', KEYS[1], 'owner', ARGV[2], 'move', ARGV[4], 'library', library)
 redis.call('HSETNX', KEYS[1], 'wasPaused', ARGV[5])
 if library ~= 'BullMQ 6' and redis.call('EXISTS', queue .. 'wait') == 1 then redis.call('RENAMENX', queue .. 'wait', queue .. 'paused') end
 local isNews = redis.call('HSETNX', queue .. 'meta', 'paused', 1) == 1
@@ -69,7 +69,8 @@ if ARGV[4] then redis.call('HSET', KEYS[1], ARGV[3], ARGV[4]) else redis.call('H
 
 /** Puts the call ARGV[3], if any, into the outbox KEYS[2], and gives the jobs KEYS[3..] the marks ARGV[4..]. */
 const ENQUEUE = `${AS_OWNER}
-if redis.call('HEXISTS', ARGV[1] .. 'meta', 'paused') == 0 then
+local isBull = redis.call('HGET', KEYS[1], 'library') == 'Bull'
+if (isBull and redis.call('EXISTS', ARGV[1] .. 'meta-paused') or redis.call('HEXISTS', ARGV[1] .. 'meta', 'paused')) == 0 then
   return redis.error_reply('ERR somebody has resumed ' .. string.sub(ARGV[1], 1, -2) .. ', so its copied jobs may run on both sides')
 end
 if ARGV[3] ~= '' then redis.call('SET', KEYS[2], ARGV[3]) end
