@@ -5,6 +5,7 @@ mod attached;
 mod endpoints;
 mod events;
 mod flow;
+mod on_inngest;
 mod runs;
 mod slots;
 mod waits;
