@@ -67,7 +67,8 @@ function partsOf(jobs) {
 async function endOf(backend, id, queue) {
   for (let pauseMs = POLL_MS.first; ; pauseMs = Math.min(pauseMs * 1.5, POLL_MS.max)) {
     await new Promise((resolve) => clock.setTimeout(resolve, pauseMs));
-    const state = await backend.call('flow', { id }, queue);
+    // The flow is durable already. A refusal would make the caller add it again.
+    const state = await backend.call('flow', { id }, queue).catch((error) => (error.code === 'quota' ? { exists: true } : Promise.reject(error)));
     if (state.isDone) return state;
     if (!state.exists) throw new Error(`the flow ${id} has ended more than an hour ago, so its outcome is no longer known`);
   }

@@ -119,9 +119,8 @@ async fn carry_out(
         vec![nothing_to_watch(first).await]
     } else {
         frontend.node.check_level(JOBS_LEVEL, "job queues")?;
-        if batch.operations.iter().any(|it| matches!(it.kind, Some(operation::Kind::StageFlow(_))))
-        {
-            frontend.node.check_level(FLOWS_LEVEL, "flows in parts")?;
+        if batch.operations.iter().any(needs_flows_level) {
+            frontend.node.check_level(FLOWS_LEVEL, "flows in parts and copied jobs")?;
         }
         batch.payload_max = frontend.limits.blob_size_error as u64;
         let mut refusals = refusals.iter();
@@ -183,4 +182,14 @@ fn check(batch: &Batch, allowed: &[Class]) -> Result<(), WireError> {
         return Ok(());
     };
     Err(WireError::invalid(mistake))
+}
+
+/// An older node would ignore the history of a copied job, and run it again.
+fn needs_flows_level(asked: &Operation) -> bool {
+    match &asked.kind {
+        Some(operation::Kind::StageFlow(_)) => true,
+        Some(operation::Kind::Add(job)) => job.history.is_some(),
+        Some(operation::Kind::AddMany(many)) => many.jobs.iter().any(|job| job.history.is_some()),
+        _ => false,
+    }
 }

@@ -53,7 +53,12 @@ impl Transaction<'_> {
             Kind::Retry(retry) => self.retry(retry).map(done),
             Kind::Remove(job) if self.batch.requester.is_some() => self.withdraw(job).map(done),
             Kind::Remove(remove) => self.remove_job(remove).map(Out::Changed),
-            Kind::RemoveChildren(job) => self.remove_children(&job.id).map(Out::Changed),
+            Kind::RemoveChildren(job) => {
+                self.remove_children(&job.id).map(|removed| match removed.flow {
+                    None => done(()),
+                    Some(_) => Out::Changed(removed),
+                })
+            }
             Kind::Detach(job) => self.detach(&job.id).map(changed),
             Kind::Pause(_) => self.set_paused(true).map(done),
             Kind::Resume(_) => self.set_paused(false).map(done),

@@ -80,12 +80,14 @@ impl Transaction<'_> {
         let is_untouched = |this: &Self, job: &OpenJob| {
             Ok(this.valid_lock(job).is_none() && job.state() != JobState::Failed)
         };
-        let flow = match self.descendants(&job, Some(ChildState::Pending), AT_ONCE, is_untouched)? {
-            Some(below) => self.remove_tree(None, below).map(|()| None)?,
-            None => Some(
-                self.begin_removal(&self.step_below(&job, StepKind::RemoveUntouched, false), None)?,
-            ),
-        };
+        let flow =
+            match self.descendants(&job, Some(ChildState::Pending), AT_ONCE_MAX, is_untouched)? {
+                Some(below) => self.remove_tree(None, below).map(|()| None)?,
+                None => Some(self.begin_removal(
+                    &self.step_below(&job, StepKind::RemoveUntouched, false),
+                    None,
+                )?),
+            };
         Ok(Changed { count: 1, flow, ..Changed::default() })
     }
 
