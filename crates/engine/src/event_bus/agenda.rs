@@ -89,6 +89,8 @@ impl Transaction<'_> {
             self.move_line(&row)
         } else if is_in(Table::Inquiries) {
             self.inquire(row)
+        } else if is_in(Table::Review) {
+            self.go_on_reviewing(&row)
         } else if is_in(Table::Held) {
             self.release_held(&row)
         } else if is_in(Table::Crons) {

@@ -233,7 +233,7 @@ impl Transaction<'_> {
     }
 
     /// `look_at` is when its line may move without a release.
-    fn save_gate(&mut self, key: Bytes, mut gate: Gate, look_at: Option<i64>) {
+    pub(super) fn save_gate(&mut self, key: Bytes, mut gate: Gate, look_at: Option<i64>) {
         let is_pacing = gate.paced_until > self.time();
         let timer = look_at
             .or((is_pacing && gate.waiting == 0).then_some(gate.paced_until))

@@ -91,6 +91,8 @@ pub(super) enum Table {
     Holders = 24,
     /// By gate: an `Inquiry`.
     Inquiries = 25,
+    /// While the bus reviews its gates: the key of the last one that it has seen.
+    Review = 26,
 }
 
 impl Table {

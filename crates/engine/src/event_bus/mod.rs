@@ -6,7 +6,7 @@
 //! - [`events`]: accepts events, and removes old ones. [`dispatch`]: passes one on.
 //! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`]: slots for calls. [`waits`]: runs that wait.
 //! - [`slots`]: the same gates for workflows and activities.
-//! - [`crons`], [`cancellations`]: work that goes on by timers.
+//! - [`crons`], [`cancellations`], [`review`]: work that goes on by timers.
 //! - [`read`]: what needs nothing but the store.
 
 mod agenda;
@@ -20,6 +20,7 @@ mod gates;
 mod keys;
 pub mod read;
 mod request;
+mod review;
 mod runs;
 mod slots;
 mod state;

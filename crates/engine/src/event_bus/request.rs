@@ -23,7 +23,7 @@ pub enum Request {
         name: String,
         data: String,
     },
-    /// These functions have been registered, and may have crons.
+    /// These functions have been registered, and may have crons, or new limits for calls that wait.
     Registered(Vec<String>),
     /// Starts a run, whatever would drop or hold back its events, except a singleton.
     Rerun {
@@ -83,10 +83,12 @@ impl Transaction<'_> {
         match request {
             Request::Send(events) => response.ids.push(self.accept(events[part].clone())?),
             Request::Signal { name, data } => response.ids.extend(self.signal(name, data)?),
-            Request::Registered(ids) => around
-                .catalog
-                .function(&ids[part])
-                .map_or(Ok(()), |function| self.add_crons(function))?,
+            Request::Registered(ids) => {
+                self.review_gates_of(&ids[part])?;
+                if let Some(function) = around.catalog.function(&ids[part]) {
+                    self.add_crons(function)?;
+                }
+            }
             Request::Rerun { function_id, events } => {
                 if let Some((function, first)) =
                     around.catalog.function(function_id).zip(events.first())
@@ -143,7 +145,7 @@ impl Transaction<'_> {
         };
         match requests[part].kind.clone() {
             Some(Kind::Wait(mut wait)) => {
-                wait.since = wait.since.max(since);
+                wait.since = self.since_by_own_clock(&wait).max(since);
                 let cancels = wait.cancels.then(|| wait.step_id.clone());
                 let looked = self.begin_wait(Wait {
                     run_id: run_id.clone(),

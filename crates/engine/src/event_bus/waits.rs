@@ -61,6 +61,12 @@ fn own_key(run_id: &str, step_id: &str) -> Bytes {
 }
 
 impl Transaction<'_> {
+    /// If a wait seems to begin in the future, the clock of its node is ahead by at least that much. No event may reach a run twice.
+    pub(super) fn since_by_own_clock(&self, wait: &Wait) -> i64 {
+        let ahead = (wait.begin_time - self.time()).max(0);
+        (wait.since - ahead).max(wait.last_event.min(wait.since))
+    }
+
     /// Ends a wait with the first matching event since its `since`, or stores it. If there are many events to look at, it returns the
     /// `since` for the next try.
     pub(super) fn begin_wait(&mut self, mut stored: StoredWait) -> Decided<Option<i64>> {

@@ -28,6 +28,7 @@ pub struct FunctionRun {
     waits: Vec<FunctionStep>,
     open_count: usize,
     has_started: bool,
+    is_endpoint: bool,
     timeout: Option<Timestamp>,
     cancel_on: Vec<String>,
 }
@@ -54,6 +55,7 @@ impl FunctionRun {
             waits: waits.take(SHOWN_MAX).cloned().collect(),
             open_count: state.open_steps().count(),
             has_started: state.started().is_some(),
+            is_endpoint: stored.created.endpoint.is_some(),
             timeout: state.timeout(),
             cancel_on: start.cancel_on.iter().map(|on| on.event.clone()).collect(),
         }
@@ -75,7 +77,8 @@ pub fn function_run(
     unreachable: Option<&str>,
     around: &Surroundings,
 ) -> Explanation {
-    if let Some(found) = run.closed.as_ref().map(ended).or_else(|| whole::refuses_writes(around)) {
+    let end = run.closed.as_ref().map(|closed| ended(closed, run.is_endpoint));
+    if let Some(found) = end.or_else(|| whole::refuses_writes(around)) {
         return explanation(vec![found]);
     }
     let calls = run
@@ -104,7 +107,7 @@ pub fn function_run(
     explanation(findings)
 }
 
-fn ended(closed: &Closed) -> Finding {
+fn ended(closed: &Closed, is_endpoint: bool) -> Finding {
     let (at, error) = (Timestamp(closed.time), || error_text(&closed.output));
     let finding = match closed.status() {
         FunctionRunStatus::Failed => Finding::new(
@@ -112,7 +115,10 @@ fn ended(closed: &Closed) -> Finding {
             Reason::Failed,
             say("It has failed with ").code(error()).text(".").strong(),
         )
-        .todo(say("Fix the cause, and run the function again with the same event.")),
+        .todo(say(match is_endpoint {
+            true => "Fix the cause, and send the request again.",
+            false => "Fix the cause, and run the function again with the same event.",
+        })),
         FunctionRunStatus::Canceled => {
             let error = error();
             let reason = error.split_once("canceled: ").map_or(&*error, |(_, reason)| reason);

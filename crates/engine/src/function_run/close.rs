@@ -84,12 +84,13 @@ pub(super) fn if_timed_out(step: &mut Step<'_>) {
 
 fn announce(step: &mut Step<'_>, status: Status, output: &[u8]) {
     let state = &*step.state;
-    // A handler for all failures would otherwise get its own.
+    // A handler for all failures or cancels would otherwise get its own.
     let Some(first) = state
         .start()
         .events
         .first()
         .filter(|event| ![FAILED, FINISHED].contains(&event.name.as_str()))
+        .filter(|event| status != Status::Canceled || event.name != CANCELLED)
     else {
         return;
     };

@@ -6,6 +6,7 @@ use serde::Deserialize;
 
 use super::state::State;
 use crate::formats::function_run::{Call, StepEnded};
+use crate::formats::functions::Wait;
 
 /// The ids of one request count up from a random number, so they have at most two different beginnings of this length.
 const PREFIX_LENGTH: usize = 23;
@@ -51,8 +52,17 @@ impl State {
         since.max(self.waits_since())
     }
 
+    /// What a wait for an event must know of the earlier steps.
+    pub(super) fn look_back(&self) -> Wait {
+        let waits = self.stored.steps.values().filter(|step| step.kind() == StepKind::WaitForEvent);
+        let awaited = waits.filter_map(|step| Some(step.ended.as_ref()?.time));
+        let triggers = self.start().events.iter().map(|event| event.time);
+        let last_event = awaited.chain(triggers).max().unwrap_or_default();
+        Wait { own_events: self.own_events(), last_event, ..Wait::default() }
+    }
+
     /// How the ids of the events begin that the run has sent since [`Self::waits_since`]. They are no replies.
-    pub(super) fn own_events(&self) -> Vec<String> {
+    fn own_events(&self) -> Vec<String> {
         let ended = self.stored.steps.values().filter_map(|step| step.ended.as_ref());
         let recent = ended.filter(|ended| ended.time >= self.waits_since());
         let ids = recent.flat_map(|ended| sent_ids(&ended.result));

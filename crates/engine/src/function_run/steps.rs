@@ -174,8 +174,10 @@ fn begin(
         OperationKind::WaitForEvent { event, condition, timeout } => {
             let known = own_event.known(step.state, &condition)?;
             (new.target, new.condition, new.due) = (event.clone(), condition.clone(), due(timeout));
-            let own_events = own_event.sent.get_or_insert_with(|| step.state.own_events()).clone();
-            let wait = Wait { name: event, condition, known, own_events, until: new.due, ..wait };
+            let Wait { own_events, last_event, .. } =
+                own_event.look_back.get_or_insert_with(|| step.state.look_back()).clone();
+            let wait = Wait { own_events, last_event, begin_time: now.0, ..wait };
+            let wait = Wait { name: event, condition, known, until: new.due, ..wait };
             (StepKind::WaitForEvent, Some(Request::Wait(wait)))
         }
         OperationKind::WaitForSignal { signal, replaces, timeout } => {
@@ -226,8 +228,8 @@ fn begin(
 pub(super) struct OwnEvent {
     parsed: Option<serde_json::Value>,
     work: Work,
-    /// The result of [`State::own_events`].
-    sent: Option<Vec<String>>,
+    /// The result of [`State::look_back`].
+    look_back: Option<Wait>,
 }
 
 impl OwnEvent {

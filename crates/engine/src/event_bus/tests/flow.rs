@@ -93,14 +93,24 @@ fn functions_share_a_limit_of_their_environment() {
 }
 
 #[test]
-fn a_higher_limit_lets_those_that_wait_pass() {
-    let function = |limit| json!({"id": "f", "concurrency": limit, "program": taking(10)});
-    story(&function(1), |world| {
-        send_keys(world, 1, &[""; 3]);
-        world.register(&function(3));
-        world.until(30);
-        world.has_run(&["a(1) at 0", "a(2) at 10", "a(3) at 10"]);
-    });
+fn a_higher_limit_or_none_lets_those_that_wait_pass_at_once() {
+    for option in ["concurrency", "throttle"] {
+        let function = |limit: Option<u32>| {
+            let limit = limit.map(|limit| json!({"limit": limit, "period": "1h", "key": KEY}));
+            json!({"id": "f", option: limit, "program": taking(10)})
+        };
+        for new in [Some(3600), None] {
+            story(&function(Some(1)), |world| {
+                // More gates than one transaction looks at.
+                send_keys(world, 1, &["v", "w", "x", "y", "z"].repeat(3));
+                world.register(&function(new));
+                world.until(5);
+                assert_eq!(world.log.len(), 15, "{option} {new:?}");
+                world.until(3 * DAY);
+                world.is_clean();
+            });
+        }
+    }
 }
 
 #[test]

@@ -169,6 +169,22 @@ fn a_run_with_too_many_steps_fails_and_starts_its_failure_handler() {
 }
 
 #[test]
+fn a_handler_of_cancels_does_not_hear_of_its_own() {
+    let (singleton, nap) =
+        (json!({"mode": "cancel"}), json!([{"id": "nap", "op": "Sleep", "name": "9s"}]));
+    let triggers = json!([{"event": "inngest/function.cancelled"}]);
+    let functions = json!([
+        {"id": "f", "singleton": singleton, "program": nap},
+        {"id": "handler", "singleton": singleton, "program": nap, "triggers": triggers},
+    ]);
+    story(&functions, |world| {
+        (1..=3).for_each(|n| world.send("f", n, ""));
+        world.until(60);
+        assert_eq!(world.runs("handler").len(), 2);
+    });
+}
+
+#[test]
 fn an_event_of_the_future_starts_its_run_then() {
     story(&json!({"id": "f"}), |world| {
         world.send_all(&json!({"name": "f", "data": {"n": 1}, "ts": World::millis_at(30 * DAY)}));

@@ -54,6 +54,21 @@ fn a_stored_wait_gets_its_event_although_the_clock_of_the_bus_is_behind() {
 }
 
 #[test]
+fn a_reply_counts_although_the_clock_of_the_bus_is_behind() {
+    let program = json!([{"id": "a", "takes": 10}, {"id": "b", "takes": 10}, wait(SAME_KEY)]);
+    story(&json!({"id": "f", "program": program}), |world| {
+        world.set_bus_behind(5);
+        world.send("f", 0, "x");
+        for n in [9, 11] {
+            world.until(n.into());
+            world.send("paid", n, "x");
+        }
+        world.until(20);
+        assert_eq!(got(world), 11);
+    });
+}
+
+#[test]
 fn the_index_finds_all_that_is_equal() {
     let (null, missing) = (json!({"key": null}), json!({}));
     for (own, unequal, equal) in [

@@ -59,6 +59,7 @@ pub(super) struct World {
     catalog: Arc<Catalog>,
     programs: BTreeMap<String, Value>,
     time: Timestamp,
+    bus_behind: Duration,
     bus: State,
     stored: Rows,
     pub(super) commits: u64,
@@ -100,6 +101,7 @@ impl World {
             catalog: Arc::default(),
             programs: BTreeMap::new(),
             time: BEGIN,
+            bus_behind: Duration::ZERO,
             bus: new_bus(),
             stored: Rows::new(),
             commits: 0,
@@ -197,6 +199,11 @@ impl World {
         self.time = self.time.before(Duration::from_secs(seconds));
     }
 
+    /// From now on, the clock of the runs' node is ahead of that of the bus.
+    pub(super) fn set_bus_behind(&mut self, seconds: u64) {
+        self.bus_behind = Duration::from_secs(seconds);
+    }
+
     /// The server loses all that is not durable, and is down until then.
     pub(super) fn crash_until(&mut self, seconds: u64) {
         self.time = self.time.max(BEGIN.after(Duration::from_secs(seconds)));
@@ -262,6 +269,7 @@ impl World {
 
     fn advance_bus(&mut self) {
         let (mut now, env) = (self.now(), self.env.env());
+        now.time = now.time.before(self.bus_behind);
         let around = Surroundings {
             catalog: Arc::clone(&self.catalog),
             limits: env.limits,

@@ -49,19 +49,16 @@ pub(crate) async fn register(
         })?;
     }
     let (node, name) = (&frontend.node, registered.app.name.clone());
-    let with_crons = Vec::from_iter(
-        registered
-            .functions
-            .iter()
-            .filter(|function| function.has_crons())
-            .map(|function| function.id.clone()),
-    );
+    let held_back = BTreeMap::from_iter(node.shards.read_bus(&namespace, read::held_back).await?);
+    let has_line = |id: &String| held_back.get(id).is_some_and(|counts| counts.waiting > 0);
+    let for_bus = registered.functions.iter().filter(|it| it.has_crons() || has_line(&it.id));
+    let for_bus = Vec::from_iter(for_bus.map(|function| function.id.clone()));
     let has_changed =
         node.functions.apps.register(namespace.id, registered, node.clock.now()).await?;
     node.functions.outages.end_all(namespace.id, &name);
     // Also without a change: the last registration may have failed here.
-    if !with_crons.is_empty() {
-        ask_bus(&frontend, &namespace, Request::Registered(with_crons)).await?;
+    if !for_bus.is_empty() {
+        ask_bus(&frontend, &namespace, Request::Registered(for_bus)).await?;
     }
     Ok(own::RegisterAppResponse { has_changed })
 }
