@@ -101,6 +101,24 @@ def test_a_node_that_leaves_keeps_only_the_shards_with_calls(cluster, tmp_path, 
         shop.close()
 
 
+def test_the_calls_that_wait_for_a_worker_do_not_begin_on_a_node_that_leaves(cluster, tmp_path):
+    staying, leaving = cluster.start(2, PATIENT)
+    shop, first, never = Shop(staying, tmp_path), tmp_path / "first", tmp_path / "never"
+    try:
+        # The worker takes five calls at a time.
+        app = shop.open(connects=True)
+        hold(shop, app, first, 5)
+        for event in shop.send_all([{"name": "held", "data": {"until": str(never)}}] * 4):
+            shop.why(event, "FUNCTION_RUNS")
+        leaving.child.terminate()
+        eventually(lambda: leaving.child.poll() is not None or WAITING in leaving.log(), PATIENCE)
+        first.touch()
+        assert leaving.child.wait(PATIENCE) == 0
+        eventually(lambda: len(app.logged("held")) == 9, PATIENCE)
+    finally:
+        shop.close()
+
+
 def test_a_node_that_joins_gets_a_shard_when_its_calls_have_ended(cluster, tmp_path):
     [first] = cluster.start(1, PATIENT)
     shop, release = Shop(first, tmp_path), tmp_path / "release"

@@ -74,8 +74,8 @@ async fn answer(frontend: &Arc<Frontend>, peers: &Peers, duty: &Duty, request: R
         Kind::ConnectCall => {
             let make = async |call: ForwardedCall| {
                 let (namespace, run_id) = call.run();
-                let is_open = frontend.may_function_run_be_open(namespace, run_id);
-                node.functions.workers.call_for_peer(&call, &node.functions.drain, is_open).await
+                let need = frontend.need_for_call(namespace, run_id);
+                node.functions.workers.call_for_peer(&call, &node.functions.drain, need).await
             };
             request.answer(make).await
         }

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
-use super::connect::{self, Expected};
+use super::connect::{self, Expected, Need};
 use super::outages::Callee;
 use super::over_http::Invocation;
 use super::{Functions, fetch, over_http};
@@ -184,10 +184,15 @@ impl Caller {
         };
         let invocation = Invocation { run_id: &key.id, offer, token, call };
         if function.url.is_empty() {
-            // A run that was canceled in the meantime refuses the same claim.
-            let is_wanted = async {
-                let again = self.step(key, Input::Claim(offer.step_id.clone(), token)).await;
-                matches!(again, Some(Reply::FunctionCall(_)))
+            let need = async {
+                if functions.drain.is_draining(shard(key)) {
+                    return Need::Later;
+                }
+                // A run that was canceled in the meantime refuses the same claim.
+                match self.step(key, Input::Claim(offer.step_id.clone(), token)).await {
+                    Some(Reply::FunctionCall(_)) => Need::Now,
+                    _ => Need::Never,
+                }
             };
             let request_id = connect::request_id(&key.id, token);
             let expected = expected.insert(functions.replies.expect(key.namespace, request_id));
@@ -198,7 +203,7 @@ impl Caller {
                     key.namespace,
                     invocation,
                     expected,
-                    is_wanted,
+                    need,
                 )
                 .await;
         }

@@ -8,9 +8,10 @@ use prost::Message;
 use uuid::Uuid;
 
 use crate::error::CallError;
+use crate::functions::connect::Need;
 use crate::grpc::Frontend;
 use crate::peers::{self, PeerRequest, id_of};
-use crate::shard::NamespaceById as _;
+use crate::shard::{NamespaceById as _, shard_of, slot_of};
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct IsOpen {
@@ -29,6 +30,9 @@ pub(crate) struct IsOpenAnswer {
     is_open: bool,
     #[prost(bool, tag = "2")]
     is_unknown: bool,
+    /// Its shard begins no calls to apps.
+    #[prost(bool, tag = "3")]
+    is_draining: bool,
 }
 
 impl PeerRequest for IsOpen {
@@ -44,27 +48,38 @@ impl Frontend {
         kind: Kind,
         id: Arc<str>,
     ) -> Option<bool> {
-        match (self.is_open_here(namespace, kind, &id).await, &self.node.peers) {
+        Some(self.ask_owner(namespace, kind, &id).await?.is_open)
+    }
+
+    async fn ask_owner(
+        &self,
+        namespace: &Arc<Namespace>,
+        kind: Kind,
+        id: &str,
+    ) -> Option<IsOpenAnswer> {
+        match (self.is_open_here(namespace, kind, id).await, &self.node.peers) {
             (Err(CallError::ShardNotHere(shard)), Some(peers)) => {
                 let view = peers.view();
                 let owner =
                     view.owner(shard).filter(|it| it.id != peers.id && !peers.is_silent(it.id));
                 let (namespace, kind) = (namespace.id.into(), kind.number().into());
-                let answer = peers
-                    .ask(owner?, &IsOpen { namespace, kind, id: id.to_string() })
-                    .await
-                    .ok()?;
-                (!answer.is_unknown).then_some(answer.is_open)
+                let asked = IsOpen { namespace, kind, id: id.to_owned() };
+                peers.ask(owner?, &asked).await.ok().filter(|answer| !answer.is_unknown)
             }
             (here, _) => here.ok(),
         }
     }
 
-    pub(crate) async fn may_function_run_be_open(&self, namespace: Uuid, id: &str) -> bool {
+    /// Whether a function run still needs a call that has waited for a worker. In doubt, it does.
+    pub(crate) async fn need_for_call(&self, namespace: Uuid, id: &str) -> Need {
         let Some(namespace) = self.namespaces.namespace_by_id(namespace).known() else {
-            return true;
+            return Need::Now;
         };
-        self.is_open(&namespace, Kind::FunctionRun, id.into()).await.unwrap_or(true)
+        match self.ask_owner(&namespace, Kind::FunctionRun, id).await {
+            Some(answer) if !answer.is_open => Need::Never,
+            Some(answer) if answer.is_draining => Need::Later,
+            _ => Need::Now,
+        }
     }
 
     pub(crate) async fn answer_is_open(
@@ -73,11 +88,11 @@ impl Frontend {
     ) -> IsOpenAnswer {
         let namespace = self.namespaces.namespace_by_id(id_of(&namespace)).known();
         let kind = u8::try_from(kind).ok().and_then(Kind::of);
-        let is_open = match namespace.zip(kind) {
+        let answer = match namespace.zip(kind) {
             Some((namespace, kind)) => self.is_open_here(&namespace, kind, &id).await.ok(),
             None => None,
         };
-        IsOpenAnswer { is_open: is_open == Some(true), is_unknown: is_open.is_none() }
+        answer.unwrap_or(IsOpenAnswer { is_unknown: true, ..IsOpenAnswer::default() })
     }
 
     async fn is_open_here(
@@ -85,12 +100,15 @@ impl Frontend {
         namespace: &Arc<Namespace>,
         kind: Kind,
         id: &str,
-    ) -> Result<bool, CallError> {
+    ) -> Result<IsOpenAnswer, CallError> {
         let look = |state: &Execution| state.is_open();
-        match self.node.shards.read_execution(namespace, kind, id, None, look).await {
+        let is_open = match self.node.shards.read_execution(namespace, kind, id, None, look).await {
             // It does not exist.
-            Err(CallError::Rejected(_)) => Ok(false),
-            read => read,
-        }
+            Err(CallError::Rejected(_)) => false,
+            read => read?,
+        };
+        let shard = shard_of(slot_of(namespace.id, id));
+        let is_draining = self.node.functions.drain.is_draining(shard);
+        Ok(IsOpenAnswer { is_open, is_unknown: false, is_draining })
     }
 }

@@ -126,7 +126,9 @@ where
         let text = "This port needs a client certificate (mutual TLS).\n";
         return closing((StatusCode::FORBIDDEN, text));
     }
-    let size = size_max(&body);
+    // The route unpacks such a body.
+    let is_packed = head.headers.contains_key(header::CONTENT_ENCODING);
+    let size = if is_packed { RECEIVE_MAX } else { size_max(&body) };
     let is_from_stranger = match strangers {
         Some(strangers) if size > SMALL_BODY_MAX => strangers.is_from_stranger(&head).await,
         _ => false,
@@ -157,7 +159,7 @@ where
     }
     let _held = match held {
         Some(mut held) => {
-            held.arrived(read.len());
+            held.arrived(if is_packed { size } else { read.len() });
             Some(held)
         }
         None => (!read.is_empty()).then(|| connection.count_unanswered(read.len())),

@@ -50,7 +50,7 @@ spec:
     spec:
       {{- include "steadfast.pod" . | nindent 6 }}
       # SIGTERM comes after preStop. The server then waits for its calls to apps, and ends within 8 seconds.
-      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds .Values.drainSeconds 25 }}
+      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds (ternary .Values.drainSeconds 60 (hasKey .Values "drainSeconds")) 25 }}
       {{- if $isCluster }}
       topologySpreadConstraints:
         {{- with .Values.topologySpreadConstraints }}

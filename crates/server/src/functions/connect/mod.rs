@@ -52,6 +52,15 @@ pub(crate) enum Progress {
     Replied,
 }
 
+/// Whether a run still needs a call that has waited for a worker.
+pub(crate) enum Need {
+    Now,
+    /// Its shard drains. The run makes the call again, and loses no attempt.
+    Later,
+    /// It has ended.
+    Never,
+}
+
 /// The id of a call, which the worker repeats in its reply. It names the run, so that any node finds the run's owner.
 pub(super) fn request_id(run_id: &str, token: Uuid) -> String {
     format!("{run_id}.{token}")
@@ -155,14 +164,14 @@ impl Workers {
         }
     }
 
-    /// Makes a call, and waits for its reply. `is_wanted` is asked if the call has had to wait for a worker here.
+    /// Makes a call, and waits for its reply. `need` is asked if the call has had to wait for a worker here.
     pub(super) async fn call(
         &self,
         (peers, drain): (Option<&Peers>, &Drain),
         namespace: Uuid,
         invocation: Invocation<'_>,
         expected: &mut Expected<'_>,
-        is_wanted: impl Future<Output = bool>,
+        need: impl Future<Output = Need>,
     ) -> Answer {
         let Invocation { run_id, offer, token, call } = &invocation;
         let request = Request {
@@ -186,7 +195,7 @@ impl Workers {
         let reply = tokio::select! {
             biased;
             Some(reply) = expected.reply.recv() => reply,
-            called = self.call_anywhere((peers, drain), &forwarded, *token, is_wanted) => return if called.was_taken {
+            called = self.call_anywhere((peers, drain), &forwarded, *token, need) => return if called.was_taken {
                 Failure::of_server("the worker has stopped during the call").into()
             } else {
                 Outcome::Unreachable("no worker that has this function is connected".to_owned()).into()
@@ -200,9 +209,9 @@ impl Workers {
         (peers, drain): (Option<&Peers>, &Drain),
         call: &ForwardedCall,
         token: Uuid,
-        is_wanted: impl Future<Output = bool>,
+        need: impl Future<Output = Need>,
     ) -> Called {
-        let mut called = self.call_here(call, drain, is_wanted).await;
+        let mut called = self.call_here(call, drain, need).await;
         let mut others = peers.map(Peers::others).unwrap_or_default();
         // Each node with workers should get its share.
         others.sort_by_key(|peer| peer.id.as_u128() ^ token.as_u128());
@@ -221,17 +230,17 @@ impl Workers {
         &self,
         call: &ForwardedCall,
         drain: &Drain,
-        is_wanted: impl Future<Output = bool>,
+        need: impl Future<Output = Need>,
     ) -> Called {
         let Some(_under_way) = drain.begin_call(None) else { return Called::default() };
-        self.call_here(call, drain, is_wanted).await
+        self.call_here(call, drain, need).await
     }
 
     async fn call_here(
         &self,
         call: &ForwardedCall,
         drain: &Drain,
-        is_wanted: impl Future<Output = bool>,
+        need: impl Future<Output = Need>,
     ) -> Called {
         let mut called = Called::default();
         let assigned = tokio::select! {
@@ -240,9 +249,11 @@ impl Workers {
             assigned = self.assign(id_of(&call.namespace), &call.request) => assigned,
         };
         let Some((mut assigned, has_waited)) = assigned else { return called };
-        if has_waited && !is_wanted.await {
+        match if has_waited { need.await } else { Need::Now } {
+            Need::Now => {}
+            Need::Later => return called,
             // No other node should try.
-            return Called { was_taken: true };
+            Need::Never => return Called { was_taken: true },
         }
         if let Some(worker) = lock(&self.known).workers.get(&assigned.worker) {
             // If the socket has closed just now, the lease ends.

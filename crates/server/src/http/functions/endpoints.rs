@@ -176,7 +176,9 @@ impl IntoResponse for Outcome {
         let kind = self.headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
         let kind = kind.and_then(|(_, kind)| HeaderValue::try_from(kind).ok());
         let mut response = (status.unwrap_or(StatusCode::OK), self.body).into_response();
-        response.headers_mut().extend(kind.map(|kind| (header::CONTENT_TYPE, kind)));
+        if let Some(kind) = kind {
+            response.headers_mut().insert(header::CONTENT_TYPE, kind);
+        }
         response
     }
 }
