@@ -166,7 +166,7 @@ fn a_flow_that_is_only_staged_adds_nothing_and_leaves_nothing() {
 fn no_commit_grows_with_a_wide_or_deep_flow() {
     for is_deep in [false, true] {
         let (mut sets, mut jobs) = (Sets::new(), vec![parent("q", "p")]);
-        for index in 0..40 * PAGE {
+        for index in 0..51 * PAGE {
             jobs.push(child("q", &format!("c{index}"), &jobs[if is_deep { index } else { 0 }]));
             jobs[if is_deep { index } else { 0 }]["waitsForChildren"] = json!(true);
         }
