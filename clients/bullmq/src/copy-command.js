@@ -17,7 +17,8 @@ Usage: steadfast-bullmq-copy --redis redis://HOST:6379 [--url http://HOST:7243] 
   --again           Copy queues anew that an earlier run has copied to another server.
 
 Without a QUEUE, it copies all queues. STEADFAST_API_KEY has the key, if the server needs one.
-It exits with 1 if any work stays in Redis. You can stop it and run it again at any time.`;
+It exits with 1 if any work stays in Redis, or an old program has changed a copied job there.
+You can stop it and run it again at any time.`;
 
 const GO_ON = 'Queues that it has paused in Redis must stay paused. Run the command again: it goes on where it has stopped.';
 
@@ -28,9 +29,10 @@ function readArguments() {
   return parseArgs({ options, allowPositionals: true });
 }
 
-function summaryOf({ counts: { jobs, finished, schedulers }, problems }, dryRun) {
+function summaryOf({ counts: { jobs, finished, schedulers }, problems, staying }, dryRun) {
   const what = `${jobs} jobs and ${schedulers} schedulers${finished > 0 ? `, and ${finished} jobs that have ended` : ''}`;
-  const left = problems.length > 0 ? ` The ${problems.length} above ${dryRun ? 'would stay' : 'stay'} in Redis: mend or remove them, and run the command again.` : '';
+  const stay = staying > 0 ? ` ${staying} ${staying > 1 ? 'jobs' : 'job'} ${dryRun ? 'would stay' : 'stayed'} in Redis.` : '';
+  const left = problems.length > 0 ? `${stay} Mend the ${problems.length > 1 ? `${problems.length} problems` : 'problem'} above, and run the command again.` : '';
   return dryRun ? `Would copy ${what}. Nothing has changed.${left}` : `Copied ${what}. The queues in Redis stay paused.${left}`;
 }
 

@@ -3,7 +3,7 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { steadfast } = require('..');
-const { READ } = require('../src/copy/scripts');
+const { READ, SURVEY } = require('../src/copy/scripts');
 const { RARELY, both, finish, names } = require('./copy-support');
 const { eventually, url } = require('./support');
 
@@ -97,7 +97,7 @@ function dying(redis, last) {
     const real = steadfast({ url })(...args);
     return Object.assign(real, { call: guard((operation) => !reads.includes(operation), real.call.bind(real)) });
   };
-  return { backend, redis: Object.assign(Object.create(redis), { call: guard((_, [script]) => script !== READ, redis.call.bind(redis)) }) };
+  return { backend, redis: Object.assign(Object.create(redis), { call: guard((_, [script]) => ![READ, SURVEY].includes(script), redis.call.bind(redis)) }) };
 }
 
 test('wherever it is killed, the next run loses no job and runs none twice', async (t) => {

@@ -2,8 +2,9 @@
 // The copy of flows from a real Redis.
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
+const { steadfast } = require('..');
 const { both, finish, names } = require('./copy-support');
-const { next } = require('./support');
+const { next, url } = require('./support');
 
 /** Makes the jobs of a flow, whose ids are their names. */
 const jobsIn = (queueName) => (name, opts, ...children) => ({ name, queueName, opts: { jobId: name, ...opts }, ...(children.length > 0 && { children }) });
@@ -59,9 +60,30 @@ test('a flow stays whole in Redis while one of its queues is not named, or one o
   const many = [...'xy'].map((id) => ({ ...job(id), data: 'x'.repeat(300_000) }));
   await v6.flows().addBulk([job('up', {}, other('a')), other('down', {}, job('b')), job('long', {}, ...many, { ...job('c'), name: 'x'.repeat(1001) }), job('plain')]);
   const { problems } = await copy({}, name);
-  assert.deepEqual([problems.length, problems.filter((it) => /copy its queue, too/.test(it)).length, await names(queue)], [3, 2, ['plain']]);
+  assert.deepEqual([problems.length, problems.filter((it) => it.includes(`add the queue ${name}-other to`)).length, await names(queue)], [3, 2, ['plain']]);
   assert.match((await copy()).problems.join(), /^the flow of \S+:long is not copied: `name`/);
   assert.deepEqual([await names(queue), await names(queueOf(`${name}-other`))], [['plain', 'b', 'up'], ['a', 'down']]);
+});
+
+test('a dry run names all queues that a flow lacks, and counts the jobs that stay', async (t) => {
+  const { name, v6, command } = await both(t);
+  await v6.flows().add(jobsIn(name)('top', {}, jobsIn('near')('a'), { ...jobsIn('far')('b'), prefix: 'other' }));
+  const { code, said } = await command('--dry-run', name);
+  assert.equal(code, 1);
+  assert.match(said, /its 3 jobs can only move together, so add the queues (?=.*near)(?=.*far \(with --prefix other\))[^]* 3 jobs would stay in Redis/);
+});
+
+test('no run succeeds after the server has refused more jobs of a flow than it names', async (t) => {
+  const { name, v6, copy } = await both(t);
+  await v6.flows().add(jobsIn(name)('top', {}, jobsIn(`{far}${name}`)('child')));
+  const refused = Array.from({ length: 100 }, (_, id) => ({ job: { queue: name, id: `job-${id}` }, refusal: { message: 'no' } }));
+  const backend = (...args) => {
+    const real = steadfast({ url })(...args);
+    const call = real.call.bind(real);
+    return Object.assign(real, { call: async (operation, ...rest) => ({ ...(await call(operation, ...rest)), ...(operation === 'flow' && { refused }) }) });
+  };
+  await copy({ backend });
+  assert.match((await copy()).problems.join(), /a part of the flow of \S+:top is not copied: Steadfast has refused it/);
 });
 
 test('a child without a parent is a plain job, and a late child joins its parent', async (t) => {

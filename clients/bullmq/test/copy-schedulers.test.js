@@ -53,8 +53,9 @@ for (const [library, add] of Object.entries(REPEATABLES)) {
     const { queue, v5, bull, copy } = scene;
     await add(scene, { pattern: '* * * * * *' }, { attempts: 5 });
     await new Promise((resolve) => (library === 'Bull' ? bull().process('nightly', async () => resolve()) : v5.worker(async () => resolve())));
-    assert.match((await copy()).said, /repeatable jobs named "nightly" become schedulers/);
-    const [{ template }] = await queue.getJobSchedulers();
+    const { said } = await copy();
+    const [{ key, template }] = await queue.getJobSchedulers();
+    assert.ok(said.includes(`The repeatable job "nightly" becomes the scheduler ${key}. Upsert it with this id;`), said);
     assert.deepEqual([template.data, template.opts.attempts], [{ customer: 7 }, 5]);
   });
 

@@ -12,6 +12,8 @@ class Findings {
   counts = { jobs: 0, finished: 0, schedulers: 0 };
   /** @type {string[]} Work that is not on Steadfast. With any of these, the run fails. */
   problems = [];
+  /** How many jobs stay in Redis because of these. */
+  staying = 0;
   /** @type {Map<string, {count: number, examples: string[]}>} */
   #notes = new Map();
 
@@ -23,8 +25,10 @@ class Findings {
   /**
    * @param {string} what
    * @param {string} why
+   * @param {number} [jobs] How many it is, if that is known.
    */
-  problem(what, why) {
+  problem(what, why, jobs = 0) {
+    this.staying += jobs;
     this.problems.push(`${what} is not copied: ${why}`);
   }
 

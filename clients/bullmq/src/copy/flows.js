@@ -1,5 +1,6 @@
 'use strict';
 // Reads a job together with its flow. A flow is copied whole or not at all.
+const { stateOf } = require('./changes');
 const { CannotCopy } = require('./findings');
 const { hasEnded } = require('./redis-queue');
 const { tagOf } = require('./target');
@@ -12,6 +13,7 @@ const { cut, parse, translate, valueOf } = require('./translate');
  * @property {RedisQueue} queue
  * @property {string} id In Redis.
  * @property {string} [key] The hash that gets the mark. A child that was removed when it ended has none.
+ * @property {string} [state] With one, later runs tell of its changes in Redis.
  * @property {import('./translate').Fields} fields
  * @property {string} data
  * @property {Member} [parent]
@@ -30,6 +32,19 @@ const linkOf = (job) => parse(`the parent of ${job.key}`, job.fields.parent);
 
 /** @param {Stored} job */
 const onFailureOf = (job) => ON_FAILURE[Object.keys(ON_FAILURE).find((flag) => linkOf(job)?.[flag]) ?? ''];
+
+/** A flow has a job in a queue that the run does not copy. */
+class LacksQueue extends CannotCopy {}
+
+/**
+ * Names all queues that a flow lacks.
+ * @param {Stored[]} jobs
+ */
+function lackOf(jobs) {
+  const queues = [...new Set(jobs.map(({ queue }) => queue))].filter(({ isChosen }) => !isChosen);
+  const names = queues.map(({ qualified, prefix }) => `${qualified.slice(prefix.length + 1)}${prefix === 'bull' ? '' : ` (with --prefix ${prefix})`}`);
+  return `its ${jobs.length} jobs can only move together, so add the ${names.length > 1 ? 'queues' : 'queue'} ${names.join(', ')} to the command`;
+}
 
 class Flows {
   /**
@@ -62,7 +77,8 @@ class Flows {
       return members;
     } catch (error) {
       if (!(error instanceof CannotCopy)) throw error;
-      this.findings.problem(jobs.size > 1 ? `the flow of ${root.key}` : root.key, error.message);
+      const why = error instanceof LacksQueue ? lackOf([...jobs.keys()]) : error.message;
+      this.findings.problem(jobs.size > 1 ? `the flow of ${root.key}` : root.key, why, jobs.size);
       return [];
     }
   }
@@ -183,11 +199,13 @@ class Flows {
    */
   #member(job) {
     const { queue, id, key } = job;
-    if (!queue.isChosen) throw new CannotCopy(`it has the job ${key}, so copy its queue, too${queue.prefix === 'bull' ? '' : `, with --prefix ${queue.prefix}`}`);
+    if (!queue.isChosen) throw new LacksQueue();
     if (job.state === 'active' && this.isDry) this.findings.note(queue, 'old workers have jobs, for which the copy will wait', id);
     else if (job.state === 'active') throw new CannotCopy(`an old worker has the lock of ${key}; run the command again when the job or the lock has ended`);
     if (job.copiedAs !== undefined && !hasEnded(job)) throw new CannotCopy(`its job ${key} was copied earlier without it; add the parent on Steadfast yourself`);
-    return { queue, id, key, ...translate(job, this.findings) };
+    // Old programs replace the jobs of schedulers at each start, and a job that `keepLastIfActive` has kept is in no state.
+    const state = id.startsWith('repeat:') || key !== queue.key(id) ? undefined : stateOf(job);
+    return { queue, id, key, state, ...translate(job, this.findings) };
   }
 }
 

@@ -30,7 +30,7 @@ const REFUSALS_NAMED = 100;
 const POLL_MS = { first: 2, max: 200 };
 
 /** @param {Member[]} members */
-const marksOf = (members) => members.flatMap(({ queue, key, fields }) => (key ? [{ key, mark: queue.markOf(fields.id) }] : []));
+const marksOf = (members) => members.flatMap(({ queue, key, fields, state }) => (key ? [{ key, home: queue.key(''), mark: queue.markOf(fields.id), state }] : []));
 
 class Outbox {
   /** @type {Set<string>} The ledgers that have this run's job. */

@@ -3,6 +3,7 @@
 const { randomUUID } = require('node:crypto');
 const { text, whole } = require('../convert');
 const { pack, partsOf } = require('./calls');
+const { Changes } = require('./changes');
 const { CannotCopy } = require('./findings');
 const { Ids } = require('./ids');
 const { Outbox } = require('./outbox');
@@ -20,6 +21,9 @@ const READ_AHEAD = 1000;
 
 /** @param {Member[]} flow */
 const nameOf = (flow) => `${flow.length > 1 ? 'the flow of ' : ''}${flow[0].key}`;
+
+/** @param {Member[]} flow */
+const sizeOf = (flow) => flow.filter(({ key }) => key).length;
 
 class QueueMove {
   /**
@@ -94,7 +98,7 @@ class QueueMove {
       return !this.schedulers.claims(job) && job.copiedAs === undefined && (this.context.withFinished || !hasEnded(job));
     } catch (error) {
       if (!(error instanceof CannotCopy)) throw error;
-      this.context.findings.problem(job.key, error.message);
+      this.context.findings.problem(job.key, error.message, 1);
       return false;
     }
   }
@@ -105,8 +109,9 @@ class QueueMove {
    * @returns {Promise<Stored[]>}
    */
   async #keptBy(jobs) {
-    const holders = jobs.filter((job) => job.heldMs && job.state !== 'active');
-    const kept = await Promise.all(holders.map(({ fields }) => this.queue.job(`dn:${fields.deid}`)));
+    // A copied job has given up its deduplication id, and the run may have been cut off right after that.
+    const holders = jobs.filter((job) => (job.heldMs || (job.fields.deid && job.copiedAs !== undefined)) && job.state !== 'active');
+    const kept = await Promise.all([...new Set(holders.map(({ fields }) => `dn:${fields.deid}`))].map((id) => this.queue.job(id)));
     return kept.flatMap((job) => (job && job.copiedAs === undefined ? [{ ...job, id: job.fields.jid ?? job.id }] : []));
   }
 
@@ -143,7 +148,7 @@ class QueueMove {
         (ids.assign(flow) ? there : wanted).push(flow);
       } catch (error) {
         if (!(error instanceof CannotCopy)) throw error;
-        findings.problem(nameOf(flow), error.message);
+        findings.problem(nameOf(flow), error.message, sizeOf(flow));
       }
     }
     if (there.length > 0 && !isDry) await this.outbox.mark(there.flat());
@@ -162,7 +167,7 @@ class QueueMove {
       findings.count(flows.flat());
     } catch (error) {
       if (!isRefusal(error)) throw error;
-      if (flows.length === 1) return findings.problem(nameOf(flows[0]), error.message);
+      if (flows.length === 1) return findings.problem(nameOf(flows[0]), error.message, sizeOf(flows[0]));
       await this.#send(flows.slice(0, flows.length >> 1));
       await this.#send(flows.slice(flows.length >> 1));
     }
@@ -174,6 +179,7 @@ class QueueMove {
     const { findings, isDry, withFinished } = this.context;
     await this.schedulers.end();
     this.outbox.reportIncomplete();
+    await new Changes(queue).report(this.context);
     const [completed, failed] = await Promise.all(['completed', 'failed'].map((state) => queue.redis.zcard(queue.key(state))));
     if (completed + failed > 0 && !withFinished) findings.note(queue, `${completed} completed and ${failed} failed jobs stay in Redis; --finished copies them`);
     if (isDry) return;

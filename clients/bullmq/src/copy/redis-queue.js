@@ -4,9 +4,7 @@ const { randomBytes } = require('node:crypto');
 const { queueOf } = require('../convert');
 const scripts = require('./scripts');
 
-const { COPIED } = scripts;
-/** The end of the key of the hash with what the runs on a queue must remember. */
-const RECORD = 'steadfast-move';
+const { COPIED, MISSED, RECORD_KEY, WATCHED } = scripts;
 const PAGE = 500;
 /** Jobs leave these from the right. An active job goes first: if it is copied, its worker has died. */
 const LISTS = ['active', 'paused', 'wait'];
@@ -27,6 +25,7 @@ const FINISHED = ['completed', 'failed'];
  * @property {boolean} [isListed] Version 0.1.0 of the command has copied it, and has put its key into one set for the prefix.
  * @property {string} [copiedAs] Its id on Steadfast.
  */
+/** @typedef {{event: string, surplus: number}} Position See POSITION in scripts.js. */
 
 /** @param {string} id */
 const isNumber = (id) => /^[1-9]\d*$/.test(id) && Number.isSafeInteger(Number(id));
@@ -68,8 +67,10 @@ class RedisQueue {
     /** Its name on Steadfast. */
     this.name = /** @type {string} */ (queueOf(qualified));
     this.prefix = qualified.slice(0, qualified.lastIndexOf(':'));
-    this.recordKey = this.key(RECORD);
-    this.outbox = this.key(`${RECORD}:outbox`);
+    this.recordKey = this.key(RECORD_KEY);
+    this.outbox = this.key(`${RECORD_KEY}:outbox`);
+    this.watched = this.key(WATCHED);
+    this.missed = this.key(MISSED);
   }
 
   /** @param {string} end */
@@ -196,16 +197,31 @@ class RedisQueue {
   /**
    * Stores a call for the server, and marks its jobs as copied, all at once.
    * @param {string} call
-   * @param {{key: string, mark: string}[]} marks
+   * @param {{key: string, home: string, mark: string, state?: string}[]} marks `home` begins the keys of the job's queue. A job with a state is watched.
    */
   async enqueue(call, marks) {
-    const args = [this.run, call, ...marks.map(({ mark }) => mark)];
+    const args = [this.run, call, ...marks.map(({ home, mark, state }) => JSON.stringify({ home, mark, state }))];
     await this.#eval(scripts.ENQUEUE, [this.outbox, ...marks.map(({ key }) => key)], args);
   }
 
   /** @param {string[]} refused The keys of the jobs of the outbox's call that are not copied after all. */
   async dequeue(refused) {
     await this.#eval(scripts.DEQUEUE, [this.outbox, ...refused], [this.run]);
+  }
+
+  /** @returns {Promise<{now: Position, before: Position | false}>} Changes are known up to `before`, if any job is watched. */
+  async survey() {
+    return JSON.parse(String(await this.#eval(scripts.SURVEY, [], [])));
+  }
+
+  /**
+   * Records the changes of copied jobs up to a position.
+   * @param {Position} position
+   * @param {string[]} changes
+   * @param {[string, string][]} entries
+   */
+  async settle(position, changes, entries) {
+    await this.#eval(scripts.SETTLE, [], [this.run, JSON.stringify([position, changes, entries])]);
   }
 
   /**

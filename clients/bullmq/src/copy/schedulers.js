@@ -220,8 +220,8 @@ class Schedulers {
     findings.counts.schedulers++;
     if (!isStandard(schedule)) findings.note(this.queue, 'the workers need a `repeatStrategy` for the patterns of these schedulers', schedule.id);
     if (!schedule.isLegacy) return;
-    const advice = 'if the program upserts them with other ids than these, run the command again';
-    findings.note(this.queue, `repeatable jobs named ${JSON.stringify(schedule.name)} become schedulers; ${advice}`, schedule.id);
+    const advice = 'Upsert it with this id; if you choose another, run the command again.';
+    findings.note(this.queue, `The repeatable job ${JSON.stringify(schedule.name)} becomes the scheduler ${schedule.id}. ${advice}`);
   }
 }
 

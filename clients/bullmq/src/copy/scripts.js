@@ -3,6 +3,36 @@
 
 /** The field that marks the hash of a job that is copied. */
 const COPIED = 'copied-to-steadfast';
+/** The field of such a hash with the beginning of its queue's keys. */
+const HOME = `${COPIED}:from`;
+/** The end of the key of the hash with what the runs on a queue must remember. */
+const RECORD_KEY = 'steadfast-move';
+/** That of the hash which has, by the id of each copied job, the queue's last event and the job's state when it was copied. */
+const WATCHED = `${RECORD_KEY}:watched`;
+/** That of the set with the changes of copied jobs that Steadfast has missed (changes.js). */
+const MISSED = `${RECORD_KEY}:missed`;
+
+/** A queue's last event, and its surplus: by how many its adds exceed its jobs that have not ended. An add that Redis drops raises it. */
+const POSITION = `
+local function position(queue)
+  local last = redis.call('XREVRANGE', queue .. 'events', '+', '-', 'COUNT', 1)[1]
+  local surplus = tonumber(redis.call('GET', queue .. 'id')) or 0
+  for _, list in ipairs({ 'wait', 'paused', 'active' }) do surplus = surplus - redis.call('LLEN', queue .. list) end
+  for _, set in ipairs({ 'prioritized', 'delayed', 'waiting-children' }) do surplus = surplus - redis.call('ZCARD', queue .. set) end
+  return { event = last and last[1] or '0-0', surplus = surplus }
+end`;
+
+/**
+ * A copied job never ends in Redis, so it would hold its deduplication id there for ever. An id with a time to live ends by itself,
+ * and stays, unless a new job would replace or reschedule the copied one.
+ */
+const RELEASE = `
+local function release(queue, id)
+  local deid, options = unpack(redis.call('HMGET', queue .. id, 'deid', 'opts'))
+  if not deid or redis.call('GET', queue .. 'de:' .. deid) ~= id then return end
+  local _, isChanged = pcall(function() local rules = cjson.decode(options).de return rules.replace or rules.reschedule end)
+  if isChanged == true or redis.call('PTTL', queue .. 'de:' .. deid) == -1 then redis.call('DEL', queue .. 'de:' .. deid) end
+end`;
 
 /** ARGV[2] is the run. Only the latest run on a queue may change anything, so two runs cannot both copy a job. */
 const AS_OWNER = `
@@ -49,8 +79,8 @@ const PAUSE = `
 local queue, library = ARGV[1], ARGV[3]
 if (redis.call('HGET', KEYS[1], 'move') or '') ~= ARGV[6] then return redis.error_reply('ERR another run of this command has taken over') end
 if ARGV[4] ~= ARGV[6] then
-  redis.call('HDEL', KEYS[1], 'target')
-  redis.call('DEL', KEYS[2])
+  redis.call('HDEL', KEYS[1], 'target', 'event', 'surplus')
+  redis.call('DEL', KEYS[2], queue .. '${WATCHED}', queue .. '${MISSED}')
 end
 redis.call('HSET', KEYS[1], 'owner', ARGV[2], 'move', ARGV[4], 'library', library)
 redis.call('HSETNX', KEYS[1], 'wasPaused', ARGV[5])
@@ -67,21 +97,55 @@ end`;
 const RECORD = `${AS_OWNER}
 if ARGV[4] then redis.call('HSET', KEYS[1], ARGV[3], ARGV[4]) else redis.call('HDEL', KEYS[1], ARGV[3]) end`;
 
-/** Puts the call ARGV[3], if any, into the outbox KEYS[2], and gives the jobs KEYS[3..] the marks ARGV[4..]. */
-const ENQUEUE = `${AS_OWNER}
+/** Puts the call ARGV[3], if any, into the outbox KEYS[2], and gives the jobs KEYS[3..] the marks ARGV[4..], which are JSON. */
+const ENQUEUE = `${AS_OWNER}${POSITION}${RELEASE}
 local isBull = redis.call('HGET', KEYS[1], 'library') == 'Bull'
 if (isBull and redis.call('EXISTS', ARGV[1] .. 'meta-paused') or redis.call('HEXISTS', ARGV[1] .. 'meta', 'paused')) == 0 then
   return redis.error_reply('ERR somebody has resumed ' .. string.sub(ARGV[1], 1, -2) .. ', so its copied jobs may run on both sides')
 end
 if ARGV[3] ~= '' then redis.call('SET', KEYS[2], ARGV[3]) end
+local positions = {}
+local function watch(queue, id, state)
+  if not positions[queue] then
+    positions[queue] = position(queue)
+    for field, value in pairs(positions[queue]) do redis.call('HSETNX', queue .. '${RECORD_KEY}', field, value) end
+  end
+  local earlier = redis.call('HGET', queue .. '${WATCHED}', id)
+  if earlier and not string.find(earlier, 'ended') and redis.call('HEXISTS', queue .. id, '${COPIED}') == 0 then
+    redis.call('SADD', queue .. '${MISSED}', 'removed ' .. id)
+  end
+  redis.call('HSET', queue .. '${WATCHED}', id, positions[queue].event .. ' ' .. state)
+end
 for index = 3, #KEYS do
-  if redis.call('EXISTS', KEYS[index]) == 1 then redis.call('HSET', KEYS[index], '${COPIED}', ARGV[index + 1]) end
+  local job = cjson.decode(ARGV[index + 1])
+  local id = string.sub(KEYS[index], #job.home + 1)
+  if job.state then watch(job.home, id, job.state) end
+  if redis.call('EXISTS', KEYS[index]) == 1 then redis.call('HSET', KEYS[index], '${COPIED}', job.mark, '${HOME}', job.home) end
+  release(job.home, id)
 end`;
 
 /** Empties the outbox KEYS[2], and removes the marks of the jobs KEYS[3..]. */
 const DEQUEUE = `${AS_OWNER}
 redis.call('DEL', KEYS[2])
-for index = 3, #KEYS do redis.call('HDEL', KEYS[index], '${COPIED}') end`;
+for index = 3, #KEYS do
+  local home = redis.call('HGET', KEYS[index], '${HOME}')
+  if home then redis.call('HDEL', home .. '${WATCHED}', string.sub(KEYS[index], #home + 1)) end
+  redis.call('HDEL', KEYS[index], '${COPIED}', '${HOME}')
+end`;
+
+/** Reads the queue's position, and that up to which its changes are known. */
+const SURVEY = `${POSITION}
+local event, surplus = unpack(redis.call('HMGET', KEYS[1], 'event', 'surplus'))
+return cjson.encode({ now = position(ARGV[1]), before = event and { event = event, surplus = tonumber(surplus) } })`;
+
+/** Records that the changes up to a position are known. ARGV[3] has that position, the changes, and new entries for watched jobs. */
+const SETTLE = `${AS_OWNER}
+local queue, position, changes, entries = ARGV[1], unpack(cjson.decode(ARGV[3]))
+for _, change in ipairs(changes) do redis.call('SADD', queue .. '${MISSED}', change) end
+for _, entry in ipairs(entries) do
+  if entry[2] == '' then redis.call('HDEL', queue .. '${WATCHED}', entry[1]) else redis.call('HSET', queue .. '${WATCHED}', unpack(entry)) end
+end
+redis.call('HSET', KEYS[1], 'event', position.event, 'surplus', position.surplus)`;
 
 /** Sets the field ARGV[4] of the record to ARGV[5], and removes ARGV[3], which is the next job of a scheduler. */
 const HAND_OVER = `${AS_OWNER}
@@ -91,6 +155,8 @@ if redis.call('ZREM', queue .. 'delayed', id) + redis.call('ZREM', queue .. 'pri
   for _, list in ipairs({ 'wait', 'paused', 'active' }) do redis.call('LREM', queue .. list, 1, id) end
 end
 redis.call('ZREM', queue .. 'priority', id)
-redis.call('DEL', queue .. id, queue .. id .. ':logs')`;
+if redis.call('DEL', queue .. id, queue .. id .. ':logs') > 0 and redis.call('HEXISTS', KEYS[1], 'surplus') == 1 then
+  redis.call('HINCRBY', KEYS[1], 'surplus', 1)
+end`;
 
-module.exports = { COPIED, DEQUEUE, ENQUEUE, HAND_OVER, PAUSE, READ, RECORD };
+module.exports = { COPIED, DEQUEUE, ENQUEUE, HAND_OVER, MISSED, PAUSE, READ, RECORD, RECORD_KEY, SETTLE, SURVEY, WATCHED };

@@ -132,13 +132,17 @@ function historyOf(job, findings) {
   return Object.values(history).some((value) => value !== undefined) ? history : undefined;
 }
 
+/** @param {Stored} job One that is delayed. */
+const dueAtOf = ({ score }) => Math.floor(Number(score) / SCORES_PER_MS);
+
 /**
  * When it was added, and for how long it is delayed from then. The delay of a parent counts from the end of its last child.
  * @param {Stored} job
  */
-function timesOf({ fields, state, score }) {
+function timesOf(job) {
+  const { fields, state } = job;
   const addedAt = whole(Number(fields.timestamp)) || Date.now();
-  if (state === 'delayed') return { addedAt, delayMs: whole(Math.floor(Number(score) / SCORES_PER_MS) - addedAt) };
+  if (state === 'delayed') return { addedAt, delayMs: whole(dueAtOf(job) - addedAt) };
   return { addedAt, delayMs: state === 'waiting-children' ? whole(Number(fields.delay)) : 0 };
 }
 
@@ -169,4 +173,4 @@ function translate(job, findings) {
   return { fields, data: dataOf(job.fields.data) };
 }
 
-module.exports = { cut, dataOf, lasting, optionsOf, parse, priorityOf, translate, valueOf };
+module.exports = { cut, dataOf, dueAtOf, lasting, optionsOf, parse, priorityOf, translate, valueOf };
