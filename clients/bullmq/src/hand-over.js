@@ -1,8 +1,11 @@
 'use strict';
-// The way of a job from the server's answer to BullMQ (docs/job-protocol.md#idle-workers).
+// The way of a job from the server's answer to its handler (docs/job-protocol.md#idle-workers).
 //
 // The answer may be old, because another job has blocked the thread, or the process was frozen. Such a job only begins if its lock
 // still holds. And the server hears of each job that begins, because only those can stall.
+//
+// BullMQ's `Worker` gathers several jobs before it calls the first handler, and then calls them in a row, without a call to its
+// backend. So the last check is in front of its `processJob`, which calls the handler at once.
 const { performance } = require('node:perf_hooks');
 const clock = require('./clock');
 
@@ -12,8 +15,10 @@ const elapsed = performance.now.bind(performance);
 const LOCK_MS = 30_000;
 /** An answer is fresh for an eighth of the lock, within these bounds. The server waits at least twice as long for the report. */
 const FRESH_MS = { min: 100, max: 1000 };
+/** So many jobs a second get a frame of their own while others are queued. More frames would slow a busy worker down. */
+const OWN_FRAMES = 250;
 
-/** @returns {Promise<void>} BullMQ has called the handlers of earlier jobs by then, and they may have blocked the thread. */
+/** @returns {Promise<void>} Earlier jobs have begun by then, and they may have blocked the thread. */
 const ownTurn = () => new Promise((resolve) => clock.setImmediate(resolve));
 
 /**
@@ -22,38 +27,67 @@ const ownTurn = () => new Promise((resolve) => clock.setImmediate(resolve));
  * @property {unknown} closing
  * @property {{ begin(tokens: string[]): void }} connection
  * @property {(operation: string, args: object) => Promise<{ ids: string[] }>} call
+ *
+ * @typedef {{ id: string, isRunning(): boolean }} Worker
+ *
+ * @typedef {object} Held A job that is locked for this worker, and has not begun.
+ * @property {string} id
+ * @property {string} token
+ * @property {number} freshUntil After this time, by `elapsed`, it must renew its lock before it begins.
+ * @property {'nothing' | 'begun' | 'untouched'} told What the server has heard of it last.
  */
 
 class HandOver {
   #backend;
-  /** @type {{ token: string, askedAt: number }[]} The jobs that wait for the worker's turn. */
-  #arrived = [];
-  /** @type {Promise<number> | undefined} */
-  #turn;
+  /** @type {Worker | undefined} */
+  #worker;
+  /** @type {Map<string, Held>} The jobs that BullMQ has got, and that wait for their handlers. By token. */
+  #queued = new Map();
+  /** The budget of `OWN_FRAMES` is spent up to this time. */
+  #spentUntil = -Infinity;
 
   /** @param {Backend} backend */
   constructor(backend) {
     this.#backend = backend;
   }
 
-  /**
-   * A job has arrived. All that a worker gets together share a turn and a frame, because one for each would slow it down.
-   * @param {string} token
-   * @param {number} askedAt When the call was made that has locked the job, by `elapsed`.
-   * @returns {Promise<number>} The job begins now if `askedAt` is later than this. Otherwise it needs `renew`.
-   */
-  turn(token, askedAt) {
-    this.#arrived.push({ token, askedAt });
-    return (this.#turn ??= ownTurn().then(() => this.#reportFresh()));
+  /** Checks each job of this worker just before its handler. @param {Worker} worker */
+  guard(worker) {
+    this.#worker = worker;
+    /** @param {[job: { id: string }, token: string, ...rest: unknown[]]} args */
+    const processJob = (...args) => {
+      const [{ id }, token] = args;
+      const job = this.#queued.get(token);
+      const run = () => Object.getPrototypeOf(worker).processJob.apply(worker, args);
+      if (job?.id !== id) return run();
+      /** @param {boolean} isLocked */
+      const begin = (isLocked) => {
+        this.#queued.delete(token);
+        if (!isLocked) return undefined;
+        this.#report(job);
+        return run();
+      };
+      return this.#isFresh(job) ? begin(true) : this.#renew(job).then(begin);
+    };
+    Object.defineProperty(worker, 'processJob', { value: processJob, writable: true, configurable: true });
   }
 
-  #reportFresh() {
-    const freshMs = Math.min(Math.max(this.#lockMs / 8, FRESH_MS.min), FRESH_MS.max);
-    const oldUntil = this.#backend.closing ? Infinity : elapsed() - freshMs;
-    const fresh = this.#arrived.filter(({ askedAt }) => askedAt > oldUntil);
-    [this.#arrived, this.#turn] = [[], undefined];
-    if (fresh.length > 0) this.#backend.connection.begin(fresh.map(({ token }) => token));
-    return oldUntil;
+  /**
+   * Whether BullMQ may get a job that has arrived. If not, it goes back to the other workers.
+   * @param {string} id
+   * @param {string} token
+   * @param {number} askedAt When the call was made that has locked the job, by `elapsed`.
+   */
+  async admit(id, token, askedAt) {
+    /** @type {Held} */
+    const job = { id, token, freshUntil: askedAt + Math.min(Math.max(this.#lockMs / 8, FRESH_MS.min), FRESH_MS.max), told: 'nothing' };
+    // Otherwise the program has called `getNextJob`, and the job begins when that returns.
+    const isGuarded = this.#worker?.isRunning() && token.startsWith(this.#worker.id);
+    if (!isGuarded) await ownTurn();
+    if (!this.#isFresh(job) && !(await this.#renew(job))) return false;
+    if (isGuarded) this.#queued.set(token, job);
+    else this.#report(job);
+    return true;
   }
 
   /** @param {{ id: string, token: string }} job */
@@ -62,30 +96,51 @@ class HandOver {
     this.#backend.call('release', { id, token, untouched: true }).catch(() => undefined);
   }
 
+  /** The backend closes, so no queued job will begin. */
+  giveBackQueued() {
+    for (const job of this.#queued.values()) this.giveBack(job);
+  }
+
   get #lockMs() {
     return this.#backend.options.lockDuration || LOCK_MS;
   }
 
-  /**
-   * Whether a job may begin whose answer is old. If not, it goes back to the other workers.
-   * @param {{ id: string, token: string }} job
-   */
-  async renew({ id, token }) {
-    const locks = [{ id, token }];
+  /** @param {Held} job */
+  #isFresh(job) {
+    return !this.#backend.closing && elapsed() < job.freshUntil;
+  }
+
+  /** From now on, the job can stall. @param {Held} job */
+  #report({ id, token, told }) {
+    if (told === 'begun') return;
+    // If the lock is lost, the job's own report says so.
+    if (told === 'untouched') this.#backend.call('extend', { locks: [{ id, token }] }).catch(() => undefined);
+    const others = this.#queued.size === 0 || this.#spendFrame() ? [] : [...this.#queued.values()].filter((other) => other.told === 'nothing');
+    for (const other of others) other.told = 'begun';
+    this.#backend.connection.begin([token, ...others.map((other) => other.token)]);
+  }
+
+  /** Whether the budget has had room for a frame. */
+  #spendFrame() {
+    const now = elapsed();
+    if (this.#spentUntil > now) return false;
+    this.#spentUntil = Math.max(this.#spentUntil, now - 1000) + 1000 / OWN_FRAMES;
+    return true;
+  }
+
+  /** Whether the lock of a job still holds, and is fresh again. @param {Held} job */
+  async #renew(job) {
+    const locks = [{ id: job.id, token: job.token }];
+    job.told = 'untouched';
     while (!this.#backend.closing) {
-      const askedAt = elapsed();
+      job.freshUntil = elapsed() + Math.max(this.#lockMs / 2, FRESH_MS.min);
       const lost = await this.#backend.call('extend', { locks, untouched: true }).catch(() => undefined);
       await ownTurn();
-      if (!lost || this.#backend.closing) break;
+      if (!lost) break;
       if (lost.ids.length > 0) return false;
-      if (elapsed() - askedAt < Math.max(this.#lockMs / 2, FRESH_MS.min)) {
-        // From now on, the job can stall. If the lock is lost, its report says so.
-        this.#backend.call('extend', { locks }).catch(() => undefined);
-        this.#backend.connection.begin([token]);
-        return true;
-      }
+      if (this.#isFresh(job)) return true;
     }
-    this.giveBack({ id, token });
+    this.giveBack(job);
     return false;
   }
 }

@@ -20,13 +20,14 @@ function factoryOf(
   const connection = new Connection({ url, namespace, apiKey, tls, timeoutMs, isSandbox: inherited !== undefined });
   const databases = new Databases();
   const inheritance = () => ({ options: { url, namespace, timeoutMs, ...connection.plainCredentials() }, refusesRedis: refusesRedis() });
-  const factory = (name, options, { withBlockingConnection = false, blocking = false } = {}) => {
+  function factory(name, options, { withBlockingConnection = false, blocking = false } = {}) {
     const backend = new Backend(connection, name, options);
     if (name) databases.note(backend.qualifiedName, options.connection);
     if (withBlockingConnection && isForAll(factory)) handDown(options, inheritance);
+    if (withBlockingConnection) backend.serve(this);
     backend.open({ isWorker: withBlockingConnection, readsEvents: blocking });
     return backend;
-  };
+  }
   return factory;
 }
 
@@ -37,7 +38,9 @@ const steadfast = (options = {}) => factoryOf(options, isDefault);
 function register(options) {
   let factory;
   // Only the first queue reads the environment, because the program may still load its `.env`.
-  const lazy = (...args) => (factory ??= factoryOf(options ?? inherited?.options ?? {}, () => true))(...args);
+  function lazy(...args) {
+    return (factory ??= factoryOf(options ?? inherited?.options ?? {}, () => true)).apply(this, args);
+  }
   preload(lazy, options !== undefined || (inherited?.refusesRedis ?? true));
 }
 

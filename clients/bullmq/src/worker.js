@@ -60,6 +60,11 @@ class WorkerBackend extends Getters {
   /** Whether a job has begun since the last wait. */
   #isBusy = false;
 
+  /** `caller` has called the factory. It is the `Worker`, unless the program has wrapped the factory. */
+  serve(caller) {
+    if (typeof caller?.processJob === 'function') this.#handOver.guard(caller);
+  }
+
   #take(token, worker = this.options.name) {
     const { lockDuration, limiter, group, maxStalledCount, stalledInterval, skipStalledCheck } = this.options;
     return {
@@ -86,10 +91,9 @@ class WorkerBackend extends Getters {
       const job = jobs?.[0];
       if (ready) return await this.#takeNow(take);
       if (!job) return { result: limitedMs > 0 ? [null, 0, limitedMs, 0] : [], finishedOn: outcome.at };
-      const isFresh = askedAt > (await this.#handOver.turn(take.token, askedAt));
-      const begins = isFresh || (await this.#handOver.renew({ id: job.id, token: take.token }));
+      const isAdmitted = await this.#handOver.admit(job.id, take.token, askedAt);
       this.#isBusy = true;
-      return { result: begins ? [jobJson(job), job.id, 0, 0] : [], finishedOn: outcome.at };
+      return { result: isAdmitted ? [jobJson(job), job.id, 0, 0] : [], finishedOn: outcome.at };
     } finally {
       this.#taking.delete(take);
     }
@@ -149,6 +153,7 @@ class WorkerBackend extends Getters {
     for (const { token } of this.closing ? [] : this.#taking) {
       if (WORKER_TOKEN.test(token)) this.call('endWait', { token, givesBack: true }).catch(ignore);
     }
+    if (!this.closing) this.#handOver.giveBackQueued();
     return super.close(force);
   }
 

@@ -17,8 +17,8 @@ const STRICT = { maxStalledCount: 0, stalledInterval: 50 };
 
 const waits = (queue) => eventually(async () => (await queue.getBackend().call('clients')).waitingTakes > 0);
 
-function busyProcess(t, name, lockMs) {
-  const [child, heard, file] = [fork(join(__dirname, 'busy-process.js'), [url, name, lockMs]), [], join(tmpdir(), randomUUID())];
+function busyProcess(t, name, lockMs, concurrency = 1) {
+  const [child, heard, file] = [fork(join(__dirname, 'busy-process.js'), [url, name, lockMs, concurrency]), [], join(tmpdir(), randomUUID())];
   child.on('message', (message) => heard.push(message));
   t.after(() => (child.kill('SIGKILL'), rmSync(file, { force: true })));
   const hears = (message) => eventually(() => heard.includes(message));
@@ -76,6 +76,49 @@ test('such a job begins there if its lock still holds', async (t) => {
   await eventually(async () => Date.now() - (await queue.getJob(id)).processedOn > 1100);
   writeFileSync(file, '');
   await assertRanOnce(queue, id);
+});
+
+for (const [how, before] of [['at its start', 0], ['with its reports', 3]]) {
+  /** The process gets three jobs, of which the first blocks it. */
+  async function blockedSiblings(t, lockMs) {
+    const { name, queue, worker } = scene(t);
+    await queue.pause();
+    const busy = busyProcess(t, name, lockMs, 3);
+    const names = [...Array(before).fill('gathers'), 'blocks', 'sibling', 'sibling'];
+    const [blocker, ...siblings] = (await queue.addBulk(names.map((name) => ({ name, data: busy.file })))).slice(before);
+    await queue.resume();
+    await busy.hears('blocks');
+    return { ...busy, queue, worker, blocker, siblings };
+  }
+
+  test(`jobs that a worker gets ${how} behind one that blocks it do not stall, and do not begin there`, async (t) => {
+    const { queue, worker, end, blocker, siblings } = await blockedSiblings(t, 3000);
+    worker(async () => {}, { ...STRICT, lockDuration: HOUR });
+    for (const { id } of siblings) await assertRanOnce(queue, id);
+    await eventually(() => blocker.isFailed());
+    assert.equal((await end()).at(-1), 'ran blocks');
+  });
+
+  test(`jobs that a worker gets ${how} behind one that blocks it begin there if their locks still hold`, async (t) => {
+    const { queue, file, siblings } = await blockedSiblings(t, HOUR);
+    const blockedAt = Date.now();
+    // The answers are old by then.
+    await eventually(() => Date.now() - blockedAt > 1100);
+    writeFileSync(file, '');
+    for (const { id } of siblings) await assertRanOnce(queue, id);
+  });
+}
+
+test('a worker that is closed by force gives back the jobs that wait for their handlers', async (t) => {
+  const { name, queue } = scene(t);
+  const [{ id }] = await queue.addBulk([{ name: 'first' }, { name: 'second' }]);
+  const begun = [];
+  const worker = new Worker(name, async ({ id }) => void begun.push(id), { connection: {}, concurrency: 3, lockDuration: HOUR }, steadfast({ url }));
+  // The worker asks for the second job before it begins the first.
+  await once(worker, 'active');
+  await worker.close(true);
+  await eventually(async () => (await queue.getWaitingCount()) === 2);
+  assert.deepEqual([begun, (await queue.getJob(id)).attemptsStarted], [[], 0]);
 });
 
 for (const what of ['blocks', 'kills']) {
