@@ -44,9 +44,14 @@ impl Connection {
         let began = scheduler::now();
         let sent = self.cluster.call(node, (method.service, method.name), headers, request);
         let answer = match timeout(time, sent).await {
+            // A server that stops also sends GOAWAY, and closes its port.
+            Some(Ok(Err(status))) if status.message().ends_with("shutting down") => {
+                self.reconnect();
+                Err(status)
+            }
             Some(Ok(answer)) => answer,
             Some(Err(error)) => {
-                self.node.iter().for_each(|node| *node.lock() = chance::index(NODES));
+                self.reconnect();
                 Err(Status::unavailable(error.to_string()))
             }
             None => Err(Status::deadline_exceeded("no answer")),
@@ -61,6 +66,10 @@ impl Connection {
             Err(status) => trace::detail(format_args!("{call}: {}", text(status))),
         }
         answer
+    }
+
+    fn reconnect(&self) {
+        self.node.iter().for_each(|node| *node.lock() = chance::index(NODES));
     }
 }
 
