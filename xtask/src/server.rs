@@ -155,7 +155,7 @@ fn wait_until_healthy(port: u16) -> Result<(), String> {
         if Instant::now() > deadline {
             return Err("the server did not start".to_owned());
         }
-        std::thread::sleep(Duration::from_millis(10));
+        std::thread::yield_now();
     }
     Ok(())
 }

@@ -320,7 +320,7 @@ async fn add(session: &mut Session, queue: &str, job: NewJob) -> Option<String> 
 
 async fn add_many(session: &mut Session, queue: &str, jobs: Vec<NewJob>) -> Option<Vec<String>> {
     let count = jobs.len();
-    match session.must(queue, Kind::AddMany(AddMany { jobs, ..AddMany::default() })).await? {
+    match session.must(queue, Kind::AddMany(AddMany { jobs })).await? {
         outcome::Kind::Ids(added) if added.ids.len() == count => Some(added.ids),
         other => session.unexpected(&other),
     }
