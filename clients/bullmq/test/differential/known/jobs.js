@@ -14,7 +14,7 @@ module.exports = [
     subjects(it) {
       const { history, step, steadfast } = it;
       const hasLimit = it.profile.limiter || history.findLast(({ op }) => op === 'limitRate')?.max > 0;
-      return (it.is('take') || step.fetchNext) && !hasLimit && steadfast.settings['queue a'].isLimited && [...it.emitted('active', [it.redis]), 'result'];
+      return (it.is('take') || step.fetchNext) && !hasLimit && steadfast.settings['queue a']?.isLimited && [...it.emitted('active', [it.redis]), 'result'];
     },
   },
   {

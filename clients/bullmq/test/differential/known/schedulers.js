@@ -8,7 +8,7 @@ const upsertsOf = (it, id) => it.history.filter((step) => step.op === 'upsert' &
 module.exports = [
   {
     name: 'upsert-while-paused',
-    subjects: (it) => it.is('upsert') && it.step.repeat.every && it.redis.settings['queue a'].paused && [...it.were('waiting').filter((key) => schedulerOf(key) === it.step.id), ...it.scheduler(it.step.id), 'result'],
+    subjects: (it) => it.is('upsert') && it.step.repeat.every && it.redis.settings['queue a']?.paused && [...it.were('waiting').filter((key) => schedulerOf(key) === it.step.id), ...it.scheduler(it.step.id), 'result'],
   },
   {
     name: 'due-job-kept',
