@@ -77,13 +77,14 @@ class HandOver {
    * @param {string} id
    * @param {string} token
    * @param {number} askedAt When the call was made that has locked the job, by `elapsed`.
+   * @param {boolean} isBusy If not, the caller who has added the job in this process gets its answer first, as on Redis.
    */
-  async admit(id, token, askedAt) {
+  async admit(id, token, askedAt, isBusy) {
     /** @type {Held} */
     const job = { id, token, freshUntil: askedAt + Math.min(Math.max(this.#lockMs / 8, FRESH_MS.min), FRESH_MS.max), told: 'nothing' };
     // Otherwise the program has called `getNextJob`, and the job begins when that returns.
     const isGuarded = this.#worker?.isRunning() && token.startsWith(this.#worker.id);
-    if (!isGuarded) await ownTurn();
+    if (!isGuarded || !isBusy) await ownTurn();
     if (!this.#isFresh(job) && !(await this.#renew(job))) return false;
     if (isGuarded) this.#queued.set(token, job);
     else this.#report(job);
@@ -96,9 +97,16 @@ class HandOver {
     this.#backend.call('release', { id, token, untouched: true }).catch(() => undefined);
   }
 
-  /** The backend closes, so no queued job will begin. */
-  giveBackQueued() {
-    for (const job of this.#queued.values()) this.giveBack(job);
+  /** The backend closes. BullMQ has announced the queued jobs as active, and still calls their handlers, as it does on Redis. */
+  close() {
+    for (const job of [...this.#queued.values()]) {
+      if (!this.#isFresh(job)) {
+        this.giveBack(job);
+        continue;
+      }
+      this.#queued.delete(job.token);
+      this.#report(job);
+    }
   }
 
   get #lockMs() {

@@ -91,7 +91,7 @@ class WorkerBackend extends Getters {
       const job = jobs?.[0];
       if (ready) return await this.#takeNow(take);
       if (!job) return { result: limitedMs > 0 ? [null, 0, limitedMs, 0] : [], finishedOn: outcome.at };
-      const isAdmitted = await this.#handOver.admit(job.id, take.token, askedAt);
+      const isAdmitted = await this.#handOver.admit(job.id, take.token, askedAt, this.#isBusy);
       this.#isBusy = true;
       return { result: isAdmitted ? [jobJson(job), job.id, 0, 0] : [], finishedOn: outcome.at };
     } finally {
@@ -153,7 +153,7 @@ class WorkerBackend extends Getters {
     for (const { token } of this.closing ? [] : this.#taking) {
       if (WORKER_TOKEN.test(token)) this.call('endWait', { token, givesBack: true }).catch(ignore);
     }
-    if (!this.closing) this.#handOver.giveBackQueued();
+    if (!this.closing) this.#handOver.close();
     return super.close(force);
   }
 

@@ -109,7 +109,7 @@ for (const [how, before] of [['at its start', 0], ['with its reports', 3]]) {
   });
 }
 
-test('a worker that is closed by force gives back the jobs that wait for their handlers', async (t) => {
+test('a worker that is closed by force begins the job that it has announced, and gives the next one back', async (t) => {
   const { name, queue } = scene(t);
   const [{ id }] = await queue.addBulk([{ name: 'first' }, { name: 'second' }]);
   const begun = [];
@@ -117,8 +117,8 @@ test('a worker that is closed by force gives back the jobs that wait for their h
   // The worker asks for the second job before it begins the first.
   await once(worker, 'active');
   await worker.close(true);
-  await eventually(async () => (await queue.getWaitingCount()) === 2);
-  assert.deepEqual([begun, (await queue.getJob(id)).attemptsStarted], [[], 0]);
+  await eventually(async () => begun.length > 0 && (await queue.getWaitingCount()) === 1);
+  assert.deepEqual(begun, [id]);
 });
 
 for (const what of ['blocks', 'kills']) {
