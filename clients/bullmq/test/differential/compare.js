@@ -48,7 +48,8 @@ function mismatches({ redis, steadfast, profile }, excused = new Set()) {
 function compare(moment) {
   const [known, excused] = [[], new Set()];
   let unknown = mismatches(moment);
-  for (const difference of KNOWN) {
+  // The order of events only shows once other events are excused, so the differences that pass have a second turn.
+  for (const difference of [...KNOWN, ...KNOWN.filter(({ passes }) => passes)]) {
     const own = (unknown.length > 0 && difference.subjects(new Moment(moment))) || [];
     const subjects = own.length === 0 || difference.passes ? own : [...own, ...new Moment(moment).followers()];
     const left = subjects.length > 0 ? mismatches(moment, new Set([...excused, ...subjects])) : unknown;

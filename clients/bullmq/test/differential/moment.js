@@ -2,6 +2,7 @@
 // One step with what both sides show after it, and the questions that the listed differences ask about that.
 
 const keyOf = ({ queue, id, jobId }) => `${queue}/${id ?? jobId}`;
+const keyOfNode = ({ queueName, opts }) => `${queueName}/${opts.jobId}`;
 const parentOf = (job) => job.parentKey?.split(':').slice(1).join('/');
 
 class Moment {
@@ -49,4 +50,4 @@ class Moment {
   }
 }
 
-module.exports = { Moment, keyOf, parentOf };
+module.exports = { Moment, keyOf, keyOfNode, parentOf };

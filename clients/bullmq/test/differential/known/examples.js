@@ -5,9 +5,10 @@ const { HOUR, START } = require('../time');
 
 const add = (opts = {}) => ({ op: 'add', opts });
 const once = (deduplication, opts) => ({ op: 'addOnce', opts: { ...opts, deduplication: { id: 'd', ...deduplication } } });
-const node = (key, opts, ...children) => ({ queueName: key[0], opts: { jobId: key.slice(2), ...opts }, ...(children.length > 0 && { children }) });
+const node = (key, opts, ...children) => ({ queueName: key.split('/')[0], opts: { jobId: key.split('/')[1], ...opts }, ...(children.length > 0 && { children }) });
 const flow = (...tree) => ({ op: 'flow', tree: node(...tree) });
 const upsert = (repeat, more) => ({ op: 'upsert', id: 's', repeat, opts: {}, ...more });
+const tagged = (op) => ({ op, queue: '{one}a' });
 const KEEP = { keepLastIfActive: true };
 const HOURLY = { pattern: '0 * * * *' };
 
@@ -28,6 +29,10 @@ const EXAMPLES = {
   'event-of-delayed-parent': ['flows', add({ jobId: 'p', delay: HOUR }), { op: 'addChild', opts: { failParentOnFailure: true } }, 'take', 'fail'],
   'events-of-removal': ['flows', flow('a/p', {}, node('a/c')), 'remove'],
 
+  'refused-child-fails-parent': ['tags', flow('{one}a/p', {}, node('{two}b/c')), flow('{one}a/q', {}, node('{two}b/c'))],
+  'completed-child-changes-parent': ['tags', flow('{two}b/p', {}, node('{one}a/c')), tagged('take'), tagged('complete'), flow('{one}a/q', {}, node('{one}a/c'))],
+  'order-across-tags': ['tags', flow('{one}a/p', {}, node('{two}b/q', {}, node('{one}a/c')), node('{one}a/r', {}, node('{one}a/d')))],
+
   'kept-job-goes-on': ['deduplication', once(), 'take', once(KEEP), { op: 'endDeduplication', id: 'd' }],
   'kept-job-waits-for-holder': ['deduplication', once(), { op: 'endDeduplication', id: 'd' }, once(), 'take', 'take', once(KEEP, { jobId: 'x' }), 'complete'],
   'number-of-kept-job': ['deduplication', once(), 'take', once(KEEP), 'complete', once({ id: 'e' })],
@@ -40,6 +45,7 @@ const EXAMPLES = {
   'upsert-counts-job': ['schedulers', upsert({ ...HOURLY, endDate: START + HOUR }), { op: 'take', at: 10 }, upsert(HOURLY)],
   'upsert-spares-old-job': ['schedulers', upsert(HOURLY), 'promote', 'take', upsert(HOURLY)],
   'scheduler-goes-on': ['schedulers', upsert(HOURLY), 'promote', 'take', 'promote', 'take', 'complete', 'remove', upsert(HOURLY), 'promote', 'take'],
+  'new-start-date': ['schedulers', upsert({ every: HOUR }), upsert({ every: HOUR, startDate: START + 3 * HOUR })],
   'phase-of-changed-scheduler': ['schedulers', upsert(HOURLY), upsert({ every: HOUR, startDate: START + 3 * HOUR }), { op: 'take', at: 20 }],
   'drain-keeps-next-job': ['schedulers', add(), upsert({ every: HOUR }), 'drain'],
   'clean-passes-next-job': ['schedulers', upsert(HOURLY), add({ delay: 2 * HOUR }), { op: 'clean', state: 'delayed', limit: 1 }],

@@ -1,8 +1,7 @@
 'use strict';
-const { keyOf, parentOf } = require('../moment');
+const { keyOf, keyOfNode, parentOf } = require('../moment');
 const { nodesOf } = require('../operations');
 
-const keyOfNode = ({ queueName, opts }) => `${queueName}/${opts.jobId}`;
 /** The parents that have stopped waiting in this step. */
 const woken = (it) => it.were('waiting-children').filter((key) => it.steadfast.jobs[key] && it.steadfast.jobs[key].state !== 'waiting-children');
 

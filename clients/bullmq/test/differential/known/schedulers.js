@@ -42,6 +42,17 @@ module.exports = [
     subjects: (it) => it.is('remove') && /belongs to a job scheduler/.test(it.redis.result?.error) && ['completed', 'failed'].includes(it.target.state) && [keyOf(it.target), 'result'],
   },
   {
+    name: 'new-start-date',
+    subjects(it) {
+      const { id, repeat } = it.step;
+      const earlier = it.is('upsert') && repeat.every && upsertsOf(it, id).at(-1)?.repeat;
+      if (!earlier || earlier.every !== repeat.every || earlier.startDate === repeat.startDate) return [];
+      const isFar = (date) => date > Date.now() + 2 * repeat.every;
+      const isMoved = it.steadfast.settings[`scheduler ${id}`]?.next === Math.max(repeat.startDate ?? 0, Date.now());
+      return [earlier.startDate, repeat.startDate].some(isFar) && isMoved && [...it.scheduler(id), 'result'];
+    },
+  },
+  {
     name: 'phase-of-changed-scheduler',
     subjects(it) {
       const hasChanged = (id) => new Set([...upsertsOf(it, id), ...(it.is('upsert') ? [it.step] : [])].map(({ repeat }) => repeat.every)).size > 1;
