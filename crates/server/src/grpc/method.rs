@@ -400,7 +400,7 @@ impl Method {
                 Ok(reply)
             }
             // The owner does not end a wait when this node stops, so the call would delay the stop.
-            Err(error) if self.only_reads() || self.asks_worker => {
+            Err(error) if self.only_reads() || self.asks_worker || self.waits_for_jobs() => {
                 let mut stopping = frontend.stopping.clone();
                 tokio::select! {
                     biased;
@@ -437,6 +437,10 @@ impl Method {
     /// answer.
     pub(super) fn is_repeatable(&self) -> bool {
         self.only_reads() && !self.asks_worker
+    }
+
+    fn waits_for_jobs(&self) -> bool {
+        self.rule.method == proto::steadfast::api::v1::PollJobsRequest::METHOD
     }
 
     fn only_reads(&self) -> bool {
