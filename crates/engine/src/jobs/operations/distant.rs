@@ -19,9 +19,11 @@ impl OpenJob {
         self.stored.link.is_some_and(|link| link.queue == 0)
     }
 
-    /// A parent that no longer waits for the job may be gone, so another one may adopt it.
+    /// A parent that no longer waits for the job may be gone, so another one may adopt it. One that has failed with
+    /// the job still needs its retry.
     pub(super) fn is_awaited_from_afar(&self) -> bool {
-        self.has_distant_parent() && self.child_state() == Some(ChildState::Pending)
+        self.has_distant_parent()
+            && matches!(self.child_state(), Some(ChildState::Pending | ChildState::Failed))
     }
 
     pub(super) fn is_child_of(&self, queue: &str, id: &str) -> bool {

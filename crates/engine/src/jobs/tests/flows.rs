@@ -233,6 +233,18 @@ fn a_child_that_fails_early_does_not_wake_its_parent_before_all_are_added() {
 }
 
 #[test]
+fn a_child_that_has_failed_its_parent_with_another_tag_stays_its_child() {
+    let (mut sets, first, second) = (Sets::new(), parent("q", "first"), parent("{a}q", "second"));
+    let mut shared = child("{a}q", "shared", &first);
+    shared["parent"]["onFailure"] = json!("fail");
+    add(&mut sets, "f", &[first, shared.clone()]);
+    run(&mut sets, "{a}q", "fail");
+    let state = add(&mut sets, "g", &[second.clone(), child("{a}q", "shared", &second)]);
+    assert_eq!(state["refused"][0]["refusal"]["code"], "parent-taken");
+    assert_eq!(get(&mut sets, &shared)["parent"]["id"], "first");
+}
+
+#[test]
 fn a_parent_whose_child_is_refused_fails() {
     for queue in ["q", "{a}q"] {
         let (mut sets, first, second) = (Sets::new(), parent("q", "first"), parent("q", "second"));
