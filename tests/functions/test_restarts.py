@@ -126,6 +126,8 @@ def test_a_node_that_joins_gets_a_shard_when_its_calls_have_ended(cluster, tmp_p
         app = shop.open()
         events = hold(shop, app, release, 40)
         cluster.add(PATIENT).await_readiness()
+        # The shards without calls have moved, so the others were due, too.
+        eventually(lambda: "handing shards over" in first.log(), PATIENCE)
         release.touch()
         cluster.await_shares(32, 32)
         for event in events:

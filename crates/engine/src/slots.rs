@@ -132,6 +132,11 @@ impl<'s> Limited<'s> {
         }
     }
 
+    /// A worker can do that while an offer is held back: after a timeout, it may get the task through the offer before.
+    fn has_completed_a_task(self) -> bool {
+        matches!(self, Self::Workflow(state) if state.core.previous_started_event_id > 0)
+    }
+
     /// The holders whose tasks no worker has yet, each with the id of its activity.
     pub(crate) fn unstarted(self) -> impl Iterator<Item = (Holder, &'s str)> {
         let tasks = self.tasks().filter(|(_, task)| !task.is_with_worker);
@@ -284,7 +289,8 @@ impl Slots {
         let ended = self.0.extract_if(.., |slot, _| run.task(*slot).is_none());
         let mut requests = Vec::from_iter(ended.map(|(slot, Use { ticket, held_back })| {
             // Without the ticket, the bus asks the current run first. A successor or a reset may need the slots.
-            let ticket = if slot == WHOLE && held_back.is_none() { 0 } else { ticket };
+            let has_had_slots = held_back.is_none() || run.has_completed_a_task();
+            let ticket = if slot == WHOLE && has_had_slots { 0 } else { ticket };
             SlotRequest { holder: run.holder(slot), ticket, ..SlotRequest::default() }
         }));
         let mut keys_of_tasks = Keys::new(run, now);

@@ -274,7 +274,7 @@ impl<V: Entry> Registry<V> {
         let (answer, has_written) = self.0.change(decide).await?;
         // Not while it is this registry's turn: a peer that changes the same kind waits for this node to read.
         if let Some(peers) = self.0.peers.as_ref().filter(|_| has_written) {
-            peers.announce_change().await;
+            peers.announce_registry_change().await;
         }
         Ok(answer)
     }

@@ -4,15 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::grpc::Frontend;
-use crate::peers::Peers;
+use crate::peers::{Looked, Peers};
 use crate::{deployments, task_queues};
 
 /// Reads the view and the registry now, for a peer that has changed them.
-pub(super) async fn look(frontend: &Frontend, peers: &Peers) {
-    // After a failure, a later view shows the change.
-    if peers.membership.look().await.is_ok() {
-        follow(frontend, peers).await;
-    }
+pub(super) async fn look(frontend: &Frontend, peers: &Peers) -> Looked {
+    let has_read = peers.membership.look().await.is_ok() && follow(frontend, peers).await;
+    Looked { has_failed: !has_read }
 }
 
 /// Finds the changes that no peer has announced.
@@ -24,7 +22,8 @@ pub(super) async fn run(frontend: Arc<Frontend>, peers: Arc<Peers>) {
     }
 }
 
-async fn follow(frontend: &Frontend, peers: &Peers) {
+/// Returns whether it could read the changes.
+async fn follow(frontend: &Frontend, peers: &Peers) -> bool {
     let node = &frontend.node;
     // The node that has made a change has done the same in its handler.
     let apply = |keys: &[String]| {
@@ -39,7 +38,7 @@ async fn follow(frontend: &Frontend, peers: &Peers) {
             node.delete_namespace(&frontend.namespaces, &deleted.namespace);
         }
     };
-    if let Err(error) = node.registries.follow(peers.view().revision, apply).await {
-        tracing::warn!(%error, "the changes of other nodes cannot be read");
-    }
+    let read = node.registries.follow(peers.view().revision, apply).await;
+    read.inspect_err(|error| tracing::warn!(%error, "the changes of other nodes cannot be read"))
+        .is_ok()
 }

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
+use uuid::Uuid;
+
+use crate::shard::{shard_of, slot_of};
 
 /// The default of `functions.drainTimeout`.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -75,6 +78,11 @@ impl Drain {
 
     pub(crate) fn is_draining(&self, shard: u32) -> bool {
         self.state.borrow().deadline(Some(shard)).is_some()
+    }
+
+    /// Whether the shard of the execution with this id drains.
+    pub(crate) fn is_draining_for(&self, namespace: Uuid, id: &str) -> bool {
+        self.is_draining(shard_of(slot_of(namespace, id)))
     }
 
     /// Waits until a shard no longer drains: it has left, or stays after all.

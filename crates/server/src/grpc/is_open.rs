@@ -11,7 +11,7 @@ use crate::error::CallError;
 use crate::functions::connect::Need;
 use crate::grpc::Frontend;
 use crate::peers::{self, PeerRequest, id_of};
-use crate::shard::{NamespaceById as _, shard_of, slot_of};
+use crate::shard::NamespaceById as _;
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct IsOpen {
@@ -107,8 +107,7 @@ impl Frontend {
             Err(CallError::Rejected(_)) => false,
             read => read?,
         };
-        let shard = shard_of(slot_of(namespace.id, id));
-        let is_draining = self.node.functions.drain.is_draining(shard);
+        let is_draining = self.node.functions.drain.is_draining_for(namespace.id, id);
         Ok(IsOpenAnswer { is_open, is_unknown: false, is_draining })
     }
 }

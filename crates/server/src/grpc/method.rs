@@ -80,6 +80,8 @@ pub(super) struct Method {
     requests: Requests,
     pub(super) counts: Counts,
     asks_worker: bool,
+    /// Whether a call ends when this node stops, although another node answers it.
+    ends_with_node: bool,
     /// Whether a call may wait for a change or for a worker.
     pub(super) waits: bool,
     runs_to_end: bool,
@@ -194,6 +196,7 @@ impl Method {
             requests: Requests::Any,
             counts: Counts::by_default(rule),
             asks_worker: false,
+            ends_with_node: false,
             waits: false,
             runs_to_end: false,
             on_all_nodes: false,
@@ -225,6 +228,11 @@ impl Method {
     /// effect: if one stopped in between, it would take effect at the next start of the server.
     pub(super) fn runs_to_end(self) -> Self {
         Self { runs_to_end: true, ..self }
+    }
+
+    /// For long polls that their callers repeat without harm. The node that answers one does not end it when this node stops.
+    pub(super) fn ends_with_node(self) -> Self {
+        Self { ends_with_node: true, ..self }
     }
 
     /// For methods that change what each node of a cluster has in memory.
@@ -400,7 +408,7 @@ impl Method {
                 Ok(reply)
             }
             // The owner does not end a wait when this node stops, so the call would delay the stop.
-            Err(error) if self.only_reads() || self.asks_worker || self.waits_for_jobs() => {
+            Err(error) if self.only_reads() || self.asks_worker || self.ends_with_node => {
                 let mut stopping = frontend.stopping.clone();
                 tokio::select! {
                     biased;
@@ -437,10 +445,6 @@ impl Method {
     /// answer.
     pub(super) fn is_repeatable(&self) -> bool {
         self.only_reads() && !self.asks_worker
-    }
-
-    fn waits_for_jobs(&self) -> bool {
-        self.rule.method == proto::steadfast::api::v1::PollJobsRequest::METHOD
     }
 
     fn only_reads(&self) -> bool {

@@ -3,7 +3,7 @@
 //!
 //! A `task` row is for the reports of workers: the request contains the token of a task, which names the namespace and the
 //! subject. What else is special about an RPC follows its row: `starts`, `no_quota`, `for_scaling`, `waits`, `small`,
-//! `report`, `asks_worker`, `runs_to_end` and `on_all_nodes` ([`Method`]).
+//! `report`, `asks_worker`, `ends_with_node`, `runs_to_end` and `on_all_nodes` ([`Method`]).
 
 use proto::temporal::api::operatorservice::v1 as operator;
 
@@ -163,7 +163,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         // Job queues
         rpc(jobs::change,                                     Namespace,  job_queue,           Write).large(),
         rpc(jobs::process,                                    Namespace,  job_queue,           Worker).report(),
-        rpc(jobs::poll,                                       Namespace,  job_queue,           Worker).small(),
+        rpc(jobs::poll,                                       Namespace,  job_queue,           Worker).small().ends_with_node(),
         rpc(jobs::read,                                       Namespace,  job_queue,           ReadOrWork).waits(),
 
         // Why something is not progressing

@@ -27,7 +27,7 @@ use self::departures::Departures;
 pub(crate) use self::network::{
     AUTH, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
 };
-pub(crate) use self::request::{Kind, Look, PeerRequest, Received, Status, id_of, refusal};
+pub(crate) use self::request::{Kind, Look, Looked, PeerRequest, Received, Status, id_of, refusal};
 pub use self::transport::{PeerHandler, Transport, TransportError};
 use crate::sync::{Mutex, lock};
 
@@ -37,6 +37,8 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
 const LAST_CALLS_TIME: Duration = Duration::from_secs(1);
 /// How long a node waits for each peer when it asks all of them.
 const ALL_WITHIN: Duration = Duration::from_secs(3);
+/// The pause before a peer that has not read a change is told again.
+const TELL_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// The owner of this shard does what only one node may do.
 pub(crate) const DUTY_SHARD: u32 = 0;
@@ -324,13 +326,28 @@ impl Peers {
         join_all(reachable.map(ask)).await.into_iter().flatten().collect()
     }
 
-    /// Tells all other members that the registry, the members or the owners have changed, and waits until they have read it. One
+    /// Tells all other members that the members or the owners have changed, and waits until they have read it. One
     /// that cannot be reached finds the change with its next look, within a few seconds.
     pub(crate) async fn announce_change(&self) {
         for (peer, response) in self.ask_all(&Look {}).await {
             if let Err(error) = response {
                 tracing::debug!(peer = peer.name, %error, "a node has not heard of a change");
             }
+        }
+    }
+
+    /// Tells all other members that the registry has changed. The caller relies on the change, such as a new limit or a revoked key, so
+    /// each is told until it has read it or has left, for a few seconds at most.
+    pub(crate) async fn announce_registry_change(&self) {
+        let tell = async |peer: Member| {
+            while self.view().member(peer.id).is_some()
+                && !matches!(self.ask(&peer, &Look {}).await, Ok(Looked { has_failed: false }))
+            {
+                sleep(TELL_AGAIN_AFTER).await;
+            }
+        };
+        if timeout(ALL_WITHIN, join_all(self.others().into_iter().map(tell))).await.is_err() {
+            tracing::debug!("a node has not read a change of the registry");
         }
     }
 }

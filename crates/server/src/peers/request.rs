@@ -81,9 +81,16 @@ impl PeerRequest for Status {
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct Look {}
 
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct Looked {
+    /// The node could not read the database.
+    #[prost(bool, tag = "1")]
+    pub(crate) has_failed: bool,
+}
+
 impl PeerRequest for Look {
     const KIND: Kind = Kind::Look;
-    type Response = ();
+    type Response = Looked;
 }
 
 /// An id in a message. Nil if it has the wrong length.

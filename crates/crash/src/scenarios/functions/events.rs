@@ -59,9 +59,12 @@ pub(super) async fn send(caller: &Caller, name: &str, plans: &[Plan]) -> Option<
 /// Sends the event that the run with this mark waits for, or will wait for after its present step.
 ///
 /// The run's node says since when events count, and the bus's node says when one has come. If their clocks differ, the wait may miss an
-/// event that comes before it, so a second one follows.
+/// event that comes before it, so a second one follows. Clocks that agree still drift a little, and the first one waits for that long.
 pub(super) async fn reply(caller: Caller, mark: String) {
     let [first, second] = [(); 2].map(|()| [Plan::new(&mark, &caller.mark("reply"), Vec::new())]);
+    if caller.clocks_agree() {
+        caller.sleep(caller.clock_error()).await;
+    }
     send(&caller, REPLY, &first).await;
     tokio::spawn(async move {
         caller.sleep(SKEW_MAX).await;

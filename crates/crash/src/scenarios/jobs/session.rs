@@ -7,7 +7,10 @@ use proto::steadfast::api::v1::{
 use proto::steadfast::jobs::v1::{Batch, Get, Job, Operation, operation, outcome};
 use tonic::Status;
 
-use crate::scenarios::world::{Caller, NAMESPACE, is_retryable};
+use crate::scenarios::world::{Caller, Millis, NAMESPACE, is_retryable};
+
+/// The pause before an operation is repeated, if planned restarts are the only faults.
+const GENTLE_PAUSE: Millis = 50;
 
 pub(super) struct Session {
     caller: Caller,
@@ -47,7 +50,11 @@ impl Session {
                 other => return self.unexpected(&other),
             }
             operation.is_repeat = true;
-            backoff.wait().await;
+            // The locks of the scenarios are short. A worker that backs off for that long would stall a job whose answer is lost.
+            match self.caller.is_gentle() {
+                true => self.caller.sleep(GENTLE_PAUSE).await,
+                false => backoff.wait().await,
+            }
         }
     }
 

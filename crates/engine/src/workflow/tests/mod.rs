@@ -21,6 +21,7 @@ mod scheduled;
 mod script;
 mod show;
 mod show_event;
+mod slots;
 mod updates;
 mod why;
 mod worker;

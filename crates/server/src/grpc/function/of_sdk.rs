@@ -15,7 +15,7 @@ use crate::functions::connect::wire::Reply;
 use crate::grpc::{Call, WireError};
 use crate::offload;
 use crate::peers::ENDPOINTS_LEVEL;
-use crate::shard::{CallError, shard_of, slot_of};
+use crate::shard::CallError;
 
 const TOPICS_MAX: usize = 100;
 
@@ -36,8 +36,7 @@ pub(crate) async fn checkpoint(
         false => Input::Checkpoint(token.parse().unwrap_or_default(), operations),
     };
     frontend.node.shards.step(&namespace, &*id, run_id(&id)?, input).await?;
-    let is_draining =
-        frontend.node.functions.drain.is_draining(shard_of(slot_of(namespace.id, &id)));
+    let is_draining = frontend.node.functions.drain.is_draining_for(namespace.id, &id);
     known.map(|()| own::CheckpointFunctionRunResponse { is_draining })
 }
 
