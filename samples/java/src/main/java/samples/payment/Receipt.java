@@ -1,0 +1,4 @@
+package samples.payment;
+
+/** A paid order. */
+public record Receipt(String order, String charge) {}
