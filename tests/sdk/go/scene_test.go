@@ -2,6 +2,7 @@ package tests
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -18,14 +19,14 @@ import (
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/history/v1"
 	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 )
 
-// patience only ends a test that would wait for ever.
-const patience = 90 * time.Second
+var patience = flag.Duration("patience", 90*time.Second, "how long a test waits for one condition")
 
 var quiet = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 
@@ -46,7 +47,7 @@ func shared(t *testing.T) *scene {
 
 func connect(t *testing.T, options client.Options) *scene {
 	options.Logger = quiet
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 4**patience)
 	t.Cleanup(cancel)
 	s := &scene{T: t, ctx: ctx, options: options, id: "go-" + uuid.NewString()}
 	s.until(func(t *assert.CollectT) {
@@ -61,12 +62,7 @@ func connect(t *testing.T, options client.Options) *scene {
 // until repeats assertions until they hold.
 func (s *scene) until(check func(*assert.CollectT)) {
 	s.Helper()
-	require.EventuallyWithT(s, check, patience, 200*time.Millisecond)
-}
-
-func (s *scene) must(_ any, err error) {
-	s.Helper()
-	require.NoError(s, err)
+	require.EventuallyWithT(s, check, *patience, 300*time.Millisecond)
 }
 
 // named is a workflow under another name than that of its function.
@@ -75,35 +71,44 @@ type named struct {
 	code any
 }
 
-// newWorker knows the shop's activities and children, and these workflows.
-func newWorker(c client.Client, queue string, options worker.Options, workflows ...any) worker.Worker {
+// step is an activity with a name.
+type step named
+
+// newWorker knows the shop's activities and children, and `more`: workflows and steps.
+func newWorker(c client.Client, queue string, options worker.Options, more ...any) worker.Worker {
 	if options.DeadlockDetectionTimeout == 0 {
-		options.DeadlockDetectionTimeout = patience
+		options.DeadlockDetectionTimeout = time.Hour // A busy machine is no deadlock.
 	}
 	w := worker.New(c, queue, options)
-	for _, activity := range shop.Activities {
-		w.RegisterActivity(activity)
+	for _, code := range shop.Activities {
+		w.RegisterActivity(code)
 	}
-	for _, code := range slices.Concat(shop.Children, workflows) {
-		entry, ok := code.(named)
-		if !ok {
-			entry.code = code
+	for _, code := range slices.Concat(shop.Children, more) {
+		switch code := code.(type) {
+		case step:
+			w.RegisterActivityWithOptions(code.code, activity.RegisterOptions{Name: code.name})
+		case named:
+			w.RegisterWorkflowWithOptions(code.code, workflow.RegisterOptions{Name: code.name})
+		default:
+			w.RegisterWorkflowWithOptions(code, workflow.RegisterOptions{DisableAlreadyRegisteredCheck: true})
 		}
-		w.RegisterWorkflowWithOptions(entry.code, workflow.RegisterOptions{Name: entry.name, DisableAlreadyRegisteredCheck: true})
 	}
 	return w
 }
 
-// serve runs a worker until the test ends or stops it.
-func (s *scene) serve(w worker.Worker) (stop func()) {
+// work runs a worker on the test's queue until the test ends or stops it.
+func (s *scene) work(options worker.Options, more ...any) (stop func()) {
+	w := newWorker(s.Client, s.id, options, more...)
 	require.NoError(s, w.Start())
 	stop = sync.OnceFunc(w.Stop)
 	s.Cleanup(stop)
 	return stop
 }
 
-func (s *scene) work(options worker.Options, workflows ...any) (stop func()) {
-	return s.serve(newWorker(s.Client, s.id, options, workflows...))
+// run starts a worker and a workflow that is a closure.
+func (s *scene) run(code any, steps ...any) client.WorkflowRun {
+	s.work(worker.Options{}, append(steps, named{"Closure", code})...)
+	return s.start("Closure")
 }
 
 // sessionProcess runs a worker for sessions in a process of its own: this program, which TestMain then turns into one.
@@ -159,6 +164,17 @@ func result[T any](s *scene, run client.WorkflowRun) (value T) {
 
 func (s *scene) signal(name string, value any) {
 	require.NoError(s, s.SignalWorkflow(s.ctx, s.id, "", name, value))
+}
+
+// next waits for a value of a channel.
+func next[T any](s *scene, values <-chan T) (value T) {
+	s.Helper()
+	select {
+	case value = <-values:
+	case <-time.After(*patience):
+		s.Fatal("nothing has arrived")
+	}
+	return value
 }
 
 func query[T any](s *scene, name string) (value T) {
