@@ -53,12 +53,12 @@ var situations = []situation{
 	{"blocks-on-native-channel", "The workflow receives from a native channel", blocks(shop.ReceiveNatively), panics, words("blocks")},
 	{"busy-loop", "The workflow loops without yielding", spins, panics, words("blocks")},
 
-	{"nondeterminism-other-activity", "New code runs ChargeCard where the history has Pack", becomes(shop.FulfilOtherActivity), taskFails, words("no longer matches")},
+	{"nondeterminism-other-activity", "New code runs ChargeCard where the history has Pack", becomes(shop.FulfilOtherActivity), taskFails, words("no longer matches", "Pack", "ChargeCard")},
 	{"nondeterminism-timer-for-activity", "New code sleeps where the history has Pack", becomes(shop.FulfilWithTimer), taskFails, words("no longer matches")},
 	{"nondeterminism-removed-activity", "New code leaves Pack out", becomes(shop.FulfilWithoutActivity), taskFails, words("no longer matches")},
-	{"nondeterminism-added-activity", "New code adds ReserveStock after Pack", becomes(shop.FulfilWithMore), taskFails, words("no longer matches")},
+	{"nondeterminism-added-activity", "New code adds ReserveStock after Pack", becomes(shop.FulfilWithMore), taskFails, words("no longer matches", "ReserveStock")},
 	{"nondeterminism-added-side-effect", "New code adds a SideEffect", becomes(shop.FulfilWithSideEffect), taskFails, words("no longer matches")},
-	{"unsupported-version", "New code has dropped the workflow's version of the change gift-wrap", becomes(shop.FulfilFromVersionTwo), taskFails, words("no longer")},
+	{"unsupported-version", "New code has dropped the workflow's version of the change gift-wrap", becomes(shop.FulfilFromVersionTwo), taskFails, words("gift-wrap")},
 	{"unknown-workflow-type", "The worker has not registered the workflow", unregistered, taskFails, words("knows the workflow type Restock")},
 
 	{"unknown-activity-type", "The workflow runs ShipOrder, which the worker has not registered", retries(shop.RunActivity, "ShipOrder"), activityFails, words("knows the activity type ShipOrder")},
@@ -96,7 +96,7 @@ var situations = []situation{
 	{"waits-in-closure", "A closure in a closure receives the signal pickup", runs(shop.AwaitPickup), waits, words("pickup")},
 	{"waits-in-session", "The workflow receives the signal approve while it has a session", inSession, waits, words("approve")},
 	{"early-signal", "The workflow waits for approve, and has got payment, which it reads later", signaled(shop.AwaitApproval, "payment"), waits, words("approve")},
-	{"waits-for-timer", "The workflow sleeps for 30 days", runs(shop.AwaitTrialEnd), rests, words("timer")},
+	{"waits-for-timer", "The workflow sleeps for 30 days", runs(shop.AwaitTrialEnd), rests, words("sleeps until")},
 	{"activity-runs", "The workflow waits for CallCarrier, which takes long", runs(shop.RunActivity, "CallCarrier", 1), rests, words("CallCarrier", "running")},
 	{"session-without-worker", "The workflow waits in CreateSession, and no worker has EnableSessionWorker", runs(shop.Render, time.Hour, time.Hour), rests, words("session")},
 }

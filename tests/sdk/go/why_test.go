@@ -20,9 +20,10 @@ var noise = words("func1", "lockSlow", "scheduledEventID", "wrapError", "joinErr
 
 // advice is what the whole answer must have and must not have, in the situations where the usual advice would mislead.
 var advice = map[string]struct{ has, lacks []string }{
-	"early-signal":           {words("payment", "later"), words("names no handler", "Send it again under the right name.")},
-	"session-without-worker": {words("EnableSessionWorker"), words("Start a worker for")},
-	"session-creation-fails": {words("EnableSessionWorker"), nil},
+	"nondeterminism-other-activity": {nil, words("event 4")}, // Pack is event 5.
+	"early-signal":                  {words("payment", "later"), words("names no handler", "Send it again under the right name.")},
+	"session-without-worker":        {words("EnableSessionWorker"), words("Start a worker for")},
+	"session-creation-fails":        {words("EnableSessionWorker"), nil},
 }
 
 func (s *scene) why(t require.TestingT, id string) string {
@@ -35,7 +36,12 @@ func TestWhyNamesTheCause(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s, at := shared(t), blamed(t, c.name)
 			c.happen(s)
-			s.until(func(t *assert.CollectT) { c.check(t, s.why(t, s.id), at) })
+			var answer string
+			s.until(func(t *assert.CollectT) {
+				answer = s.why(t, s.id)
+				c.check(t, answer, at)
+			})
+			t.Log(answer)
 		})
 	}
 }
