@@ -1,13 +1,16 @@
 package tests
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -26,7 +29,10 @@ import (
 	"go.temporal.io/sdk/workflow"
 )
 
-var patience = flag.Duration("patience", 90*time.Second, "how long a test waits for one condition")
+var patience = flag.Duration("patience", 2*time.Minute, "how long a test waits for one condition")
+
+// apartQueue is the variable that gives the process of workApart its task queue.
+const apartQueue = "WORKER_QUEUE"
 
 var quiet = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 
@@ -49,7 +55,7 @@ func connect(t *testing.T, options client.Options) *scene {
 	options.Logger = quiet
 	ctx, cancel := context.WithTimeout(context.Background(), 4**patience)
 	t.Cleanup(cancel)
-	s := &scene{T: t, ctx: ctx, options: options, id: "go-" + uuid.NewString()}
+	s := &scene{T: t, ctx: ctx, options: options, id: cmp.Or(os.Getenv(apartQueue), "go-"+uuid.NewString())}
 	s.until(func(t *assert.CollectT) {
 		var err error
 		s.Client, err = client.DialContext(ctx, options)
@@ -83,7 +89,10 @@ func newWorker(c client.Client, queue string, options worker.Options, more ...an
 	for _, code := range shop.Activities {
 		w.RegisterActivity(code)
 	}
-	for _, code := range slices.Concat(shop.Children, more) {
+	if !options.DisableWorkflowWorker {
+		more = slices.Concat(shop.Children, more)
+	}
+	for _, code := range more {
 		switch code := code.(type) {
 		case step:
 			w.RegisterActivityWithOptions(code.code, activity.RegisterOptions{Name: code.name})
@@ -111,26 +120,20 @@ func (s *scene) run(code any, steps ...any) client.WorkflowRun {
 	return s.start("Closure")
 }
 
-// sessionProcess runs a worker for sessions in a process of its own: this program, which TestMain then turns into one.
-func (s *scene) sessionProcess() (kill func()) {
-	process := exec.Command(os.Args[0])
-	process.Env = append(os.Environ(), "SESSION_QUEUE="+s.id, "STEADFAST_ADDRESS="+s.options.HostPort)
-	process.Stderr = os.Stderr
+// workApart runs a worker in a process of its own, which a test can kill. Also, the SDK writes all stack traces of a process
+// into one buffer without a lock. The process runs the same test up to this call, so nothing with an effect may come before it.
+func (s *scene) workApart(options worker.Options, more ...any) (kill func()) {
+	if os.Getenv(apartQueue) != "" {
+		s.work(options, more...)
+		_, _ = io.ReadAll(os.Stdin) // It closes when the parent ends.
+		os.Exit(1)
+	}
+	process := exec.Command(os.Args[0], "-test.run=^"+strings.ReplaceAll(s.Name(), "/", "$/^")+"$")
+	process.Env = append(os.Environ(), apartQueue+"="+s.id)
+	process.Stdout, process.Stderr = os.Stdout, os.Stderr
+	_, err := process.StdinPipe()
+	require.NoError(s, err)
 	return spawn(s.T, process)
-}
-
-func TestMain(m *testing.M) {
-	queue := os.Getenv("SESSION_QUEUE")
-	if queue == "" {
-		os.Exit(m.Run())
-	}
-	c, err := client.Dial(client.Options{HostPort: os.Getenv("STEADFAST_ADDRESS"), Logger: quiet})
-	if err == nil {
-		w := worker.New(c, queue, worker.Options{EnableSessionWorker: true, DisableWorkflowWorker: true})
-		w.RegisterActivity(shop.Pack)
-		err = w.Run(nil)
-	}
-	fmt.Fprintln(os.Stderr, "the worker for sessions has ended:", err)
 }
 
 func spawn(t *testing.T, process *exec.Cmd) (kill func()) {

@@ -34,24 +34,24 @@ const expired, down = "card has expired", "database is down"
 func words(all ...string) []string { return all }
 
 var situations = []situation{
-	{"panic", "The workflow panics", runs(shop.CheckOrder), panics, words("the order has no items")},
-	{"nil-pointer", "The workflow follows a nil pointer", runs(shop.GreetCustomer, shop.Order{}), panics, words("nil pointer")},
-	{"nil-pointer-elsewhere", "Another workflow follows a nil pointer", runs(shop.AddressParcel, shop.Order{}), panics, words("nil pointer")},
-	{"index-out-of-range", "The workflow reads past a slice", runs(shop.PickItem, shop.Order{}), panics, words("index out of range")},
-	{"panic-in-closure", "A closure panics", runs(shop.ApplyDiscount), panics, words("the discount is negative")},
-	{"panic-in-nested-closure", "A closure in a closure panics", runs(shop.SplitParcels), panics, words("the parcel is too heavy")},
-	{"panic-in-method", "A method of *Cart divides by zero", runs(shop.PriceCart), panics, words("divide by zero")},
-	{"panic-in-generic-function", "A generic function asserts a wrong type", runs(shop.ReadQuantity), panics, words("interface conversion")},
-	{"panic-in-coroutine", "A coroutine of workflow.Go panics", runs(shop.NotifyAll), panics, words("nobody to notify")},
+	{"panic", "The workflow panics", runsApart(shop.CheckOrder), panics, words("the order has no items")},
+	{"nil-pointer", "The workflow follows a nil pointer", runsApart(shop.GreetCustomer, shop.Order{}), panics, words("nil pointer")},
+	{"nil-pointer-elsewhere", "Another workflow follows a nil pointer", runsApart(shop.AddressParcel, shop.Order{}), panics, words("nil pointer")},
+	{"index-out-of-range", "The workflow reads past a slice", runsApart(shop.PickItem, shop.Order{}), panics, words("index out of range")},
+	{"panic-in-closure", "A closure panics", runsApart(shop.ApplyDiscount), panics, words("the discount is negative")},
+	{"panic-in-nested-closure", "A closure in a closure panics", runsApart(shop.SplitParcels), panics, words("the parcel is too heavy")},
+	{"panic-in-method", "A method of *Cart divides by zero", runsApart(shop.PriceCart), panics, words("divide by zero")},
+	{"panic-in-generic-function", "A generic function asserts a wrong type", runsApart(shop.ReadQuantity), panics, words("interface conversion")},
+	{"panic-in-coroutine", "A coroutine of workflow.Go panics", runsApart(shop.NotifyAll), panics, words("nobody to notify")},
 	{"panic-in-signal-handler", "The callback for a signal panics", signaled(shop.TakeCoupons, "coupon"), panics, words("the coupon is unknown")},
 	{"panic-in-update-handler", "The handler of an update panics", updated(shop.TakeAddresses, "move"), panics, words("the address has no street")},
-	{"panic-in-standard-library", "The workflow gives regexp.MustCompile a bad pattern", runs(shop.MatchPostcode), panics, words("regexp")},
-	{"panic-in-module", "The workflow gives uuid.MustParse a bad text", runs(shop.ParseVoucher), panics, words("invalid UUID")},
+	{"panic-in-standard-library", "The workflow gives regexp.MustCompile a bad pattern", runsApart(shop.MatchPostcode), panics, words("regexp")},
+	{"panic-in-module", "The workflow gives uuid.MustParse a bad text", runsApart(shop.ParseVoucher), panics, words("invalid UUID")},
 
 	{"blocks-on-mutex", "The workflow locks a sync.Mutex twice", blocks(shop.LockTwice), panics, words("blocks")},
 	{"blocks-in-sleep", "The workflow calls time.Sleep", blocks(shop.PauseNatively), panics, words("blocks")},
 	{"blocks-on-native-channel", "The workflow receives from a native channel", blocks(shop.ReceiveNatively), panics, words("blocks")},
-	{"busy-loop", "The workflow loops without yielding", spins, panics, words("blocks")},
+	{"busy-loop", "The workflow loops without yielding", blocks(shop.Spin), panics, words("blocks")},
 
 	{"nondeterminism-other-activity", "New code runs ChargeCard where the history has Pack", becomes(shop.FulfilOtherActivity), taskFails, words("no longer matches", "Pack", "ChargeCard")},
 	{"nondeterminism-timer-for-activity", "New code sleeps where the history has Pack", becomes(shop.FulfilWithTimer), taskFails, words("no longer matches")},
@@ -108,16 +108,23 @@ func runs(code any, args ...any) func(*scene) {
 	}
 }
 
+func runsApart(code any, args ...any) func(*scene) {
+	return func(s *scene) {
+		s.workApart(worker.Options{}, code)
+		s.start(code, args...)
+	}
+}
+
 func signaled(code any, signal string) func(*scene) {
 	return func(s *scene) {
-		runs(code)(s)
+		runsApart(code)(s)
 		s.signal(signal, nil)
 	}
 }
 
 func updated(code any, update string) func(*scene) {
 	return func(s *scene) {
-		runs(code)(s)
+		runsApart(code)(s)
 		s.event(s.id, enums.EVENT_TYPE_WORKFLOW_TASK_COMPLETED)
 		// No answer ever comes.
 		go s.UpdateWorkflow(s.ctx, client.UpdateWorkflowOptions{WorkflowID: s.id, UpdateName: update, WaitForStage: client.WorkflowUpdateStageAccepted})
@@ -126,15 +133,9 @@ func updated(code any, update string) func(*scene) {
 
 func blocks(code any) func(*scene) {
 	return func(s *scene) {
-		s.work(worker.Options{DeadlockDetectionTimeout: time.Second}, code)
+		s.workApart(worker.Options{DeadlockDetectionTimeout: time.Second}, code)
 		s.start(code)
 	}
-}
-
-func spins(s *scene) {
-	shop.Spinning.Store(true)
-	blocks(shop.Spin)(s)
-	s.Cleanup(func() { shop.Spinning.Store(false) })
 }
 
 // becomes replaces the code of a waiting workflow, and wakes the workflow.
@@ -175,7 +176,7 @@ func inSession(s *scene) {
 }
 
 func sessionDies(s *scene) {
-	kill := s.sessionProcess()
+	kill := s.workApart(worker.Options{EnableSessionWorker: true, DisableWorkflowWorker: true})
 	s.work(worker.Options{LocalActivityWorkerOnly: true}, shop.Render)
 	s.start(shop.Render, time.Hour, 6*time.Second)
 	s.packed()

@@ -50,6 +50,7 @@ func (c situation) check(t *assert.CollectT, answer string, at place) {
 	first, _, _ := strings.Cut(answer, "\n")
 	has(t, first, c.says...)
 	lacks(t, first, noise...)
+	assert.LessOrEqual(t, max(strings.Count(first, expired), strings.Count(first, down)), 1, "it repeats the error: %s", first)
 	has(t, answer, advice[c.name].has...)
 	lacks(t, answer, advice[c.name].lacks...)
 	switch line := fmt.Sprint("line ", at.line); c.kind {
@@ -116,9 +117,10 @@ func TestEachBugIsOneGroup(t *testing.T) {
 
 // grouped runs three workflows of one type, of which "first" and "again" have the same bug.
 func (s *scene) grouped(options worker.Options, bugs map[string]bug) {
-	s.work(options, named{s.id, func(ctx workflow.Context, which string) error { return bugs[which](ctx) }})
+	s.workApart(options, named{s.id, func(ctx workflow.Context, which string) error { return bugs[which](ctx) }})
 	for which := range bugs {
 		s.startWith(client.StartWorkflowOptions{ID: s.id + which}, s.id, which)
+		s.until(func(t *assert.CollectT) { require.Regexp(t, "fail|blocks", s.why(t, s.id+which)) }) // One trace at a time.
 	}
 	filter := fmt.Sprintf("WorkflowType = %q AND SteadfastProblem IS NOT NULL GROUP BY SteadfastProblemError", s.id)
 	s.until(func(t *assert.CollectT) {

@@ -113,11 +113,11 @@ func ReceiveNatively(workflow.Context) error {
 	return <-make(chan error) // Blame: blocks-on-native-channel
 }
 
-// Spinning keeps Spin busy. Only the workflow's own code could end its goroutine.
-var Spinning atomic.Bool
+// restocked is never set.
+var restocked atomic.Bool
 
 func Spin(workflow.Context) error {
-	for Spinning.Load() { // Blame: busy-loop
+	for !restocked.Load() { // Blame: busy-loop
 	}
 	return nil
 }
