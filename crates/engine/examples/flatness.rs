@@ -260,6 +260,7 @@ impl Bench {
             version: None,
             directive: None,
             sdk: Default::default(),
+            control_queue: String::new(),
         });
         let Some(claim) = claim else { return };
         let task = match self.step(Input::StartActivityTask(claim)) {

@@ -45,6 +45,10 @@ pub struct Limits {
     pub callbacks_max: usize,
     /// `activity.enableCallbacks`: standalone activities may have callbacks, too.
     pub activity_callbacks_enabled: bool,
+    /// `frontend.WorkerCommandsEnabled`: workers are told to poll for worker commands.
+    pub worker_commands_enabled: bool,
+    /// `system.enableCancelActivityWorkerCommand`: a worker command tells a worker that its activity is canceled.
+    pub cancel_commands_enabled: bool,
     /// `history.enableWorkflowTaskCompletionPagination`: a workflow task's completion may come in pages.
     pub completion_pages_enabled: bool,
     /// `history.workflowTaskCompletionBufferSizeLimit`: bytes of the commands of all pages but the last; 0 is no
@@ -137,6 +141,8 @@ impl Default for Limits {
             pending_nexus_operations_max: 30,
             callbacks_max: 2000,
             activity_callbacks_enabled: false,
+            worker_commands_enabled: false,
+            cancel_commands_enabled: false,
             completion_pages_enabled: false,
             completion_size_max: 40 << 20,
             callback_addresses: Vec::new(),

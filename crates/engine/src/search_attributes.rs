@@ -285,7 +285,9 @@ pub(crate) fn with_types(
     for (name, payload) in &mut typed.indexed_fields {
         let kind = system(name).map(|(kind, _)| kind).or_else(|| custom(name));
         if let Some(kind) = kind {
-            payload.metadata.insert(value::TYPE.to_owned(), kind.name().as_bytes().into());
+            // An SDK finds a value by the type of its own key, which may differ from the registered one.
+            let given = payload.metadata.entry(value::TYPE.to_owned());
+            given.or_insert_with(|| kind.name().as_bytes().into());
         }
     }
     typed

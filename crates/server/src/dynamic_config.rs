@@ -102,6 +102,7 @@ impl Settings {
             || value.as_i64().filter(|number| *number >= 0).ok_or_else(|| wrong("a number"));
         let size = || count().and_then(|n| usize::try_from(n).map_err(|_| wrong("a number")));
         let span = || time(value).ok_or_else(|| wrong("a time such as \"10s\""));
+        let switch = || value.as_bool().ok_or_else(|| wrong("true or false"));
         let limits = &mut self.limits;
         match name.to_ascii_lowercase().as_str() {
             "limit.maxidlength" => limits.id_length_max = size()?,
@@ -191,13 +192,13 @@ impl Settings {
             "system.maxcallbacksperworkflow" | "callback.maxperexecution" => {
                 limits.callbacks_max = size()?;
             }
-            "activity.enablecallbacks" => {
-                let enabled = value.as_bool().ok_or_else(|| wrong("true or false"))?;
-                limits.activity_callbacks_enabled = enabled;
+            "activity.enablecallbacks" => limits.activity_callbacks_enabled = switch()?,
+            "frontend.workercommandsenabled" => limits.worker_commands_enabled = switch()?,
+            "system.enablecancelactivityworkercommand" => {
+                limits.cancel_commands_enabled = switch()?
             }
             "history.enableworkflowtaskcompletionpagination" => {
-                let enabled = value.as_bool().ok_or_else(|| wrong("true or false"))?;
-                limits.completion_pages_enabled = enabled;
+                limits.completion_pages_enabled = switch()?;
             }
             "history.workflowtaskcompletionbuffersizelimit" => {
                 limits.completion_size_max = size()?;

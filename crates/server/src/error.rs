@@ -96,6 +96,12 @@ impl WireError {
             .with(&details::PermissionDeniedFailure { reason })
     }
 
+    /// As [`Self::unauthorized`], with the reason in the text, too.
+    pub(crate) fn unauthorized_because(reason: String) -> Self {
+        Self::new(Code::PermissionDenied, format!("Request unauthorized. {reason}"))
+            .with(&details::PermissionDeniedFailure { reason })
+    }
+
     /// Not PERMISSION_DENIED: the caller may have a new token by now, and SDKs only repeat the call after UNAVAILABLE.
     pub(crate) fn credential_expired() -> Self {
         let message = "the API key or the token has expired during the call";

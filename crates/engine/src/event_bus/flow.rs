@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use prose::cut;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
 
@@ -14,7 +15,6 @@ use crate::formats::event_bus::{Held, Window};
 use crate::functions::config::{Batch, Debounce, Rate};
 use crate::functions::event::SIZE_MAX;
 use crate::functions::{Event, Expression, Function};
-use crate::machine::error::cut;
 
 const IDEMPOTENCY_TIME: Duration = Duration::from_secs(24 * 3600);
 pub(super) const SAME_ID: &str = "an event with the same id has started it within 24 hours";

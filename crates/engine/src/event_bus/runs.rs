@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use prose::cut;
 use proto::steadfast::api::v1::EventOutcome;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use serde_json::Value;
@@ -16,7 +17,6 @@ use crate::formats::functions::{Cancel, CancelOn, Opened, Resume, Start, StepOfR
 use crate::functions::json::{self, wrapped};
 use crate::functions::{Event, Expression, Function, Work, new_id};
 use crate::machine::Message;
-use crate::machine::error::cut;
 use crate::owned_rows::outbox::Outbox;
 use crate::time::Timestamp;
 

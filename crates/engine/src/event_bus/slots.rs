@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use prose::cut;
 use uuid::Uuid;
 
 use super::keys::{self, Table};
@@ -12,7 +13,6 @@ use crate::formats::event_bus::gate_use::Limit;
 use crate::formats::event_bus::{Claim, Gate, GateUse, Inquiry};
 use crate::formats::slots::{Holder, RuleKey, SlotGrant, SlotRequest};
 use crate::functions::Catalog;
-use crate::machine::error::cut;
 use crate::machine::{Kind, Message};
 use crate::owned_rows::key::after;
 use crate::owned_rows::outbox::Outbox;

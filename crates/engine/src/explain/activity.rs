@@ -8,7 +8,7 @@ use super::around::{Queue, QueueName, Surroundings};
 use super::attempt::{Attempt, Gone};
 use super::words::{Target, Words, counted, say};
 use super::workflow::{Activity, Fault, FaultKind, Workflow};
-use super::{Finding, action, queue, urgency, whole};
+use super::{Finding, action, queue, session, urgency, whole};
 use crate::machine::STUCK_AFTER;
 use crate::time::Timestamp;
 
@@ -111,16 +111,10 @@ const ON_ITS_WAY: Duration = Duration::from_secs(5);
 
 /// A worker took the activity, and its connection is gone.
 fn worker_gone(activity: &Activity, around: &Surroundings) -> Option<Finding> {
-    let (worker, started) = activity.started.as_ref()?;
+    let (worker, _) = activity.started.as_ref()?;
     let name = QueueName::activity(&activity.task_queue);
     let queue = around.queue(&name)?;
-    let attempt = Attempt {
-        task_queue: activity.task_queue.clone(),
-        worker: worker.clone(),
-        started: *started,
-        heartbeat: activity.heartbeat,
-    };
-    let (seen, known) = match attempt.gone(around)? {
+    let (seen, known) = match Attempt::of(activity)?.gone(around)? {
         Gone::Disconnected(at) => (at, "The worker's connection is closed.".to_owned()),
         Gone::NotBack(at) => (
             at,
@@ -189,6 +183,9 @@ fn waits_for_worker(activity: &Activity, around: &Surroundings) -> Option<Findin
         moves: action(ActionKind::ChangeActivityOptions, &activity.id),
     };
     let found = queue::without_worker(&name, queue, around, &waiting)?;
+    if sdks::session::is_internal_activity(&activity.kind) {
+        return Some(found);
+    }
     let waits = named(activity).text(" waits for it");
     let waits = match activity.gives_up {
         Some(at) => waits.text(", and fails at ").time(at).text(" if none comes."),
@@ -306,7 +303,7 @@ fn remedy(finding: Finding, activity: &Activity, fault: &Fault) -> Finding {
             .know(Level::Info, say("The worker said: ").code(&fault.text))
             .todo(say("Register the type in the worker.").strong().text(continues))
             .todo(say("Is the name wrong?").strong().text(" Correct it in the code. Then reset the workflow to before this activity, or start again: \
-                 its attempts keep the old name.")),
+                 its attempts keep the old name. The steps after that point run again.")),
         FaultKind::NoResult(_) => {
             let (words, action) = longer("start-to-close", "start_to_close_timeout");
             finding.todo(say("Look").strong().text(look)).can(words, action)
@@ -363,6 +360,9 @@ pub(super) fn in_turn(workflow: &Workflow, around: &Surroundings) -> Option<Find
         });
     }
     let waiting = activities().next()?;
+    if let Some(found) = session::in_turn(waiting) {
+        return Some(found);
+    }
     let name = QueueName::activity(&waiting.task_queue);
     let queue = around.queue(&name);
     let waits = queue.and_then(|q| queue::in_turn(&name, q, around.now, waiting.scheduled));

@@ -7,11 +7,11 @@ use std::time::Duration;
 use proto::steadfast::api::v1::Explanation;
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::enums::v1::TaskQueueType;
+use sdks::Place;
 
 use super::recent::Recent;
 use crate::event_bus::read::Line;
 use crate::ids::EventId;
-use crate::machine::error;
 use crate::matching::{Presence, PresentWorker};
 use crate::time::Timestamp;
 
@@ -109,9 +109,13 @@ pub struct Queue {
 pub struct Code {
     /// Where the code waits, if the worker says it: a function and a line.
     pub place: Option<String>,
-    /// The signals and updates that the code handles.
+    /// The signals and updates that the code handles now.
     pub signals: Vec<String>,
     pub updates: Vec<String>,
+    /// The signals that the code knows, but does not wait for now.
+    pub other_signals: Vec<String>,
+    /// Whether the code may read a signal that it has not named yet.
+    pub reads_signals_late: bool,
     /// Whether one handler takes all signals for which the code has no other.
     pub takes_any_signal: bool,
 }
@@ -134,12 +138,18 @@ impl Code {
         let takes_any_signal = signals.iter().any(String::is_empty);
         signals.retain(|name| !name.is_empty());
         updates.retain(|name| !name.is_empty());
-        let place = trace.and_then(|trace| error::place(&trace));
-        Some(Self { place, signals, updates, takes_any_signal })
+        let awaited = trace.as_deref().and_then(sdks::awaited_signals);
+        let is_awaited =
+            |name: &String| awaited.as_ref().is_none_or(|all| all.contains(&name.as_str()));
+        let (signals, other_signals) = signals.into_iter().partition(is_awaited);
+        let place = trace.as_deref().and_then(Place::in_trace).map(|place| place.to_string());
+        let reads_signals_late = sdks::reads_signals_late(&metadata);
+        Some(Self { place, signals, updates, other_signals, reads_signals_late, takes_any_signal })
     }
 
     pub(super) fn handles_signal(&self, name: &str) -> bool {
-        self.takes_any_signal || self.signals.iter().any(|known| known == name)
+        self.takes_any_signal
+            || self.signals.iter().chain(&self.other_signals).any(|known| known == name)
     }
 }
 

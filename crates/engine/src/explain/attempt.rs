@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::around::{Queue, QueueName, Surroundings};
-use super::workflow::LOOKED_AT_MAX;
+use super::workflow::{Activity, LOOKED_AT_MAX};
 use crate::machine::job_queue;
 use crate::matching::Presence;
 use crate::time::Timestamp;
@@ -31,6 +31,17 @@ pub(super) enum Gone {
 }
 
 impl Attempt {
+    /// `None` if no worker has the activity.
+    pub(super) fn of(activity: &Activity) -> Option<Self> {
+        let (worker, started) = activity.started.clone()?;
+        Some(Self {
+            task_queue: activity.task_queue.clone(),
+            worker,
+            started,
+            heartbeat: activity.heartbeat,
+        })
+    }
+
     /// The first attempt of each worker, among the oldest activities of a workflow. Cheap enough for every step.
     pub fn running(state: &State) -> Vec<Self> {
         let pending = state.activities.iter().take(LOOKED_AT_MAX).map(|(_, activity)| activity);

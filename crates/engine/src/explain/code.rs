@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
 use proto::temporal::api::failure::v1::Failure;
+use sdks::{failure, said};
 
 use super::around::{Queue, Surroundings};
 use super::words::{Target, Words, counted, say};
 use super::workflow::{Task, Workflow};
 use super::{Finding, action, queue};
-use crate::machine::{STUCK_AFTER, error};
+use crate::machine::STUCK_AFTER;
 use crate::time::Timestamp;
 use crate::workflow::state::Problem;
 use crate::workflow::{helps_to_wait, task_problem};
@@ -73,9 +74,9 @@ fn is_taken_over(workflow: &Workflow, task: &Task, around: &Surroundings) -> boo
 /// The workflow waits, and a query has shown that its next workflow task will fail.
 pub(super) fn cannot_replay(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
     let message = around.query_error.as_deref()?;
-    let finding = if error::is_mismatch(message) {
+    let finding = if said::is_mismatch(message) {
         mismatch(Condition::Stuck, workflow, message, Words::default())
-    } else if error::is_unknown_type(message) {
+    } else if said::is_unknown_workflow(message) {
         unknown_type(workflow, message)
     } else {
         return None;
@@ -185,7 +186,7 @@ fn failing(workflow: &Workflow, task: &Task) -> Option<Finding> {
     let condition = if is_stuck { Condition::Stuck } else { Condition::Retrying };
     let attempts = counted(usize::try_from(failures).unwrap_or(1), "attempt");
     let tail = say(" ").text(attempts).text(" since ").time(problem.since).text(".");
-    let message = problem.failure.as_deref().map_or("", |f| error::origin(f).message.as_str());
+    let message = problem.failure.as_deref().map_or("", |f| failure::origin(f).message.as_str());
     let finding = match (reason, &problem.failure) {
         (Reason::WorkflowCodeTimesOut, Some(failure)) => blocked(condition, failure, tail),
         (Reason::WorkflowCodeTimesOut, None) => timed_out(condition, failures),
@@ -231,7 +232,7 @@ fn without_signal(failing: Finding, around: &Surroundings) -> Finding {
 }
 
 fn fails(condition: Condition, problem: &Problem, failure: &Failure, tail: Words) -> Finding {
-    let text = error::summary(failure);
+    let text = failure::summary(failure);
     let fix = say("Deploy a fix.").strong().text(" The workflow then continues by itself.");
     let cause = problem.cause.trim_start_matches("WorkflowTaskFailedCause");
     // The server has refused a command.
@@ -244,13 +245,13 @@ fn fails(condition: Condition, problem: &Problem, failure: &Failure, tail: Words
             .step("Workflow code", refused);
     }
     let sentence = say("Its code fails with ").code(&text);
-    let sentence = match error::place(&error::origin(failure).stack_trace) {
-        Some(place) => sentence.text(" in ").code(place),
+    let sentence = match failure::place(failure) {
+        Some(place) => sentence.text(" in ").code(place.to_string()),
         None => sentence,
     };
     let sentence = sentence.text(".").strong().words(tail);
     let finding = Finding::new(condition, Reason::WorkflowCodeFails, sentence);
-    let cause = error::cause(failure).map(|cause| say("The cause: ").code(cause).text("."));
+    let cause = failure::cause(failure).map(|cause| say("The cause: ").code(cause).text("."));
     finding.know(Level::Info, cause).todo(fix).step("Workflow code", text)
 }
 
@@ -258,9 +259,9 @@ const CONTINUES: &str = " The workflow then continues by itself.";
 
 /// The worker noticed by itself that the code does not give control back.
 fn blocked(condition: Condition, failure: &Failure, tail: Words) -> Finding {
-    let origin = error::origin(failure);
-    let sentence = match error::place(&origin.stack_trace) {
-        Some(place) => say("Its code blocks its worker in ").code(place).text("."),
+    let origin = failure::origin(failure);
+    let sentence = match failure::place(failure) {
+        Some(place) => say("Its code blocks its worker in ").code(place.to_string()).text("."),
         None => say("Its code blocks its worker."),
     };
     let said = first_line(&origin.message);
@@ -316,7 +317,7 @@ fn unknown_type(workflow: &Workflow, message: &str) -> Finding {
 }
 
 fn mismatch(condition: Condition, workflow: &Workflow, message: &str, tail: Words) -> Finding {
-    let event = error::mismatched_event(message);
+    let event = said::mismatched_event(message);
     let sentence = match &workflow.directive.version {
         Some(version) => say("It cannot continue on build ").code(&*version.build_id),
         None => say("It cannot continue"),
@@ -326,6 +327,10 @@ fn mismatch(condition: Condition, workflow: &Workflow, message: &str, tail: Word
         Some(id) => sentence.text(format!("event {id} of its history")).link(Target::EventId(id)),
         None => sentence.text("its history"),
     };
+    let steps =
+        ["; the difference is about ", " and "].into_iter().zip(said::mismatched_steps(message));
+    let sentence =
+        steps.fold(sentence, |sentence, (before, step)| sentence.text(before).code(step));
     Finding::new(condition, Reason::Nondeterminism, sentence.text(".").strong().words(tail))
         .know(Level::Info, say("The worker said: ").code(first_line(message)))
         .todo(

@@ -5,7 +5,7 @@ use proto::temporal::api::common::v1::WorkflowExecution;
 
 use super::Finding;
 use super::around::{Endpoint, Surroundings};
-use super::words::{Target, Words, counted, say, workflow as link};
+use super::words::{Target, Words, child_link, counted, say, workflow as link};
 use super::workflow::{Child, Operation, Workflow};
 use crate::machine::STUCK_AFTER;
 use crate::nexus::endpoint::host;
@@ -15,7 +15,7 @@ pub(super) fn children(workflow: &Workflow, around: &Surroundings) -> Option<Fin
     let explained = |child: &Child| around.children.get(&child.initiated);
     let child = workflow.children.iter().min_by_key(|child| rank(explained(child)))?;
     let waits = if child.is_abandoned { "It may be waiting" } else { "It is waiting" };
-    let named = say(waits).text(" for its child ").code(&child.id).link(link(&child.id, ""));
+    let named = say(waits).text(" for its child ").words(child_link(&child.kind, &child.id, ""));
     let finding = match explained(child) {
         Some(explanation) => because(named, workflow, &child.id, explanation),
         None if !child.is_started => {

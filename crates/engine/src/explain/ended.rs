@@ -5,11 +5,11 @@ use proto::temporal::api::enums::v1::RetryState;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
+use sdks::failure;
 
-use super::words::{Words, say, workflow as link};
+use super::words::{Words, child_link, say, workflow as link};
 use super::workflow::Workflow;
-use super::{Finding, action};
-use crate::machine::error;
+use super::{Finding, action, session};
 use crate::machine::failure::SERVER_IDENTITY;
 use crate::time::Timestamp;
 
@@ -64,10 +64,13 @@ fn failed(failure: Option<&Failure>) -> Finding {
         let sentence = say("Its code failed without saying why.").strong();
         return start_again(Finding::new(Condition::Failed, Reason::Failed, sentence));
     };
-    let text = error::summary(failure);
-    let (sentence, step, event) = match &failure.failure_info {
+    let text = failure::summary(failure);
+    let (sentence, step, event) = match failure::step(failure) {
         Some(FailureInfo::ActivityFailureInfo(activity)) => {
             let kind = activity.activity_type.clone().unwrap_or_default().name;
+            if kind == sdks::session::CREATION_ACTIVITY {
+                return start_again(session::failed(activity, &text));
+            }
             let sentence = say("The activity ").code(&kind).text(" failed with ").code(&text);
             let sentence = match activity.retry_state() {
                 RetryState::MaximumAttemptsReached => sentence.text(" on its last attempt"),
@@ -81,8 +84,7 @@ fn failed(failure: Option<&Failure>) -> Finding {
             let execution = child.workflow_execution.clone().unwrap_or_default();
             let kind = child.workflow_type.clone().unwrap_or_default().name;
             let sentence = say("Its child ")
-                .code(&execution.workflow_id)
-                .link(link(&execution.workflow_id, &execution.run_id))
+                .words(child_link(&kind, &execution.workflow_id, &execution.run_id))
                 .text(" failed with ")
                 .code(&text);
             (sentence, kind, child.initiated_event_id)
@@ -95,8 +97,8 @@ fn failed(failure: Option<&Failure>) -> Finding {
         }
         _ => {
             let sentence = say("Its code failed with ").code(&text);
-            let sentence = match error::place(&failure.stack_trace) {
-                Some(place) => sentence.text(" in ").code(place),
+            let sentence = match failure::place(failure) {
+                Some(place) => sentence.text(" in ").code(place.to_string()),
                 None => sentence,
             };
             (sentence, String::new(), 0)
@@ -108,7 +110,10 @@ fn failed(failure: Option<&Failure>) -> Finding {
     let finding = if event > 0 {
         let reset = Action { event_id: event, ..action(ActionKind::ResetWorkflow, &step) };
         let before = say("Then continue from before ").code(&step).text(".").strong();
-        finding.can(before.text(" Completed steps are kept, not repeated."), reset)
+        finding.can(
+            before.text(" The steps before it are kept. All steps since then run again."),
+            reset,
+        )
     } else {
         finding
     };
@@ -143,6 +148,9 @@ fn timed_out(workflow: &Workflow) -> Finding {
         None => finding,
     };
     finding
-        .can(say("Start it again with more time.").strong(), action(ActionKind::StartAgain, ""))
+        .can(
+            say("Start it again with more time.").strong().text(" Every step runs again."),
+            action(ActionKind::StartAgain, ""),
+        )
         .step(&step, "took too long")
 }

@@ -25,6 +25,7 @@ pub mod problem;
 mod queue;
 mod recent;
 mod schedule;
+mod session;
 mod standalone;
 mod waiting;
 mod whole;
@@ -32,6 +33,7 @@ mod words;
 mod workflow;
 
 use jiff::tz::TimeZone;
+use prose::cut;
 use proto::steadfast::api::v1::{
     Action, ActionKind, Condition, Evidence, Explanation, Level, NextStep, Reason, Text,
     WorkflowSummary,
@@ -48,7 +50,6 @@ pub use self::standalone::{Standalone, standalone};
 pub use self::words::plain;
 use self::words::{CHARS_MAX, Words, say};
 pub use self::workflow::{LOOKED_AT_MAX, Workflow};
-use crate::machine::error::cut;
 use crate::time::Timestamp;
 
 /// What one rule found.
@@ -171,6 +172,9 @@ pub fn workflow_summary(workflow: &Workflow, around: &Surroundings) -> WorkflowS
     })
 }
 
+/// How many open sessions an explanation names.
+const SESSIONS_SHOWN: usize = 3;
+
 /// Everything that applies, the most important first.
 fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
     if let Some(ended) = ended::ended(workflow) {
@@ -185,7 +189,10 @@ fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
     found.extend(whole::cancel_requested(workflow));
     found.extend(code::code(workflow, around));
     found.extend(code::cannot_replay(workflow, around));
-    found.extend(activity::troubled(workflow, around));
+    match session::lost(workflow, around) {
+        Some(lost) => found.push(lost),
+        None => found.extend(activity::troubled(workflow, around)),
+    }
     found.extend(elsewhere::children(workflow, around));
     found.extend(elsewhere::nexus_operations(workflow, around));
     found.extend(activity::in_turn(workflow, around));
@@ -194,9 +201,11 @@ fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
         found.push(waiting::waiting(workflow, around));
     }
     found.sort_by_key(urgency);
-    let known = found.first_mut().zip(whole::history_is_long(workflow, around));
-    if let Some((first, words)) = known {
-        first.evidence.push((Level::Warning, words));
+    if let Some(first) = found.first_mut() {
+        first.evidence.extend(session::open(workflow).take(SESSIONS_SHOWN));
+        first
+            .evidence
+            .extend(whole::history_is_long(workflow, around).map(|words| (Level::Warning, words)));
     }
     found
 }

@@ -7,7 +7,7 @@ use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 
 use super::around::{Queue, QueueName, Surroundings};
 use super::words::{Target, Words, counted, say};
-use super::{Finding, action};
+use super::{Finding, action, session};
 use crate::matching::{Departure, PresentWorker};
 use crate::time::Timestamp;
 
@@ -43,6 +43,9 @@ pub(super) fn without_worker(
     let waits_since = *waits_since;
     if queue.workers() > 0 {
         return None;
+    }
+    if let Some(own_queue) = sdks::session::own_queue(&name.name) {
+        return Some(session::without_worker(own_queue, queue, around, waits_since));
     }
     if let Some(build) = &queue.build
         && !queue.others.is_empty()
@@ -211,12 +214,15 @@ impl Finding {
             ActionKind::ResetWorkflow => {
                 let text = " Correct it in the code of the parent, and terminate this child.";
                 let then = say("Then reset the parent").strong();
-                self.can(wrong.text(text), action(ActionKind::TerminateWorkflow, ""))
-                    .can(then.text(" to before it starts the child."), moves)
+                self.can(wrong.text(text), action(ActionKind::TerminateWorkflow, "")).can(
+                    then.text(
+                        " to before it starts the child. All its steps since then run again.",
+                    ),
+                    moves,
+                )
             }
             _ => {
-                let text =
-                    " Correct it where the workflow is started, and start the workflow again.";
+                let text = " Correct it where the workflow is started, and start the workflow again. Steps that it has done run again.";
                 self.can(wrong.text(text), moves)
             }
         }

@@ -2,11 +2,13 @@
 
 use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::failure::v1::Failure;
+use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use proto::temporal::api::history::v1::{HistoryEvent, MarkerRecordedEventAttributes};
+use sdks::failure;
+use sdks::marker::LocalActivity;
+use sdks::session;
 
 use crate::ids::EventId;
-use crate::machine::error;
 use crate::time::Timestamp;
 
 /// A signal that a workflow has received or sent.
@@ -27,6 +29,8 @@ pub struct Recent {
     pub sent: Option<(Signal, String)>,
     /// The activity or child that ended last, if it has failed.
     pub failed: Option<Failed>,
+    /// Whether it has opened or ended a session.
+    pub has_session: bool,
 }
 
 /// A step that has failed. The server does not try it again.
@@ -42,7 +46,9 @@ impl Recent {
     /// Reads the last events of a history, the latest last.
     pub fn read(events: &[HistoryEvent]) -> Self {
         let latest_first = || events.iter().rev();
-        let signal = latest_first().find_map(received);
+        let has_session = events.iter().any(is_of_session);
+        let is_own = |signal: &Signal| !(has_session && session::is_session_id(&signal.name));
+        let signal = latest_first().filter_map(received).find(is_own);
         let is_later = |(sent, _): &(Signal, String)| {
             signal.as_ref().is_none_or(|received| received.event_id < sent.event_id)
         };
@@ -51,8 +57,17 @@ impl Recent {
             sent: latest_first().find_map(sent).filter(is_later),
             failed: latest_first().find_map(|event| ended(event, events)).flatten(),
             signal,
+            has_session,
         }
     }
+}
+
+fn is_of_session(event: &HistoryEvent) -> bool {
+    let Some(Attributes::ActivityTaskScheduledEventAttributes(scheduled)) = &event.attributes
+    else {
+        return false;
+    };
+    scheduled.activity_type.as_ref().is_some_and(|kind| session::is_internal_activity(&kind.name))
 }
 
 fn signal(name: &str, event: &HistoryEvent) -> Signal {
@@ -95,7 +110,7 @@ fn ended(event: &HistoryEvent, events: &[HistoryEvent]) -> Option<Option<Failed>
         match scheduled.attributes.as_ref()? {
             Attributes::ActivityTaskScheduledEventAttributes(a) => {
                 let name = a.activity_type.clone().unwrap_or_default().name;
-                let error = error::summary(failure.as_ref()?);
+                let error = failure::summary(failure.as_ref()?);
                 Some(Failed { what: "the activity", name, error })
             }
             _ => None,
@@ -112,29 +127,14 @@ fn ended(event: &HistoryEvent, events: &[HistoryEvent]) -> Option<Option<Failed>
         }
         Attributes::ChildWorkflowExecutionFailedEventAttributes(a) => {
             let name = a.workflow_execution.clone().unwrap_or_default().workflow_id;
-            let error = error::summary(a.failure.as_ref()?);
+            let error = failure::summary(a.failure.as_ref()?);
             Some(Failed { what: "its child", name, error })
         }
-        // TypeScript, Python, .NET, Ruby and Rust share the first name; Go, Java and PHP the second one.
-        Attributes::MarkerRecordedEventAttributes(marker)
-            if matches!(&*marker.marker_name, "core_local_activity" | "LocalActivity") =>
-        {
-            marker.failure.as_ref().map(|failure| Failed {
-                what: "the local activity",
-                name: local_activity(marker).unwrap_or_else(|| "?".to_owned()),
-                error: error::summary(failure),
-            })
+        Attributes::MarkerRecordedEventAttributes(marker) => {
+            let name = LocalActivity::read(marker)?.name.unwrap_or_else(|| "?".to_owned());
+            let error = marker.failure.as_ref().map(failure::summary);
+            error.map(|error| Failed { what: "the local activity", name, error })
         }
         _ => return None,
-    })
-}
-
-/// The type of a local activity, unless it is encrypted.
-fn local_activity(marker: &MarkerRecordedEventAttributes) -> Option<String> {
-    let places = [("data", "/activity_type"), ("data", "/ActivityType"), ("type", "")];
-    places.into_iter().find_map(|(detail, path)| {
-        let payload = marker.details.get(detail)?.payloads.first()?;
-        let value: serde_json::Value = crate::json_tree::parse(&payload.data).ok()?;
-        Some(value.pointer(path)?.as_str()?.to_owned())
     })
 }

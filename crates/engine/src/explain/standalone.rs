@@ -3,6 +3,7 @@
 use proto::steadfast::api::v1::{ActionKind, Condition, Explanation, Level, Reason};
 use proto::temporal::api::activity::v1::ActivityExecutionInfo;
 use proto::temporal::api::enums::v1::{ActivityExecutionStatus as Status, PendingActivityState};
+use sdks::failure;
 
 use super::activity::{runs, trouble};
 use super::around::{QueueName, Surroundings};
@@ -11,7 +12,6 @@ use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, Pause, short_text};
 use super::{Finding, action, explanation, queue, whole};
 use crate::activity::{self, Include, State};
-use crate::machine::error;
 use crate::slots::{Holder, Limited};
 use crate::time::{Timestamp, duration};
 
@@ -143,7 +143,7 @@ fn ended(
 }
 
 fn failed(info: &ActivityExecutionInfo, condition: Condition, reason: Reason) -> Finding {
-    let text = info.last_failure.as_ref().map(error::summary);
+    let text = info.last_failure.as_ref().map(failure::summary);
     let text = text.unwrap_or_else(|| "no result in time".to_owned());
     if info.last_started_time.is_none() {
         let took = duration(info.execution_duration.as_ref());

@@ -3,7 +3,7 @@
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 
 use super::around::{Code, Surroundings};
-use super::queue::{polled_by, queue_link};
+use super::queue::{polled_by, queue_link, similar};
 use super::recent::{Failed, Signal};
 use super::words::{Words, counted, say, workflow as link};
 use super::workflow::Workflow;
@@ -12,9 +12,14 @@ use super::{Finding, action};
 /// The signals that a sentence names.
 const NAMED_MAX: usize = 3;
 const TIMER_OR_SIGNAL: &str = "waits for a timer or a signal";
+const MISSPELT: &str = " Send it again under the right name. If the name was right, do not: the worker keeps the signal until the \
+                        code handles it, and it would arrive twice.";
 
 pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
-    let code = around.code.clone().unwrap_or_default();
+    let mut code = around.code.clone().unwrap_or_default();
+    if around.recent.has_session || !workflow.sessions.is_empty() {
+        code.signals.retain(|name| !sdks::session::is_session_id(name));
+    }
     let handles = !code.signals.is_empty() || !code.updates.is_empty() || code.takes_any_signal;
     let asked = around.recent.sent.as_ref();
     let doubts = doubts(workflow, around);
@@ -25,7 +30,7 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
     };
     let failed = around.recent.failed.as_ref();
     if around.code.is_some() && !handles && workflow.next_timer.is_none() {
-        let mut finding = after(idle(&code), failed);
+        let mut finding = after(idle(&code), failed).know(Level::Info, kept(around));
         finding.sentence = with_doubts(finding.sentence);
         return workers(asks(finding, asked), workflow, around);
     }
@@ -64,10 +69,11 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
     let finding = asks(after(finding, failed), asked.filter(|_| handles))
         .know(Level::Ok, pending(workflow))
         .know(Level::Info, received(around))
+        .know(Level::Info, kept(around))
         .know(Level::Ok, place(&code));
     let finding = workers(finding, workflow, around);
     let finding = finding.todo(match is_misspelt {
-        true => say("Was its name misspelt?").strong().text(" Send it again under the right name."),
+        true => say("Was its name misspelt?").strong().text(MISSPELT),
         false => say("Nothing,").strong().text(" if this is what you expect."),
     });
     code.signals.iter().take(NAMED_MAX).fold(finding, |finding, name| {
@@ -128,12 +134,26 @@ fn received(around: &Surroundings) -> Option<Words> {
     Some(words.text(". If it had no effect, the worker's log may say why."))
 }
 
-/// What to say if the code does not handle the last signal. Most likely its sender has misspelt the name.
-fn unhandled(around: &Surroundings) -> Option<Words> {
+/// The last signal if the code does not name it, and whether its sender has most likely misspelt the name.
+fn unnamed(around: &Surroundings) -> Option<(Words, bool)> {
     let code = around.code.as_ref()?;
     let last = around.recent.signal.as_ref().filter(|last| !code.handles_signal(&last.name))?;
+    let is_like_another =
+        similar(&last.name, code.signals.iter().map(|name| (name.as_str(), 1))).is_some();
     let words = say("It received the signal ").code(&last.name).text(" at ").time(last.time);
-    Some(words.text(", but its code names no handler for it."))
+    Some((words, is_like_another || !code.reads_signals_late))
+}
+
+fn unhandled(around: &Surroundings) -> Option<Words> {
+    let (words, is_misspelt) = unnamed(around)?;
+    is_misspelt.then(|| words.text(", but its code names no handler for it."))
+}
+
+/// A signal that has come before the code asks for it.
+fn kept(around: &Surroundings) -> Option<Words> {
+    let (words, is_misspelt) = unnamed(around)?;
+    let later = ". Its code has not asked for it yet, and may read it later. Sent again, it would arrive twice.";
+    (!is_misspelt).then(|| words.text(later))
 }
 
 /// What can wake it, as far as the code says so.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
+use prose::cut;
 use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{Link, Span, Text};
 use proto::steadfast::jobs::v1::JobKey;
@@ -10,7 +11,6 @@ use proto::temporal::api::common::v1::WorkflowExecution;
 
 pub(super) use proto::steadfast::api::v1::link::Target;
 
-use crate::machine::error::cut;
 use crate::machine::job_queue;
 use crate::time::{self, Timestamp};
 
@@ -136,6 +136,14 @@ pub(super) fn workflow(id: &str, run_id: &str) -> Target {
         return Target::Job(JobKey { queue: queue.to_owned(), id: id.to_owned() });
     }
     Target::Workflow(WorkflowExecution { workflow_id: id.to_owned(), run_id: run_id.to_owned() })
+}
+
+/// A child by its id, with its link. An id that an SDK has generated says nothing, so the type comes before it.
+pub(super) fn child_link(kind: &str, id: &str, run_id: &str) -> Words {
+    let is_generated =
+        id.split('_').next().is_some_and(|first| uuid::Uuid::try_parse(first).is_ok());
+    let words = if is_generated { Words::default().code(kind).text(" ") } else { Words::default() };
+    words.code(id).link(workflow(id, run_id))
 }
 
 /// The name of a job queue, with its link.

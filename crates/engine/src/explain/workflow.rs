@@ -14,13 +14,13 @@ use proto::temporal::api::enums::v1::{
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::HistoryEvent;
+use sdks::{failure, said};
 
 use super::around::QueueName;
 use super::limit;
 use super::problem::Group;
 use crate::deployment::Directive;
 use crate::ids::EventId;
-use crate::machine::error;
 use crate::machine::job_queue;
 use crate::slots::{Holder, Limited};
 use crate::time::{Timestamp, duration};
@@ -54,6 +54,8 @@ pub struct Workflow {
     pub(super) problem: Option<Problem>,
     pub(super) activities: Vec<Activity>,
     pub(super) activity_count: usize,
+    /// The activities that hold its sessions open. They are not among the others, because its code does not wait for them.
+    pub(super) sessions: Vec<Activity>,
     pub(super) children: Vec<Child>,
     pub(super) child_count: usize,
     pub(super) operations: Vec<Operation>,
@@ -179,8 +181,15 @@ impl Workflow {
         let now = state.own_time(now);
         let core = &state.core;
         let open = |closing: bool| !closing;
-        let mut activities: Vec<_> =
-            state.activities.iter().filter(|(_, activity)| open(activity.closing)).collect();
+        let pending = state.activities.iter().filter(|(_, activity)| open(activity.closing));
+        let (sessions, mut activities): (Vec<_>, Vec<_>) =
+            pending.partition(|(_, it)| is_open_session(it));
+        let shown = |all: Vec<(&EventId, &PendingActivity)>| {
+            all.into_iter()
+                .take(LOOKED_AT_MAX)
+                .map(|(_, activity)| Activity::of(state, activity))
+                .collect()
+        };
         let activity_count = activities.len();
         // Those that are paused or fail come first, the worst before the others.
         activities.sort_by_key(|(id, activity)| {
@@ -213,11 +222,8 @@ impl Workflow {
                     .filter(|since| *since < task.scheduled_time),
             }),
             problem: core.workflow_task_problem.clone(),
-            activities: activities
-                .into_iter()
-                .take(LOOKED_AT_MAX)
-                .map(|(_, activity)| Activity::of(state, activity))
-                .collect(),
+            activities: shown(activities),
+            sessions: shown(sessions),
             activity_count,
             children: children()
                 .take(LOOKED_AT_MAX)
@@ -242,7 +248,7 @@ impl Workflow {
                     scheduled: operation.scheduled_time,
                     started: operation.started,
                     next: operation.start.backs_off(now).then_some(operation.start.due),
-                    error: operation.start.last_failure.as_deref().map(error::summary),
+                    error: operation.start.last_failure.as_deref().map(failure::summary),
                 })
                 .collect(),
             next_timer: timers().min(),
@@ -269,7 +275,11 @@ impl Workflow {
     /// The task queues of everything that waits for a worker, or is with one.
     pub fn queues(&self) -> Vec<QueueName> {
         let mut names = vec![QueueName::workflow(&self.task_queue)];
-        let polled = self.activities.iter().filter(|a| job_queue(&a.task_queue).is_none());
+        let polled = self
+            .activities
+            .iter()
+            .chain(&self.sessions)
+            .filter(|a| job_queue(&a.task_queue).is_none());
         names.extend(polled.map(|a| QueueName::activity(&a.task_queue)));
         names.sort();
         names.dedup();
@@ -352,7 +362,7 @@ impl Origin {
         Self {
             is_retry: started.initiator() == Initiator::Retry,
             cron: started.cron_schedule.clone(),
-            error: started.continued_failure.as_ref().map(error::summary),
+            error: started.continued_failure.as_ref().map(failure::summary),
             parent: started
                 .parent_workflow_execution
                 .clone()
@@ -363,17 +373,17 @@ impl Origin {
 
 impl Fault {
     pub(super) fn of(failure: &Failure, start_to_close: Duration, heartbeat: Duration) -> Self {
-        let origin = error::origin(failure);
+        let origin = failure::origin(failure);
         let kind = match &origin.failure_info {
             Some(FailureInfo::TimeoutFailureInfo(timeout)) => match timeout.timeout_type() {
                 TimeoutType::StartToClose => FaultKind::NoResult(start_to_close),
                 TimeoutType::Heartbeat => FaultKind::NoHeartbeat(heartbeat),
                 _ => FaultKind::Error,
             },
-            _ if error::is_unknown_activity(&origin.message) => FaultKind::UnknownType,
+            _ if said::is_unknown_activity(&origin.message) => FaultKind::UnknownType,
             _ => FaultKind::Error,
         };
-        Self { text: error::summary(failure), cause: error::cause(failure), kind }
+        Self { text: failure::summary(failure), cause: failure::cause(failure), kind }
     }
 }
 
@@ -410,6 +420,14 @@ impl Activity {
             job: job.map(|job| state.job_key(job)),
         }
     }
+}
+
+/// An attempt after a failure counts as an activity in trouble until it sends heartbeats: its worker may fail to open the session.
+fn is_open_session(activity: &PendingActivity) -> bool {
+    let has_opened = activity.attempt == 1 || activity.heartbeat_time.is_some();
+    activity.type_name() == sdks::session::CREATION_ACTIVITY
+        && activity.started.is_some()
+        && has_opened
 }
 
 /// The workflow that the token of a Nexus operation names. All official SDKs write this token in the same way.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use prose::cut;
 use proto::steadfast::api::v1::FunctionSpan;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use serde::Deserialize;
@@ -13,7 +14,6 @@ use super::prices;
 use super::state::{ChangeKind, Step, size_of_entry};
 use crate::formats::function_run::{FunctionStep, Metadata, MetadataChanged};
 use crate::functions::json::{quoted, well_formed};
-use crate::machine::error::cut;
 use crate::rejection::Rejection;
 
 /// The limits in bytes: for one update or span, for all updates of a run, and for all its spans.

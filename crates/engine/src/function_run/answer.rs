@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use prose::cut;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
@@ -13,7 +14,6 @@ use crate::formats::function_run::Fetch;
 use crate::functions::event::NAME_MAX;
 use crate::functions::json::{self, well_formed};
 use crate::functions::when::When;
-use crate::machine::error::cut;
 
 /// The limit for the result of one step or run, in bytes.
 pub const RESULT_MAX: usize = 4 << 20;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use prose::cut;
 use proto::steadfast::api::v1::FunctionRunStatus;
 use uuid::Uuid;
 
@@ -11,7 +12,6 @@ use super::{close, request, steps};
 use crate::formats::function_run::Call;
 use crate::formats::functions::{Acquire, Start, request::Kind as Request};
 use crate::functions::json::{error_text, wrapped};
-use crate::machine::error::cut;
 use crate::machine::{Effect, ExecutionState as _, FunctionCall, FunctionOffer};
 use crate::rejection::Rejection;
 use crate::time::Timestamp;

@@ -1,5 +1,6 @@
 //! Functions that a run defers. Each gets an event when the run has ended, however it has ended (docs/defer-and-scores.md#defer).
 
+use prose::cut;
 use proto::steadfast::api::v1::DeferredFunction;
 use serde::Deserialize;
 use serde_json::json;
@@ -13,7 +14,6 @@ use crate::formats::functions::Event;
 use crate::formats::functions::request::Kind as Request;
 use crate::functions::event::{NAME_MAX, Written};
 use crate::functions::new_id;
-use crate::machine::error::cut;
 
 const EVENT_NAME: &str = "inngest/deferred.schedule";
 /// The limits for what one run defers: the number, and the bytes of the events together.

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use prose::cut;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use ulid::Ulid;
@@ -14,7 +15,6 @@ use crate::functions::event::{NAME_MAX, Written};
 use crate::functions::json::well_formed;
 use crate::functions::new_id;
 use crate::ids::Now;
-use crate::machine::error::cut;
 use crate::time::Timestamp;
 
 const EVENT_NAME: &str = "inngest/http.request";

@@ -11,7 +11,6 @@ use crate::formats::function_run::FunctionStep;
 use crate::formats::functions::Requests;
 use crate::functions::BUS_ID;
 use crate::functions::json::error_text;
-use crate::machine::error::fingerprint;
 use crate::machine::token::id;
 use crate::machine::{
     Effect, Envelope, ExecutionState, Identity, IndexRow, Kind, Machine as _, Message, STATE_BYTES,
@@ -61,7 +60,10 @@ impl State {
         let reason = |reason: Reason| keyword(PROBLEM, camel(reason.as_str_name(), "REASON_"));
         match &self.stored.closed {
             Some(closed) if closed.status() == FunctionRunStatus::Failed => {
-                let error = fingerprint(&error_text(&closed.output));
+                let error = prose::cut(
+                    &prose::fingerprint(&error_text(&closed.output)),
+                    sdks::failure::GROUP_CHARS_MAX,
+                );
                 vec![reason(Reason::Failed), keyword(PROBLEM_ERROR, error)]
             }
             _ => Vec::from_iter(self.waits_for_app().then(|| reason(Reason::AppUnreachable))),

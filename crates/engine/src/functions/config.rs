@@ -179,7 +179,7 @@ pub fn read_functions(app: &str, json: &str) -> Result<Vec<Arc<Function>>, Rejec
     }
     let (mut ids, mut bytes) = (BTreeSet::new(), 0);
     let functions = all.into_iter().map(|registered| {
-        let id = crate::machine::error::cut(&registered.id, NAME_MAX);
+        let id = prose::cut(&registered.id, NAME_MAX);
         let function = match ids.insert(id.clone()) {
             true => Function::new(app, registered),
             false => Err("another function has the same id".to_owned()),

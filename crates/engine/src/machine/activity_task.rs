@@ -24,6 +24,8 @@ pub struct StartActivityTask {
     pub directive: Option<Directive>,
     /// The name and version of the worker's SDK.
     pub sdk: (String, String),
+    /// The task queue on which the worker takes worker commands, if it does.
+    pub control_queue: String,
 }
 
 #[derive(Clone, Debug)]

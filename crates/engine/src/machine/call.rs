@@ -1,10 +1,10 @@
-//! Requests to Nexus handlers and completion callbacks, and their answers.
+//! Requests to Nexus handlers, completion callbacks and worker commands, and their answers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf, BufMut};
+use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::wire_type::WireType;
 use prost::encoding::{DecodeContext, message, skip_field};
 use prost::{DecodeError, Message};
@@ -19,6 +19,15 @@ use crate::ids::EventId;
 pub enum OutsideCall {
     Nexus(Box<NexusCall>),
     Callback(Box<CallbackCall>),
+    CancelActivity(Box<CancelCommand>),
+}
+
+/// A worker command that cancels an attempt of an activity. Its execution gets no answer.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CancelCommand {
+    /// The task queue on which the worker takes commands.
+    pub control_queue: String,
+    pub task_token: Bytes,
 }
 
 /// A request to a Nexus handler. Its answer is an input with the same attempt.

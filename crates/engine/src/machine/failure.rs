@@ -41,36 +41,99 @@ pub(crate) fn kept(failure: Failure, limit: usize) -> Failure {
     if failure.encoded_len() <= limit {
         return failure;
     }
-    let cut = |text: &str| {
-        let mut end = text.len().min(limit / 4);
-        while !text.is_char_boundary(end) {
-            end -= 1;
-        }
-        text[..end].to_owned()
-    };
-    let inner = Failure {
-        message: cut(&failure.message),
-        source: cut(&failure.source),
-        stack_trace: cut(&failure.stack_trace),
-        failure_info: failure.failure_info.map(|info| match info {
-            FailureInfo::ApplicationFailureInfo(mut app) => {
-                app.details = None;
-                app.r#type = cut(&app.r#type);
-                FailureInfo::ApplicationFailureInfo(app)
-            }
-            FailureInfo::TimeoutFailureInfo(mut timeout) => {
-                timeout.last_heartbeat_details = None;
-                FailureInfo::TimeoutFailureInfo(timeout)
-            }
-            FailureInfo::NexusHandlerFailureInfo(mut handler) => {
-                handler.r#type = cut(&handler.r#type);
-                FailureInfo::NexusHandlerFailureInfo(handler)
-            }
-            other => other,
-        }),
-        ..Failure::default()
-    };
-    let mut outer = server_failure("Failure exceeds size limit.", false);
-    outer.cause = Some(Box::new(inner));
-    outer
+    let cause = Some(Box::new(truncated(failure, limit)));
+    Failure { cause, ..server_failure("Failure exceeds size limit.", false) }
+}
+
+/// The most links of a truncated failure, as in the reference. The last one is always among them.
+const LINKS_MAX: usize = 20;
+/// The most bytes of a link's info, besides its type.
+const INFO_MAX: usize = 512;
+
+/// A failure with about `limit` bytes of text, and with its chain of causes. Types get their room first, then messages, and then
+/// stack traces. No text gets more than a quarter.
+pub fn truncated(failure: Failure, limit: usize) -> Failure {
+    let mut links = Vec::new();
+    let mut next = Some(failure);
+    while let Some(mut link) = next {
+        next = link.cause.take().map(|cause| *cause);
+        links.truncate(LINKS_MAX - 1);
+        links.push(without_payloads(link));
+    }
+    let mut room = limit;
+    let names =
+        links.iter_mut().flat_map(|link| [Some(&mut link.source), type_of(&mut link.failure_info)]);
+    share(names.flatten().collect(), &mut room, limit / 4);
+    share(links.iter_mut().map(|link| &mut link.message).collect(), &mut room, limit / 4);
+    share(links.iter_mut().map(|link| &mut link.stack_trace).collect(), &mut room, limit / 4);
+    let chained = links
+        .into_iter()
+        .rev()
+        .reduce(|cause, link| Failure { cause: Some(Box::new(cause)), ..link });
+    chained.unwrap_or_default()
+}
+
+fn without_payloads(mut link: Failure) -> Failure {
+    link.encoded_attributes = None;
+    match &mut link.failure_info {
+        Some(FailureInfo::ApplicationFailureInfo(info)) => info.details = None,
+        Some(FailureInfo::TimeoutFailureInfo(info)) => info.last_heartbeat_details = None,
+        Some(FailureInfo::CanceledFailureInfo(info)) => info.details = None,
+        Some(FailureInfo::NexusHandlerFailureInfo(_)) => {}
+        info => _ = info.take_if(|info| info.encoded_len() > INFO_MAX),
+    }
+    link
+}
+
+fn type_of(info: &mut Option<FailureInfo>) -> Option<&mut String> {
+    match info.as_mut()? {
+        FailureInfo::ApplicationFailureInfo(info) => Some(&mut info.r#type),
+        FailureInfo::NexusHandlerFailureInfo(info) => Some(&mut info.r#type),
+        _ => None,
+    }
+}
+
+/// Cuts texts so that they fit into `room`. What short ones do not need goes to the long ones.
+fn share(mut texts: Vec<&mut String>, room: &mut usize, each_max: usize) {
+    texts.sort_by_key(|text| text.len());
+    for (left, text) in (1..=texts.len()).rev().zip(texts) {
+        let end = text.floor_char_boundary(each_max.min(*room / left));
+        *text = text[..end].to_owned();
+        *room -= end;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sdks::failure::chain;
+
+    use super::*;
+
+    fn chained(messages: impl DoubleEndedIterator<Item = String>) -> Failure {
+        let links = messages.map(|message| Failure {
+            message,
+            stack_trace: "ä".repeat(900),
+            ..Failure::default()
+        });
+        links.rev().reduce(|cause, link| Failure { cause: Some(Box::new(cause)), ..link }).unwrap()
+    }
+
+    #[test]
+    fn a_failure_that_is_cut_keeps_its_causes() {
+        let messages = ["could not charge", "no connection", "Connection refused"];
+        let cut = kept(chained(messages.into_iter().map(str::to_owned)), 4096);
+        assert!(chain(&cut).skip(1).map(|link| &link.message).eq(messages));
+        assert!(chain(&cut).skip(1).all(|link| link.stack_trace.len() == 1024));
+    }
+
+    #[test]
+    fn a_long_chain_keeps_its_last_cause_and_its_limit() {
+        let cut = truncated(
+            chained((0..50).map(|number| format!("{number} {}", "x".repeat(5000)))),
+            4096,
+        );
+        assert_eq!(chain(&cut).count(), LINKS_MAX);
+        assert!(chain(&cut).last().unwrap().message.starts_with("49 x"));
+        assert!(cut.encoded_len() < 4096 + 10 * LINKS_MAX, "{}", cut.encoded_len());
+    }
 }

@@ -7,7 +7,6 @@ mod attempts;
 mod call;
 mod client_request;
 mod effect;
-pub(crate) mod error;
 pub(crate) mod failure;
 mod function_call;
 mod index_row;
@@ -28,11 +27,12 @@ pub use activity_task::{ActivityFailed, ActivityTarget, StartActivityTask};
 pub(crate) use attempts::Attempts;
 pub use attempts::AttemptsCursor;
 pub use call::{
-    CallbackAnswer, CallbackAttempted, CallbackCall, NexusAnswer, NexusAttemptFailed, NexusCall,
-    NexusCompletion, NexusOutcome, OutsideCall,
+    CallbackAnswer, CallbackAttempted, CallbackCall, CancelCommand, NexusAnswer,
+    NexusAttemptFailed, NexusCall, NexusCompletion, NexusOutcome, OutsideCall,
 };
 pub use client_request::{Attached, ClientRequest};
 pub use effect::{ActivityTaskOffer, Effect, Priority, WorkflowTaskOffer};
+pub use failure::truncated;
 pub use function_call::{AppCall, Endpoint, Fetch, FunctionCall, FunctionOffer};
 pub use index_row::IndexRow;
 pub(crate) use index_row::typed_attributes;

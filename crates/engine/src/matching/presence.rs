@@ -168,10 +168,25 @@ impl Presence {
     /// Adds what is known from the queue's tasks of another kind. A worker polls for tasks of all kinds. If it is busy with
     /// activities, it still polls for workflow tasks, and so we know that it is there.
     pub fn vouch(&mut self, other: &Self) {
-        let is_there = |worker: &PresentWorker| {
-            let mut others = other.workers.iter();
-            others.any(|it| it.id == worker.id && it.is_connected())
-        };
+        self.revive(|worker| {
+            other.workers.iter().any(|it| it.id == worker.id && it.is_connected())
+        });
+    }
+
+    /// Adds a worker as its heartbeat describes it. What its polls have said about it stays.
+    pub fn hear(&mut self, mut worker: PresentWorker, now_ns: i64) {
+        let mut known = self.workers.iter().chain(&self.last_worker);
+        if let Some(known) = known.find(|known| known.id == worker.id) {
+            // A heartbeat may have been on its way when the worker shut down.
+            let left = known.left.filter(|(_, how)| *how == Departure::ShutDown).or(worker.left);
+            worker = PresentWorker { left, connection: worker.connection, ..known.clone() };
+        }
+        let rate_limit = self.rate_limit;
+        self.merge(Self::new(vec![worker], Stats::default(), rate_limit, now_ns), now_ns);
+    }
+
+    /// Counts the workers whose connection has ended as connected, if `is_there` has other evidence.
+    pub fn revive(&mut self, is_there: impl Fn(&PresentWorker) -> bool) {
         // The last worker may have polled too long ago to be among the others.
         if let Some(last) = &self.last_worker
             && last.is_lost()

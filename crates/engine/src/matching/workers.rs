@@ -48,7 +48,7 @@ impl WorkerId {
     /// All workers beyond [`WORKERS_MAX`].
     const OTHERS: Self = Self { identity: u32::MAX, process: u32::MAX };
 
-    pub(super) fn of(poller: Poller<'_>) -> Self {
+    pub fn of(poller: Poller<'_>) -> Self {
         let process = if poller.worker_instance_key.is_empty() {
             let build = poller.version_capabilities.map(|it| &it.build_id);
             let version = poller.deployment_options;

@@ -250,6 +250,14 @@ fn what_is_stored() {
 }
 
 #[test]
+fn the_type_that_a_client_gives_stays() {
+    let mut keyword = json(r#""acme""#);
+    keyword.metadata.insert("type".to_owned(), "Keyword".into());
+    let started = normalise(&attributes([("MyText", keyword)]), &custom);
+    assert_eq!(started.indexed_fields["MyText"].metadata["type"], "Keyword");
+}
+
+#[test]
 fn datetimes() {
     let second = 1_000_000_000;
     let cases = [

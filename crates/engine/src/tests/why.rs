@@ -22,6 +22,7 @@ fn names(words: &mut Words, name: &str) -> Vec<String> {
 pub(crate) fn around(words: &mut Words, now: Timestamp) -> Surroundings {
     let (signals, updates) = (names(words, "signals"), names(words, "updates"));
     let place = words.text("place");
+    let reads_signals_late = words.flag("reads-late");
     let takes_any_signal = words.flag("any-signal");
     let asked = words.flag("asked")
         || !signals.is_empty()
@@ -51,7 +52,14 @@ pub(crate) fn around(words: &mut Words, now: Timestamp) -> Surroundings {
         server_started,
         query_error: words.text("query-error"),
         fault: words.flag("disk-full").then(|| "the disk is full".to_owned()),
-        code: asked.then_some(Code { place, signals, updates, takes_any_signal }),
+        code: asked.then_some(Code {
+            place,
+            signals,
+            updates,
+            takes_any_signal,
+            reads_signals_late,
+            ..Code::default()
+        }),
         ..Surroundings::default()
     }
 }

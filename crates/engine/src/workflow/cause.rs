@@ -4,10 +4,11 @@
 use proto::steadfast::api::v1::Reason;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
+use sdks::{failure, said};
 
 use super::State;
 use super::state::Problem;
-use crate::machine::{STUCK_AFTER, error};
+use crate::machine::STUCK_AFTER;
 use crate::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, Value};
 use crate::spelling::camel;
 
@@ -20,8 +21,8 @@ pub(crate) struct Cause {
 }
 
 impl Cause {
-    fn new(reason: Reason, activity: &str, error: &str) -> Self {
-        Self { reason, activity: activity.to_owned(), error: error::fingerprint(error) }
+    fn new(reason: Reason, activity: &str, error: Option<String>) -> Self {
+        Self { reason, activity: activity.to_owned(), error: error.unwrap_or_default() }
     }
 
     /// Nothing, for most workflows: then this costs a few comparisons.
@@ -34,34 +35,34 @@ impl Cause {
         if let (Some(task), Some(problem)) = (&core.workflow_task, &core.workflow_task_problem) {
             let reason = task_problem(problem);
             if task.attempt > STUCK_AFTER || !helps_to_wait(reason) {
-                let error = problem.failure.as_deref().map_or_else(String::new, error::summary);
-                return Some(Self::new(reason, "", &error));
+                let error = problem.failure.as_deref().map(failure::group_of_code);
+                return Some(Self::new(reason, "", error));
             }
         }
         if let Some(worst) = state.activities.stuck().max_by_key(|activity| activity.attempt) {
-            let error = worst.last_failure.as_deref().map_or_else(String::new, error::summary);
-            return Some(Self::new(Reason::ActivityFails, worst.type_name(), &error));
+            let error = worst.last_failure.as_deref().map(failure::group);
+            return Some(Self::new(Reason::ActivityFails, worst.type_name(), error));
         }
         let failure = state.nexus_operations.stuck().next()?.start.last_failure.as_deref()?;
-        Some(Self::new(Reason::NexusOperationFails, "", &error::summary(failure)))
+        Some(Self::new(Reason::NexusOperationFails, "", Some(failure::group(failure))))
     }
 
     fn of_closed(state: &State) -> Option<Self> {
         match state.core.close.as_ref()?.attributes.as_ref()? {
             Attributes::WorkflowExecutionFailedEventAttributes(a) => {
                 let failure = a.failure.as_ref()?;
-                let activity = match &failure.failure_info {
+                let activity = match failure::step(failure) {
                     Some(FailureInfo::ActivityFailureInfo(info)) => info.activity_type.clone(),
                     _ => None,
                 };
                 let activity = activity.unwrap_or_default().name;
-                Some(Self::new(Reason::Failed, &activity, &error::summary(failure)))
+                Some(Self::new(Reason::Failed, &activity, Some(failure::group(failure))))
             }
             Attributes::WorkflowExecutionTimedOutEventAttributes(_) => {
                 let mut activities = state.activities.iter().map(|(_, activity)| activity);
                 let running = activities.find(|activity| activity.started.is_some());
                 let activity = running.map_or("", |activity| activity.type_name());
-                Some(Self::new(Reason::TimedOut, activity, ""))
+                Some(Self::new(Reason::TimedOut, activity, None))
             }
             _ => None,
         }
@@ -92,12 +93,12 @@ pub(crate) fn task_problem(problem: &Problem) -> Reason {
             _ => Reason::WorkflowCodeFails,
         };
     };
-    let message = &error::origin(failure).message;
-    if problem.cause.ends_with("NonDeterministicError") || error::is_mismatch(message) {
+    let message = &failure::origin(failure).message;
+    if problem.cause.ends_with("NonDeterministicError") || said::is_mismatch(message) {
         Reason::Nondeterminism
-    } else if error::is_unknown_type(message) {
+    } else if said::is_unknown_workflow(message) {
         Reason::UnknownWorkflowType
-    } else if error::is_blocked(message) {
+    } else if said::is_blocked(message) {
         Reason::WorkflowCodeTimesOut
     } else {
         Reason::WorkflowCodeFails

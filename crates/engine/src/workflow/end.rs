@@ -50,6 +50,7 @@ impl Step<'_> {
             update::close(&mut self);
             self.state.volatile.failures = TaskFailures::default();
             self.effects.push(Effect::WithdrawAll);
+            self.effects.extend(super::worker_commands::cancel_all(self.state));
             self.observe_close();
         }
         let reported = index_row::reports_problems(&self.saved)

@@ -229,7 +229,7 @@ fn take_attempts(step: &mut Step<'_>, scheduled_event_id: EventId, info: &Pendin
             scheduled_event_id,
             time,
             identity: info.last_worker_identity.clone(),
-            request_id: String::new(),
+            ..ActivityStarted::default()
         }));
     }
     if info.heartbeat_details.is_some() || info.last_heartbeat_time.is_some() {

@@ -69,7 +69,7 @@ pub(super) fn added(step: &mut Step<'_>, id: EventId, answer: MessageAnswer) {
     if let MessageAnswer::JobRefused(why) = answer {
         step.change(ChangeKind::JobForgotten(id));
         // The SDKs accept no failure of an activity that has not started.
-        activity_task_started::record(step, id, SERVER_IDENTITY, "");
+        activity_task_started::record(step, id, SERVER_IDENTITY, "", "");
         let failure = server_failure(&format!("the job cannot be added: {why}"), true);
         fail(step, id, failure, SERVER_IDENTITY.to_owned());
     }
@@ -90,7 +90,7 @@ pub(super) fn hear(step: &mut Step<'_>, news: JobNews) -> Result<(), Rejection> 
         (ActivityTarget::Id(activity.scheduled.activity_id.clone()), is_canceled(step.state, job));
     let identity = if news.worker.is_empty() { task_queue_of(&job.queue) } else { news.worker };
     if activity.started.is_none() {
-        activity_task_started::record(step, id, &identity, &news.job_id);
+        activity_task_started::record(step, id, &identity, &news.job_id, "");
     }
     if !matches!(kind, JobNewsKind::Started(()) | JobNewsKind::Progress(_)) {
         step.change(ChangeKind::JobForgotten(id));

@@ -41,6 +41,7 @@ pub mod update;
 pub mod versioning;
 mod withdraw;
 mod worker;
+mod worker_commands;
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -1,10 +1,10 @@
 //! What a loaded run still has to do: everything that waits for a worker is offered, everything
 //! undelivered is sent. Derived from the state, so nothing can be missing (docs/architecture.md#tasks-and-messages).
 
-use super::outbox;
 use super::state::activity::Activity;
 use super::state::{State, TaskFailures};
 use super::step::activity_offer;
+use super::{outbox, worker_commands};
 use crate::machine::{Effect, Priority, WorkflowTaskOffer};
 use crate::time::Timestamp;
 
@@ -32,6 +32,7 @@ pub fn ready(state: &mut State, now: Timestamp) -> Vec<Effect> {
     if !state.is_open() {
         return effects;
     }
+    effects.extend(worker_commands::cancel_again(state));
     let run_priority = Priority::of(state.priority());
     let directive = state.directive();
     let task_queue = state.core.start.task_queue.clone();

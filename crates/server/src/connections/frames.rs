@@ -1,5 +1,5 @@
-//! Reads the headers of a client's HTTP/2 frames, because hyper reports neither cancelled calls nor incomplete request
-//! headers.
+//! Reads the headers of a client's HTTP/2 frames, because hyper reports neither cancelled calls, nor incomplete request
+//! headers, nor that a client ends its connection on purpose.
 
 /// Bytes before the first frame.
 const PREFACE: usize = 24;
@@ -7,6 +7,7 @@ const PREFACE: usize = 24;
 const HEAD: usize = 9;
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
+const GOAWAY: u8 = 7;
 const CONTINUATION: u8 = 9;
 const END_HEADERS: u8 = 4;
 
@@ -20,11 +21,13 @@ pub(super) struct Frames {
     /// Bytes of a request's headers, as long as they are not complete. They may come in many frames, but no other frame
     /// comes in between.
     pub(super) headers: usize,
+    /// Whether the client has said that it makes no more calls on this connection.
+    pub(super) goes_away: bool,
 }
 
 impl Frames {
     pub(super) fn new() -> Self {
-        Self { head: [0; HEAD], filled: 0, skip: PREFACE, headers: 0 }
+        Self { head: [0; HEAD], filled: 0, skip: PREFACE, headers: 0, goes_away: false }
     }
 
     /// Reads the next bytes of the client, and returns how many calls they cancel.
@@ -49,6 +52,7 @@ impl Frames {
                     HEADERS | CONTINUATION if flags & END_HEADERS != 0 => self.headers = 0,
                     HEADERS | CONTINUATION => self.headers += self.skip,
                     RST_STREAM => resets += 1,
+                    GOAWAY => self.goes_away = true,
                     _ => {}
                 }
             }

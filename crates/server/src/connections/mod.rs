@@ -493,8 +493,11 @@ impl Connection {
     }
 
     fn ended(&self) {
-        let comes_back = self.client.is_retired() && lock(&self.state).has_ended_in_order;
-        let grace = if comes_back { RECONNECT } else { Duration::ZERO };
+        let grace = match lock(&self.state).has_ended_in_order {
+            true if self.client.is_retired() => RECONNECT,
+            true => self.client.silence_after_end(),
+            false => Duration::ZERO,
+        };
         self.client.closed(self.server.clock.now().after(grace).0);
     }
 

@@ -3,9 +3,12 @@
 //! A worker that has no room for another task does not poll, and may not call at all. Its open connection is the only sign
 //! that it is there. So the server retires a connection with workers only while a poll waits on it. It ends the polls at
 //! once, without tasks, and the worker polls again on its next connection.
+//!
+//! Some SDKs replace their connection by themselves, also while their worker is full. A process that dies sends no GOAWAY, so the
+//! server can tell the two apart.
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -34,6 +37,9 @@ struct Shared {
     polls: AtomicUsize,
     has_polled: AtomicBool,
     poll_began: Notify,
+    /// For how many seconds its workers may be silent after their SDK has replaced it.
+    silence_max: AtomicU64,
+    goes_away: AtomicBool,
     retired: AtomicBool,
     retires: Notify,
     encryption: OnceLock<Encryption>,
@@ -162,7 +168,25 @@ impl ClientConnection {
         self.0.polls.fetch_add(1, Ordering::SeqCst);
         self.0.has_polled.store(true, Ordering::SeqCst);
         self.0.poll_began.notify_waiters();
-        Polling(&self.0)
+        Polling { connection: self, has_ended: false }
+    }
+
+    /// A worker on this connection may be full. If its SDK replaces the connection, it calls again within this time.
+    pub(crate) fn expect_silence(&self, silence_max: Duration) {
+        self.0.silence_max.store(silence_max.as_secs(), Ordering::Relaxed);
+    }
+
+    /// The client has sent GOAWAY.
+    pub(super) fn goes_away(&self) {
+        self.0.goes_away.store(true, Ordering::Relaxed);
+    }
+
+    /// How long its workers still count as connected when the client has ended the connection.
+    pub(super) fn silence_after_end(&self) -> Duration {
+        match self.0.goes_away.load(Ordering::Relaxed) {
+            true => Duration::from_secs(self.0.silence_max.load(Ordering::Relaxed)),
+            false => Duration::ZERO,
+        }
     }
 
     /// Whether a worker uses the connection.
@@ -203,11 +227,24 @@ impl ClientConnection {
     }
 }
 
-pub(crate) struct Polling<'a>(&'a Shared);
+pub(crate) struct Polling<'a> {
+    connection: &'a ClientConnection,
+    has_ended: bool,
+}
+
+impl Polling<'_> {
+    /// A poll that is dropped without this was canceled by its worker, which then stops.
+    pub(crate) fn end(mut self) {
+        self.has_ended = true;
+    }
+}
 
 impl Drop for Polling<'_> {
     fn drop(&mut self) {
-        self.0.polls.fetch_sub(1, Ordering::SeqCst);
+        self.connection.0.polls.fetch_sub(1, Ordering::SeqCst);
+        if !self.has_ended {
+            self.connection.expect_silence(Duration::ZERO);
+        }
     }
 }
 
@@ -238,6 +275,22 @@ mod tests {
         connection.closed(3);
         drop(connection.poll());
         assert_eq!(ended(), Some((3, Departure::LostConnection)));
+    }
+
+    #[test]
+    fn only_a_full_worker_that_ends_its_connection_on_purpose_may_be_silent() {
+        let (connection, minute) = (ClientConnection::default(), Duration::from_secs(60));
+        connection.expect_silence(minute);
+        assert_eq!(connection.silence_after_end(), Duration::ZERO, "it was killed");
+        connection.goes_away();
+        connection.poll().end();
+        assert_eq!(
+            connection.silence_after_end(),
+            minute,
+            "another worker of its process has polled"
+        );
+        drop(connection.poll());
+        assert_eq!(connection.silence_after_end(), Duration::ZERO, "it has canceled its poll");
     }
 
     #[test]

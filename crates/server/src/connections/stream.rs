@@ -88,6 +88,9 @@ impl Stream {
                 if resets > 0 {
                     self.connection.reset(resets);
                 }
+                if self.frames.goes_away {
+                    self.connection.client().goes_away();
+                }
                 self.count_head(self.frames.headers);
             }
             Port::Http => {

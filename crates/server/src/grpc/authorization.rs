@@ -28,7 +28,7 @@ use crate::access::{
 };
 use crate::audit::{Event, action};
 use crate::clock::wall_time;
-use crate::connections::MayPoll;
+use crate::connections::{ClientConnection, MayPoll};
 use crate::error::WireError;
 use crate::namespaces::Entry;
 use crate::nexus::endpoints::{self, Endpoint};
@@ -76,6 +76,13 @@ fn refusal(principal: &Principal, rule: Rule, target: Target<'_>) -> Option<Stri
         access => role_name(access.role()),
     };
     Some(format!("{} has {has}; {}{NEEDS}{needs}", principal.name, rule.method))
+}
+
+/// Whether an SDK makes the call on a worker's connection. Its activity may then fail with the text of a refusal, which is all that
+/// people see of it.
+fn is_from_worker_process(metadata: &Metadata) -> bool {
+    let has_polled = metadata.caller.connection().is_some_and(ClientConnection::has_polled);
+    has_polled && !metadata.client_name.is_empty()
 }
 
 fn target_of(entry: Option<&Entry>) -> Target<'_> {
@@ -232,6 +239,7 @@ impl Frontend {
         match metadata.principal.unknown {
             // Workers stop for good after a minute of PERMISSION_DENIED, but they outlast any UNAVAILABLE.
             Some(Unknown::KeysUnread) => WireError::unavailable(reason),
+            None if is_from_worker_process(metadata) => WireError::unauthorized_because(reason),
             _ => WireError::unauthorized(reason),
         }
     }

@@ -110,12 +110,30 @@ where
     A: Encode,
     F: Future<Output = Result<A, WireError>> + Send + 'static,
 {
+    rpc_or_worker(handle, scope, about, access, |_| false)
+}
+
+/// As [`rpc`]. The role `worker` is enough for a request that `is_of_sdk` knows as one that an SDK makes for its worker.
+pub(super) fn rpc_or_worker<R, N, A, F>(
+    handle: impl Fn(Call<R, N>) -> F + Send + Sync + 'static,
+    scope: Scope,
+    about: fn(&R) -> About<'_>,
+    access: Access,
+    is_of_sdk: fn(&R) -> bool,
+) -> Method
+where
+    R: Request + Send + 'static,
+    N: Admitted,
+    A: Encode,
+    F: Future<Output = Result<A, WireError>> + Send + 'static,
+{
     let rule = Rule { method: R::METHOD, scope, access };
     let describer = describer(R::METHOD);
     let handler: Handler = Box::new(move |frontend, metadata, counts, message| {
         let request: R = wire::decode(message)?;
         let named = In::Name(request.namespace());
         let about = about(&request);
+        let rule = if is_of_sdk(&request) { Rule { access: Access::Worker, ..rule } } else { rule };
         let entry = frontend.admit(&metadata, rule, named, &about)?;
         let audit =
             frontend.pending_entry(describer, &request, &metadata, entry.as_deref(), &about);

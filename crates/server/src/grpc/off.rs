@@ -33,7 +33,7 @@ pub(super) async fn workflow_rules<R: Request>(_: Call<R>) -> Refusal {
     Err(WireError::unimplemented(format!("method {} not supported", R::METHOD)))
 }
 
-pub(super) async fn worker_commands<R: Request>(_: Call<R>) -> Refusal {
+pub(super) async fn worker_config<R: Request>(_: Call<R>) -> Refusal {
     Err(WireError::unimplemented(format!("{} command is not enabled.", R::METHOD)))
 }
 

@@ -16,7 +16,7 @@ use super::cluster::*;
 use super::deployment::*;
 use super::explain::*;
 use super::function::*;
-use super::method::{Method, rpc, task};
+use super::method::{Method, rpc, rpc_or_worker, task};
 use super::namespace::*;
 use super::nexus::*;
 use super::quota::*;
@@ -46,7 +46,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(start_workflow_execution::handle,                 Registered, workflow_id,         Write).starts(),
         rpc(signal_with_start_workflow_execution::handle,     Registered, workflow_id,         Write).starts(),
         rpc(execute_multi_operation::handle,                  Namespace,  started_workflow_id, Write).asks_worker().starts(),
-        rpc(signal_workflow_execution::handle,                Namespace,  workflow_id,         Write),
+        rpc_or_worker(signal_workflow_execution::handle,      Namespace,  workflow_id,         Write, signal_workflow_execution::opens_session),
         rpc(update_workflow_execution::handle,                Namespace,  workflow_id,         Write).asks_worker(),
         rpc(poll_workflow_execution_update::handle,           Namespace,  workflow_id,         Read).small(),
         rpc(query_workflow::handle,                           Namespace,  workflow_id,         Read).asks_worker(),
@@ -271,8 +271,8 @@ pub(super) fn not_served() -> [Method; NOT_SERVED] {
         rpc(off::workflow_rules::<api::DeleteWorkflowRuleRequest>,            Namespace, nothing, Write),
         rpc(off::workflow_rules::<api::ListWorkflowRulesRequest>,             Namespace, nothing, Read),
         rpc(off::workflow_rules::<api::TriggerWorkflowRuleRequest>,           Namespace, nothing, Write),
-        rpc(off::worker_commands::<api::FetchWorkerConfigRequest>,            Namespace, nothing, Read),
-        rpc(off::worker_commands::<api::UpdateWorkerConfigRequest>,           Namespace, nothing, Write),
+        rpc(off::worker_config::<api::FetchWorkerConfigRequest>,              Namespace, nothing, Read),
+        rpc(off::worker_config::<api::UpdateWorkerConfigRequest>,             Namespace, nothing, Write),
         rpc(off::not_served::<operator::AddOrUpdateRemoteClusterRequest>,     Cluster,   nothing, Admin),
         rpc(off::not_served::<operator::RemoveRemoteClusterRequest>,          Cluster,   nothing, Admin),
     ]

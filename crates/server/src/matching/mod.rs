@@ -8,6 +8,7 @@
 //! - `describe`: what DescribeTaskQueue reports about a queue.
 //! - [`families`]: the queues of one name, which share a rate limit.
 //! - `gauges`: what the metrics show about the queues.
+//! - [`life_signs`]: the heartbeats of workers that are too busy to poll.
 //! - [`parts`]: finds the part of a queue that a task belongs to, by the worker version that it needs.
 //! - [`pending`]: queries and Nexus requests, whose callers wait for an answer.
 //! - `poll`: what a worker asks for.
@@ -22,6 +23,7 @@ mod announcements;
 mod describe;
 mod families;
 mod gauges;
+mod life_signs;
 mod parts;
 mod pending;
 mod poll;
@@ -50,6 +52,7 @@ use uuid::Uuid;
 
 pub(crate) use self::describe::{Descriptions, QueueDescription};
 use self::families::Families;
+use self::life_signs::LifeSigns;
 use self::parts::{routed, stored};
 pub(crate) use self::pending::PendingRequests;
 pub(crate) use self::poll::{Poll, Visitor};
@@ -153,6 +156,7 @@ struct Shared {
     families: Families,
     shut_down: ShutDown,
     last_workers: LastWorkers,
+    life_signs: LifeSigns,
     routes: Arc<Routes>,
     peers: Option<Arc<Peers>>,
     /// Whether executions still offer the tasks that were ready before the start.
@@ -196,6 +200,7 @@ impl Matching {
             families: Families::new(),
             shut_down: ShutDown::new(),
             last_workers: LastWorkers::default(),
+            life_signs: LifeSigns::default(),
             routes,
             peers,
             recovering: AtomicBool::new(true),
@@ -390,8 +395,16 @@ impl Matching {
             shut_down.contains(namespace, &poll.worker_instance_key)
                 || connection.is_some_and(ClientConnection::is_retired)
         };
-        let _polling = connection.map(ClientConnection::poll);
-        let delivery = queue.poll(poll, &has_left, now_ns).await?;
+        let polling = connection.map(ClientConnection::poll);
+        let delivery = queue.poll(poll, &has_left, now_ns).await;
+        if let Some(polling) = polling {
+            polling.end();
+        }
+        let delivery = delivery?;
+        if let Some(connection) = connection.filter(|_| delivery.is_some()) {
+            let sends_heartbeats = !poll.worker_instance_key.is_empty();
+            connection.expect_silence(sdks::silence_max(&poll.sdk.0, sends_heartbeats));
+        }
         if delivery.is_none() && !poll.sticky && poll.visit.is_none() {
             queue.counts.poll_timed_out((kind.task_queue_type(), name));
         }
@@ -492,8 +505,13 @@ impl Matching {
         }
     }
 
-    /// Whether a run's next workflow task may go to the worker that has the run cached.
-    fn stays(&self, key: &ExecutionKey, task_queue: &str, directive: &Directive) -> bool {
+    /// Whether a run's next workflow task or query may go to the worker that has the run cached.
+    pub(crate) fn stays(
+        &self,
+        key: &ExecutionKey,
+        task_queue: &str,
+        directive: &Directive,
+    ) -> bool {
         if directive.behavior == VersioningBehavior::Pinned {
             return true;
         }

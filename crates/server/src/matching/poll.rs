@@ -17,6 +17,8 @@ pub(crate) struct Poll {
     pub identity: String,
     /// Identifies the worker's process. It changes with each start, and is empty if the worker does not send it.
     pub worker_instance_key: String,
+    /// The task queue on which the worker takes worker commands, if it does.
+    pub control_queue: String,
     /// The rate limit that the worker requests for the whole queue, in tasks per second.
     pub max_tasks_per_second: Option<f64>,
     pub deployment_options: Option<WorkerDeploymentOptions>,

@@ -34,6 +34,7 @@ impl Matching {
         for (version, worker) in self.shared.last_workers.of_queue(&name, now_ns) {
             all.entry(version).or_default().remember(Some(worker));
         }
+        self.shared.life_signs.add_to(&mut all, &name, now_ns);
         all
     }
 

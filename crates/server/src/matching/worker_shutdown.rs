@@ -61,6 +61,7 @@ impl Matching {
         for queue in left {
             queue.leave(identity, instance_key, now_ns);
         }
+        self.shared.life_signs.forget(namespace, identity, instance_key);
     }
 
     /// All queues of a namespace of these kinds. This looks through the queues of all namespaces.

@@ -6,6 +6,7 @@
 //! - [`endpoints`]: the registry.
 //! - [`tasks`]: requests that wait for a worker's answer, in memory.
 //! - [`outside_calls`]: makes the calls that executions ask for. [`breaker`]: pauses calls to destinations that fail.
+//! - [`worker_commands`]: tells workers that their activities are canceled.
 //! - [`http_client`]: calls other servers. [`wire`], [`json`]: the Nexus protocol over HTTP.
 
 mod breaker;
@@ -15,6 +16,7 @@ pub(crate) mod json;
 mod outside_calls;
 mod tasks;
 pub(crate) mod wire;
+mod worker_commands;
 
 pub(crate) use breaker::Breakers;
 pub(crate) use endpoints::Endpoints;

@@ -86,6 +86,9 @@ impl OutsideCalls {
                 match call {
                     OutsideCall::Nexus(call) => this.nexus(&key, *call).await,
                     OutsideCall::Callback(call) => this.callback(&key, *call).await,
+                    OutsideCall::CancelActivity(command) => {
+                        this.cancel_activity(key.namespace, *command).await
+                    }
                 }
             });
         }

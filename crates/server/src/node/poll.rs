@@ -175,6 +175,7 @@ impl Node {
             version: poll.version.clone(),
             directive: Some(task.directive.as_deref().cloned().unwrap_or_default()),
             sdk: poll.sdk.clone(),
+            control_queue: poll.control_queue.clone(),
         };
         let claim: execution::Input = match Kind::of(task.key.kind) {
             Some(Kind::Activity) => activity::Input::StartActivityTask(claim).into(),

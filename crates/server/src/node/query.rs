@@ -156,7 +156,7 @@ impl PendingQuery<'_> {
             let request = Query { key: key.clone(), query: self.query.clone(), directive };
             self.node.queries.add(self.namespace.id, request, matching)
         };
-        if let Some(sticky) = sticky {
+        if let Some(sticky) = sticky.filter(|_| matching.stays(&key, &task_queue, &directive)) {
             if matching.is_sticky_alive(self.namespace.id, &sticky.queue) {
                 let (registered, answer) = register(directive.clone());
                 matching.offer_sticky_query(&registered.task, &sticky.queue);

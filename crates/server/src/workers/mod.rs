@@ -43,6 +43,16 @@ pub(crate) enum TooMuch {
     Bytes(usize),
 }
 
+/// # Errors
+/// If the heartbeats of one request are too many or too large.
+pub(crate) fn check(heartbeats: &[WorkerHeartbeat]) -> Result<(), TooMuch> {
+    if heartbeats.len() > HEARTBEATS_MAX {
+        return Err(TooMuch::Heartbeats(heartbeats.len()));
+    }
+    let mut sizes = heartbeats.iter().map(Message::encoded_len);
+    sizes.find(|size| *size > HEARTBEAT_SIZE_MAX).map_or(Ok(()), |size| Err(TooMuch::Bytes(size)))
+}
+
 #[derive(Default)]
 pub(crate) struct Workers {
     state: Mutex<State>,
@@ -100,13 +110,7 @@ impl Workers {
         time: Timestamp,
         now: Instant,
     ) -> Result<(), TooMuch> {
-        if heartbeats.len() > HEARTBEATS_MAX {
-            return Err(TooMuch::Heartbeats(heartbeats.len()));
-        }
-        let sizes: Vec<usize> = heartbeats.iter().map(Message::encoded_len).collect();
-        if let Some(size) = sizes.iter().find(|size| **size > HEARTBEAT_SIZE_MAX) {
-            return Err(TooMuch::Bytes(*size));
-        }
+        check(&heartbeats)?;
         if heartbeats.is_empty() {
             return Ok(());
         }
@@ -114,14 +118,14 @@ impl Workers {
         state.sweep(now);
         let known = state.namespaces.entry(namespace).or_default();
         known.forget_silent(now);
-        for (mut heartbeat, mut size) in heartbeats.into_iter().zip(sizes) {
+        for mut heartbeat in heartbeats {
             known.remove(&heartbeat.worker_instance_key);
             // The shutdown stays, because it hides the older heartbeats that other nodes have.
             if heartbeat.status() == WorkerStatus::Shutdown {
                 let WorkerHeartbeat { worker_instance_key, status, .. } = heartbeat;
                 heartbeat = WorkerHeartbeat { worker_instance_key, status, ..Default::default() };
-                size = heartbeat.encoded_len();
             }
+            let size = heartbeat.encoded_len();
             known.add(Heard { heartbeat: Arc::new(heartbeat), at_ns: time.0 }, size, now);
         }
         Ok(())

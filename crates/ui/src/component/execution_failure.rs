@@ -42,11 +42,7 @@ pub(crate) fn kind(failure: &Failure) -> String {
 
 /// The failure that started the others.
 pub(crate) fn root(failure: &Failure) -> &Failure {
-    let mut root = failure;
-    while let Some(cause) = &root.cause {
-        root = cause;
-    }
-    root
+    sdks::failure::chain(failure).last().unwrap_or(failure)
 }
 
 /// The message of a failure, or of its cause if it has none.

@@ -185,6 +185,7 @@ impl Script {
             version: None,
             directive: None,
             sdk: Default::default(),
+            control_queue: String::new(),
         }));
         if let Some(Ok(Reply::ActivityTask(task))) = &outcome.reply {
             // A repeated claim gets the same task.

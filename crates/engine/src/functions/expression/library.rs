@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use jiff::SignedDuration;
+use prose::cut;
 use serde_json::Value as Json;
 
 use super::failure::Failure;
@@ -16,7 +17,6 @@ use super::time::{self, Part, Time};
 use super::value::Value;
 use super::work::Work;
 use crate::cron::duration;
-use crate::machine::error::cut;
 
 /// The work of a call that reads or writes a time, a number or JSON, whatever its size.
 const CONVERSION_WORK: usize = 256;

@@ -6,12 +6,12 @@
 
 use std::fmt::Write as _;
 
+use prose::cut;
 use regex_lite::RegexBuilder;
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, HirKind};
 
 use super::failure::Failure;
 use super::work::Work;
-use crate::machine::error::cut;
 
 /// The sizes that a compiled pattern may have, in bytes.
 const SIZES: [usize; 6] = [1 << 9, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1 << 14];

@@ -11,6 +11,7 @@ use proto::temporal::api::history::v1::{
 use super::{BadCommand, Context};
 use crate::workflow::command::json_string;
 use crate::workflow::step::{Extras, Step};
+use crate::workflow::worker_commands;
 
 pub(super) fn carry_out(
     step: &mut Step<'_>,
@@ -45,6 +46,7 @@ pub(super) fn carry_out(
         extras,
     );
     if started || finished {
+        step.effects.extend(worker_commands::cancel(step.state, id));
         return Ok(());
     }
     // No worker has the activity, so it is cancelled at once.

@@ -73,6 +73,8 @@ pub struct AttemptStarted {
     pub time: Timestamp,
     pub identity: Arc<str>,
     pub request_id: Arc<str>,
+    /// The task queue on which the worker takes worker commands. Empty if it gets none.
+    pub control_queue: Box<str>,
 }
 
 /// An activity's timeouts; zero is none.

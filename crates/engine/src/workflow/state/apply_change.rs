@@ -64,6 +64,7 @@ impl State {
                         time,
                         identity: started.identity.as_str().into(),
                         request_id: started.request_id.as_str().into(),
+                        control_queue: started.control_queue.as_str().into(),
                     });
                     activity.last_identity = started.identity.as_str().into();
                 });

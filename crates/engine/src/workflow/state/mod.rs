@@ -600,7 +600,8 @@ impl Problem {
     /// A failed task.
     pub(crate) fn failed(a: &WorkflowTaskFailedEventAttributes, since: Timestamp) -> Self {
         let name = camel(a.cause().as_str_name(), "WORKFLOW_TASK_FAILED_CAUSE_");
-        let failure = a.failure.clone().map(|failure| Arc::new(kept(failure, FAILURE_KEPT_MAX)));
+        let failure = a.failure.as_ref().map(sdks::failure::condensed);
+        let failure = failure.map(|failure| Arc::new(kept(failure, FAILURE_KEPT_MAX)));
         let cause = format!("WorkflowTaskFailedCause{name}");
         Self { category: Self::FAILED, cause, since, failure }
     }

@@ -259,6 +259,7 @@ pub(super) fn limits(words: &mut Words, limits: &mut Limits) {
     size(words, "updates-total", &mut limits.updates_total_max);
     size(words, "completion", &mut limits.completion_size_max);
     limits.completion_pages_enabled |= words.flag("pages");
+    limits.cancel_commands_enabled |= words.flag("cancel-commands");
     let count = |words: &mut Words, key: &str, to: &mut i64| {
         *to = words.number(key).unwrap_or(*to);
     };

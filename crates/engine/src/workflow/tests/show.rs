@@ -272,6 +272,10 @@ impl<'a> Show<'a> {
             }
             Effect::OfferFunctionCall(_) => unreachable!("only function runs have this"),
             Effect::RunBatchOperation => line.0.push_str("run"),
+            Effect::Call(OutsideCall::CancelActivity(command)) => {
+                line.0.push_str("command CancelActivity");
+                line.text("queue", &command.control_queue);
+            }
             Effect::Call(OutsideCall::Callback(call)) => {
                 line.0.push_str("call");
                 line.text("url", &call.url);

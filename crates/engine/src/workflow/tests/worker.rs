@@ -181,6 +181,7 @@ impl Script {
             version: words.version("version"),
             directive: offer.map(|offer| offer.directive.clone()),
             sdk: Default::default(),
+            control_queue: words.text_or("control", ""),
         }))
     }
 

@@ -67,18 +67,19 @@ fn time_out(step: &mut Step<'_>, id: EventId, timeout: TimeoutType) {
     let last_failure = activity.last_failure.as_deref().cloned();
     match timeout {
         TimeoutType::StartToClose | TimeoutType::Heartbeat => {
-            let failure = failure(timeout, details.clone());
-            match activity_task_failed::decide(step, id, &failure) {
+            let of_attempt = failure(timeout, None);
+            match activity_task_failed::decide(step, id, &of_attempt) {
                 Decision::Retry { after } => {
                     step.observe_retry(id, AttemptEnd::TimedOut(timeout));
-                    activity_task_failed::retry_after(step, id, failure, after, None);
+                    activity_task_failed::retry_after(step, id, of_attempt, after, None);
                 }
                 // There is no room for another attempt before the overall timeout, so that timeout ends the activity.
                 Decision::NoRetry(RetryState::Timeout) => {
                     close(step, id, timeout, overall(details, last_failure), RetryState::Timeout);
                 }
                 Decision::NoRetry(state) => {
-                    let failure = Failure { cause: last_failure.map(Box::new), ..failure };
+                    let failure =
+                        Failure { cause: last_failure.map(Box::new), ..failure(timeout, details) };
                     close(step, id, timeout, failure, state);
                 }
             }

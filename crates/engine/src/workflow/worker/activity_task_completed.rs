@@ -53,7 +53,7 @@ fn ensure_started(step: &mut Step<'_>, id: EventId, identity: &str) {
             scheduled_event_id: id,
             time: step.time().0,
             identity: identity.to_owned(),
-            request_id: String::new(),
+            ..ActivityStarted::default()
         };
         step.change(ChangeKind::ActivityStarted(started));
     }

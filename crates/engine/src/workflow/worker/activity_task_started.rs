@@ -38,7 +38,7 @@ pub(crate) fn start(step: &mut Step<'_>, claim: &StartActivityTask) -> Result<Re
             versioning::Start::Now => {}
             versioning::Start::AfterTransition => return step.refuse(Rejection::TaskGone),
         }
-        record(step, id, &claim.identity, &claim.request_id);
+        record(step, id, &claim.identity, &claim.request_id, &claim.control_queue);
     } else {
         return Err(Rejection::TaskGone);
     }
@@ -51,21 +51,47 @@ pub(crate) fn eager(
     step: &mut Step<'_>,
     id: EventId,
     identity: &str,
+    control_queue: &str,
 ) -> Option<PollActivityTaskQueueResponse> {
     // The same completion may have cancelled the activity.
     step.state.activities.get(&id).filter(|a| a.may_start())?;
     let request_id = step.now.uuid().to_string();
-    record(step, id, identity, &request_id);
+    record(step, id, identity, &request_id, control_queue);
     task(step.state, id)
 }
 
-pub(crate) fn record(step: &mut Step<'_>, id: EventId, identity: &str, request_id: &str) {
+pub(crate) fn record(
+    step: &mut Step<'_>,
+    id: EventId,
+    identity: &str,
+    request_id: &str,
+    control_queue: &str,
+) {
+    let limits = step.env.limits;
+    let takes_commands =
+        limits.cancel_commands_enabled && control_queue.len() <= limits.id_length_max;
     step.change(ChangeKind::ActivityStarted(ActivityStarted {
         scheduled_event_id: id,
         time: step.time().0,
         identity: identity.to_owned(),
         request_id: request_id.to_owned(),
+        control_queue: if takes_commands { control_queue.to_owned() } else { String::new() },
     }));
+}
+
+/// The token of the attempt that a worker has.
+pub(crate) fn task_token(state: &State, id: EventId) -> Option<Bytes> {
+    let activity = state.activities.get(&id)?;
+    let token = ActivityTaskToken {
+        namespace_id: Bytes::copy_from_slice(state.namespace_id.as_bytes()),
+        id: (*state.workflow_id).to_owned(),
+        run_id: Bytes::copy_from_slice(state.run_id.as_bytes()),
+        scheduled_event_id: id,
+        attempt: activity.attempt,
+        started_time: activity.started.as_ref()?.time.0,
+        kind: Kind::Workflow.number().into(),
+    };
+    Some(token.encode_to_vec().into())
 }
 
 /// What the worker gets (docs/behaviour.md#activity-events).
@@ -73,17 +99,8 @@ fn task(state: &State, id: EventId) -> Option<PollActivityTaskQueueResponse> {
     let activity = state.activities.get(&id)?;
     let started = activity.started.as_ref()?;
     let scheduled = &activity.scheduled;
-    let token = ActivityTaskToken {
-        namespace_id: Bytes::copy_from_slice(state.namespace_id.as_bytes()),
-        id: (*state.workflow_id).to_owned(),
-        run_id: Bytes::copy_from_slice(state.run_id.as_bytes()),
-        scheduled_event_id: id,
-        attempt: activity.attempt,
-        started_time: started.time.0,
-        kind: Kind::Workflow.number().into(),
-    };
     Some(PollActivityTaskQueueResponse {
-        task_token: token.encode_to_vec().into(),
+        task_token: task_token(state, id)?,
         workflow_namespace: (*state.core.start.namespace).to_owned(),
         workflow_type: state.core.start.attributes.workflow_type.clone(),
         workflow_execution: Some(WorkflowExecution {

@@ -126,7 +126,8 @@ pub(crate) fn complete(
                 follow_up(step, next, &request.identity, &mut reply);
             }
         }
-        start_eagerly(step, context.eager, &request.identity, &mut reply);
+        let control_queue = &request.worker_control_task_queue;
+        start_eagerly(step, context.eager, &request.identity, control_queue, &mut reply);
     } else {
         reply.workflow_task_follows = true;
     }
@@ -140,6 +141,7 @@ fn start_eagerly(
     step: &mut Step<'_>,
     wanted: Vec<EventId>,
     identity: &str,
+    control_queue: &str,
     reply: &mut WorkflowTaskCompletedReply,
 ) {
     let mut room = EAGER_ACTIVITIES_SIZE_MAX;
@@ -152,7 +154,7 @@ fn start_eagerly(
             continue;
         }
         room -= size;
-        let started = activity_task_started::eager(step, id, identity);
+        let started = activity_task_started::eager(step, id, identity, control_queue);
         reply.activity_tasks.extend(started);
     }
 }

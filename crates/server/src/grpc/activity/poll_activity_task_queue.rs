@@ -15,6 +15,7 @@ pub(crate) async fn handle(
     poll.max_tasks_per_second =
         request.task_queue_metadata.and_then(|metadata| metadata.max_tasks_per_second);
     poll.worker_instance_key = request.worker_instance_key;
+    poll.control_queue = request.worker_control_task_queue;
     let (options, capabilities) = (request.deployment_options, request.worker_version_capabilities);
     deployment::join(&frontend, to, &mut poll, options, capabilities).await?;
     let polled = frontend.node.poll_activity_task(&namespace, poll).await?;

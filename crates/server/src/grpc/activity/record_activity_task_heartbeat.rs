@@ -2,14 +2,16 @@ use engine::execution::Reply;
 use engine::execution::token::ActivityTaskToken;
 use engine::workflow::Input;
 use proto::temporal::api::common::v1::Payloads;
+use uuid::Uuid;
 
 use super::report::{Activity, is_too_large};
-use crate::grpc::{Call, Frontend, WireError, api};
+use crate::grpc::{Call, Frontend, Metadata, WireError, api};
 
 pub(crate) async fn by_token(
-    Call { frontend, request, namespace, .. }: Call<api::RecordActivityTaskHeartbeatRequest>,
+    Call { frontend, request, namespace, metadata }: Call<api::RecordActivityTaskHeartbeatRequest>,
     token: ActivityTaskToken,
 ) -> Result<api::RecordActivityTaskHeartbeatResponse, WireError> {
+    note_sign_of_life(&frontend, &metadata, namespace.id, &request.identity);
     let activity = Activity::by_token(namespace, token);
     heartbeat(&frontend, activity, request.details, request.identity).await
 }
@@ -25,6 +27,18 @@ pub(crate) async fn by_id(
         activity_paused: flags.activity_paused,
         activity_reset: flags.activity_reset,
     })
+}
+
+/// Only SDKs that replace their connection need this. With the others, a worker is there as long as its connection is.
+fn note_sign_of_life(frontend: &Frontend, metadata: &Metadata, namespace: Uuid, identity: &str) {
+    let silence_max = sdks::silence_max(&metadata.client_name, true);
+    let counts = !silence_max.is_zero()
+        && metadata.forwarded.is_none()
+        && identity.len() <= frontend.limits.id_length_max;
+    if let Some(connection) = metadata.caller.connection().filter(|_| counts) {
+        connection.expect_silence(silence_max);
+        frontend.node.matching.hear_activity(namespace, identity, connection.end());
+    }
 }
 
 /// Records a heartbeat. The answer tells the worker to cancel, or that the activity was paused or reset.

@@ -7,8 +7,8 @@ use proto::temporal::api::failure::v1::failure::FailureInfo;
 use super::report::{Activity, is_too_large, server_failure};
 use crate::grpc::{Call, Frontend, WireError, api, validate};
 
-/// How many bytes of the message are kept when a failure is too large.
-const KEPT_MESSAGE: usize = 2 << 10;
+/// How many bytes are kept of a failure that is too large.
+const KEPT_MAX: usize = 8 << 10;
 
 pub(crate) async fn by_token(
     Call { frontend, request, namespace, .. }: Call<api::RespondActivityTaskFailedRequest>,
@@ -58,26 +58,12 @@ async fn fail(
         failures.push(server_failure("Heartbeat details exceed size limit.", None));
     }
     if is_too_large(failed.failure.as_ref(), &frontend.limits) {
-        let replaced =
-            server_failure("Failure exceeds size limit.", failed.failure.take().map(shortened));
+        let cause =
+            failed.failure.take().map(|failure| engine::execution::truncated(failure, KEPT_MAX));
+        let replaced = server_failure("Failure exceeds size limit.", cause);
         failures.push(replaced.clone());
         failed.failure = Some(replaced);
     }
     activity.step(frontend, |target| Input::ActivityTaskFailed(target, Box::new(failed))).await?;
     Ok(failures)
-}
-
-/// The part of a failure that is kept when it is too large: its type, and the beginning of its message.
-fn shortened(failure: Failure) -> Failure {
-    let mut message = failure.message;
-    let end = (0..=KEPT_MESSAGE.min(message.len())).rev().find(|at| message.is_char_boundary(*at));
-    message.truncate(end.unwrap_or(0));
-    let failure_info = match failure.failure_info {
-        Some(FailureInfo::ApplicationFailureInfo(mut info)) => {
-            info.details = None;
-            Some(FailureInfo::ApplicationFailureInfo(info))
-        }
-        other => other,
-    };
-    Failure { message, source: failure.source, failure_info, ..Default::default() }
 }

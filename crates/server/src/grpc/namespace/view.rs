@@ -33,6 +33,7 @@ pub(crate) fn info(record: &Record, limits: &Limits) -> NamespaceInfo {
             sync_update: true,
             async_update: true,
             worker_heartbeats: true,
+            worker_commands: limits.worker_commands_enabled,
             workflow_pause: true,
             reported_problems_search_attribute: true,
             poller_autoscaling: true,

@@ -1,4 +1,5 @@
 use crate::error::WireError;
+use crate::grpc::worker::record_worker_heartbeat::record;
 use crate::grpc::workflow::poll_workflow_task_queue::poll;
 use crate::grpc::{Call, api, deployment};
 use crate::matching::QueueKind;
@@ -7,8 +8,7 @@ pub(crate) async fn handle(
     Call { frontend, request, namespace, metadata }: Call<api::PollNexusTaskQueueRequest>,
 ) -> Result<api::PollNexusTaskQueueResponse, WireError> {
     // Heartbeats that are too large are ignored. The poll is not refused because of them.
-    let _ =
-        frontend.workers.record(namespace.id, request.worker_heartbeat, frontend.node.clock.now());
+    let _ = record(&frontend, &metadata, namespace.id, request.worker_heartbeat);
     let to = (namespace.id, QueueKind::Nexus);
     let queue = request.task_queue.as_ref();
     let poll = poll(&frontend, &metadata, to, queue, request.identity)?;

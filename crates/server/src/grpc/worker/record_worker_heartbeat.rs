@@ -1,14 +1,33 @@
 //! RecordWorkerHeartbeat: workers report on themselves.
 
-use crate::grpc::{Call, WireError, api};
+use proto::temporal::api::worker::v1::WorkerHeartbeat;
+use uuid::Uuid;
+
+use crate::grpc::{Call, Frontend, Metadata, WireError, api};
+use crate::workers;
 
 pub(crate) async fn handle(
-    call: Call<api::RecordWorkerHeartbeatRequest>,
+    Call { frontend, request, namespace, metadata }: Call<api::RecordWorkerHeartbeatRequest>,
 ) -> Result<api::RecordWorkerHeartbeatResponse, WireError> {
-    let frontend = call.frontend;
-    frontend
-        .workers
-        .record(call.namespace.id, call.request.worker_heartbeat, frontend.node.clock.now())
+    record(&frontend, &metadata, namespace.id, request.worker_heartbeat)
         .map_err(|refusal| WireError::invalid(refusal.to_string()))?;
     Ok(api::RecordWorkerHeartbeatResponse {})
+}
+
+/// Keeps heartbeats for the list of workers, and as signs of life.
+pub(crate) fn record(
+    frontend: &Frontend,
+    metadata: &Metadata,
+    namespace: Uuid,
+    heartbeats: Vec<WorkerHeartbeat>,
+) -> Result<(), workers::TooMuch> {
+    workers::check(&heartbeats)?;
+    let own = metadata.caller.connection().filter(|_| metadata.forwarded.is_none());
+    if let Some(connection) = own.filter(|_| !heartbeats.is_empty()) {
+        connection.expect_silence(sdks::silence_max(&metadata.client_name, true));
+        for heartbeat in &heartbeats {
+            frontend.node.matching.hear_worker(namespace, heartbeat, connection.end());
+        }
+    }
+    frontend.workers.record(namespace, heartbeats, frontend.node.clock.now())
 }

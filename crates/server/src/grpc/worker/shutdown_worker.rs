@@ -1,12 +1,14 @@
 //! ShutdownWorker: the tasks in the worker's sticky queue go to other workers at once, and its polls end.
 
+use std::time::Duration;
+
 use proto::temporal::api::enums::v1::TaskQueueType;
 
 use crate::grpc::{Call, WireError, api, validate};
 use crate::matching::QueueKind;
 
 pub(crate) async fn handle(
-    Call { frontend, request, namespace, .. }: Call<api::ShutdownWorkerRequest>,
+    Call { frontend, request, namespace, metadata }: Call<api::ShutdownWorkerRequest>,
 ) -> Result<api::ShutdownWorkerResponse, WireError> {
     let matching = &frontend.node.matching;
     let instance = &request.worker_instance_key;
@@ -19,6 +21,9 @@ pub(crate) async fn handle(
     matching.worker_left(namespace.id, &request.task_queue, &kinds, &request.identity, instance);
     if !request.sticky_task_queue.is_empty() {
         matching.unload_sticky(namespace.id, &request.sticky_task_queue);
+    }
+    if let Some(connection) = metadata.caller.connection() {
+        connection.expect_silence(Duration::ZERO);
     }
     let heartbeats: Vec<_> = request.worker_heartbeat.into_iter().collect();
     // A worker may shut down even if its last heartbeat is too large.

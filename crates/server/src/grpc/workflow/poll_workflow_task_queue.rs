@@ -57,6 +57,7 @@ pub(crate) fn poll(
         sticky,
         identity,
         worker_instance_key: String::new(),
+        control_queue: String::new(),
         max_tasks_per_second: None,
         deployment_options: None,
         version_capabilities: None,

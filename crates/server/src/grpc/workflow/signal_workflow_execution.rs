@@ -33,6 +33,13 @@ pub(crate) async fn handle(
     Ok(api::SignalWorkflowExecutionResponse { link: Some(link) })
 }
 
+/// Whether it has the form of the signal with which a Go worker tells a workflow about its session. This gives the role `worker`
+/// nothing new: the code of a workflow can signal any other one.
+pub(crate) fn opens_session(request: &api::SignalWorkflowExecutionRequest) -> bool {
+    let names_run = request.workflow_execution.as_ref().is_some_and(|it| !it.run_id.is_empty());
+    names_run && sdks::session::is_session_id(&request.signal_name)
+}
+
 /// A link to the event of this type that a request has caused or will cause.
 pub(crate) fn request_link(
     namespace: &Namespace,

@@ -261,6 +261,7 @@ impl TestEnv {
             sticky: queue.starts_with("sticky"),
             identity: "worker".to_owned(),
             worker_instance_key: String::new(),
+            control_queue: String::new(),
             max_tasks_per_second: None,
             deployment_options: None,
             version_capabilities: None,

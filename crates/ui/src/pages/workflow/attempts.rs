@@ -168,7 +168,7 @@ pub(crate) fn table(
 
 fn outcome(line: &Alike<'_>) -> Markup {
     let (attempt, count) = (line.first, line.count);
-    match line.failure {
+    match line.failure.map(sdks::failure::origin) {
         Some(failure) => html! {
             (title(failure))
             @if count > 1 { " " span.soft { "same error " (number(count as i64)) " times" } }

@@ -1,7 +1,5 @@
 //! What a workflow did and still does, as steps: computed from its events and from what is pending.
 
-mod local_activity;
-
 use std::borrow::Cow;
 use std::collections::HashMap;
 
@@ -15,8 +13,8 @@ use proto::temporal::api::history::v1::{ActivityTaskScheduledEventAttributes, Hi
 use proto::temporal::api::update::v1::outcome;
 use proto::temporal::api::workflow::v1::PendingActivityInfo;
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
+use sdks::marker::LocalActivity;
 
-use self::local_activity::LocalActivity;
 use crate::component::payload::string;
 use crate::words::{span, time};
 
@@ -227,7 +225,7 @@ impl<'a> Steps<'a> {
             Attributes::MarkerRecordedEventAttributes(marker) => {
                 if let Some(activity) = LocalActivity::read(marker) {
                     let step = self.begin(event, at, Kind::LocalActivity, "");
-                    step.name = Cow::Owned(activity.name);
+                    step.name = activity.name.map_or("Local activity".into(), Cow::Owned);
                     step.decided = marker.workflow_task_completed_event_id;
                     (step.attempt, step.result) = (activity.attempt, activity.result);
                     step.failure = marker.failure.as_ref();

@@ -179,7 +179,7 @@ impl Timeline<'_> {
                     @match last {
                         Some((at, failure)) => p {
                             "Reported failure " (count::ago(self.view, *at)) ". "
-                            @if let Some(failure) = failure {
+                            @if let Some(failure) = failure.map(sdks::failure::origin) {
                                 (execution_failure::title(failure))
                                 (execution_failure::stack_trace(failure))
                             } @else { "The worker did not answer in time." }
@@ -442,7 +442,9 @@ impl Timeline<'_> {
             time(attempt.started_time.as_ref()).map(|at| self.view.when(at)).unwrap_or_default();
         let took = took(attempt).map(span_text).unwrap_or_default();
         let outcome = match &attempt.failure {
-            Some(failure) => name::cut(&execution_failure::kind(failure), NAME_MAX),
+            Some(failure) => {
+                name::cut(&execution_failure::kind(sdks::failure::origin(failure)), NAME_MAX)
+            }
             None if attempt.same_failure => "same error".to_owned(),
             None => "completed".to_owned(),
         };

@@ -83,7 +83,7 @@ fn now(view: &View, activity: &PendingActivityInfo) -> Markup {
                 span { "the next " (count::until(view, next)) }
             }
             @if let Some(failure) = &activity.last_failure {
-                span { "last error: " (execution_failure::title(failure)) }
+                span { "last error: " (execution_failure::title(sdks::failure::origin(failure))) }
             }
         }
     }

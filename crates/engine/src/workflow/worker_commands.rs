@@ -1,0 +1,30 @@
+//! Tells a worker that its activity is canceled, without waiting for a heartbeat (docs/behaviour.md#worker-commands).
+
+use super::state::State;
+use super::worker::activity_task_started::task_token;
+use crate::ids::EventId;
+use crate::machine::{CancelCommand, Effect, OutsideCall};
+
+/// `None` unless a worker that takes commands runs the activity.
+pub(super) fn cancel(state: &State, id: EventId) -> Option<Effect> {
+    let started = state.activities.get(&id).filter(|it| !it.closing)?.started.as_ref()?;
+    if started.control_queue.is_empty() {
+        return None;
+    }
+    let command = CancelCommand {
+        control_queue: started.control_queue.to_string(),
+        task_token: task_token(state, id)?,
+    };
+    Some(Effect::Call(OutsideCall::CancelActivity(Box::new(command))))
+}
+
+/// For a run that has just closed: nobody waits for its activities any more.
+pub(super) fn cancel_all(state: &State) -> impl Iterator<Item = Effect> {
+    state.activities.iter().filter_map(|(id, _)| cancel(state, *id))
+}
+
+/// For a run that was loaded: a restart may have lost its commands.
+pub(super) fn cancel_again(state: &State) -> impl Iterator<Item = Effect> {
+    let requested = state.activities.iter().filter(|(_, it)| it.cancel_requested_event_id > 0);
+    requested.filter_map(|(id, _)| cancel(state, *id))
+}

@@ -1,0 +1,73 @@
+//! What a worker has said, in the words of any SDK.
+
+use crate::{ALL, has_any};
+
+/// Parts of an SDK's messages.
+pub(crate) struct Phrases {
+    pub(crate) blocked: &'static [&'static str],
+    pub(crate) mismatch: &'static [&'static str],
+    /// What stands before the id of the event that does not match.
+    pub(crate) before_event_id: &'static [&'static str],
+    /// What stands before the name of an activity, a child or a change that does not match.
+    pub(crate) before_step: &'static [&'static str],
+    pub(crate) unknown_workflow: &'static [&'static str],
+    pub(crate) unknown_activity: &'static [&'static str],
+}
+
+impl Phrases {
+    pub(crate) const NONE: Self = Self {
+        blocked: &[],
+        mismatch: &[],
+        before_event_id: &[],
+        before_step: &[],
+        unknown_workflow: &[],
+        unknown_activity: &[],
+    };
+}
+
+/// The codes that all SDKs share.
+const BLOCKED: &str = "TMPRL1101";
+const MISMATCH: &str = "TMPRL1100";
+
+fn says(message: &str, phrases: fn(&Phrases) -> &'static [&'static str]) -> bool {
+    ALL.iter().any(|sdk| has_any(message, phrases(&sdk.phrases)))
+}
+
+/// That the code of the workflow did not give control back in time.
+pub fn is_blocked(message: &str) -> bool {
+    message.contains(BLOCKED) || says(message, |phrases| phrases.blocked)
+}
+
+/// That the code does not match the history.
+pub fn is_mismatch(message: &str) -> bool {
+    message.contains(MISMATCH) || says(message, |phrases| phrases.mismatch)
+}
+
+/// That it has no workflow of this type.
+pub fn is_unknown_workflow(message: &str) -> bool {
+    // An unknown local activity fails the workflow task with almost the same words.
+    says(message, |phrases| phrases.unknown_workflow) && !is_unknown_activity(message)
+}
+
+/// That it has no activity of this type.
+pub fn is_unknown_activity(message: &str) -> bool {
+    says(message, |phrases| phrases.unknown_activity)
+}
+
+/// The event that the replayed code did not expect.
+pub fn mismatched_event(message: &str) -> Option<i64> {
+    let mut marks = ALL.iter().flat_map(|sdk| sdk.phrases.before_event_id);
+    let (_, rest) = marks.find_map(|mark| message.split_once(mark))?;
+    let digits: String = rest.trim_start().chars().take_while(char::is_ascii_digit).collect();
+    digits.parse().ok()
+}
+
+/// The activities, children and changes in which the replayed code differs from the history, at most two.
+pub fn mismatched_steps(message: &str) -> Vec<&str> {
+    let marks = ALL.iter().flat_map(|sdk| sdk.phrases.before_step);
+    let rests = marks.flat_map(|mark| message.split(mark).skip(1));
+    let mut names =
+        Vec::from_iter(rests.filter_map(|rest| Some(rest.split_once([')', '"'])?.0)).take(2));
+    names.dedup();
+    names
+}
