@@ -13,7 +13,8 @@ import java.util.regex.Pattern;
 
 /** Assertions that wait for a condition, or look for key words. */
 final class Checks {
-  private static final Duration PATIENCE = Duration.ofSeconds(90);
+  /** The longest wait is for the server to give up a silent worker, which takes 90 seconds. */
+  private static final Duration PATIENCE = Duration.ofSeconds(150);
 
   private Checks() {}
 

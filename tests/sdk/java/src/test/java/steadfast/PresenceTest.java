@@ -7,7 +7,9 @@ import static steadfast.Checks.until;
 
 import io.grpc.Attributes;
 import io.grpc.ClientTransportFilter;
+import io.temporal.api.workflow.v1.PendingActivityInfo;
 import io.temporal.client.WorkflowStub;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
@@ -43,7 +45,7 @@ class PresenceTest {
       orders.awaitTasks(waits, 1);
       int opened = connections.opened.get();
       until("the connection of the last poll is closed", () -> connections.closed.get() >= opened);
-      // When the server has given up a worker that died later, it has had the time to give up this one.
+      // When the server has given up a worker that fell silent later, it has had the time to give up this one.
       loseAWorker();
       assertHas(why(waits), "free worker");
       assertHas(why(runs), "Perform", "running|runs|works");
@@ -52,8 +54,15 @@ class PresenceTest {
   }
 
   @Test
-  void aWorkerThatHasDiedIsGoneAndTheAdviceWarnsOfASecondRun() throws InterruptedException {
-    assertHas(orders.namespace.why(loseAWorker()), "twice");
+  void aKilledWorkerIsGoneAndTheAdviceWarnsOfASecondRun() throws IOException {
+    Process worker = HangingWorker.start(server.address(), "reports");
+    orders.activityOptions.setTaskQueue("reports");
+    WorkflowStub order = orders.worker((Script) Step::call).start("Script", "");
+    until("the activity runs", () -> order.describe().getRawDescription().getPendingActivitiesList().stream()
+        .anyMatch(PendingActivityInfo::hasLastStartedTime));
+    worker.destroyForcibly();
+    eventually(() -> assertHas(why(order), "Perform", worker.pid() + "@", "not been seen"));
+    assertHas(orders.namespace.why(order), "twice");
   }
 
   @Test
@@ -77,14 +86,13 @@ class PresenceTest {
     eventually(() -> assertHas(why(order), "No worker", "activit", orders.queue));
   }
 
-  /** Cuts off a worker during an activity. Returns the workflow when the server has noticed. */
-  private WorkflowStub loseAWorker() throws InterruptedException {
+  /** Closes the connection of a full worker for good, and waits until the server has given the worker up. */
+  private void loseAWorker() throws InterruptedException {
     try (Scene workflows = new Scene(orders.namespace); Scene reports = new Scene(server.connect(options -> { }))) {
       WorkflowStub lost = occupy(workflows, reports, 1);
       reports.namespace.service().shutdownNow();
       eventually(() -> assertHas(why(lost), "Perform", "worker-0@" + reports.queue, "not been seen"));
       until("it is stuck", () -> workflows.count("SteadfastStuck = true") == 1);
-      return lost;
     }
   }
 

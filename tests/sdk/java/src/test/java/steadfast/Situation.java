@@ -24,6 +24,9 @@ record Situation(String name, Kind kind, String about, Function<Scene, WorkflowS
 
   static final Cart CART = new Cart(null, "two", List.of());
 
+  /** For a trace without a frame of the user: any line would be one of a library. */
+  private static final String NO_LINE = "^(?!.*, line \\d)";
+
   static Stream<Situation> all() {
     return Stream.of(bugs(), blocks(), mismatches(), activities(), failures(), waits()).flatMap(List::stream);
   }
@@ -47,7 +50,7 @@ record Situation(String name, Kind kind, String about, Function<Scene, WorkflowS
         bug("workflow-wrap", "Workflow.wrap passes on an IOException", Bugs.Checked.class, "IOException", "prices.csv"),
         bug("assertion-error", "The workflow throws an Error", Bugs.Assertion.class, "AssertionError", "total is negative"),
         new Situation("wrong-input", Kind.TASK_FAILS, "The client passes a number where place takes a Cart",
-            scene -> scene.worker(Bugs.EmptyCart.class).start("Order", 42), null, "input|DataConverterException|Cart"),
+            scene -> scene.worker(Bugs.EmptyCart.class).start("Order", 42), null, "input|DataConverterException|Cart", NO_LINE),
         new Situation("unknown-workflow-type", Kind.TASK_FAILS, "The client starts Ordr, and the worker has only Order",
             scene -> scene.worker(Bugs.EmptyCart.class).start("Ordr", CART), null, "knows the workflow type Ordr"));
   }
@@ -93,7 +96,8 @@ record Situation(String name, Kind kind, String about, Function<Scene, WorkflowS
         failed("failed-child", Kind.FAILED, "The workflow does not catch the ChildWorkflowFailure of Shipment",
             Failures.Ships.class, "failed-child", "Shipment", "no carrier serves Atlantis"),
         failed("failed-activity-in-application-failure", Kind.FAILED, "place wraps an ActivityFailure in an ApplicationFailure",
-            Failures.WrapsInApplicationFailure.class, "activity-wrap", "the order was given up|the printer has no paper"),
+            Failures.WrapsInApplicationFailure.class, "activity-wrap", "the order was given up|the printer has no paper",
+            "^(?!.*PrintInvoice failed with OrderFailed)"),
         failed("activity-failure-in-runtime-exception", Kind.TASK_FAILS,
             "place wraps an ActivityFailure in a RuntimeException, which fails the task and not the workflow",
             Failures.WrapsInRuntimeException.class, "activity-wrap", "the order has no invoice|the printer has no paper"),
