@@ -205,16 +205,23 @@ func only(kind enums.EventType, events []*history.HistoryEvent) []*history.Histo
 func (s *scene) event(id string, kind enums.EventType) (first *history.HistoryEvent) {
 	s.Helper()
 	s.until(func(t *assert.CollectT) {
-		events := only(kind, s.history(t, id))
-		require.NotEmpty(t, events, "no event %v", kind)
-		first = events[0]
+		var others []enums.EventType
+		for _, first = range s.history(t, id) {
+			if first.EventType == kind {
+				return
+			}
+			others = append(others, first.EventType)
+		}
+		t.Errorf("no event %v among %v", kind, others)
 	})
 	return first
 }
 
-// packed waits until the workflow's code has seen the result of an activity.
-func (s *scene) packed() {
-	s.event(s.id, enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED)
+func (s *scene) packed() { s.seen(enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED) }
+
+// seen waits until the workflow's code has seen an event of a kind, and rests.
+func (s *scene) seen(kind enums.EventType) {
+	s.event(s.id, kind)
 	s.until(func(t *assert.CollectT) {
 		events := s.history(t, s.id)
 		require.Equal(t, enums.EVENT_TYPE_WORKFLOW_TASK_COMPLETED, events[len(events)-1].EventType)

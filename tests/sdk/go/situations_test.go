@@ -176,12 +176,12 @@ func inSession(s *scene) {
 }
 
 func sessionDies(s *scene) {
-	kill := s.workApart(worker.Options{EnableSessionWorker: true, DisableWorkflowWorker: true})
+	kill := s.workApart(worker.Options{EnableSessionWorker: true, DisableWorkflowWorker: true, MaxHeartbeatThrottleInterval: time.Second})
 	s.work(worker.Options{LocalActivityWorkerOnly: true}, shop.Render)
-	s.start(shop.Render, time.Hour, 6*time.Second)
+	s.start(shop.Render, time.Hour, 20*time.Second)
 	s.packed()
 	kill()
-	s.event(s.id, enums.EVENT_TYPE_ACTIVITY_TASK_TIMED_OUT)
+	s.seen(enums.EVENT_TYPE_ACTIVITY_TASK_TIMED_OUT)
 	s.signal("approve", nil)
 }
 
