@@ -25,12 +25,17 @@ pub fn origin(failure: &Failure) -> &Failure {
 
 /// The failure in one line.
 pub fn summary(failure: &Failure) -> String {
-    line(failure, |text| cut(text, CHARS_MAX))
+    joined(parts(failure))
+}
+
+/// The two parts of the [`summary`]: the error, and its last cause if people need that to understand it.
+pub fn parts(failure: &Failure) -> (String, Option<String>) {
+    shortened(failure, |text| cut(text, CHARS_MAX))
 }
 
 /// A text that failures have in common if they have the same reason.
 pub fn group(failure: &Failure) -> String {
-    line(failure, |text| cut(&fingerprint(&cut(text, CHARS_MAX)), GROUP_CHARS_MAX))
+    joined(shortened(failure, |text| cut(&fingerprint(&cut(text, CHARS_MAX)), GROUP_CHARS_MAX)))
 }
 
 /// As [`group`], for the failure of a workflow task.
@@ -61,9 +66,18 @@ pub fn cause(failure: &Failure) -> Option<String> {
 }
 
 /// The link that names the activity, child or Nexus operation whose failure this is, if it is one.
-pub fn step(failure: &Failure) -> Option<&FailureInfo> {
+pub fn step(failure: &Failure) -> Option<&Failure> {
     let depth = if sdk_of(failure).wraps_errors { usize::MAX } else { 1 };
-    chain(failure).take(depth).find(|link| is_step(link))?.failure_info.as_ref()
+    chain(failure).take(depth).find(|link| is_step(link))
+}
+
+/// What the workflow's code has added to the failure of a [`step`].
+pub fn added(failure: &Failure) -> Option<String> {
+    let step = step(failure)?;
+    let own = chain(failure).take_while(|link| !is_step(link)).find(|link| !wraps(link))?;
+    let (text, of_step) = (words(own), own_words(origin(step)));
+    let added = text.strip_suffix(of_step.trim_end_matches('.')).unwrap_or(&text);
+    Some(cut(added.trim_end_matches([':', ' ']), CHARS_MAX)).filter(|added| !added.is_empty())
 }
 
 /// Where the user's code has failed. The code of a step that it has called does not count.
@@ -91,8 +105,14 @@ pub fn condensed(failure: &Failure) -> Failure {
     }
 }
 
-/// `shorten` gets the error, and then its last cause if that is needed.
-fn line(failure: &Failure, shorten: impl Fn(&str) -> String) -> String {
+fn joined(parts: (String, Option<String>)) -> String {
+    match parts {
+        (error, Some(cause)) => format!("{error}, caused by {cause}"),
+        (error, None) => error,
+    }
+}
+
+fn shortened(failure: &Failure, shorten: impl Fn(&str) -> String) -> (String, Option<String>) {
     let origin = origin(failure);
     let text = shorten(&words(origin));
     let last = last_cause(origin)
@@ -102,10 +122,8 @@ fn line(failure: &Failure, shorten: impl Fn(&str) -> String) -> String {
         let is_shown = text.contains(shorten(message.trim_end_matches('.')).trim_end_matches('…'));
         is_shown || origin.message == last.message
     };
-    match last.filter(|last| !is_said(last)) {
-        Some(last) => format!("{text}, caused by {}", shorten(&words(last))),
-        None => text,
-    }
+    let cause = last.filter(|last| !is_said(last)).map(|last| shorten(&words(last)));
+    (text, cause)
 }
 
 /// One link, with its type if that says something.

@@ -104,7 +104,8 @@ fn describe(file: &Path) -> String {
     if let Some(failure) = json.get("failure").map(failure_of) {
         found = facts(&failure);
         assert_eq!(facts(&failure::condensed(&failure)), found, "{}", file.display());
-        found.push(("of a step", failure::step(&failure).map(|_| "yes".to_owned())));
+        found.push(("step", failure::step(&failure).map(failure::summary)));
+        found.push(("added", failure::added(&failure)));
     }
     if let Some(trace) = json["stackTrace"].as_str() {
         found.push(("waits in", Place::in_trace(trace).map(|place| place.to_string())));

@@ -7,7 +7,7 @@ use proto::temporal::api::failure::v1::Failure;
 use sdks::{failure, said};
 
 use super::around::{Queue, Surroundings};
-use super::words::{Target, Words, counted, say};
+use super::words::{Target, Words, counted, error_in_code, say};
 use super::workflow::{Task, Workflow};
 use super::{Finding, action, queue};
 use crate::machine::STUCK_AFTER;
@@ -244,11 +244,7 @@ fn fails(condition: Condition, problem: &Problem, failure: &Failure, tail: Words
             .todo(say("Create what is missing, or deploy a fix.").strong().text(CONTINUES))
             .step("Workflow code", refused);
     }
-    let sentence = say("Its code fails with ").code(&text);
-    let sentence = match failure::place(failure) {
-        Some(place) => sentence.text(" in ").code(place.to_string()),
-        None => sentence,
-    };
+    let sentence = say("Its code fails with ").words(error_in_code(failure));
     let sentence = sentence.text(".").strong().words(tail);
     let finding = Finding::new(condition, Reason::WorkflowCodeFails, sentence);
     let cause = failure::cause(failure).map(|cause| say("The cause: ").code(cause).text("."));

@@ -7,7 +7,7 @@ use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use sdks::failure;
 
-use super::words::{Words, child_link, say, workflow as link};
+use super::words::{Words, child_link, error_in_code, say, workflow as link};
 use super::workflow::Workflow;
 use super::{Finding, action, session};
 use crate::machine::failure::SERVER_IDENTITY;
@@ -64,8 +64,9 @@ fn failed(failure: Option<&Failure>) -> Finding {
         let sentence = say("Its code failed without saying why.").strong();
         return start_again(Finding::new(Condition::Failed, Reason::Failed, sentence));
     };
-    let text = failure::summary(failure);
-    let (sentence, step, event) = match failure::step(failure) {
+    let of_step = failure::step(failure);
+    let text = failure::summary(of_step.unwrap_or(failure));
+    let (sentence, step, event) = match of_step.and_then(|link| link.failure_info.as_ref()) {
         Some(FailureInfo::ActivityFailureInfo(activity)) => {
             let kind = activity.activity_type.clone().unwrap_or_default().name;
             if kind == sdks::session::CREATION_ACTIVITY {
@@ -95,15 +96,11 @@ fn failed(failure: Option<&Failure>) -> Finding {
             let sentence = sentence.text(" failed with ").code(&text);
             (sentence, operation.operation.clone(), operation.scheduled_event_id)
         }
-        _ => {
-            let sentence = say("Its code failed with ").code(&text);
-            let sentence = match failure::place(failure) {
-                Some(place) => sentence.text(" in ").code(place.to_string()),
-                None => sentence,
-            };
-            (sentence, String::new(), 0)
-        }
+        _ => (say("Its code failed with ").words(error_in_code(failure)), String::new(), 0),
     };
+    let added =
+        failure::added(failure).map(|added| say(", and its code passed that on with ").code(added));
+    let sentence = sentence.words(added.unwrap_or_default());
     let finding = Finding::new(Condition::Failed, Reason::Failed, sentence.text(".").strong())
         .step(&step, &text);
     let finding = finding.todo(say("Fix the cause of ").code(&text).text(".").strong());

@@ -8,6 +8,7 @@ use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{Link, Span, Text};
 use proto::steadfast::jobs::v1::JobKey;
 use proto::temporal::api::common::v1::WorkflowExecution;
+use proto::temporal::api::failure::v1::Failure;
 
 pub(super) use proto::steadfast::api::v1::link::Target;
 
@@ -144,6 +145,14 @@ pub(super) fn child_link(kind: &str, id: &str, run_id: &str) -> Words {
         id.split('_').next().is_some_and(|first| uuid::Uuid::try_parse(first).is_ok());
     let words = if is_generated { Words::default().code(kind).text(" ") } else { Words::default() };
     words.code(id).link(workflow(id, run_id))
+}
+
+/// "`could not charge` in `pay, line 7`, caused by `Connection refused`"
+pub(super) fn error_in_code(failure: &Failure) -> Words {
+    let (error, cause) = sdks::failure::parts(failure);
+    let place = sdks::failure::place(failure).map(|place| say(" in ").code(place.to_string()));
+    let cause = cause.map(|cause| say(", caused by ").code(cause));
+    place.into_iter().chain(cause).fold(Words::default().code(error), Words::words)
 }
 
 /// The name of a job queue, with its link.

@@ -51,10 +51,11 @@ impl Cause {
         match state.core.close.as_ref()?.attributes.as_ref()? {
             Attributes::WorkflowExecutionFailedEventAttributes(a) => {
                 let failure = a.failure.as_ref()?;
-                let activity = match failure::step(failure) {
-                    Some(FailureInfo::ActivityFailureInfo(info)) => info.activity_type.clone(),
-                    _ => None,
-                };
+                let activity =
+                    match failure::step(failure).and_then(|step| step.failure_info.as_ref()) {
+                        Some(FailureInfo::ActivityFailureInfo(info)) => info.activity_type.clone(),
+                        _ => None,
+                    };
                 let activity = activity.unwrap_or_default().name;
                 Some(Self::new(Reason::Failed, &activity, Some(failure::group(failure))))
             }
