@@ -19,6 +19,7 @@ const USAGE: &str = "\
 cargo xtask test         what CI runs: format, lints, tidy, unit tests, crash tests, the API's behaviour, two SDKs, samples
 cargo xtask test quick   for daily work, under three minutes: format, lints, tidy, unit tests
 cargo xtask test cluster the suites that need a server, and the Rust SDK, with each request to another of three nodes on PostgreSQL
+cargo xtask test go-java the Go and Java SDKs and their samples, on one server and on three nodes
 cargo xtask sim          a cluster under faults: --seeds N runs many seeds, --seed S shows one
 cargo xtask tidy         the project's own rules for its source";
 
@@ -29,6 +30,7 @@ fn main() -> ExitCode {
         ["test"] => test::all(),
         ["test", "quick"] => test::quick(),
         ["test", "cluster"] => test::cluster(),
+        ["test", "go-java"] => test::go_and_java(),
         ["sim", arguments @ ..] => sim::run(arguments),
         ["tidy"] => tidy::check(),
         _ => Err(USAGE.to_owned()),

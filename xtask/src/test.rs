@@ -53,6 +53,29 @@ pub(crate) fn cluster() -> Result<(), String> {
     conclude(cluster, &failures)
 }
 
+/// The tests and the samples of the Go and Java SDKs, with their lints. They are not in [`all`], which needs neither toolchain.
+pub(crate) fn go_and_java() -> Result<(), String> {
+    let programs =
+        ["build", "--workspace", "--bin", "steadfast", "--bin", "steadfast-test-postgres"];
+    step::run("build the server", cargo(&programs))?;
+    for start in [Server::start, Server::start_cluster] {
+        let server = start()?;
+        let failures = failures_of([
+            ("end to end, with the official Go SDK", suite(&server, "tests/sdk/go/run", &[])),
+            ("end to end, with the official Java SDK", suite(&server, "tests/sdk/java/run", &[])),
+            ("the samples in Go", samples(&server, &["--quiet", "--language", "go"])),
+            ("the samples in Java", samples(&server, &["--quiet", "--language", "java"])),
+        ]);
+        conclude(server, &failures)?;
+    }
+    let mut go = Command::new("sh");
+    go.args(["-c", "! gofmt -l . | grep . && go vet ./..."]).current_dir("samples/go");
+    step::run("lints of the samples in Go", go)?;
+    let mut java = Command::new("mvn");
+    java.args(["--quiet", "--batch-mode", "--file", "samples/java", "--activate-profiles", "lint"]);
+    step::run("lints of the samples in Java", java)
+}
+
 /// Runs the suites that need a server, and returns their failures. `wire_marks` selects among the tests of the API's behaviour.
 fn end_to_end(server: &Server, wire_marks: &str) -> Vec<String> {
     let suite = |path: &str, arguments: &[&str]| suite(server, path, arguments);
