@@ -9,13 +9,12 @@ use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_f
 use prost::{DecodeError, Name};
 use proto::LEADING_TO_CAUSES as TYPES;
 use proto::temporal::api::failure::v1::Failure;
+use sdks::failure::CAUSES_OMITTED as OMITTED;
 
 /// How many causes a failure keeps. Readers accept about a hundred nested messages, and up to ten others are around a
 /// failure in an answer or in a record.
 pub const CAUSES_MAX: usize = 50;
-/// The text that replaces the other causes.
-const OMITTED: &str = "further causes were left out";
-/// The size of a cause with that text: the key and the length of the text, and at least an empty field behind it.
+/// The size of a cause with the text [`OMITTED`]: the key and the length of the text, and at least an empty field behind it.
 const OMITTED_BYTES: usize = 2 + OMITTED.len() + FILLER_BYTES;
 /// The key and the length of the unknown field.
 const FILLER_BYTES: usize = 5;

@@ -60,7 +60,7 @@ impl<'s> Limited<'s> {
                     && start.attributes.cron_schedule.is_empty();
                 let has_task =
                     core.workflow_task.as_ref().is_some_and(|task| task.started.is_some());
-                let is_with_worker = has_task || core.previous_started_event_id > 0;
+                let is_with_worker = has_task || self.has_completed_a_task();
                 // An update gives a run a task before its time.
                 let is_due = core.first_task == FirstTask::Scheduled
                     || continues
@@ -132,7 +132,6 @@ impl<'s> Limited<'s> {
         }
     }
 
-    /// A worker can do that while an offer is held back: after a timeout, it may get the task through the offer before.
     fn has_completed_a_task(self) -> bool {
         matches!(self, Self::Workflow(state) if state.core.previous_started_event_id > 0)
     }
@@ -289,6 +288,7 @@ impl Slots {
         let ended = self.0.extract_if(.., |slot, _| run.task(*slot).is_none());
         let mut requests = Vec::from_iter(ended.map(|(slot, Use { ticket, held_back })| {
             // Without the ticket, the bus asks the current run first. A successor or a reset may need the slots.
+            // After a timeout, a worker may get its task through an earlier offer, while the repeated one is held back.
             let has_had_slots = held_back.is_none() || run.has_completed_a_task();
             let ticket = if slot == WHOLE && has_had_slots { 0 } else { ticket };
             SlotRequest { holder: run.holder(slot), ticket, ..SlotRequest::default() }

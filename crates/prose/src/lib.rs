@@ -11,12 +11,22 @@ pub fn cut(text: &str, chars_max: usize) -> String {
 /// An error without what differs from one execution to the next, so that equal problems have equal texts: ids and long
 /// numbers become `#`.
 pub fn fingerprint(error: &str) -> String {
+    masked(error, 3)
+}
+
+/// As [`fingerprint`], but short numbers become `#`, too.
+pub fn without_numbers(error: &str) -> String {
+    masked(error, 0)
+}
+
+/// Replaces the words with more digits than `digits_max`.
+fn masked(error: &str, digits_max: usize) -> String {
     let ends_word = |c: char| !(c.is_alphanumeric() || c == '-' || c == '_');
     let mut text = String::new();
     for word in error.split_inclusive(ends_word) {
         let end = word.trim_end_matches(ends_word);
         let digits = end.bytes().filter(u8::is_ascii_digit).count();
-        text += if digits > 3 { "#" } else { end };
+        text += if digits > digits_max { "#" } else { end };
         text += &word[end.len()..];
     }
     text
@@ -40,5 +50,6 @@ mod tests {
         ] {
             assert_eq!(fingerprint(error), kept);
         }
+        assert_eq!(without_numbers("Event 5 of 12"), "Event # of #");
     }
 }

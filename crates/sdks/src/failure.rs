@@ -12,15 +12,19 @@ const CHARS_MAX: usize = 200;
 /// The same for the text of a group.
 pub const GROUP_CHARS_MAX: usize = 100;
 const MISMATCH_CHARS_MAX: usize = 140;
+/// How many traces of a chain are searched for a place.
+const TRACES_MAX: usize = 5;
+/// The message of the link that the server puts at the end of a chain that is too long.
+pub const CAUSES_OMITTED: &str = "further causes were left out";
 
 /// A failure and its causes.
 pub fn chain(failure: &Failure) -> impl Iterator<Item = &Failure> {
-    std::iter::successors(Some(failure), |failure| failure.cause.as_deref())
+    std::iter::successors(Some(failure), |link| cause_of(link))
 }
 
 /// The first link that says something of its own. Those before it only wrap it.
 pub fn origin(failure: &Failure) -> &Failure {
-    chain(failure).find(|link| link.cause.is_none() || !wraps(link)).unwrap_or(failure)
+    chain(failure).find(|link| cause_of(link).is_none() || !wraps(link)).unwrap_or(failure)
 }
 
 /// The failure in one line.
@@ -51,7 +55,9 @@ pub fn group_of_code(failure: &Failure) -> String {
             let steps = said::mismatched_steps(message)
                 .into_iter()
                 .map(|step| format!(", {}", cut(step, GROUP_CHARS_MAX)));
-            cut(&fingerprint(&words(origin)), MISMATCH_CHARS_MAX) + &String::from_iter(steps)
+            // The same change shows at other events in longer histories.
+            let without_ids = prose::without_numbers(&words(origin));
+            cut(&without_ids, MISMATCH_CHARS_MAX) + &String::from_iter(steps)
         }
         _ => group(failure),
     };
@@ -63,6 +69,14 @@ pub fn cause(failure: &Failure) -> Option<String> {
     let origin = origin(failure);
     let last = last_cause(origin).filter(|_| !sdk_of(origin).wraps_errors)?;
     Some(summary(last))
+}
+
+/// Whether a cause is marked as non-retryable.
+pub fn wraps_non_retryable(failure: &Failure) -> bool {
+    chain(failure).skip(1).any(|link| match &link.failure_info {
+        Some(FailureInfo::ApplicationFailureInfo(info)) => info.non_retryable,
+        _ => false,
+    })
 }
 
 /// The link that names the activity, child or Nexus operation whose failure this is, if it is one.
@@ -85,7 +99,13 @@ pub fn place(failure: &Failure) -> Option<Place> {
     let origin = origin(failure);
     let own = || chain(failure).take_while(|link| !is_step(link));
     let from_origin = own().skip_while(|link| !std::ptr::eq(*link, origin));
-    from_origin.chain(own()).find_map(|link| Place::of(thrown(link)))
+    let mut links = from_origin.take(TRACES_MAX).chain(own().take(TRACES_MAX));
+    links.find_map(|link| Place::of(thrown(link)))
+}
+
+/// The [`place`], if the SDK's errors read alike wherever they happen.
+pub fn place_of_bare_error(failure: &Failure) -> Option<Place> {
+    place(failure).filter(|_| sdk_of(origin(failure)).has_bare_errors)
 }
 
 /// A small failure of which this module says the same: without wrappers, and with the place in the stead of all traces.
@@ -93,7 +113,7 @@ pub fn condensed(failure: &Failure) -> Failure {
     let without_trace = |link: &Failure| Failure {
         message: link.message.clone(),
         source: link.source.clone(),
-        encoded_attributes: link.encoded_attributes.clone(),
+        encoded_attributes: link.encoded_attributes.as_ref().map(|_| Default::default()),
         failure_info: link.failure_info.clone(),
         ..Failure::default()
     };
@@ -166,6 +186,10 @@ fn typed(kind: &str, message: &str) -> String {
     }
 }
 
+fn cause_of(link: &Failure) -> Option<&Failure> {
+    link.cause.as_deref().filter(|cause| cause.message != CAUSES_OMITTED)
+}
+
 fn last_cause(link: &Failure) -> Option<&Failure> {
     chain(link).skip(1).last()
 }
@@ -214,6 +238,6 @@ fn thrown(link: &Failure) -> Thrown<'_> {
         kind,
         message: &link.message,
         trace: &link.stack_trace,
-        has_cause: link.cause.is_some(),
+        has_cause: cause_of(link).is_some(),
     }
 }

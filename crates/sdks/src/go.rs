@@ -50,6 +50,9 @@ const STEPS: [&str; 4] = [
 
 /// An error that is wrapped with `%w` or `%v` leaves all that it prints in the message.
 fn own_words(thrown: Thrown<'_>) -> String {
+    if thrown.message.starts_with("yield during panic unwinding") {
+        return "a panic, whose message is lost because a deferred call has blocked".to_owned();
+    }
     let lines = match thrown.kind {
         "joinError" => thrown.message.replace('\n', "; "),
         _ => first_line(thrown.message).to_owned(),
@@ -145,8 +148,9 @@ const LIBRARY: [&str; 42] = [
     "time",
     "unicode",
 ];
-/// PHP's workers run inside the second one.
-const SDK_MODULES: [&str; 2] = ["go.temporal.io/", "github.com/temporalio/roadrunner"];
+const SDK_MODULE: &str = "go.temporal.io/";
+/// The program inside which PHP's workers run.
+const ROADRUNNER: &str = "github.com/temporalio/roadrunner";
 
 /// `shop/orders.(*Cart).Total.func1(0x1)`, and in the next line `/app/orders/cart.go:61 +0x1c8`.
 struct Frame<'t> {
@@ -170,7 +174,7 @@ impl<'t> Frame<'t> {
         } else {
             first.split('.').next().unwrap_or_default()
         };
-        LIBRARY.contains(&first) || begins_with_any(self.function, &SDK_MODULES)
+        LIBRARY.contains(&first) || begins_with_any(self.function, &[SDK_MODULE, ROADRUNNER])
     }
 
     /// The paths of other modules have their version, also with `-trimpath`.
@@ -200,7 +204,7 @@ fn own_frame(thrown: Thrown<'_>) -> Option<Place> {
     let frames =
         || lines().zip(lines().skip(1)).filter_map(Frame::read).filter(|it| !it.is_of_go_or_sdk());
     // The workflow itself may be in another module. It is then the outermost of these frames.
-    let in_module = || frames().last().filter(|_| !has_any(thrown.trace, &SDK_MODULES[1..]));
+    let in_module = || frames().last().filter(|_| !thrown.trace.contains(ROADRUNNER));
     let frame = frames().find(|frame| !frame.is_of_dependency()).or_else(in_module)?;
     Place::new(&frame.name(), frame.line)
 }

@@ -27,7 +27,12 @@ use std::time::Duration;
 
 pub use self::go::{awaited_signals, reads_signals_late};
 use self::marker::MarkerForm;
-use self::said::Phrases;
+use self::said::{Phrases, first_line};
+
+/// The query that asks a worker for the signals, updates and queries that the code handles. All official SDKs answer it.
+pub const METADATA_QUERY: &str = "__temporal_workflow_metadata";
+/// The query that asks a worker where the code waits.
+pub const TRACE_QUERY: &str = "__stack_trace";
 
 /// The forms of one SDK.
 struct Sdk {
@@ -105,6 +110,8 @@ impl Place {
     }
 
     fn of(thrown: Thrown<'_>) -> Option<Self> {
+        let thrown =
+            Thrown { message: beginning(thrown.message), trace: beginning(thrown.trace), ..thrown };
         Self::read(thrown.trace).or_else(|| ALL.iter().find_map(|sdk| (sdk.own_frame)(thrown)))
     }
 
@@ -126,8 +133,17 @@ pub fn silence_max(client: &str, sends_heartbeats: bool) -> Duration {
     if client == java::CLIENT { java::silence_max(sends_heartbeats) } else { Duration::ZERO }
 }
 
-fn first_line(text: &str) -> &str {
-    text.lines().next().unwrap_or_default().trim()
+/// Whether an SDK has made up the id of a child: a UUID, which in Go has `_` and a number behind it.
+pub fn is_generated_id(workflow_id: &str) -> bool {
+    workflow_id.split('_').next().is_some_and(|first| uuid::Uuid::try_parse(first).is_ok())
+}
+
+/// What is searched for frames. A text can have megabytes, and the shard waits meanwhile. Java prints at most 1,024 frames.
+fn beginning(text: &str) -> &str {
+    const BYTES_MAX: usize = 256 << 10;
+    const LINES_MAX: usize = 2000;
+    let text = &text[..text.floor_char_boundary(BYTES_MAX)];
+    text.match_indices('\n').nth(LINES_MAX).map_or(text, |(end, _)| &text[..end])
 }
 
 fn has_any(text: &str, parts: &[&str]) -> bool {

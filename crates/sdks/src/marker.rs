@@ -38,7 +38,8 @@ impl<'m> LocalActivity<'m> {
 fn fact(marker: &MarkerRecordedEventAttributes, (detail, pointer): (&str, &str)) -> Option<Value> {
     /// A tree can take a hundred times the memory of its text.
     const BYTES_MAX: usize = 256 << 10;
-    let data = &marker.details.get(detail)?.payloads.first()?.data;
-    let mut json: Value = serde_json::from_slice(data.get(..data.len().min(BYTES_MAX))?).ok()?;
+    let payload =
+        marker.details.get(detail)?.payloads.first().filter(|it| it.data.len() <= BYTES_MAX)?;
+    let mut json: Value = serde_json::from_slice(&payload.data).ok()?;
     json.pointer_mut(pointer).map(Value::take)
 }

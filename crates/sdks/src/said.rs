@@ -71,3 +71,8 @@ pub fn mismatched_steps(message: &str) -> Vec<&str> {
     names.dedup();
     names
 }
+
+/// The first line that is not empty.
+pub fn first_line(message: &str) -> &str {
+    message.trim_start().lines().next().unwrap_or_default().trim_end()
+}

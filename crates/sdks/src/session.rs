@@ -18,6 +18,15 @@ pub fn is_internal_activity(kind: &str) -> bool {
     matches!(kind, CREATION_ACTIVITY | COMPLETION_ACTIVITY)
 }
 
+/// What people call an activity of this type.
+pub fn shown_name(kind: &str) -> &str {
+    match kind {
+        CREATION_ACTIVITY => "Session",
+        COMPLETION_ACTIVITY => "End of the session",
+        kind => kind,
+    }
+}
+
 /// The task queue that the user knows, if workflows ask for sessions on this one.
 pub fn own_queue(creation_queue: &str) -> Option<&str> {
     creation_queue.strip_suffix(CREATION_QUEUE_ENDING)

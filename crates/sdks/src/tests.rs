@@ -245,3 +245,25 @@ fn an_encrypted_marker_is_still_a_local_activity() {
         Some(LocalActivity { name: None, attempt: 1, result: &[] })
     );
 }
+
+#[test]
+fn a_message_may_begin_with_an_empty_line() {
+    for source in ["JavaSDK", "GoSDK", ""] {
+        let failure = failure_of(&error(source, "", "\nExpecting: 1\nbut was: 2"));
+        assert_eq!(failure::summary(&failure), "Expecting: 1", "{source}");
+    }
+}
+
+#[test]
+fn the_mark_for_omitted_causes_is_no_cause() {
+    let omitted = error("", "", failure::CAUSES_OMITTED);
+    let failure = caused(error("JavaSDK", "com.acme.PayException", "could not charge"), omitted);
+    assert_eq!(failure::summary(&failure), "PayException: could not charge");
+}
+
+#[test]
+fn only_the_beginning_of_a_huge_trace_is_read() {
+    let after =
+        |lines| Place::in_trace(&("\n".repeat(lines) + "main.Pay()\n\t/app/pay.go:7 +0x1\n"));
+    assert_eq!([after(1000), after(1_000_000)], [Place::new("Pay", "7"), None]);
+}

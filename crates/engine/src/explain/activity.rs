@@ -280,7 +280,8 @@ fn failed(activity: &Activity, fault: &Fault, failures: i32) -> Words {
         }
         FaultKind::Error => {
             let fails = if again { " keeps failing with " } else { " has failed with " };
-            named(activity).text(fails).code(&fault.text).text(".")
+            let place = fault.place.as_ref().map(|place| say(", in ").code(place));
+            named(activity).text(fails).code(&fault.text).words(place.unwrap_or_default()).text(".")
         }
     }
 }
@@ -303,7 +304,7 @@ fn remedy(finding: Finding, activity: &Activity, fault: &Fault) -> Finding {
             .know(Level::Info, say("The worker said: ").code(&fault.text))
             .todo(say("Register the type in the worker.").strong().text(continues))
             .todo(say("Is the name wrong?").strong().text(" Correct it in the code. Then reset the workflow to before this activity, or start again: \
-                 its attempts keep the old name. The steps after that point run again.")),
+                 its attempts keep the old name. The steps that these undo run again.")),
         FaultKind::NoResult(_) => {
             let (words, action) = longer("start-to-close", "start_to_close_timeout");
             finding.todo(say("Look").strong().text(look)).can(words, action)
@@ -316,7 +317,9 @@ fn remedy(finding: Finding, activity: &Activity, fault: &Fault) -> Finding {
         }
         FaultKind::Error => {
             let fix = say("Fix the cause of ").code(&fault.text).text(".").strong();
-            finding.todo(fix.text(continues))
+            let known = "A cause is marked as non-retryable, but only the mark of the outermost error counts.";
+            let known = fault.wraps_non_retryable.then(|| say(known));
+            finding.know(Level::Info, known).todo(fix.text(continues))
         }
     }
 }

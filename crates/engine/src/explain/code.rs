@@ -66,9 +66,12 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
 
 /// Whether a connected worker runs the task after one timeout. Most likely the worker before has crashed.
 fn is_taken_over(workflow: &Workflow, task: &Task, around: &Surroundings) -> bool {
-    let timed_out = workflow.problem.as_ref().is_some_and(|problem| problem.failure.is_none());
+    let timed_out = workflow
+        .problem
+        .as_ref()
+        .is_some_and(|problem| problem.failure.is_none() && problem.failures(task.attempt) == 1);
     let runs = task.started.as_ref().is_some_and(|(worker, at)| around.is_connected(worker, *at));
-    timed_out && task.attempt == 2 && runs
+    timed_out && runs
 }
 
 /// The workflow waits, and a query has shown that its next workflow task will fail.
@@ -177,7 +180,7 @@ fn runs(worker: &str, since: Timestamp, task: &Task, around: &Surroundings) -> F
 /// Its workflow task fails again and again.
 fn failing(workflow: &Workflow, task: &Task) -> Option<Finding> {
     let problem = workflow.problem.as_ref()?;
-    let failures = task.attempt - 1;
+    let failures = problem.failures(task.attempt);
     if failures < 1 {
         return None;
     }
@@ -226,7 +229,7 @@ fn without_signal(failing: Finding, around: &Surroundings) -> Finding {
     failing.know(Level::Warning, known.text(" arrived, at ").time(signal.time).text(".")).can(
         say("Is the signal wrong?")
             .strong()
-            .text(" Reset the workflow to before it. This drops all signals since then."),
+            .text(" Reset the workflow to before it. This drops all signals since then, and activities that were running then run again."),
         reset,
     )
 }
@@ -241,7 +244,7 @@ fn fails(condition: Condition, problem: &Problem, failure: &Failure, tail: Words
     {
         let sentence = say("The server refuses what its code asks for: ").code(refused).text(".");
         return Finding::new(condition, Reason::WorkflowCodeFails, sentence.strong().words(tail))
-            .todo(say("Create what is missing, or deploy a fix.").strong().text(CONTINUES))
+            .todo(say("Deploy a fix, or create what the server lacks.").strong().text(CONTINUES))
             .step("Workflow code", refused);
     }
     let sentence = say("Its code fails with ").words(error_in_code(failure));
@@ -262,9 +265,11 @@ fn blocked(condition: Condition, failure: &Failure, tail: Words) -> Finding {
     };
     let said = first_line(&origin.message);
     let fix = " Workflow code must not sleep, wait for I/O or compute for long. Activities may.";
+    let waits = " Use the SDK's own, which give control back.";
     Finding::new(condition, Reason::WorkflowCodeTimesOut, sentence.strong().words(tail))
         .know(Level::Info, say("The worker said: ").code(said))
         .todo(say("Move what blocks into an activity.").strong().text(fix))
+        .todo(say("Is it a lock, a channel or a future?").strong().text(waits))
         .todo(say("Is the worker overloaded?").strong().text(" Give it more CPU."))
         .step("Workflow code", "blocks its worker")
 }
@@ -277,7 +282,11 @@ fn timed_out(condition: Condition, failures: i32) -> Finding {
     let sentence = sentence.strong();
     let sentence = sentence.text(" The code may block, or the worker may have crashed.");
     Finding::new(condition, Reason::WorkflowCodeTimesOut, sentence)
-        .todo(say("Look at the worker").strong().text(": its log, its CPU and its memory."))
+        .todo(
+            say("Look at the worker")
+                .strong()
+                .text(": its log, its threads, its CPU and its memory."),
+        )
         .todo(say("Is it the code?").strong().text(" Deploy a fix.").text(CONTINUES))
         .step("Workflow code", "timed out")
 }
@@ -344,5 +353,5 @@ fn mismatch(condition: Condition, workflow: &Workflow, message: &str, tail: Word
 }
 
 fn first_line(message: &str) -> String {
-    message.lines().next().unwrap_or_default().chars().take(300).collect()
+    said::first_line(message).chars().take(300).collect()
 }

@@ -7,13 +7,14 @@ use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use sdks::failure;
 
+use super::around::Surroundings;
 use super::words::{Words, child_link, error_in_code, say, workflow as link};
 use super::workflow::Workflow;
 use super::{Finding, action, session};
 use crate::machine::failure::SERVER_IDENTITY;
 use crate::time::Timestamp;
 
-pub(super) fn ended(workflow: &Workflow) -> Option<Finding> {
+pub(super) fn ended(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
     let event = workflow.close.as_ref()?;
     let at = event.event_time.as_ref().map(Timestamp::from_proto).unwrap_or_default();
     let took = at.since(workflow.start_time);
@@ -24,6 +25,16 @@ pub(super) fn ended(workflow: &Workflow) -> Option<Finding> {
         }
         Attributes::WorkflowExecutionFailedEventAttributes(a) => failed(a.failure.as_ref()),
         Attributes::WorkflowExecutionTimedOutEventAttributes(_) => timed_out(workflow),
+        Attributes::WorkflowExecutionCanceledEventAttributes(_)
+            if workflow.has_canceled_itself() =>
+        {
+            let sentence = match session::has_failed(around) {
+                Some(failed) => failed.text(" Its code then ended as canceled.").strong(),
+                None => after(say("Canceled"))
+                    .text(" Nobody asked for that: its own code ended with a cancellation."),
+            };
+            Finding::new(Condition::Canceled, Reason::Canceled, sentence)
+        }
         Attributes::WorkflowExecutionCanceledEventAttributes(_) => {
             let sentence = after(say("Canceled")).text(" Its code was asked to end, and did.");
             Finding::new(Condition::Canceled, Reason::Canceled, sentence)

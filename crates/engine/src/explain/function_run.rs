@@ -116,8 +116,8 @@ fn ended(closed: &Closed, is_endpoint: bool) -> Finding {
             say("It has failed with ").code(error()).text(".").strong(),
         )
         .todo(say(match is_endpoint {
-            true => "Fix the cause, and send the request again.",
-            false => "Fix the cause, and run the function again with the same event.",
+            true => "Fix the cause, and send the request again. Every step then runs again.",
+            false => "Fix the cause, and run the function again with the same event. Every step then runs again.",
         })),
         FunctionRunStatus::Canceled => {
             let error = error();

@@ -101,7 +101,13 @@ fn ended(job: &Job) -> Option<Finding> {
     let finding = Finding::new(Condition::Failed, Reason::JobFails, sentence).since(at);
     let finding = finding
         .know(Level::Warning, job.then_error.as_ref().map(|error| Words::default().code(error)));
-    Some(finding.todo(say("Fix the cause.").strong().text(" Then retry the job.")))
+    Some(
+        finding.todo(
+            say("Fix the cause.")
+                .strong()
+                .text(" Then retry the job. Its handler runs again from the beginning."),
+        ),
+    )
 }
 
 fn active(job: &Job, queue: &JobQueue, around: &Surroundings) -> Finding {

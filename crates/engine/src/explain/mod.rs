@@ -177,7 +177,7 @@ const SESSIONS_SHOWN: usize = 3;
 
 /// Everything that applies, the most important first.
 fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
-    if let Some(ended) = ended::ended(workflow) {
+    if let Some(ended) = ended::ended(workflow, around) {
         return vec![ended];
     }
     if let Some(refuses) = whole::refuses_writes(around) {
@@ -189,10 +189,13 @@ fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
     found.extend(whole::cancel_requested(workflow));
     found.extend(code::code(workflow, around));
     found.extend(code::cannot_replay(workflow, around));
-    match session::lost(workflow, around) {
-        Some(lost) => found.push(lost),
-        None => found.extend(activity::troubled(workflow, around)),
-    }
+    let lost = session::lost(workflow, around);
+    let mut troubled = activity::troubled(workflow, around);
+    // The activities of a lost session lack their worker, and no other one can take them.
+    troubled.retain(|it| {
+        lost.is_none() || matches!(it.reason, Reason::ActivityFails | Reason::ActivityPaused)
+    });
+    found.extend(lost.into_iter().chain(troubled));
     found.extend(elsewhere::children(workflow, around));
     found.extend(elsewhere::nexus_operations(workflow, around));
     found.extend(activity::in_turn(workflow, around));

@@ -13,6 +13,7 @@ use super::workflow::{Activity, Workflow};
 use crate::time::Timestamp;
 
 const STEP: &str = "Session";
+const ENDS: &str = ". The session fails if this worker stops, also for a deployment.";
 
 /// No worker polls the task queue on which the workflow asks for a session.
 pub(super) fn without_worker(
@@ -87,9 +88,16 @@ pub(super) fn open(workflow: &Workflow) -> impl Iterator<Item = (Level, Words)> 
     started.map(|(worker, since)| {
         (
             Level::Info,
-            say("It has had a session on ").code(&**worker).text(" since ").time(*since).text("."),
+            say("It has had a session on ").code(&**worker).text(" since ").time(*since).text(ENDS),
         )
     })
+}
+
+/// What to say if the step that ended last was a session, and has failed.
+pub(super) fn has_failed(around: &Surroundings) -> Option<Words> {
+    let failed = around.recent.failed.as_ref().filter(|failed| failed.name == CREATION_ACTIVITY)?;
+    let words = say("Its session has failed with ").code(&failed.error);
+    Some(words.text(": most likely the worker of the session has stopped, or there was none."))
 }
 
 /// The workflow has failed with the failure of [`CREATION_ACTIVITY`].

@@ -160,7 +160,12 @@ fn failed(info: &ActivityExecutionInfo, condition: Condition, reason: Reason) ->
     let attempts = Words::default().text(format!(" on attempt {}.", info.attempt));
     let finding = Finding::new(condition, reason, sentence.words(attempts).strong())
         .todo(say("Fix the cause of ").code(&text).text(".").strong())
-        .can(say("Then start it again.").strong(), action(ActionKind::StartAgain, ""))
+        .can(
+            say("Then start it again.")
+                .strong()
+                .text(" If an attempt has done some of its work, that is done twice."),
+            action(ActionKind::StartAgain, ""),
+        )
         .step("", text);
     closed_at(finding, info)
 }

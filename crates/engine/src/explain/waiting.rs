@@ -2,12 +2,12 @@
 
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 
-use super::around::{Code, Surroundings};
+use super::around::{Code, Queue, Surroundings};
 use super::queue::{polled_by, queue_link, similar};
 use super::recent::{Failed, Signal};
 use super::words::{Words, counted, say, workflow as link};
 use super::workflow::Workflow;
-use super::{Finding, action};
+use super::{Finding, action, session};
 
 /// The signals that a sentence names.
 const NAMED_MAX: usize = 3;
@@ -28,7 +28,7 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
     let with_doubts = |sentence| {
         doubts.into_iter().fold(sentence, |all: Words, doubt| all.text(" ").words(doubt))
     };
-    let failed = around.recent.failed.as_ref();
+    let failed = around.recent.failed.as_ref().filter(|_| session::has_failed(around).is_none());
     if around.code.is_some() && !handles && workflow.next_timer.is_none() {
         let mut finding = after(idle(&code), failed).know(Level::Info, kept(around));
         finding.sentence = with_doubts(finding.sentence);
@@ -97,11 +97,20 @@ fn doubts(workflow: &Workflow, around: &Surroundings) -> Vec<Words> {
         (workflow.update_count > 0).then(|| say("The handler of an update has not finished."));
     let name = workflow.queue_name();
     let may_come_back = around.has_just_started() && workflow.start_time < around.server_started;
-    let has_none = !may_come_back && around.queue(&name).is_some_and(|queue| queue.workers() == 0);
-    let no_worker = has_none.then(|| {
-        say("No worker polls ").words(queue_link(&name)).text(", so it could not go on now.")
+    let without_worker = around.queue(&name).filter(|queue| !may_come_back && queue.workers() == 0);
+    let no_worker = without_worker.map(|queue| {
+        let nobody = say("No worker").words(of_build(queue)).text(" polls ");
+        nobody.words(queue_link(&name)).text(", so it could not go on now.")
     });
-    [failed, unhandled(around), update, no_worker].into_iter().flatten().collect()
+    [session::has_failed(around).or(failed), unhandled(around), update, no_worker]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+/// Which workers may have the workflow's tasks, if not all.
+fn of_build(queue: &Queue) -> Words {
+    queue.build.as_ref().map(|build| say(" of the build ").code(build)).unwrap_or_default()
 }
 
 /// The code goes on after a failure: it tries again later, or asks somebody what to do.
@@ -126,12 +135,14 @@ fn place(code: &Code) -> Option<Words> {
     Some(say("Its code waits in ").code(code.place.as_ref()?).text("."))
 }
 
-/// The last signal that the code handles. Workers drop a signal whose arguments they cannot read, and only log it.
+/// The last signal that the code handles.
 fn received(around: &Surroundings) -> Option<Words> {
     let code = around.code.as_ref()?;
     let last = around.recent.signal.as_ref().filter(|last| code.handles_signal(&last.name))?;
     let words = say("The last signal, ").code(&last.name).text(", arrived at ").time(last.time);
-    Some(words.text(". If it had no effect, the worker's log may say why."))
+    Some(words.text(
+        ". Workers drop a signal whose input they cannot read, and say so only in their log.",
+    ))
 }
 
 /// The last signal if the code does not name it, and whether its sender has most likely misspelt the name.
@@ -212,7 +223,8 @@ fn workers(finding: Finding, workflow: &Workflow, around: &Surroundings) -> Find
     };
     match queue.workers() {
         0 => {
-            let start = say("Start a worker for ").words(queue_link(&name)).strong();
+            let start = say("Start a worker").words(of_build(queue));
+            let start = start.text(" for ").words(queue_link(&name)).strong();
             finding.todo(start.text(", unless one starts by itself when there is work."))
         }
         count => {

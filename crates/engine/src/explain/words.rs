@@ -141,9 +141,11 @@ pub(super) fn workflow(id: &str, run_id: &str) -> Target {
 
 /// A child by its id, with its link. An id that an SDK has generated says nothing, so the type comes before it.
 pub(super) fn child_link(kind: &str, id: &str, run_id: &str) -> Words {
-    let is_generated =
-        id.split('_').next().is_some_and(|first| uuid::Uuid::try_parse(first).is_ok());
-    let words = if is_generated { Words::default().code(kind).text(" ") } else { Words::default() };
+    let words = if sdks::is_generated_id(id) {
+        Words::default().code(kind).text(" ")
+    } else {
+        Words::default()
+    };
     words.code(id).link(workflow(id, run_id))
 }
 

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use proto::steadfast::jobs::v1::JobKey;
 use proto::temporal::api::common::v1::{Payload, Payloads, WorkflowExecution};
 use proto::temporal::api::enums::v1::{
-    ContinueAsNewInitiator as Initiator, ParentClosePolicy, TaskQueueType, TimeoutType,
+    ContinueAsNewInitiator as Initiator, EventType, ParentClosePolicy, TaskQueueType, TimeoutType,
 };
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
@@ -111,6 +111,10 @@ pub(super) struct Fault {
     pub(super) text: String,
     /// What the worker names as the cause of the error.
     pub(super) cause: Option<String>,
+    /// Where its code has failed, if the error alone does not say it.
+    pub(super) place: Option<String>,
+    /// Whether a cause is marked as non-retryable. Only the mark of the outermost error counts.
+    pub(super) wraps_non_retryable: bool,
     pub(super) kind: FaultKind,
 }
 
@@ -335,6 +339,12 @@ impl Workflow {
         self.close.is_some()
     }
 
+    /// Whether it has ended as canceled without a request.
+    pub fn has_canceled_itself(&self) -> bool {
+        let close = self.close.as_ref().map(|event| event.event_type());
+        close == Some(EventType::WorkflowExecutionCanceled) && !self.cancel_requested
+    }
+
     /// Whether its last workflow task has failed.
     pub fn code_fails(&self) -> bool {
         self.problem.is_some()
@@ -383,7 +393,15 @@ impl Fault {
             _ if said::is_unknown_activity(&origin.message) => FaultKind::UnknownType,
             _ => FaultKind::Error,
         };
-        Self { text: failure::summary(failure), cause: failure::cause(failure), kind }
+        let place = failure::place_of_bare_error(failure).map(|place| place.to_string());
+        let (text, cause) = (failure::summary(failure), failure::cause(failure));
+        Self {
+            text,
+            cause,
+            place,
+            wraps_non_retryable: failure::wraps_non_retryable(failure),
+            kind,
+        }
     }
 }
 

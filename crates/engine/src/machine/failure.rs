@@ -41,8 +41,13 @@ pub(crate) fn kept(failure: Failure, limit: usize) -> Failure {
     if failure.encoded_len() <= limit {
         return failure;
     }
+    too_large(failure, limit, false)
+}
+
+/// What takes the place of a failure that is larger than `limit`.
+pub(crate) fn too_large(failure: Failure, limit: usize, non_retryable: bool) -> Failure {
     let cause = Some(Box::new(truncated(failure, limit)));
-    Failure { cause, ..server_failure("Failure exceeds size limit.", false) }
+    Failure { cause, ..server_failure("Failure exceeds size limit.", non_retryable) }
 }
 
 /// The most links of a truncated failure, as in the reference. The last one is always among them.
@@ -79,8 +84,13 @@ fn without_payloads(mut link: Failure) -> Failure {
         Some(FailureInfo::ApplicationFailureInfo(info)) => info.details = None,
         Some(FailureInfo::TimeoutFailureInfo(info)) => info.last_heartbeat_details = None,
         Some(FailureInfo::CanceledFailureInfo(info)) => info.details = None,
-        Some(FailureInfo::NexusHandlerFailureInfo(_)) => {}
-        info => _ = info.take_if(|info| info.encoded_len() > INFO_MAX),
+        Some(FailureInfo::NexusHandlerFailureInfo(_)) | None => {}
+        Some(info) if info.encoded_len() <= INFO_MAX => {}
+        // The kind of a step stays, because it says that the cause is what matters.
+        Some(FailureInfo::ActivityFailureInfo(info)) => *info = Default::default(),
+        Some(FailureInfo::ChildWorkflowExecutionFailureInfo(info)) => *info = Default::default(),
+        Some(FailureInfo::NexusOperationExecutionFailureInfo(info)) => *info = Default::default(),
+        info => *info = None,
     }
     link
 }

@@ -22,12 +22,17 @@ pub struct ConnectionEnd(Arc<Shared>);
 struct Shared {
     at_ns: AtomicI64,
     is_refused: AtomicBool,
+    is_replaced: AtomicBool,
 }
 
 impl Default for ConnectionEnd {
     /// An open connection.
     fn default() -> Self {
-        Self(Arc::new(Shared { at_ns: i64::MAX.into(), is_refused: false.into() }))
+        Self(Arc::new(Shared {
+            at_ns: i64::MAX.into(),
+            is_refused: false.into(),
+            is_replaced: false.into(),
+        }))
     }
 }
 
@@ -49,6 +54,15 @@ impl ConnectionEnd {
     /// disconnect later: SDKs give up after a minute of refusals.
     pub fn set_refused(&self, is_refused: bool) {
         self.0.is_refused.store(is_refused, Ordering::Relaxed);
+    }
+
+    /// Says that the client has ended it in order to open another one.
+    pub fn set_replaced(&self) {
+        self.0.is_replaced.store(true, Ordering::Relaxed);
+    }
+
+    pub fn is_replaced(&self) -> bool {
+        self.0.is_replaced.load(Ordering::Relaxed)
     }
 
     /// When it ended. `None` if it is open.

@@ -173,16 +173,27 @@ impl Presence {
         });
     }
 
-    /// Adds a worker as its heartbeat describes it. What its polls have said about it stays.
-    pub fn hear(&mut self, mut worker: PresentWorker, now_ns: i64) {
-        let mut known = self.workers.iter().chain(&self.last_worker);
-        if let Some(known) = known.find(|known| known.id == worker.id) {
+    /// Adds workers as their heartbeats describe them, each with the time of its heartbeat. What their polls have said about them stays.
+    pub fn hear(&mut self, heard: Vec<(PresentWorker, i64)>, now_ns: i64) {
+        let known =
+            BTreeMap::from_iter(self.workers.iter().chain(&self.last_worker).map(|it| (it.id, it)));
+        let described = |(worker, heard_ns): (PresentWorker, i64)| {
+            let of_identity =
+                || known.range(worker.id.of_identity()).find(|(id, _)| !id.names_process());
+            let Some((_, known)) = known.get_key_value(&worker.id).or_else(of_identity) else {
+                return Some(worker);
+            };
             // A heartbeat may have been on its way when the worker shut down.
             let left = known.left.filter(|(_, how)| *how == Departure::ShutDown).or(worker.left);
-            worker = PresentWorker { left, connection: worker.connection, ..known.clone() };
-        }
-        let rate_limit = self.rate_limit;
-        self.merge(Self::new(vec![worker], Stats::default(), rate_limit, now_ns), now_ns);
+            // The connection of a later poll says more.
+            (heard_ns >= known.last_poll_ns).then(|| PresentWorker {
+                left,
+                connection: worker.connection,
+                ..(*known).clone()
+            })
+        };
+        let workers = heard.into_iter().filter_map(described).collect();
+        self.merge(Self::new(workers, Stats::default(), self.rate_limit, now_ns), now_ns);
     }
 
     /// Counts the workers whose connection has ended as connected, if `is_there` has other evidence.
@@ -363,6 +374,27 @@ mod tests {
         all.merge(on_node("a", 2, None), 9);
         assert_eq!((states(&all), all.has_worker()), (vec![("a", true), ("b", false)], true));
         assert_eq!((all.workers[0].since_ns, all.workers[0].last_poll_ns), (1, 3));
+    }
+
+    #[test]
+    fn a_heartbeat_counts_unless_the_worker_was_lost_after_a_later_poll() {
+        let worker = |worker_instance_key, left| PresentWorker {
+            id: WorkerId::of(Poller { identity: "busy", worker_instance_key, ..Poller::default() }),
+            identity: "busy".to_owned(),
+            last_poll_ns: 5,
+            left,
+            ..PresentWorker::default()
+        };
+        // Older SDKs name their process only in heartbeats.
+        for (key_of_polls, heard_ns, is_there) in [("1", 7, true), ("", 7, true), ("1", 4, false)] {
+            let lost = worker(key_of_polls, Some((6, Departure::LostConnection)));
+            let mut presence = Presence::new(vec![lost], Stats::default(), Some(2.0), 10);
+            presence.hear(vec![(worker("1", None), heard_ns)], 10);
+            assert_eq!(
+                (states(&presence), presence.rate_limit),
+                (vec![("busy", is_there)], Some(2.0))
+            );
+        }
     }
 
     #[test]

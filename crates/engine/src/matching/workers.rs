@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::ops::RangeInclusive;
 
 use proto::temporal::api::common::v1::WorkerVersionCapabilities;
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
@@ -60,7 +61,12 @@ impl WorkerId {
         Self { identity: hash(poller.identity), process }
     }
 
-    fn names_process(self) -> bool {
+    /// All ids with the same identity.
+    pub(super) fn of_identity(self) -> RangeInclusive<Self> {
+        Self { process: u32::MIN, ..self }..=Self { process: u32::MAX, ..self }
+    }
+
+    pub(super) fn names_process(self) -> bool {
         self.process & 1 == 1
     }
 
@@ -155,12 +161,10 @@ impl Workers {
             worker_instance_key: instance_key,
             ..Poller::default()
         });
-        let of_identity = |process| WorkerId { process, ..leaving };
         let leaves = |id: &WorkerId, _: &mut Worker| {
             *id == leaving || !leaving.names_process() || !id.names_process()
         };
-        let range = of_identity(u32::MIN)..=of_identity(u32::MAX);
-        let left = self.by_id.extract_if(range, leaves);
+        let left = self.by_id.extract_if(leaving.of_identity(), leaves);
         left.map(|(worker, Worker { since_ns, .. })| Arrival { since_ns, worker }).collect()
     }
 

@@ -34,7 +34,7 @@ impl Cause {
         let core = &state.core;
         if let (Some(task), Some(problem)) = (&core.workflow_task, &core.workflow_task_problem) {
             let reason = task_problem(problem);
-            if task.attempt > STUCK_AFTER || !helps_to_wait(reason) {
+            if problem.failures(task.attempt) >= STUCK_AFTER || !helps_to_wait(reason) {
                 let error = problem.failure.as_deref().map(failure::group_of_code);
                 return Some(Self::new(reason, "", error));
             }
@@ -60,7 +60,9 @@ impl Cause {
                 Some(Self::new(Reason::Failed, &activity, Some(failure::group(failure))))
             }
             Attributes::WorkflowExecutionTimedOutEventAttributes(_) => {
-                let mut activities = state.activities.iter().map(|(_, activity)| activity);
+                let activities = state.activities.iter().map(|(_, activity)| activity);
+                let mut activities =
+                    activities.filter(|it| !sdks::session::is_internal_activity(it.type_name()));
                 let running = activities.find(|activity| activity.started.is_some());
                 let activity = running.map_or("", |activity| activity.type_name());
                 Some(Self::new(Reason::TimedOut, activity, None))

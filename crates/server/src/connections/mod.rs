@@ -498,6 +498,9 @@ impl Connection {
             true => self.client.silence_after_end(),
             false => Duration::ZERO,
         };
+        if !grace.is_zero() {
+            self.client.end().set_replaced();
+        }
         self.client.closed(self.server.clock.now().after(grace).0);
     }
 

@@ -154,22 +154,43 @@ impl LifeSigns {
         queue: &QueueName,
         now_ns: i64,
     ) {
-        let state = lock(&self.0);
-        let Some(signs) = state.namespaces.get(&queue.namespace) else { return };
-        let key = |bits| (Arc::clone(&queue.name), queue.kind, WorkerId::from_bits(bits));
-        let busy = signs.busy.range(key(0)..=key(u64::MAX)).map(|(_, busy)| busy);
-        for busy in busy.filter(|busy| now_ns - busy.heard_ns < VALID_NS) {
-            parts.entry(busy.version.clone()).or_default().hear(busy.worker.at(now_ns), now_ns);
+        for (version, heard) in self.busy(queue, now_ns) {
+            parts.entry(version).or_default().hear(heard, now_ns);
         }
-        // A series that has begun after a worker was lost is that of its successor.
-        let is_there = |worker: &PresentWorker| {
-            let series = signs.activities.get(&worker.identity);
-            series.is_some_and(|it| it.goes_on(now_ns) && it.first_ns < worker.last_seen_ns())
-        };
-        parts
-            .values_mut()
-            .filter(|part| part.has_lost_workers())
-            .for_each(|part| part.revive(is_there));
+        for part in parts.values_mut().filter(|part| part.has_lost_workers()) {
+            part.revive(|worker| self.runs_activities(queue.namespace, worker, now_ns));
+        }
+    }
+
+    /// The busy workers of a queue by their version, each with the time of its heartbeat.
+    fn busy(
+        &self,
+        queue: &QueueName,
+        now_ns: i64,
+    ) -> BTreeMap<Option<Version>, Vec<(PresentWorker, i64)>> {
+        let key = |bits| (Arc::clone(&queue.name), queue.kind, WorkerId::from_bits(bits));
+        let (state, mut found) = (lock(&self.0), BTreeMap::<_, Vec<_>>::new());
+        let all = state
+            .namespaces
+            .get(&queue.namespace)
+            .into_iter()
+            .flat_map(|it| it.busy.range(key(0)..=key(u64::MAX)));
+        for (_, busy) in all.filter(|(_, busy)| now_ns - busy.heard_ns < VALID_NS) {
+            found
+                .entry(busy.version.clone())
+                .or_default()
+                .push((busy.worker.at(now_ns), busy.heard_ns));
+        }
+        found
+    }
+
+    /// Other workers may have the same identity. So the heartbeats do not count for one that was killed, or if they began after it was lost.
+    fn runs_activities(&self, namespace: Uuid, worker: &PresentWorker, now_ns: i64) -> bool {
+        let state = lock(&self.0);
+        let series =
+            state.namespaces.get(&namespace).and_then(|it| it.activities.get(&worker.identity));
+        worker.connection.as_ref().is_some_and(ConnectionEnd::is_replaced)
+            && series.is_some_and(|it| it.goes_on(now_ns) && it.first_ns < worker.last_seen_ns())
     }
 
     /// A worker shuts down.

@@ -44,6 +44,8 @@ const DESTINATION_MAX: usize = 100;
 const NAMESPACE_MAX: usize = 250;
 /// The most calls of all namespaces at a time. Each may need a file descriptor.
 const CALLS_MAX: usize = 1000;
+/// The most worker commands of one namespace at a time. Those for dead workers wait for long, and must leave room for Nexus requests.
+const COMMANDS_MAX: usize = 1000;
 
 pub(crate) struct OutsideCalls {
     pub shards: Shards,
@@ -65,6 +67,7 @@ pub(crate) struct OutsideCalls {
 pub(crate) struct CallLimits {
     destinations: Arc<FairSemaphore<Destination>>,
     namespaces: Arc<FairSemaphore<Uuid>>,
+    pub(super) commands: Arc<FairSemaphore<Uuid>>,
 }
 
 impl Default for CallLimits {
@@ -72,6 +75,7 @@ impl Default for CallLimits {
         Self {
             destinations: FairSemaphore::new(DESTINATION_MAX, usize::MAX),
             namespaces: FairSemaphore::new(NAMESPACE_MAX, CALLS_MAX),
+            commands: FairSemaphore::new(COMMANDS_MAX, usize::MAX),
         }
     }
 }

@@ -26,6 +26,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 impl OutsideCalls {
     pub(super) async fn cancel_activity(&self, namespace: Uuid, command: CancelCommand) {
+        let _permit = self.limits.commands.take(namespace).await;
         let queue = &command.control_queue;
         for _ in 0..ATTEMPTS_MAX {
             let (request, deadline) = (request(&command), Instant::now() + TIMEOUT);

@@ -337,17 +337,20 @@ impl Peers {
     }
 
     /// Tells all other members that the registry has changed. The caller relies on the change, such as a new limit or a revoked key, so
-    /// each is told until it has read it or has left, for a few seconds at most.
+    /// each is told until it has read it, has left or is silent, for a few seconds at most.
     pub(crate) async fn announce_registry_change(&self) {
         let tell = async |peer: Member| {
-            while self.view().member(peer.id).is_some()
-                && !matches!(self.ask(&peer, &Look {}).await, Ok(Looked { has_failed: false }))
+            while !matches!(self.ask(&peer, &Look {}).await, Ok(Looked { has_failed: false }))
+                && self.view().member(peer.id).is_some()
+                && !self.is_silent(peer.id)
             {
                 sleep(TELL_AGAIN_AFTER).await;
             }
         };
         if timeout(ALL_WITHIN, join_all(self.others().into_iter().map(tell))).await.is_err() {
-            tracing::debug!("a node has not read a change of the registry");
+            tracing::warn!(
+                "a node has not confirmed a change of the registry; it reads the change by itself within seconds"
+            );
         }
     }
 }

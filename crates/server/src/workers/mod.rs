@@ -125,6 +125,10 @@ impl Workers {
                 let WorkerHeartbeat { worker_instance_key, status, .. } = heartbeat;
                 heartbeat = WorkerHeartbeat { worker_instance_key, status, ..Default::default() };
             }
+            // JSON has no form for a time that is out of range.
+            for time in [&mut heartbeat.start_time, &mut heartbeat.heartbeat_time] {
+                *time = time.map(|time| Timestamp::from_proto(&time).to_proto());
+            }
             let size = heartbeat.encoded_len();
             known.add(Heard { heartbeat: Arc::new(heartbeat), at_ns: time.0 }, size, now);
         }

@@ -11,7 +11,7 @@ use super::resolve;
 use crate::activity::record::{AttemptEnded, ChangeKind, Closed, Heartbeat};
 use crate::activity::state::Status;
 use crate::activity::step::Step;
-use crate::machine::failure::{kept, server_failure};
+use crate::machine::failure::{kept, too_large};
 use crate::machine::{ActivityFailed, ActivityTarget, AttemptEnd, Reply};
 use crate::rejection::Rejection;
 use crate::retry::{self, Decision};
@@ -24,7 +24,7 @@ pub(in crate::activity) fn fail(
     resolve(step.state, target)?;
     let limit = step.env.limits.blob_size_error;
     if failed.failure.as_ref().map_or(0, Message::encoded_len) > limit {
-        failed.failure = Some(server_failure("Failure exceeds size limit.", true));
+        failed.failure = failed.failure.map(|failure| too_large(failure, limit / 2, true));
     }
     record(step, failed);
     Ok(Reply::ActivityTaskFailed)

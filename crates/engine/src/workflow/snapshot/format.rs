@@ -230,6 +230,7 @@ impl CoreFields {
                 cause: p.cause.clone(),
                 since: p.since.0,
                 failure: p.failure.as_deref().cloned(),
+                first_attempts: p.first_attempts,
             }),
             workflow_task_attempt: core.workflow_task_attempt,
             previous_started_event_id: core.previous_started_event_id,
@@ -284,6 +285,7 @@ impl CoreFields {
             cause: p.cause,
             since: Timestamp(p.since),
             failure: p.failure.map(Arc::new),
+            first_attempts: p.first_attempts,
         });
         core.workflow_task_attempt = self.workflow_task_attempt;
         core.previous_started_event_id = self.previous_started_event_id;

@@ -63,14 +63,14 @@ impl State {
                 self.workflow_task_dropped();
             }
             A::WorkflowTaskFailedEventAttributes(a) => {
-                let since = self.problem_since(event_time(event));
-                self.core.workflow_task_problem = Some(Problem::failed(a, since));
+                let before = self.core.workflow_task_problem.as_ref();
+                let problem = Problem::failed(a, event_time(event), before);
+                self.core.workflow_task_problem = Some(problem);
                 self.workflow_task_failed(true);
             }
             A::WorkflowTaskTimedOutEventAttributes(a) => {
-                let since = self.problem_since(event_time(event));
                 let before = self.core.workflow_task_problem.as_ref();
-                let problem = Problem::timed_out(a.timeout_type, since, before);
+                let problem = Problem::timed_out(a.timeout_type, event_time(event), before);
                 self.core.workflow_task_problem = Some(problem);
                 // After the timeout of a sticky queue, the task starts again on the normal queue with its first
                 // attempt.
@@ -212,11 +212,6 @@ impl State {
         }
     }
 
-    /// When the first of the workflow tasks in a row failed, if another one fails at `at`.
-    fn problem_since(&self, at: Timestamp) -> Timestamp {
-        self.core.workflow_task_problem.as_ref().map_or(at, |problem| problem.since)
-    }
-
     fn workflow_task_completed(
         &mut self,
         event: &HistoryEvent,
@@ -262,6 +257,9 @@ impl State {
         self.core.workflow_task = None;
         if counts && !was_sticky {
             self.core.workflow_task_attempt += 1;
+            if let Some(problem) = &mut self.core.workflow_task_problem {
+                problem.first_attempts += 1;
+            }
         } else {
             self.core.workflow_task_attempt = 1;
         }

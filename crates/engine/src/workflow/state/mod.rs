@@ -14,6 +14,7 @@ pub mod journal;
 pub(crate) mod marks;
 pub mod nexus_operation;
 pub mod outbox;
+mod problem;
 pub mod table;
 pub mod time_skipping;
 pub mod timer;
@@ -32,13 +33,11 @@ use child::Child;
 use external::{ExternalCancel, ExternalSignal};
 use nexus_operation::NexusOperation;
 use outbox::OutboxEntry;
+pub use problem::Problem;
 use proto::temporal::api::common::v1::{Memo, Priority, SearchAttributes};
-use proto::temporal::api::enums::v1::{TimeoutType, WorkflowExecutionStatus};
-use proto::temporal::api::failure::v1::Failure;
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use proto::temporal::api::history::v1::{
-    HistoryEvent, WorkflowExecutionStartedEventAttributes, WorkflowTaskFailedEventAttributes,
-};
+use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEventAttributes};
 use proto::temporal::api::sdk::v1::UserMetadata;
 use table::Table;
 use time_skipping::TimeSkipping;
@@ -50,20 +49,15 @@ use workflow_task::{PendingWorkflowTask, Sticky};
 use crate::earlier_starts::EarlierStart;
 pub use crate::formats::workflow::PauseRequest;
 use crate::ids::EventId;
-use crate::machine::failure::kept;
 use crate::machine::{Message, NexusCompletion, Origin, Watcher};
 use crate::matching::{Reserved, WorkerId};
 use crate::retry::doubled;
-use crate::spelling::camel;
 use crate::time::Timestamp;
 use crate::workflow::record::{ResetFrom, TakenUpdate};
 
 /// How long a child waits for its parent before it asks. A start that came late, or twice, may have opened a child that
 /// its parent does not want.
 const ASK_PARENT_AFTER: Duration = Duration::from_secs(30);
-
-/// The most bytes that are kept of the failure of a workflow task. The history has the whole failure.
-const FAILURE_KEPT_MAX: usize = 4 << 10;
 
 #[derive(Clone, Debug)]
 pub struct State {
@@ -267,20 +261,6 @@ impl TaskFailures {
     pub(crate) fn ready_since(&self, task: &PendingWorkflowTask, now: Timestamp) -> Timestamp {
         task.scheduled_time.max(self.rest_until().min(now))
     }
-}
-
-/// Why a workflow task did not complete, as `TemporalReportedProblems` shows it.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Problem {
-    /// `WorkflowTaskFailed` or `WorkflowTaskTimedOut`.
-    pub category: &'static str,
-    /// The category, `Cause`, and the cause's short name.
-    pub cause: String,
-    /// When the first of the tasks in a row failed.
-    pub since: Timestamp,
-    /// What the worker reported last, for this task or one before it: many SDKs report only the first failure, and let the
-    /// next attempts time out. It may be truncated.
-    pub failure: Option<Arc<Failure>>,
 }
 
 /// Why the first workflow task is not scheduled, if it is not.
@@ -590,29 +570,6 @@ impl State {
             && self.buffered_events().eq(other.buffered_events())
             && self.updates == other.updates
             && self.completed_updates == other.completed_updates
-    }
-}
-
-impl Problem {
-    pub(crate) const FAILED: &str = "WorkflowTaskFailed";
-    pub(crate) const TIMED_OUT: &str = "WorkflowTaskTimedOut";
-
-    /// A failed task.
-    pub(crate) fn failed(a: &WorkflowTaskFailedEventAttributes, since: Timestamp) -> Self {
-        let name = camel(a.cause().as_str_name(), "WORKFLOW_TASK_FAILED_CAUSE_");
-        let failure = a.failure.as_ref().map(sdks::failure::condensed);
-        let failure = failure.map(|failure| Arc::new(kept(failure, FAILURE_KEPT_MAX)));
-        let cause = format!("WorkflowTaskFailedCause{name}");
-        Self { category: Self::FAILED, cause, since, failure }
-    }
-
-    /// A timed-out task, by the wire's timeout type.
-    pub(crate) fn timed_out(timeout_type: i32, since: Timestamp, before: Option<&Self>) -> Self {
-        let timeout = TimeoutType::try_from(timeout_type).unwrap_or_default();
-        let name = camel(timeout.as_str_name(), "TIMEOUT_TYPE_");
-        let cause = format!("WorkflowTaskTimedOutCause{name}");
-        let failure = before.and_then(|before| before.failure.clone());
-        Self { category: Self::TIMED_OUT, cause, since, failure }
     }
 }
 

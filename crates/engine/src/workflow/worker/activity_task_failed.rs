@@ -12,7 +12,7 @@ use proto::temporal::api::history::v1::ActivityTaskFailedEventAttributes;
 
 use super::activity_task;
 use crate::ids::EventId;
-use crate::machine::failure::{kept, server_failure};
+use crate::machine::failure::{kept, too_large};
 use crate::machine::{ActivityFailed, ActivityTarget, AttemptEnd, Reply};
 use crate::rejection::Rejection;
 use crate::retry::{self, Decision};
@@ -36,7 +36,7 @@ pub(crate) fn fail(
     }
     let limit = step.env.limits.blob_size_error;
     if failed.failure.as_ref().map_or(0, Message::encoded_len) > limit {
-        failed.failure = Some(server_failure("Failure exceeds size limit.", true));
+        failed.failure = failed.failure.map(|failure| too_large(failure, limit / 2, true));
     }
     record(step, id, failed);
     Ok(Reply::ActivityTaskFailed)

@@ -44,10 +44,6 @@ const SEARCHES_MAX: usize = 8;
 const NAMESPACES_MAX: usize = 100;
 /// How many of the last steps of a history are read.
 const SEARCHED_MAX: usize = 20;
-/// Asks a worker for the signals and updates that the code handles. All official SDKs answer it.
-const METADATA_QUERY: &str = "__temporal_workflow_metadata";
-/// Asks a worker where the code waits.
-const TRACE_QUERY: &str = "__stack_trace";
 
 /// Everything about one namespace.
 #[derive(Clone, Copy)]
@@ -167,7 +163,11 @@ impl Around<'_> {
                     Ok(code) => around.code = code,
                     Err(error) => around.query_error = Some(error),
                 }
-            } else if asks && (workflow.code_fails() || workflow.waits_for_news()) {
+            } else if asks
+                && (workflow.code_fails()
+                    || workflow.waits_for_news()
+                    || workflow.has_canceled_itself())
+            {
                 around.recent = self.recent(id, run_id).await;
             }
             if depth == 0
@@ -354,8 +354,8 @@ impl Around<'_> {
 
     /// Asks a worker what the code of a workflow waits for. The error is the worker's.
     async fn ask_code(self, id: &str, run_id: Option<Uuid>) -> Result<Option<Code>, String> {
-        let metadata = self.query(METADATA_QUERY, id, run_id);
-        let (metadata, trace) = tokio::join!(metadata, self.query(TRACE_QUERY, id, run_id));
+        let metadata = self.query(sdks::METADATA_QUERY, id, run_id);
+        let (metadata, trace) = tokio::join!(metadata, self.query(sdks::TRACE_QUERY, id, run_id));
         Ok(metadata?.and_then(|metadata| Code::read(&metadata, trace.unwrap_or_default().as_ref())))
     }
 

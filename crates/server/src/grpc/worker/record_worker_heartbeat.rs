@@ -25,7 +25,10 @@ pub(crate) fn record(
     let own = metadata.caller.connection().filter(|_| metadata.forwarded.is_none());
     if let Some(connection) = own.filter(|_| !heartbeats.is_empty()) {
         connection.expect_silence(sdks::silence_max(&metadata.client_name, true));
-        for heartbeat in &heartbeats {
+        let is_valid = |it: &&WorkerHeartbeat| {
+            it.task_queue.len().max(it.worker_identity.len()) <= frontend.limits.id_length_max
+        };
+        for heartbeat in heartbeats.iter().filter(is_valid) {
             frontend.node.matching.hear_worker(namespace, heartbeat, connection.end());
         }
     }

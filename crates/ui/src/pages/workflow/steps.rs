@@ -186,7 +186,7 @@ impl<'a> Steps<'a> {
             Attributes::WorkflowTaskTimedOutEventAttributes(_) => self.code.failed.push((at, None)),
             Attributes::ActivityTaskScheduledEventAttributes(activity) => {
                 let name = activity.activity_type.as_ref().map_or("", |kind| &kind.name);
-                let step = self.begin(event, at, Kind::Activity, name);
+                let step = self.begin(event, at, Kind::Activity, sdks::session::shown_name(name));
                 step.id = &activity.activity_id;
                 step.scheduled = Some(activity);
                 step.decided = activity.workflow_task_completed_event_id;

@@ -31,8 +31,8 @@ const NAMES_MAX: usize = 50;
 /// The field with the event whose arguments the form shows at first.
 const SOURCE: &str = "source";
 /// Every SDK answers these queries.
-const METADATA: &str = "__temporal_workflow_metadata";
-const CALL_STACK: &str = "__stack_trace";
+const METADATA: &str = sdks::METADATA_QUERY;
+const CALL_STACK: &str = sdks::TRACE_QUERY;
 const SILENT: &str =
     "No worker has answered in time. The workers may be busy, or the workflow's code blocks.";
 
