@@ -157,7 +157,7 @@ fn worker_gone(activity: &Activity, around: &Surroundings) -> Option<Finding> {
     };
     let finding = match queue.workers() {
         0 => {
-            let start = say("Start a worker for ").words(queue::queue_link(&name)).text(".");
+            let start = say("Start a worker for ").words(name.link()).text(".");
             let finding =
                 finding.know(Level::Warning, say("No other worker polls its task queue."));
             finding.todo(start.strong().text(" Nobody could take the next attempt now."))

@@ -10,6 +10,7 @@ use proto::temporal::api::enums::v1::TaskQueueType;
 use sdks::Place;
 
 use super::recent::Recent;
+use super::words::{Target, Words};
 use crate::event_bus::read::Line;
 use crate::ids::EventId;
 use crate::matching::{Presence, PresentWorker};
@@ -24,6 +25,11 @@ pub struct QueueName {
 }
 
 impl QueueName {
+    /// Its name, with a link to its page.
+    pub(super) fn link(&self) -> Words {
+        Words::default().code(&*self.name).link(Target::TaskQueue(self.name.to_string()))
+    }
+
     pub fn workflow(name: &str) -> Self {
         Self { kind: TaskQueueType::Workflow.into(), name: name.into() }
     }

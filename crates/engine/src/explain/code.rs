@@ -124,7 +124,7 @@ fn in_cache(
         }
     };
     let sentence = sentence.strong().text(" This worker has it in its cache. At ").time(*until);
-    let sentence = sentence.text(", any worker on ").words(queue::queue_link(&name));
+    let sentence = sentence.text(", any worker on ").words(name.link());
     let sentence = sentence.text(" gets the task.");
     let others = queue::polled_by(queue.workers(), &name).text(".");
     Some(

@@ -14,14 +14,10 @@ use crate::time::Timestamp;
 /// A task that waits shorter than this is on its way to a worker.
 const NORMAL_WAIT: Duration = Duration::from_secs(2);
 
-pub(super) fn queue_link(name: &QueueName) -> Words {
-    Words::default().code(&*name.name).link(Target::TaskQueue(name.name.to_string()))
-}
-
 /// "2 workers poll payments"
 pub(super) fn polled_by(workers: usize, name: &QueueName) -> Words {
     let polls = if workers == 1 { " polls " } else { " poll " };
-    say(&counted(workers, "worker")).text(polls).words(queue_link(name))
+    say(&counted(workers, "worker")).text(polls).words(name.link())
 }
 
 /// What waits in a task queue: "It", or an activity.
@@ -63,7 +59,7 @@ pub(super) fn without_worker(
         Some(PresentWorker { identity, left: Some((left_ns, how)), .. }) => {
             let left = Timestamp(*left_ns);
             let sentence = match queue.other_kind.connected_count() {
-                0 => say("No worker has polled ").words(queue_link(name)).text(" since "),
+                0 => say("No worker has polled ").words(name.link()).text(" since "),
                 _ => only_other_kind(name).text(" any more, since "),
             };
             let what = match how {
@@ -96,7 +92,7 @@ pub(super) fn without_worker(
                 .todo(say(add).strong().text(" in a worker that is already there."))
         }
     };
-    let start = say("Start a worker for ").words(queue_link(name));
+    let start = say("Start a worker for ").words(name.link());
     let start = match &queue.build {
         Some(build) => start.text(", with the build ").code(build),
         None => start,
@@ -116,7 +112,7 @@ fn renew_access() -> Words {
 /// "No worker runs activities of payments"
 fn only_other_kind(name: &QueueName) -> Words {
     let tasks = if name.is_activity() { "activities" } else { "workflows" };
-    say("No worker runs ").text(tasks).text(" of ").words(queue_link(name))
+    say("No worker runs ").text(tasks).text(" of ").words(name.link())
 }
 
 const CONTINUES: &str = " It continues by itself as soon as one polls.";
@@ -150,7 +146,7 @@ fn unknown_worker(
             false => ("The server has just restarted", "The server started at "),
         };
         let sentence = say(what).text(", and no worker has connected to ");
-        let sentence = sentence.words(queue_link(name)).text(" again yet.").strong();
+        let sentence = sentence.words(name.link()).text(" again yet.").strong();
         return Finding::new(Condition::Waiting, Reason::NoWorker, sentence)
             .know(Level::Info, say(when).time(since).text("."))
             .todo(
@@ -175,7 +171,7 @@ fn unknown_worker(
         let sentence = only_other_kind(name).text(or).strong();
         return Finding::new(Condition::Stuck, reason, sentence);
     }
-    let sentence = say("No worker polls ").words(queue_link(name));
+    let sentence = say("No worker polls ").words(name.link());
     if let Some((namespace, workers)) = &queue.elsewhere {
         let sentence = sentence.text(" in this namespace.").strong();
         let polls = if *workers == 1 { " polls" } else { " poll" };
@@ -292,7 +288,7 @@ pub(super) fn in_turn(
     if let Some(limit) = queue.presence.rate_limit
         && stats.rate_limiting_active
     {
-        let sentence = say("It is held back by the rate limit of ").words(queue_link(name));
+        let sentence = say("It is held back by the rate limit of ").words(name.link());
         let rate = format!("{limit:.*}", if limit < 1.0 { 6 } else { 2 });
         let rate = rate.trim_end_matches('0').trim_end_matches('.');
         let sentence = sentence.text(format!(": {rate} tasks per second.")).strong();
@@ -306,10 +302,10 @@ pub(super) fn in_turn(
     }
     let workers = counted(queue.workers(), "worker");
     let sentence = match ahead {
-        0 => say("It waits for a free worker on ").words(queue_link(name)).text(".").strong(),
+        0 => say("It waits for a free worker on ").words(name.link()).text(".").strong(),
         _ => {
             let sentence = say("It waits behind up to ").text(counted(ahead, "task")).text(" on ");
-            let sentence = sentence.words(queue_link(name)).strong();
+            let sentence = sentence.words(name.link()).strong();
             match Duration::try_from_secs_f32(ahead as f32 / stats.dispatch_rate) {
                 Ok(left) if stats.dispatch_rate > 0.0 => {
                     sentence.text("; at the present rate, it waits for ").span(left)

@@ -7,7 +7,6 @@ use sdks::session::{CREATION_ACTIVITY, ENABLING_OPTION, LIMITING_OPTION, own_que
 use super::Finding;
 use super::around::{Queue, QueueName, Surroundings};
 use super::attempt::Attempt;
-use super::queue::queue_link;
 use super::words::{Words, say};
 use super::workflow::{Activity, Workflow};
 use crate::time::Timestamp;
@@ -22,7 +21,7 @@ pub(super) fn without_worker(
     around: &Surroundings,
     since: Timestamp,
 ) -> Finding {
-    let link = queue_link(&QueueName::activity(own_queue));
+    let link = QueueName::activity(own_queue).link();
     let may_come_back = since < around.server_started && around.has_just_started();
     let (condition, reason) = match (may_come_back, &queue.presence.last_worker) {
         (true, _) => (Condition::Waiting, Reason::NoWorker),
@@ -47,7 +46,7 @@ pub(super) fn without_worker(
 /// There are workers with sessions, and none has taken this one yet.
 pub(super) fn in_turn(waiting: &Activity) -> Option<Finding> {
     let name = QueueName::activity(own_queue(&waiting.task_queue)?);
-    let sentence = say("It waits until a worker on ").words(queue_link(&name));
+    let sentence = say("It waits until a worker on ").words(name.link());
     let more = say("Nothing").strong().text(", or start more workers, or raise their option ");
     let finding = Finding::new(
         Condition::Waiting,

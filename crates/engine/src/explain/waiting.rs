@@ -3,7 +3,7 @@
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 
 use super::around::{Code, Queue, Surroundings};
-use super::queue::{polled_by, queue_link, similar};
+use super::queue::{polled_by, similar};
 use super::recent::{Failed, Signal};
 use super::words::{Words, counted, say, workflow as link};
 use super::workflow::Workflow;
@@ -100,7 +100,7 @@ fn doubts(workflow: &Workflow, around: &Surroundings) -> Vec<Words> {
     let without_worker = around.queue(&name).filter(|queue| !may_come_back && queue.workers() == 0);
     let no_worker = without_worker.map(|queue| {
         let nobody = say("No worker").words(of_build(queue)).text(" polls ");
-        nobody.words(queue_link(&name)).text(", so it could not go on now.")
+        nobody.words(name.link()).text(", so it could not go on now.")
     });
     [session::has_failed(around).or(failed), unhandled(around), update, no_worker]
         .into_iter()
@@ -224,7 +224,7 @@ fn workers(finding: Finding, workflow: &Workflow, around: &Surroundings) -> Find
     match queue.workers() {
         0 => {
             let start = say("Start a worker").words(of_build(queue));
-            let start = start.text(" for ").words(queue_link(&name)).strong();
+            let start = start.text(" for ").words(name.link()).strong();
             finding.todo(start.text(", unless one starts by itself when there is work."))
         }
         count => {

@@ -6,6 +6,7 @@
 //! callbacks). They record through `step.rs`; `state/apply.rs` folds what they record. Nothing here waits, reads a
 //! clock or draws a random number.
 
+mod activity_token;
 pub(crate) mod attempts;
 mod cause;
 pub(crate) mod chain;

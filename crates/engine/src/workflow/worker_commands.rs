@@ -1,14 +1,22 @@
 //! Tells a worker that its activity is canceled, without waiting for a heartbeat (docs/behaviour.md#worker-commands).
 
+use std::time::Duration;
+
+use super::activity_token::task_token;
 use super::state::State;
-use super::worker::activity_task_started::task_token;
 use crate::ids::EventId;
 use crate::machine::{CancelCommand, Effect, OutsideCall};
 
+/// With a heartbeat timeout up to this, a command gains little. It would only race with the answer to the next heartbeat, for which
+/// SDKs raise another error.
+const PROMPT_HEARTBEAT: Duration = Duration::from_secs(2);
+
 /// `None` unless a worker that takes commands runs the activity.
 pub(super) fn cancel(state: &State, id: EventId) -> Option<Effect> {
-    let started = state.activities.get(&id).filter(|it| !it.closing)?.started.as_ref()?;
-    if started.control_queue.is_empty() {
+    let activity = state.activities.get(&id).filter(|it| !it.closing)?;
+    let started = activity.started.as_ref()?;
+    let heartbeat = activity.timeouts.heartbeat;
+    if started.control_queue.is_empty() || (!heartbeat.is_zero() && heartbeat <= PROMPT_HEARTBEAT) {
         return None;
     }
     let command = CancelCommand {

@@ -1,16 +1,14 @@
 //! A worker claims an activity task. The attempt is recorded before the worker gets it, so that no attempt is given out
 //! twice (docs/architecture.md#tasks-and-messages).
 
-use bytes::Bytes;
-use prost::Message;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::workflowservice::v1::PollActivityTaskQueueResponse;
 
 use crate::ids::EventId;
-use crate::machine::token::ActivityTaskToken;
-use crate::machine::{Kind, Reply, StartActivityTask};
+use crate::machine::{Reply, StartActivityTask};
 use crate::rejection::Rejection;
 use crate::time::Timestamp;
+use crate::workflow::activity_token::task_token;
 use crate::workflow::priority;
 use crate::workflow::record::{ActivityStarted, ChangeKind};
 use crate::workflow::state::State;
@@ -77,21 +75,6 @@ pub(crate) fn record(
         request_id: request_id.to_owned(),
         control_queue: if takes_commands { control_queue.to_owned() } else { String::new() },
     }));
-}
-
-/// The token of the attempt that a worker has.
-pub(crate) fn task_token(state: &State, id: EventId) -> Option<Bytes> {
-    let activity = state.activities.get(&id)?;
-    let token = ActivityTaskToken {
-        namespace_id: Bytes::copy_from_slice(state.namespace_id.as_bytes()),
-        id: (*state.workflow_id).to_owned(),
-        run_id: Bytes::copy_from_slice(state.run_id.as_bytes()),
-        scheduled_event_id: id,
-        attempt: activity.attempt,
-        started_time: activity.started.as_ref()?.time.0,
-        kind: Kind::Workflow.number().into(),
-    };
-    Some(token.encode_to_vec().into())
 }
 
 /// What the worker gets (docs/behaviour.md#activity-events).
