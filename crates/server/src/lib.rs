@@ -54,7 +54,6 @@ mod routes;
 mod saved_views;
 pub mod server;
 pub mod shard;
-mod solo;
 mod statistics;
 mod stop;
 mod storage;

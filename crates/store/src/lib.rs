@@ -18,6 +18,7 @@ mod cursor;
 mod dump;
 mod error;
 mod group;
+mod inline_commits;
 mod item;
 mod membership;
 mod memory;
@@ -35,6 +36,8 @@ pub use error::StoreError;
 pub use filter::{
     Column, Comparison, Filter, OrderBy, RowValue, SearchAttributeType, VALUES_MAX, Value,
 };
+#[allow(deprecated)]
+pub use inline_commits::InlineCommits;
 pub use membership::{Member, Membership, Promise, View};
 pub use memory::MemoryStore;
 pub use model::{
@@ -46,7 +49,7 @@ pub use postgres::{
     PostgresStore, Tables,
 };
 pub use replication::{Replication, Standby};
-pub use sqlite::{Examination, InlineCommits, RedoPolicy, Reserved, SqliteStore};
+pub use sqlite::{Examination, RedoPolicy, Reserved, SqliteStore};
 pub use uuid::Uuid;
 
 use std::ops::Range;
@@ -205,7 +208,9 @@ pub trait Store: Send + Sync {
     /// Counters since the store was opened.
     fn stats(&self) -> Stats;
 
-    /// `None` if a caller would gain nothing from a commit on its own thread.
+    /// Always `None`.
+    #[deprecated = "no store commits on its caller's thread"]
+    #[allow(deprecated)]
     fn inline_commits(&self) -> Option<InlineCommits> {
         None
     }

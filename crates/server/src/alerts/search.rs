@@ -109,7 +109,7 @@ impl InNamespaces {
                 its.search_store(frontend, namespace, ignored, now).await;
             }
             found.insert(namespace.name.clone(), its);
-            crate::solo::yield_to_network().await;
+            tokio::task::yield_now().await;
         }
         Self { found: Some(found) }
     }

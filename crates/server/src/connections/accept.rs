@@ -12,7 +12,6 @@ use tokio::sync::{mpsc, watch};
 use super::handshake::Handshakes;
 use super::socket::Socket;
 use super::{Connections, Port, Stream};
-use crate::solo::Solo;
 use crate::tls::{Tls, TlsPort};
 
 /// How long calls may continue when the server stops.
@@ -44,7 +43,6 @@ pub(crate) async fn accept<S, F>(
     listener: Listener,
     port: Port,
     connections: Arc<Connections>,
-    solo: Solo,
     mut stopping: watch::Receiver<bool>,
     serve: S,
 ) where
@@ -69,7 +67,7 @@ pub(crate) async fn accept<S, F>(
                 let guard = connections.open(port);
                 let (serve, handshakes) = (Arc::clone(&serve), listener.handshakes.clone());
                 let (alive, mut stopping) = (alive.clone(), stopping.clone());
-                tokio::spawn(solo.guest(async move {
+                tokio::spawn(async move {
                     let connection = guard.connection();
                     let served = async {
                         let socket = match &handshakes {
@@ -92,7 +90,7 @@ pub(crate) async fn accept<S, F>(
                         () = connection.closed() => {}
                     }
                     drop((guard, alive));
-                }));
+                });
             }
             Err(error) => {
                 // Most likely there are no free file descriptors. Connections that end will free some.

@@ -114,7 +114,7 @@ impl Handshakes {
         loop {
             let turn = self.turns.acquire().await;
             // Yield before the step. After it, the yield could swallow the socket's wake-up, which `until_woken` needs.
-            crate::solo::yield_to_network().await;
+            tokio::task::yield_now().await;
             let step = poll_fn(|context| Poll::Ready(handshake.as_mut().poll(context))).await;
             drop(turn);
             match step {

@@ -431,14 +431,12 @@ impl Connection {
     /// Waits until this connection may begin its next request. Connections take turns, and other tasks run between two
     /// turns. A client can send thousands of requests at once on each of thousands of connections: without turns, everybody
     /// else waits for seconds. The first request needs no turn: a health check must not wait for the pages of others.
-    ///
-    /// In the solo task, only its other guests run between two turns. A flood closes that task within 2 ms.
     pub(crate) async fn turn(&self) {
         if self.progress().0 <= 1 {
             return;
         }
         let turn = self.server.turns.acquire().await;
-        crate::solo::yield_to_ready().await;
+        tokio::task::yield_now().await;
         drop(turn);
     }
 

@@ -40,8 +40,8 @@ pub(crate) async fn serve(
     connections: Arc<Connections>,
     stopping: watch::Receiver<bool>,
 ) {
-    let (until, solo) = (stopping.clone(), frontend.node.solo.clone());
-    accept(listener, Port::Grpc, connections, solo, stopping, move |stream| {
+    let until = stopping.clone();
+    accept(listener, Port::Grpc, connections, stopping, move |stream| {
         let (frontend, until) = (frontend.clone(), until.clone());
         with_calls(stream.connection().clone(), |executor| {
             connection(stream, executor, frontend, until)

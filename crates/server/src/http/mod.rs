@@ -115,10 +115,9 @@ pub(crate) async fn serve(
         .access
         .is_on()
         .then(|| Arc::new(Strangers { frontend: Arc::clone(&frontend), pages }));
-    let solo = frontend.node.solo.clone();
     let router = router(kind, frontend, Arc::new(callers));
     let until = stopping.clone();
-    accept(listener, Port::Http, connections, solo, stopping, move |stream| {
+    accept(listener, Port::Http, connections, stopping, move |stream| {
         connection::serve(stream, router.clone(), strangers.clone(), until.clone())
     })
     .await;

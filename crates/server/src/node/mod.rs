@@ -65,7 +65,6 @@ use crate::quotas::Quotas;
 use crate::registry::Registries;
 use crate::saved_views::SavedViews;
 use crate::shard::{NamespaceById, ShardOptions, Shards};
-use crate::solo::Solo;
 use crate::statistics::Statistics;
 use crate::sync::{Mutex, lock};
 use crate::task_queues::TaskQueueConfigs;
@@ -153,7 +152,6 @@ pub(crate) struct Node {
     pub clock: Arc<dyn Clock>,
     /// The tasks that the node cannot work without. The server adds the tasks that serve the API.
     pub vital: Vital,
-    pub solo: Solo,
     /// Batch operations to carry out, for the frontend, whose API they call.
     pub(crate) batch_operations: Mutex<Option<mpsc::UnboundedReceiver<ExecutionKey>>>,
     liveness: Liveness,
@@ -199,7 +197,6 @@ impl Node {
         let deployments = Arc::new(Deployments::open(registries).await?);
         let statistics = Statistics::new(Arc::clone(&options.clock));
         let metrics = Metrics::new();
-        let solo = Solo::start(store.inline_commits());
         let matching = Matching::new(
             Arc::clone(&options.clock),
             Arc::clone(&configs),
@@ -228,7 +225,6 @@ impl Node {
             batch_operations: batch_operations_to,
             namespaces: Arc::clone(&namespaces),
             vital: vital.clone(),
-            solo: solo.clone(),
             recovering,
             peers: peers.clone(),
         });
@@ -281,7 +277,6 @@ impl Node {
             store,
             clock: options.clock,
             vital,
-            solo,
             batch_operations: Mutex::new(Some(batch_operations)),
             liveness: Liveness::default(),
             store_wrote: Mutex::default(),

@@ -61,7 +61,7 @@ impl Shards {
                 }
             }
             // A long history takes many turns. Others get theirs in between.
-            crate::solo::yield_to_network().await;
+            tokio::task::yield_now().await;
         }
         Ok((reader.into_list(), None))
     }

@@ -212,7 +212,7 @@ impl Shard {
             let hurry = holds_batch || self.is_hurried(now);
             if hurry {
                 // The shard still has work, but other tasks must run, too.
-                crate::solo::yield_to_ready().await;
+                tokio::task::yield_now().await;
             }
             let open = poll_fn(|context| {
                 let alarm = armed.then_some(alarm.as_mut());

@@ -48,7 +48,6 @@ use crate::memory_budget::MemoryBudget;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
 use crate::routes::Routes;
-use crate::solo::Solo;
 use crate::statistics::Statistics;
 use crate::sync::{Mutex, lock};
 
@@ -77,7 +76,6 @@ pub(crate) struct ShardOptions {
     pub statistics: Arc<Statistics>,
     pub metrics: Arc<Metrics>,
     pub vital: Vital,
-    pub solo: Solo,
     /// The shards drop it when they have offered all tasks that were ready in the store.
     pub recovering: mpsc::Sender<()>,
     /// In a cluster, the caller opens the shards.
@@ -107,7 +105,6 @@ struct Shared {
 struct Opener {
     parts: Parts,
     vital: Vital,
-    solo: Solo,
     tasks: HashMap<u32, JoinHandle<()>>,
     /// For the first shards that open.
     recovering: Option<mpsc::Sender<()>>,
@@ -162,10 +159,9 @@ impl Shards {
             let carry = remote_messages::carry(messages, peers, parts.outside.clone());
             options.vital.spawn("the task that sends messages to other nodes", carry)
         });
-        let ShardOptions { vital, solo, .. } = options;
+        let vital = options.vital;
         let (tasks, recovering) = (HashMap::default(), Some(options.recovering));
-        let opener =
-            Mutex::new(Some(Opener { parts, vital, solo, tasks, recovering, waker, carrier }));
+        let opener = Mutex::new(Some(Opener { parts, vital, tasks, recovering, waker, carrier }));
         let stopping = AtomicBool::new(false);
         let shared = Shared {
             inboxes,
@@ -197,13 +193,13 @@ impl Shards {
             shared.inboxes.set(id, Some(inbox));
             let (parts, before, recovering) =
                 (opener.parts.clone(), opener.tasks.remove(&id), recovering.clone());
-            let shard = opener.solo.guest(async move {
+            let shard = async move {
                 // It may still be finishing its commits.
                 if let Some(before) = before {
                     joined(before).await;
                 }
                 Shard::new(id, parts, recovering).run(messages).await;
-            });
+            };
             opener.tasks.insert(id, opener.vital.spawn_finite(format!("shard {id}"), shard));
         }
     }

@@ -15,7 +15,6 @@ mod disk;
 mod dump;
 mod examine;
 mod files;
-mod inbox;
 mod list;
 mod open;
 mod plan;
@@ -33,7 +32,7 @@ mod writer;
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
@@ -46,15 +45,13 @@ use self::checkpoint::Checkpointer;
 pub use self::copy::Reserved;
 pub use self::examine::Examination;
 use self::files::Files;
-use self::inbox::Inbox;
-pub use self::inbox::InlineCommits;
 use self::queue::{Gatherer, Request};
 use self::reader::{Failure, Lane, Lists, Readers};
 pub use self::redo::RedoPolicy;
 use self::redo::{Redo, Unapplied};
 use self::tables::Tables;
 use self::unreadable::Unreadable;
-use self::writer::{Lent, Writer};
+use self::writer::Writer;
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
 use crate::item::{Counters, Item, Reply, reply};
@@ -69,7 +66,7 @@ use filter::{Column, Filter, OrderBy, Value};
 ///
 /// If it is dropped without [`close`](Store::close), it also finishes what is queued, and blocks until then.
 pub struct SqliteStore {
-    writer: Arc<Inbox>,
+    writer: Sender<Request>,
     readers: Arc<Readers>,
     unapplied: Arc<Unapplied>,
     unreadable: Arc<Unreadable>,
@@ -112,28 +109,26 @@ impl SqliteStore {
             .and_then(|tables| Ok((tables.shards()?, tables)))
             .map_err(|cause| open::open_error(path, &cause))?;
         let applier = Applier::start(tables, to_applier).map_err(failed)?;
-        let writer = Box::new(Writer {
+        let writer = Writer {
             files: files.clone(),
             shards,
             redo,
             applier,
             counters: counters.clone(),
             gatherer: Gatherer::default(),
-        });
-        let lent = Arc::<Lent>::default();
-        let inbox = Inbox::new(sender, lent.clone(), counters.clone());
+        };
         let readers = Readers::start(files, lists).map_err(failed)?;
         let thread = std::thread::Builder::new()
             .name("store-writer".into())
             .spawn(move || {
-                let done = writer.run(&queue, &lent);
+                let done = writer.run(&queue);
                 // Other processes may now open the file.
                 drop(lock);
                 drop(done.map(|reply| reply.send(Ok(()))));
             })
             .map_err(failed)?;
         Ok(Self {
-            writer: Arc::new(inbox),
+            writer: sender,
             readers: Arc::new(readers),
             unapplied,
             unreadable: Arc::default(),
@@ -170,7 +165,8 @@ impl SqliteStore {
     /// Queues a request at once, and returns its result.
     fn send<T: Send + 'static>(&self, request: impl FnOnce(Reply<T>) -> Request) -> StoreFuture<T> {
         let (reply, answer) = reply();
-        self.writer.send(request(reply));
+        // If the writer is gone, the request is dropped, and with it the reply.
+        drop(self.writer.send(request(reply)));
         answer
     }
 
@@ -223,7 +219,7 @@ impl SqliteStore {
                 return start(&readers, read).await;
             }
             let (job, answer) = readers.preview(move |conn| read(conn).map_err(Into::into));
-            writer.send(Request::Preview(job));
+            drop(writer.send(Request::Preview(job)));
             answer.await
         })
     }
@@ -259,7 +255,7 @@ impl Drop for SqliteStore {
     fn drop(&mut self) {
         let readers = self.readers.close();
         let (reply, _answer) = reply();
-        self.writer.send(Request::Close { readers, reply });
+        drop(self.writer.send(Request::Close { readers, reply }));
         let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
         // If the thread panicked, it has already reported that.
         drop(thread.map(JoinHandle::join));
@@ -403,10 +399,6 @@ impl Store for SqliteStore {
 
     fn stats(&self) -> Stats {
         self.counters.stats()
-    }
-
-    fn inline_commits(&self) -> Option<InlineCommits> {
-        Some(InlineCommits(Arc::clone(&self.writer)))
     }
 
     fn location(&self) -> Option<String> {

@@ -52,7 +52,7 @@ pub(super) struct Gatherer {
 
 impl Gatherer {
     /// Whether the load counts as high.
-    pub(super) fn is_busy(&self) -> bool {
+    fn is_busy(&self) -> bool {
         self.busy_for > 0
     }
 

@@ -1,10 +1,10 @@
-//! The one thread that answers writes. While it sleeps, a caller may do its work ([`super::inbox`]).
+//! The one thread that answers writes.
 //!
 //! It does group commits: it takes everything that waits, and makes it durable with one fsync, in the redo log or in a
 //! transaction. While the disk works, the next group collects by itself.
 
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use super::applier::Applier;
@@ -14,10 +14,6 @@ use super::redo::Redo;
 use crate::error::StoreError;
 use crate::group::Shards;
 use crate::item::{Counters, Item, Reply};
-use crate::sync::lock;
-
-/// Has the writer while its thread sleeps.
-pub(super) type Lent = Mutex<Option<Box<Writer>>>;
 
 pub(super) struct Writer {
     pub(super) files: Arc<Files>,
@@ -30,19 +26,10 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Works until it is closed. Returns the reply for the caller that closed it.
-    pub(super) fn run(
-        mut self: Box<Self>,
-        queue: &Receiver<Request>,
-        lent: &Lent,
-    ) -> Option<Reply<()>> {
+    pub(super) fn run(mut self, queue: &Receiver<Request>) -> Option<Reply<()>> {
         let mut next = None;
         loop {
-            let received;
-            (self, received) = match next.take() {
-                Some(request) => (self, Ok(request)),
-                None => self.receive(queue, lent)?,
-            };
-            let first = match received {
+            let first = match next.take().map_or_else(|| self.receive(queue), Ok) {
                 Ok(request) => request,
                 Err(RecvTimeoutError::Timeout) => continue,
                 Err(RecvTimeoutError::Disconnected) => break,
@@ -77,37 +64,21 @@ impl Writer {
         None
     }
 
-    /// Waits for the next request, or until the redo log is due. In that case, the applier gets the log. Returns `None` if the writer has
-    /// panicked on a caller's thread.
-    fn receive(
-        self: Box<Self>,
-        queue: &Receiver<Request>,
-        lent: &Lent,
-    ) -> Option<(Box<Self>, Result<Request, RecvTimeoutError>)> {
-        let due = self.redo.due();
-        *lock(lent) = Some(self);
-        let received = match due {
+    /// Waits for the next request, or until the redo log is due. In that case, the applier gets the log.
+    fn receive(&mut self, queue: &Receiver<Request>) -> Result<Request, RecvTimeoutError> {
+        let received = match self.redo.due() {
             Some(due) => queue.recv_timeout(due.saturating_duration_since(Instant::now())),
             None => queue.recv().map_err(Into::into),
         };
-        let mut this = lock(lent).take()?;
-        if this.redo.due().is_some_and(|due| due <= Instant::now()) {
-            this.redo.seal(&mut this.applier.tables().backlog);
-            this.applier.wake();
+        if self.redo.due().is_some_and(|due| due <= Instant::now()) {
+            self.redo.seal(&mut self.applier.tables().backlog);
+            self.applier.wake();
         }
-        Some((this, received))
-    }
-
-    /// Whether a caller may commit this item on its own thread.
-    pub(super) fn commits_quickly(&self, item: &Item) -> bool {
-        // The thread begins each generation of the redo log. Otherwise it would not wake up to seal it.
-        self.redo.due().is_some_and(|due| Instant::now() < due)
-            && self.redo.is_quick_for(item)
-            && !self.gatherer.is_busy()
+        received
     }
 
     /// Commits a group and answers all of its callers.
-    pub(super) fn commit(&mut self, mut items: Vec<Item>) {
+    fn commit(&mut self, mut items: Vec<Item>) {
         if self.redo.due().is_some() {
             self.commit_notes(&mut items);
         }

@@ -11,7 +11,6 @@ mod epochs;
 mod examine;
 mod files;
 mod filters;
-mod inline;
 mod lists;
 mod owned_rows;
 mod postgres;

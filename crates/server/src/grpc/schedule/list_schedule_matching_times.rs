@@ -25,6 +25,6 @@ pub(crate) async fn handle(
         if let Some(start_time) = times.search()? {
             return Ok(api::ListScheduleMatchingTimesResponse { start_time });
         }
-        crate::solo::yield_to_network().await;
+        tokio::task::yield_now().await;
     }
 }

@@ -77,7 +77,7 @@ async fn select(
                 selected.truncate(count_max);
                 return selected;
             }
-            crate::solo::yield_to_network().await;
+            tokio::task::yield_now().await;
         }
         next = gathered.more_after;
     }

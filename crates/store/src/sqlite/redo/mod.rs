@@ -66,7 +66,7 @@ pub struct RedoPolicy {
     /// How long an acknowledged batch must meet a damaged page before the store gives it up. SQLite also reports a failed read as damage,
     /// and the disk may recover from that.
     pub give_up_after: Duration,
-    /// A caller may only commit on its own thread if the last sync of the log took less time than this.
+    /// Has no effect.
     pub inline_below: Duration,
 }
 
@@ -97,8 +97,6 @@ pub(super) struct Redo {
     unapplied: Arc<Unapplied>,
     /// So many transactions with batches must commit before the log takes a group again.
     bypass_for: u32,
-    /// How long the last entry took to write and to sync.
-    last_append: Duration,
 }
 
 #[derive(Default)]
@@ -135,7 +133,6 @@ impl Redo {
             sealed_heads: Heads::new(),
             unapplied,
             bypass_for,
-            last_append: Duration::MAX,
         }
     }
 
@@ -157,11 +154,6 @@ impl Redo {
                 self.give_up_file();
                 false
             })
-    }
-
-    /// Whether the log will probably take this item, and the disk has been fast.
-    pub(super) fn is_quick_for(&self, item: &Item) -> bool {
-        self.last_append < self.policy.inline_below && self.is_meant_for(std::slice::from_ref(item))
     }
 
     fn is_meant_for(&self, items: &[Item]) -> bool {
@@ -194,7 +186,6 @@ impl Redo {
         let now = Instant::now();
         present.due.get_or_insert(now + self.policy.apply_after);
         file.append()?;
-        self.last_append = now.elapsed();
         self.files.check().map_err(io::Error::other)?;
         self.unapplied.add(batches(items));
         present.entries += 1;
