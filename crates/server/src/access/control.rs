@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use engine::rejection::Rejection;
 use engine::time::Timestamp;
-use futures_util::{Stream, stream};
 use http::HeaderValue;
 use store::StoreError;
 use uuid::Uuid;
@@ -312,14 +311,5 @@ impl AccessControl {
     /// Waits for the next change of an account, or until a provider withdraws a key.
     pub(crate) async fn revision_after(&self, seen: Revision) -> Revision {
         self.revisions.after(seen).await
-    }
-
-    /// Has an item after each later change of the revision. Several changes may share one.
-    pub(crate) fn changes(&self) -> impl Stream<Item = ()> + use<> {
-        let start = (Arc::clone(&self.revisions), self.revision());
-        stream::unfold(start, |(revisions, seen)| async move {
-            let seen = revisions.after(seen).await;
-            Some(((), (revisions, seen)))
-        })
     }
 }

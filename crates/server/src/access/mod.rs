@@ -4,7 +4,7 @@
 //! - [`control`]: turns what a caller presents into a [`Credential`], and that into a [`Principal`].
 //! - [`principal`]: a caller and its roles.
 //! - [`accounts`]: users, API keys and stored roles, in the registry. [`changes`]: the rules for changing them.
-//! - [`revision`]: tells waiting calls that an account has changed. [`last_caller`]: caches the last check of a connection.
+//! - [`revision`]: tells waiting calls that an account has changed.
 //! - [`first_admin`]: the user and the key of the first start. [`last_uses`]: when keys were used, on any node.
 //! - [`passwords`], [`secret`]: how passwords and keys are made and stored.
 //! - [`jwt`]: checks tokens. [`key_set`]: the keys that sign them. [`signatures`]: the cryptography.
@@ -19,7 +19,6 @@ mod control;
 mod first_admin;
 mod jwt;
 mod key_set;
-mod last_caller;
 mod last_uses;
 mod passwords;
 mod principal;
@@ -36,7 +35,6 @@ pub(crate) use self::control::{AccessControl, Credential, OpenError};
 pub(crate) use self::first_admin::AUTHOR as FIRST_ADMIN_AUTHOR;
 pub use self::first_admin::{FirstAdmin, NewAdmin};
 pub use self::jwt::{ClaimNames, JwtOptions};
-pub(crate) use self::last_caller::LastCaller;
 pub(crate) use self::last_uses::AskLastUses;
 pub(crate) use self::passwords::check_new as check_new_password;
 pub(crate) use self::principal::{

@@ -1,12 +1,11 @@
 //! A gRPC call as a whole. hyper passes each call as one future, which ends when the client has received the answer.
 
 use std::cell::Cell;
-use std::future::ready;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 
-use futures_util::{FutureExt as _, Stream, StreamExt as _};
+use futures_util::FutureExt as _;
 use hyper::rt::Executor;
 use pin_project_lite::pin_project;
 use tokio::time::{Instant, Sleep, sleep_until};
@@ -42,20 +41,6 @@ pub(crate) struct CallExecutor {
     connection: Arc<Connection>,
     /// Weak, because hyper puts an executor into each call.
     task: Weak<ConnectionTask>,
-}
-
-impl CallExecutor {
-    /// Wakes all calls of the connection after each of these events. So a call can wait for them without a waker of its own.
-    pub(crate) fn wake_all_after(&self, events: impl Stream<Item = ()> + Send + 'static) {
-        let weak = Weak::clone(&self.task);
-        let waking = events.for_each(move |()| {
-            weak.upgrade().iter().for_each(ConnectionTask::wake_all);
-            ready(())
-        });
-        if let Some(task) = self.task.upgrade() {
-            task.add(waking);
-        }
-    }
 }
 
 impl<F> Executor<F> for CallExecutor

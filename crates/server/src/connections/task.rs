@@ -9,7 +9,7 @@ use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::task::{Context, Poll, Wake, Waker, ready};
 use std::time::Duration;
 
@@ -34,7 +34,6 @@ const WOKEN: u8 = 2;
 pub(super) struct ConnectionTask {
     /// The calls that have not begun.
     added: Mutex<Vec<BoxFuture<'static, ()>>>,
-    are_all_due: AtomicBool,
     state: AtomicU8,
     waker: AtomicWaker,
 }
@@ -43,12 +42,6 @@ impl ConnectionTask {
     /// If the call panics, the others go on. It must not hold the task, which holds it.
     pub(super) fn add(self: &Arc<Self>, call: impl Future<Output = ()> + Send + 'static) {
         lock(&self.added).push(Box::pin(AssertUnwindSafe(call).catch_unwind().map(drop)));
-        self.wake_by_ref();
-    }
-
-    /// Polls each call again, although nothing has woken it.
-    pub(super) fn wake_all(self: &Arc<Self>) {
-        self.are_all_due.store(true, Ordering::Release);
         self.wake_by_ref();
     }
 
@@ -64,12 +57,6 @@ impl ConnectionTask {
             loop {
                 ready!(poll_proceed(context)).made_progress();
                 self.state.swap(RUNNING, Ordering::AcqRel);
-                if self.are_all_due.load(Ordering::Relaxed)
-                    && self.are_all_due.swap(false, Ordering::Acquire)
-                {
-                    // A new set polls each of its members, in another order and with a new waker.
-                    members = std::mem::take(&mut members).into_iter().collect();
-                }
                 members.extend(lock(&self.added).drain(..).map(of_call));
                 match members.poll_next_unpin(&mut Context::from_waker(&waker)) {
                     Poll::Ready(Some(Ended::Connection) | None) => return Poll::Ready(()),
@@ -180,27 +167,6 @@ mod tests {
         }
         tokio::spawn(task.run(std::future::pending()));
         tokio::spawn(async move { assert!(ended.load(Ordering::Relaxed) <= 1) }).await.unwrap();
-    }
-
-    #[tokio::test]
-    async fn waking_all_reaches_a_call_without_a_waker_and_the_others_keep_theirs() {
-        let (task, is_over) = (Arc::<ConnectionTask>::default(), Arc::<AtomicBool>::default());
-        let ((has_begun, begun), (answer, answered)) = (oneshot::channel(), oneshot::channel());
-        let seen = Arc::clone(&is_over);
-        task.add(async move {
-            has_begun.send(()).unwrap();
-            let look =
-                || if seen.load(Ordering::Relaxed) { Poll::Ready(()) } else { Poll::Pending };
-            poll_fn(|_| look()).await;
-            answer.send(()).unwrap();
-        });
-        let run = Arc::clone(&task).run(async {
-            begun.await.unwrap();
-            is_over.store(true, Ordering::Relaxed);
-            task.wake_all();
-            answered.await.unwrap();
-        });
-        tokio::time::timeout(Duration::from_secs(60), run).await.unwrap();
     }
 
     #[tokio::test]

@@ -1,17 +1,14 @@
 //! Compares the roles of a caller with what its call needs (docs/access-control.md#roles). All refusals are made here.
 
 use std::convert::Infallible;
-use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::Poll;
 
 use engine::Namespace;
 use engine::execution::{Kind, Reset};
 use engine::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
 use engine::rejection::Rejection;
-use futures_util::future::Either;
+use http::HeaderMap;
 use http::header::AUTHORIZATION;
-use http::{HeaderMap, HeaderValue};
 use proto::Request as _;
 use proto::temporal::api::common::v1::Callback;
 use proto::temporal::api::common::v1::callback::Variant;
@@ -23,9 +20,7 @@ use super::Frontend;
 use super::about::About;
 use super::call::{Caller, Metadata};
 use super::rule::{ATTACH_CALLBACK, Access, Rule, Scope};
-use crate::access::{
-    LastCaller, Principal, Revision, Role, Target, TokenHolder, Unknown, role_name,
-};
+use crate::access::{Principal, Role, Target, TokenHolder, Unknown, role_name};
 use crate::audit::{Event, action};
 use crate::clock::wall_time;
 use crate::connections::{ClientConnection, MayPoll};
@@ -102,51 +97,16 @@ impl Frontend {
         headers: &HeaderMap,
         now: Instant,
     ) -> Metadata {
-        let mut metadata = self.read_head(caller, headers, now);
-        self.check_caller(&mut metadata, headers.get(AUTHORIZATION)).await;
-        metadata
-    }
-
-    /// As [`Self::identify`], for a gRPC connection. It remembers its last caller, and wakes its calls when an account changes.
-    pub(super) async fn identify_cached(
-        &self,
-        last: &LastCaller,
-        caller: Caller,
-        headers: &HeaderMap,
-        now: Instant,
-    ) -> Metadata {
-        let mut metadata = self.read_head(caller, headers, now);
-        if !self.access.is_on() {
-            self.update_principal(&mut metadata);
-            return metadata;
-        }
-        metadata.is_woken_by_changes = true;
-        // A request has few headers, so this is faster than a search by hash.
-        let header = headers.iter().find(|(name, _)| **name == AUTHORIZATION).map(|(_, it)| it);
-        metadata.revision = self.access.revision();
-        if let Some(known) = last.recognise(header, metadata.revision, now) {
-            (metadata.credential, metadata.principal) = known;
-        } else {
-            // Boxed, because few calls need it, and all calls would carry its future.
-            Box::pin(self.check_caller(&mut metadata, header)).await;
-            let checked = (&metadata.credential, &metadata.principal);
-            last.remember(header, checked, metadata.revision, now);
-        }
-        metadata
-    }
-
-    fn read_head(&self, caller: Caller, headers: &HeaderMap, now: Instant) -> Metadata {
         let mut metadata = Metadata::read(caller, headers, now);
         metadata.trace_parent = self.trace_parent(headers);
-        metadata
-    }
-
-    async fn check_caller(&self, metadata: &mut Metadata, header: Option<&HeaderValue>) {
-        if let Caller::Client(_, connection) = &metadata.caller {
-            metadata.credential =
-                self.access.credential(header, connection.certificate_name()).await;
+        if let (true, Caller::Client(_, connection)) = (self.access.is_on(), &metadata.caller) {
+            let checking =
+                self.access.credential(headers.get(AUTHORIZATION), connection.certificate_name());
+            // Boxed, so that calls without access control do not carry this future.
+            metadata.credential = Box::pin(checking).await;
         }
-        self.update_principal(metadata);
+        self.update_principal(&mut metadata);
+        metadata
     }
 
     /// Looks up the caller's present roles. A call must do this after each wait before its admission, because they may have changed.
@@ -269,19 +229,7 @@ impl Frontend {
                 self.may_poll(metadata, namespace)
             });
         }
-        // Most calls end during this wait, and never need the larger future below.
-        if metadata.is_woken_by_changes && metadata.principal.expires.is_none() {
-            self.notice_change(metadata.revision).await;
-        }
         Box::pin(self.check_after_each_change(metadata, rule, namespace)).await
-    }
-
-    /// Waits for another revision, but registers no waker. Only for calls with [`Metadata::is_woken_by_changes`].
-    fn notice_change(&self, seen: Revision) -> impl Future<Output = Revision> {
-        poll_fn(move |_| match self.access.revision() {
-            current if current == seen => Poll::Pending,
-            current => Poll::Ready(current),
-        })
     }
 
     async fn check_after_each_change(
@@ -293,10 +241,7 @@ impl Frontend {
         let (mut seen, mut expires) = (metadata.revision, metadata.principal.expires);
         loop {
             let end = expires.and_then(|end| Instant::now().checked_add(end.since(wall_time())));
-            let changed = match metadata.is_woken_by_changes {
-                true => Either::Left(self.notice_change(seen)),
-                false => Either::Right(self.access.revision_after(seen)),
-            };
+            let changed = self.access.revision_after(seen);
             // Most calls end earlier, and need no timer.
             seen = match end.filter(|end| metadata.deadline.is_none_or(|deadline| *end < deadline))
             {

@@ -93,8 +93,6 @@ pub(crate) struct Metadata {
     pub(crate) principal: Arc<Principal>,
     /// The revision of the accounts when the server looked up `principal`.
     pub(crate) revision: Revision,
-    /// Whether the call's connection wakes it after each change of the revision.
-    pub(crate) is_woken_by_changes: bool,
     /// The client's name. Empty if it sends none.
     pub(crate) client_name: SmolStr,
     /// The client's version. Empty if it sends none.
@@ -143,7 +141,6 @@ impl Metadata {
             session: None,
             principal,
             revision: Revision::default(),
-            is_woken_by_changes: false,
             client_name: SmolStr::default(),
             client_version: SmolStr::default(),
             supported_server_versions: SmolStr::default(),

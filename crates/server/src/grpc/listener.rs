@@ -12,7 +12,6 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::sync::watch;
 
 use super::{Caller, Frontend};
-use crate::access::LastCaller;
 use crate::connections::{
     CallExecutor, Connections, Gathering, Listener, Port, STOP_GRACE, STREAM_WINDOW, Stream,
     WAITING_MAX, accept, with_calls,
@@ -59,10 +58,6 @@ async fn connection(
     let counted = stream.connection().clone();
     let (client, peers) = (counted.client().clone(), frontend.node.peers.clone());
     let caller = Caller::Client(stream.peer(), counted.client().clone());
-    let last_caller = Arc::<LastCaller>::default();
-    if frontend.access.is_on() {
-        executor.wake_all_after(frontend.access.changes());
-    }
     let mut builder = hyper::server::conn::http2::Builder::new(executor);
     builder
         .timer(TokioTimer::new())
@@ -78,9 +73,12 @@ async fn connection(
         .max_local_error_reset_streams(10_000);
     let service = hyper::service::service_fn(move |request| {
         // Boxed, because the future is large and hyper moves it several times before it runs.
-        let (frontend, caller, last) = (frontend.clone(), caller.clone(), last_caller.clone());
-        let call =
-            Box::pin(super::service::serve(frontend, caller, last, counted.clone(), request));
+        let call = Box::pin(super::service::serve(
+            frontend.clone(),
+            caller.clone(),
+            counted.clone(),
+            request,
+        ));
         async move { Ok::<_, Infallible>(call.await) }
     });
     let stream = Gathering::new(stream);

@@ -20,7 +20,6 @@ use super::reply::{ReplyBody, failure, success};
 use super::rule::REFLECTION;
 use super::test_service::{self, TEST_SERVICE};
 use super::{Frontend, health};
-use crate::access::LastCaller;
 use crate::connections::{Connection, take_answer_until};
 use crate::error::WireError;
 use crate::metrics::CountedCall;
@@ -36,7 +35,6 @@ const HANDLER_TIME: Duration = Duration::from_secs(5 * 60);
 pub(super) async fn serve(
     frontend: Arc<Frontend>,
     caller: Caller,
-    last_caller: Arc<LastCaller>,
     connection: Arc<Connection>,
     request: Request<Incoming>,
 ) -> Response<ReplyBody> {
@@ -47,8 +45,7 @@ pub(super) async fn serve(
         return failure(&WireError::unimplemented(text));
     };
     let started = Instant::now();
-    let mut metadata =
-        frontend.identify_cached(&last_caller, caller, request.headers(), started).await;
+    let mut metadata = frontend.identify(caller, request.headers(), started).await;
     if super::reflection::is_reflection(service) {
         return match frontend.admit_to_service(&metadata, REFLECTION) {
             Ok(()) => Box::pin(frontend.reflection.serve(connection, request)).await,
@@ -204,8 +201,6 @@ impl Frontend {
         let started = Instant::now();
         let span = self.begin_span(&mut metadata, service, method, "http");
         let mut counted = CountedCall::new(&self.node.metrics, operation(found, &message), started);
-        // A handler may make this call in a task or a set of futures that its connection does not wake.
-        metadata.is_woken_by_changes = false;
         self.update_principal(&mut metadata);
         let answer = call_handler(self, found, &Arc::new(metadata), message, &mut counted).await;
         let (namespace, result) = end_call(counted, span, found, started.elapsed(), answer);
