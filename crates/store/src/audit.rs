@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use uuid::Uuid;
 
-/// A store may keep similar entries together, as a series. This is the longest time between the first and the last of them.
+/// A SQLite file may have similar entries together, as a series. This is the longest time between the first and the last of them.
 pub const SERIES_SPAN_MAX: Duration = Duration::from_secs(1);
 
 /// An entry of the audit log: what lists filter by, and bytes that the store does not read.

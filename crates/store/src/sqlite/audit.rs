@@ -1,19 +1,16 @@
 //! The tables of the audit log.
 //!
-//! A client that starts many workflows makes a *series* of entries that differ only in their times and subjects. Only the last
-//! one gets a row in `audit`. The others share one row in `audit_series`, which has the same key. That saves most of their CPU
-//! and disk. The times of two series never overlap, so the order of the rows is that of their entries.
+//! Each entry has a row in `audit`. A file may also have *series*, which this version only reads: entries that differ only in their
+//! times and subjects. The last one has the row in `audit`. The others share a row in `audit_series`, which has the same key. The times
+//! of two series never overlap, so the order of the rows is that of their entries.
 
 use bytes::Bytes;
 use rusqlite::types::ValueRef;
-use rusqlite::{Connection, Error, OptionalExtension, params};
+use rusqlite::{Connection, OptionalExtension, params};
 use uuid::Uuid;
 
 use crate::audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX, next_time};
 
-/// The most entries of a series, and the most bytes of a subject before its last one. They bound the work to delete a row.
-const SERIES_MAX: usize = 32;
-const SERIES_SUBJECT_MAX: usize = 128;
 /// The subject of the entry that stands for the lost part of a damaged series (docs/audit-log.md#export).
 const LOST: &str = "(lost: the database is damaged)";
 
@@ -32,65 +29,30 @@ pub(super) fn append<'e>(
     if entries.peek().is_none() {
         return Ok(());
     }
-    // A backup applies the redo log to a file of an older version, and must keep that version.
-    let has_series = conn.table_exists(None, "audit_series")?;
-    let (mut series, mut newest) = (Series::default(), last_time(conn)?);
-    for entry in entries {
-        *last = next_time(*last, entry.time);
-        // After a correction of the clock, entries belong between older rows, and form no series.
-        if has_series && *last > newest {
-            if !series.goes_on_with(*last, entry) {
-                series.write(conn)?;
-            }
-            series.0.push((*last, entry));
-        } else {
-            series.write(conn)?;
-            *last = free_time(conn, *last, has_series)?;
-            Series(vec![(*last, entry)]).write(conn)?;
+    let mut newest = last_time(conn)?;
+    let mut insert = conn.prepare_cached(
+        "INSERT INTO audit (time, namespace, refusal, principal, action, subject, rest) \
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+    )?;
+    for AuditEntry { time, namespace, is_refusal, principal, action, subject, rest } in entries {
+        *last = next_time(*last, *time);
+        // After a correction of the clock, entries belong between older rows.
+        if *last <= newest {
+            *last = free_time(conn, *last)?;
         }
+        let (principal, action) = (principal.as_str(), action.as_str());
+        insert.execute(params![
+            *last,
+            namespace.as_bytes(),
+            is_refusal,
+            principal,
+            action,
+            subject,
+            &rest[..]
+        ])?;
         newest = newest.max(*last);
     }
-    series.write(conn)
-}
-
-/// Entries that are not written yet, each with the time that it has got.
-#[derive(Default)]
-struct Series<'e>(Vec<(i64, &'e AuditEntry)>);
-
-impl Series<'_> {
-    fn goes_on_with(&self, time: i64, entry: &AuditEntry) -> bool {
-        let Some((began, first)) = self.0.first() else { return true };
-        let AuditEntry { time: _, subject: _, namespace, is_refusal, principal, action, rest } =
-            first;
-        self.0.len() < SERIES_MAX
-            && self.0.last().is_some_and(|(_, last)| last.subject.len() <= SERIES_SUBJECT_MAX)
-            && u128::from(time.abs_diff(*began)) <= SERIES_SPAN_MAX.as_nanos()
-            && (*namespace, *is_refusal) == (entry.namespace, entry.is_refusal)
-            && (principal, action, rest) == (&entry.principal, &entry.action, &entry.rest)
-    }
-
-    /// Leaves the series empty.
-    fn write(&mut self, conn: &Connection) -> rusqlite::Result<()> {
-        let Some((time, last)) = self.0.pop() else { return Ok(()) };
-        let AuditEntry { time: _, namespace, is_refusal, principal, action, subject, rest } = last;
-        let (namespace, rest) = (namespace.as_bytes(), &rest[..]);
-        let (principal, action) = (principal.as_str(), action.as_str());
-        conn.prepare_cached(
-            "INSERT INTO audit (time, namespace, refusal, principal, action, subject, rest) \
-             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
-        )?
-        .execute(params![time, namespace, is_refusal, principal, action, subject, rest])?;
-        let mut earlier = Vec::new();
-        for (its_time, entry) in self.0.drain(..) {
-            earlier = postcard::to_extend(&(time - its_time, &entry.subject), earlier)
-                .map_err(|cause| Error::ToSqlConversionFailure(cause.to_string().into()))?;
-        }
-        if !earlier.is_empty() {
-            conn.prepare_cached("INSERT INTO audit_series (time, earlier) VALUES (?1, ?2)")?
-                .execute(params![time, earlier])?;
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 /// The times and subjects in the column `earlier` of the series that ends at `time`, the oldest first. If the column is damaged,
@@ -127,7 +89,9 @@ pub(super) fn damage(conn: &Connection) -> rusqlite::Result<Option<String>> {
 }
 
 /// The first time from `wanted` on that no entry has, and that is outside all series.
-fn free_time(conn: &Connection, mut wanted: i64, has_series: bool) -> rusqlite::Result<i64> {
+fn free_time(conn: &Connection, mut wanted: i64) -> rusqlite::Result<i64> {
+    // A backup applies the redo log to a file of an older version, and must keep that version.
+    let has_series = conn.table_exists(None, "audit_series")?;
     let mut next = conn.prepare_cached(match has_series {
         true => {
             "SELECT time, earlier FROM audit LEFT JOIN audit_series USING (time) \

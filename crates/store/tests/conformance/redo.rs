@@ -343,9 +343,6 @@ fn audit_entries_keep_their_times_while_the_tables_cannot_take_them() {
         assert_eq!(wait(store.audit_append(Vec::new())).is_ok(), size_max.is_none());
         assert_eq!(wait(store.audit_list(query.clone())).unwrap().entries, audit);
     }
-    let conn = Connection::open(folder.file()).unwrap();
-    let rows = conn.query_row("SELECT count(*) FROM audit", (), |row| row.get(0));
-    assert_eq!(rows, Ok(1), "entries from the log form a series, too");
 }
 
 #[test]

@@ -180,6 +180,7 @@ fn a_damaged_database_is_an_error_and_no_panic() {
                 let refusal = AuditEntry { time: 1, is_refusal: true, ..AuditEntry::default() };
                 let found = [
                     wait(store.audit_append(vec![refusal; 2])).is_err(),
+                    wait(store.audit_list(Default::default())).is_err(),
                     begun.is_err(),
                     wait(store.load(&a)).is_err(),
                     wait(store.current(7, NAMESPACE, 0, "a")).is_err(),
@@ -614,14 +615,27 @@ fn the_default_list_reads_off_an_index() {
     }
 }
 
+/// Stores entries as one series, which no store does by itself.
+fn write_series(folder: &Folder, entries: &[AuditEntry]) {
+    let (last, others) = entries.split_last().unwrap();
+    wait(folder.open().audit_append(vec![last.clone()])).unwrap();
+    let encoded = |it: &AuditEntry| {
+        postcard::to_extend(&(last.time - it.time, &it.subject), Vec::new()).unwrap()
+    };
+    let row = (last.time, Vec::from_iter(others.iter().flat_map(encoded)));
+    Connection::open(folder.file())
+        .unwrap()
+        .execute("INSERT INTO audit_series VALUES (?1, ?2)", row)
+        .unwrap();
+}
+
 #[test]
-fn a_series_of_audit_entries_has_few_rows_and_is_dumped_whole() {
+fn a_series_of_audit_entries_is_dumped_whole() {
     let folder = Folder::new();
     let entry = |time: i64| AuditEntry { time, subject: time.to_string(), ..AuditEntry::default() };
     let entries = Vec::from_iter((1..=40).map(entry));
-    wait(folder.open().audit_append(entries.clone())).unwrap();
+    entries.chunks(32).for_each(|series| write_series(&folder, series));
     let conn = Connection::open(folder.file()).unwrap();
-    assert_eq!(conn.query_row("SELECT count(*) FROM audit", (), |row| row.get(0)), Ok(2));
     let mut dumped = Vec::new();
     let mut keep = |part| {
         if let steadfast_store::Part::Audit(entry) = part {
@@ -636,18 +650,14 @@ fn a_series_of_audit_entries_has_few_rows_and_is_dumped_whole() {
 }
 
 #[test]
-fn a_long_subject_ends_its_series() {
+fn an_entry_from_before_a_correction_of_the_clock_stays_outside_a_series() {
     let folder = Folder::new();
-    let entry =
-        |(time, length)| AuditEntry { time, subject: "s".repeat(length), ..Default::default() };
-    let entries = [(1, 128), (2, 129), (3, 1), (4, 1)].map(entry);
-    let store = folder.open();
-    wait(store.audit_append(entries.to_vec())).unwrap();
-    let query = AuditQuery { oldest_first: true, ..AuditQuery::default() };
-    assert_eq!(wait(store.audit_list(query)).unwrap().entries, entries);
-    let conn = Connection::open(folder.file()).unwrap();
-    let times = conn.query_row("SELECT group_concat(time) FROM audit", (), |row| row.get(0));
-    assert_eq!(times, Ok("2,4".to_owned()));
+    let entry = |time| AuditEntry { time, ..AuditEntry::default() };
+    write_series(&folder, &[entry(10), entry(30)]);
+    let (query, corrected) =
+        (AuditQuery { oldest_first: true, ..AuditQuery::default() }, entry(20));
+    wait(folder.open().audit_append(vec![corrected])).unwrap();
+    assert_eq!(wait(folder.open().audit_list(query)).unwrap().entries, [10, 30, 31].map(entry));
 }
 
 #[test]
@@ -660,8 +670,7 @@ fn lists_and_examinations_show_a_damaged_series() {
             subject: subject.into(),
             ..Default::default()
         };
-        wait(folder.open().audit_append(vec![entry(10, "a"), entry(20, "b"), entry(30, "c")]))
-            .unwrap();
+        write_series(&folder, &[entry(10, "a"), entry(20, "b"), entry(30, "c")]);
         let damage = || SqliteStore::examine(&folder.file()).unwrap().unwrap().damage().unwrap();
         assert!(damage().is_empty());
         let update = format!("UPDATE audit_series SET earlier = {damaged}");
