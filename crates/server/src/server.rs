@@ -1,10 +1,11 @@
 //! A whole server over a store. It runs in a process of its own, or inside another program, which then needs no open
 //! port. Several servers may run in one process.
 
+mod start;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::mem;
-use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,32 +19,20 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::access::sign_in::SignIn;
-use crate::access::{AccessControl, FIRST_ADMIN_AUTHOR, OpenError};
+use self::start::{Background, Stored};
+use crate::access::OpenError;
 pub use crate::access::{AccessOptions, ClaimNames, FirstAdmin, JwtOptions, NewAdmin, Secret};
 pub use crate::access::{OidcOptions, SessionOptions, SignInOptions};
-use crate::alerts;
 pub use crate::alerts::AlertOptions;
-use crate::audit::{AuditLog, Event, action};
-use crate::background::restarting;
 use crate::batch;
-use crate::clock::{Clock, SystemClock};
+use crate::clock::SystemClock;
 use crate::cluster::Cluster;
 pub use crate::cluster::ClusterOptions;
-use crate::connections::{Connections, Listener, connections_max};
-use crate::drainage;
 use crate::dynamic_config::Settings;
-use crate::functions;
-use crate::grpc::{self, Caller, Frontend, Metadata};
-use crate::http::{self as http_port, CodecServer, PageOptions, PortKind};
-use crate::moving::notes::admit_server;
-use crate::namespaces::Namespaces;
-use crate::node::{Node, NodeOptions};
-use crate::peers::Peers;
+use crate::grpc::{Caller, Frontend, FrontendParts, Metadata};
+use crate::node::CACHE_BYTES_MAX;
 pub use crate::peers::{PeerHandler, Transport, TransportError};
-use crate::registry::Registries;
-use crate::sync::lock;
-use crate::time_skipping::{RETENTION_S, TimeSkipping};
+use crate::time_skipping::TimeSkipping;
 use crate::tls::{self, Tls};
 pub use crate::tls::{TlsError, TlsOptions, TlsPort};
 pub use crate::traces::TraceOptions;
@@ -94,7 +83,7 @@ impl Default for Options {
             search_attributes: BTreeMap::new(),
             app_urls: Vec::new(),
             audit_retention: None,
-            cache_bytes_max: 128 << 20,
+            cache_bytes_max: CACHE_BYTES_MAX,
             time_skipping: None,
             codec: None,
             ui_url: None,
@@ -186,199 +175,67 @@ impl Server {
 
     /// As [`Self::start`]. With `app_transport`, the server calls apps through it, and not over the network.
     pub async fn start_with(
-        options: Options,
+        mut options: Options,
         store: Arc<dyn Store>,
         app_transport: Option<Arc<dyn AppTransport>>,
     ) -> Result<Self, StartError> {
-        let Options { settings, namespaces, search_attributes, time_skipping, ports, .. } = options;
-        let codec = options.codec.map(|codec| {
-            CodecServer::new(&codec.endpoint, codec.pass_access_token).map_err(StartError::Codec)
-        });
-        let codec = codec.transpose()?.map(Arc::new);
-        let tls = options.tls.map(Tls::open).transpose()?;
-        let pages = PageOptions { codec, url: options.ui_url.clone(), has_tls: tls.is_some() };
-        let (address, http_address) = match &ports {
-            Some(ports) => (ports.grpc.local_addr()?, ports.http.local_addr()?),
-            None => (NOWHERE, NOWHERE),
-        };
-        admit_server(store.as_ref()).await?.map_err(|why| StartError::Content(why.to_owned()))?;
-        let peers =
-            options.cluster.map(|cluster| Peers::new(cluster.membership, cluster.transport));
-        let registries = Registries::new(store.clone(), peers);
-        let namespaces = Namespaces::open(&registries, &namespaces, &search_attributes).await?;
-        let namespaces = Arc::new(namespaces);
-        if time_skipping.is_some() {
-            keep_everything(&namespaces).await?;
-        }
-        let access = Arc::new(AccessControl::open(&registries, options.access.as_ref()).await?);
-        let sign_in = match access.is_on() {
-            true => Some(SignIn::open(&registries, options.sign_in).await?),
-            false => None,
-        };
-        let clock = Arc::new(SystemClock::open(store.as_ref()).await?);
-        let node_clock: Arc<dyn Clock> = match &time_skipping {
-            Some(skipping) => skipping.clone(),
-            None => clock.clone(),
-        };
-        let node_options = NodeOptions {
-            cache_bytes_max: options.cache_bytes_max,
-            limits: settings.limits.clone(),
-            clock: node_clock,
-            poll_hold_max: settings.poll_hold_max,
-            drain_timeout: settings.drain_timeout,
-            namespace_quota: settings.namespace_quota,
-            callback_url_is_own: settings.callback_url.is_none(),
-            callback_url: settings.callback_url.unwrap_or_else(|| {
-                let origin = tls::origin(tls.as_deref(), http_address);
-                format!("{origin}/namespaces/{{namespace}}/nexus/callback")
-            }),
-            callback_tokens: access.callback_tokens().cloned(),
-            app_transport,
-            ..NodeOptions::default()
-        };
-        let node = Node::start(node_options, &registries, namespaces.clone()).await?;
-        for deleted in namespaces.deleted() {
-            node.delete_namespace(&namespaces, &deleted.namespace);
-            access.forget_namespace(deleted.namespace.id).await;
-        }
+        let pages = start::page_options(&options)?;
+        let tls = options.tls.take().map(Tls::open).transpose()?;
+        let addresses = start::addresses(&options)?;
+        let stored = Stored::open(&mut options, store).await?;
+        let clock = Arc::clone(&stored.clock);
+        let (stopping, is_stopping) = watch::channel(false);
+        let origin = tls::origin(tls.as_deref(), addresses.http);
+        let (node, handed) = stored.start_node(&options, &origin, app_transport).await?;
 
-        let (stop, stopping) = watch::channel(false);
-        let mut background = vec![
-            {
-                let (node, pace, stopping) = (node.clone(), settings.drainage, stopping.clone());
-                restarting("watch versions that drain", move || {
-                    drainage::watch(node.clone(), pace, stopping.clone())
-                })
-            },
-            {
-                let access = access.clone();
-                restarting("read the keys for tokens", move || access.clone().keep_keys_fresh())
-            },
-        ];
-        let mut frontend = Frontend::new(
-            node.clone(),
-            namespaces,
-            access,
-            settings.limits,
-            settings.history_wait,
-            (address, http_address),
-            stopping.clone(),
-        );
-        if let Some(listener) = ports.as_ref().and_then(|ports| ports.ui.as_ref()) {
-            frontend.ui_address = Some(listener.local_addr()?);
-        }
-        frontend.ui_url = options.ui_url;
-        if let Some(tls) = tls.clone() {
-            frontend.tls = Some(tls.clone());
-            background.push(restarting("watch the TLS files", move || tls.clone().watch()));
-        }
-        if let Some(provider) = sign_in.as_ref().and_then(|sign_in| sign_in.provider.clone()) {
-            background.push(tokio::spawn(provider.check()));
-        }
-        frontend.sign_in = sign_in;
-        if let Some(skipping) = time_skipping {
-            frontend.time_skipping = Some(skipping.clone());
-            let shards = node.shards.clone();
-            background.push(restarting("skip time", move || skipping.clone().run(shards.clone())));
-        }
-        if let Some(retention) = options.audit_retention {
-            let (log, tasks) = AuditLog::start(store.clone(), node.clock.clone(), retention);
-            frontend.audit = Some(log);
-            background.extend(tasks);
-        }
-        let (tracer, exporter) = options.traces.map(Tracer::start).unzip();
-        frontend.tracer = tracer;
-        let frontend = Arc::new(frontend);
-        let duty = alerts::Duty::default();
-        if let Some(mut options) = options.alerts {
-            let own = |address| tls::origin(frontend.tls.as_deref(), address);
-            // Nobody can follow a link to 0.0.0.0.
-            let address = frontend.ui_address.filter(|address| !address.ip().is_unspecified());
-            options.ui_url = options.ui_url.or(address.map(own));
-            let (frontend, options, duty) = (frontend.clone(), Arc::new(options), duty.clone());
-            let run = move || alerts::run(frontend.clone(), options.clone(), duty.clone());
-            background.push(restarting("send alerts", run));
-        }
-        batch::serve(&frontend);
-        if let Some(offers) = lock(&node.function_offers).take() {
-            let caller = functions::Caller {
-                functions: node.functions.clone(),
-                shards: node.shards.clone(),
-                namespaces: frontend.namespaces.clone(),
-                access: frontend.access.clone(),
-                peers: node.peers.clone(),
-            };
-            background
-                .push(node.vital.spawn_finite("the task that calls apps", caller.run(offers)));
-        }
-        for url in options.app_urls {
-            let frontend = frontend.clone();
-            background.push(restarting("sync an app", move || {
-                grpc::keep_in_sync(frontend.clone(), url.clone())
-            }));
-        }
-        let cluster = match registries.peers() {
-            Some(peers) => Some(Cluster::join(&frontend, peers, duty).await),
+        let mut background = Background::default();
+        let audit =
+            options.audit_retention.map(|retention| background.keep_audit_log(&node, retention));
+        let (tracer, exporter) = options.traces.take().map(Tracer::start).unzip();
+        let frontend = Arc::new(Frontend::new(FrontendParts {
+            node,
+            namespaces: stored.namespaces,
+            access: stored.access,
+            sign_in: stored.sign_in,
+            limits: options.settings.limits.clone(),
+            history_wait: options.settings.history_wait,
+            addresses,
+            tls,
+            tracer,
+            time_skipping: options.time_skipping.take(),
+            audit,
+            stopping: is_stopping,
+        }));
+        background.keep_fresh(&frontend, options.settings.drainage);
+        background.call_apps(&frontend, handed.function_offers, mem::take(&mut options.app_urls));
+        let alert_leader = background.send_alerts(&frontend, options.alerts.take());
+        batch::serve(&frontend, handed.batch_operations);
+        let cluster = match frontend.node.peers.clone() {
+            Some(peers) => Some(Cluster::join(&frontend, peers, alert_leader).await),
             None => None,
         };
+
         let mut server = Self {
-            cluster,
-            is_stopping: false,
             frontend,
             clock,
             new_admin: None,
             runtime: Handle::current(),
-            stopping: stop,
+            stopping,
             ports: Vec::new(),
-            background,
+            background: background.0,
             exporter,
+            cluster,
+            is_stopping: false,
         };
-        if let Err(error) = batch::take_over(&server.frontend).await {
-            server.stop().await;
-            return Err(error.into());
-        }
-        // This comes last: the secrets would be lost if the start failed afterwards.
-        if let Some(access) = &options.access {
-            let event = Event {
-                principal: FIRST_ADMIN_AUTHOR.into(),
-                action: action::CREATE_FIRST_ADMIN,
-                subject: "user:admin, key:admin".to_owned(),
-                ..Event::default()
-            };
-            let set_up = server.frontend.access.set_up(&access.first_admin);
-            match server.frontend.audit_change(event, set_up).await {
-                Ok(admin) => server.new_admin = admin,
-                Err(error) => {
-                    server.stop().await;
-                    return Err(StartError::Access(error.message));
-                }
-            }
-            if let (Some(_), Some(sign_in)) = (&server.new_admin, &server.frontend.sign_in) {
-                sign_in.sign_out_first_admin().await;
+        match start::finish(&server.frontend, options.access.as_ref()).await {
+            Ok(new_admin) => server.new_admin = new_admin,
+            Err(error) => {
+                server.stop().await;
+                return Err(error);
             }
         }
-        if let Some(ports) = ports {
-            let connections = Connections::new(connections_max(), node.clock.clone());
-            let http = [
-                (PortKind::Api, TlsPort::Http, Some(ports.http)),
-                (PortKind::Pages(pages), TlsPort::Ui, ports.ui),
-                (PortKind::Metrics, TlsPort::Metrics, ports.metrics),
-            ];
-            for (kind, port, listener) in http {
-                let Some(listener) = listener else { continue };
-                let serve = http_port::serve(
-                    Listener::new(listener, port, tls.as_ref()),
-                    kind,
-                    server.frontend.clone(),
-                    connections.clone(),
-                    settings.http_allowed_hosts.clone(),
-                    stopping.clone(),
-                );
-                server.ports.push(node.vital.spawn("the task that serves HTTP", serve));
-            }
-            let listener = Listener::new(ports.grpc, TlsPort::Grpc, tls.as_ref());
-            let serve = grpc::serve(listener, server.frontend.clone(), connections, stopping);
-            server.ports.push(node.vital.spawn("the task that serves gRPC", serve));
+        if let Some(ports) = options.ports {
+            server.ports = start::listen(&server.frontend, ports, pages, &options.settings);
         }
         Ok(server)
     }
@@ -471,9 +328,6 @@ impl Drop for Server {
     }
 }
 
-/// The address that a server without ports reports to its clients.
-const NOWHERE: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
-
 /// Calls to a server in the same process. Cheap to clone.
 #[derive(Clone)]
 pub struct Api(Arc<Frontend>);
@@ -498,18 +352,6 @@ impl Api {
     }
 }
 
-/// Gives all namespaces the retention for skipped time. Namespaces that are registered later get it, too.
-async fn keep_everything(namespaces: &Namespaces) -> Result<(), StartError> {
-    for entry in namespaces.all() {
-        let changed = namespaces.change(&entry.record.name, |record| {
-            record.retention_s = RETENTION_S;
-            Ok(())
-        });
-        changed.await.map_err(|error| StartError::Content(error.message))?;
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::Ordering;
@@ -529,6 +371,7 @@ mod tests {
     use crate::namespaces::SYSTEM_ID;
     use crate::node::tests::faulty_store::FaultyStore;
     use crate::test_folder::Folder;
+    use crate::time_skipping::RETENTION_S;
 
     async fn start_workflow(server: &Server) -> Result<Bytes, Status> {
         let request = StartWorkflowExecutionRequest {

@@ -17,6 +17,7 @@ use engine::execution::StartInput;
 use engine::rejection::Rejection;
 use prost::Message;
 use store::StoreError;
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
@@ -24,15 +25,16 @@ use crate::background::restarting;
 use crate::error::CallError;
 use crate::grpc::Frontend;
 use crate::shard::{NamespaceById, NamespaceLookup};
-use crate::sync::lock;
 
 /// Where older versions stored the requests of batch operations, and their progress.
 const JOB: &str = "batch/job/";
 const PROGRESS: &str = "batch/progress/";
 
 /// Drives the operations whose shards are open here.
-pub(crate) fn serve(frontend: &Arc<Frontend>) {
-    let Some(mut asked) = lock(&frontend.node.batch_operations).take() else { return };
+pub(crate) fn serve(
+    frontend: &Arc<Frontend>,
+    mut asked: mpsc::UnboundedReceiver<store::ExecutionKey>,
+) {
     let frontend = frontend.clone();
     let vital = frontend.node.vital.clone();
     vital.spawn("the task that starts batch operations", async move {

@@ -509,7 +509,6 @@ mod tests {
     use super::*;
     use crate::grpc::tests::{TestEnv, env, env_without_drivers, start};
     use crate::node::tests::faulty_store::FaultyStore;
-    use crate::sync::lock;
     use crate::visibility;
 
     /// A job that terminates these workflows.
@@ -583,7 +582,7 @@ mod tests {
     #[tokio::test]
     async fn a_driver_waits_for_a_store_that_is_unavailable() {
         let store = Arc::new(FaultyStore::default());
-        let env = env_without_drivers(store.clone()).await;
+        let (env, mut handed) = env_without_drivers(store.clone()).await;
         let shards = &env.frontend.node.shards;
         let namespace = env.frontend.namespaces.by_name("default").unwrap().namespace.clone();
         let input = StartInput::BatchOperation(Box::new((job(&["a"]), Progress::default())));
@@ -595,7 +594,7 @@ mod tests {
             api::StartWorkflowExecutionRequest { workflow_id: "job".into(), ..start("default") };
         env.ask(&request).await.unwrap_err();
 
-        let key = lock(&env.frontend.node.batch_operations).as_mut().unwrap().try_recv().unwrap();
+        let key = handed.batch_operations.try_recv().unwrap();
         let mut driver = Box::pin(run(env.frontend.clone(), key));
         // The driver reads its job, and is refused when it wants to wait for the end. The shard answers in order, so the
         // second refusal here comes after that of the driver.

@@ -19,7 +19,7 @@ use super::connect::{self, Expected, Need};
 use super::outages::Callee;
 use super::over_http::Invocation;
 use super::{Functions, fetch, over_http};
-use crate::access::AccessControl;
+use crate::access::Secret;
 use crate::fair_semaphore::FairSemaphore;
 use crate::peers::Peers;
 use crate::shard::{CallError, NamespaceById, NamespaceLookup, Shards, shard_of};
@@ -31,11 +31,14 @@ const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 pub(crate) type Offers = mpsc::UnboundedReceiver<(ExecutionKey, Box<FunctionOffer>)>;
 
+/// Finds the names and secrets of the signing keys that a namespace has now.
+pub(crate) type SigningKeys = Box<dyn Fn(Uuid) -> Vec<(String, Secret)> + Send + Sync>;
+
 pub(crate) struct Caller {
     pub(crate) functions: Arc<Functions>,
     pub(crate) shards: Shards,
     pub(crate) namespaces: Arc<dyn NamespaceById>,
-    pub(crate) access: Arc<AccessControl>,
+    pub(crate) signing_keys: SigningKeys,
     pub(crate) peers: Option<Arc<Peers>>,
 }
 
@@ -224,7 +227,7 @@ impl Caller {
             return over_http::call(web, url, None, invocation).await;
         }
         let present_secret = || {
-            let mut keys = self.access.signing_keys(namespace).into_iter();
+            let mut keys = (self.signing_keys)(namespace).into_iter();
             keys.find_map(|(known, secret)| (known == name).then_some(secret))
         };
         let Some(secret) = present_secret() else {

@@ -118,12 +118,7 @@ pub(crate) struct Frontend {
     pub limits: Limits,
     /// How long a request waits for new events (`history.longPollExpirationInterval`).
     pub history_wait: Duration,
-    pub address: SocketAddr,
-    pub http_address: SocketAddr,
-    /// Where the web UI listens, if it is on.
-    pub ui_address: Option<SocketAddr>,
-    /// `--ui-url`.
-    pub ui_url: Option<String>,
+    pub addresses: Addresses,
     /// The certificates of the ports, if they use TLS.
     pub tls: Option<Arc<Tls>>,
     pub tracer: Option<Tracer>,
@@ -144,6 +139,41 @@ pub(crate) struct Frontend {
     /// Permits for calls that always run to their end ([`method::Method::runs_to_end`]).
     changing: Arc<FairSemaphore<method::Changer>>,
     large_writes: Arc<FairSemaphore<Uuid>>,
+}
+
+/// Where the server can be reached.
+#[derive(Clone)]
+pub(crate) struct Addresses {
+    pub grpc: SocketAddr,
+    pub http: SocketAddr,
+    /// Where the web UI listens, if it is on.
+    pub ui: Option<SocketAddr>,
+    /// `--ui-url`.
+    pub ui_url: Option<String>,
+}
+
+impl Addresses {
+    /// What a server without ports reports to its clients.
+    pub(crate) fn none(ui_url: Option<String>) -> Self {
+        let nowhere = SocketAddr::from(([127, 0, 0, 1], 0));
+        Self { grpc: nowhere, http: nowhere, ui: None, ui_url }
+    }
+}
+
+/// The fields of a [`Frontend`] that it does not make itself.
+pub(crate) struct FrontendParts {
+    pub node: Arc<Node>,
+    pub namespaces: Arc<Namespaces>,
+    pub access: Arc<AccessControl>,
+    pub sign_in: Option<SignIn>,
+    pub limits: Limits,
+    pub history_wait: Duration,
+    pub addresses: Addresses,
+    pub tls: Option<Arc<Tls>>,
+    pub tracer: Option<Tracer>,
+    pub time_skipping: Option<Arc<TimeSkipping>>,
+    pub audit: Option<Arc<AuditLog>>,
+    pub stopping: watch::Receiver<bool>,
 }
 
 impl Frontend {
@@ -180,33 +210,22 @@ impl Frontend {
         self.node.alive()
     }
 
-    pub(crate) fn new(
-        node: Arc<Node>,
-        namespaces: Arc<Namespaces>,
-        access: Arc<AccessControl>,
-        limits: Limits,
-        history_wait: Duration,
-        (address, http_address): (SocketAddr, SocketAddr),
-        stopping: watch::Receiver<bool>,
-    ) -> Self {
+    pub(crate) fn new(parts: FrontendParts) -> Self {
         Self {
-            node,
-            namespaces,
-            access,
-            sign_in: None,
-            limits,
-            history_wait,
-            address,
-            http_address,
-            ui_address: None,
-            ui_url: None,
-            tls: None,
-            tracer: None,
-            stopping,
+            node: parts.node,
+            namespaces: parts.namespaces,
+            access: parts.access,
+            sign_in: parts.sign_in,
+            limits: parts.limits,
+            history_wait: parts.history_wait,
+            addresses: parts.addresses,
+            tls: parts.tls,
+            tracer: parts.tracer,
+            time_skipping: parts.time_skipping,
+            audit: parts.audit,
+            stopping: parts.stopping,
             batch_starts: FairSemaphore::new(1, usize::MAX),
             latest_problems: LatestProblems::default(),
-            time_skipping: None,
-            audit: None,
             table: table::Table::new(),
             scraping: Arc::new(Semaphore::new(1)),
             reflection: reflection::Reflection::default(),

@@ -31,11 +31,12 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::Code;
 
-use super::{Caller, Frontend, Metadata};
+use super::{Addresses, Caller, Frontend, FrontendParts, Metadata};
 use crate::access::AccessControl;
 use crate::metrics::CountedCall;
 use crate::namespaces::Namespaces;
-use crate::node::{Node, NodeOptions};
+use crate::node::{Handed, Node, NodeOptions};
+use crate::registry::Registries;
 use crate::test_folder::Folder;
 use crate::wire;
 
@@ -59,41 +60,37 @@ pub(crate) async fn env() -> TestEnv {
 }
 
 async fn env_over(store: Arc<dyn Store>) -> TestEnv {
-    let env = env_without_drivers(store).await;
-    crate::batch::serve(&env.frontend);
+    let (env, handed) = env_without_drivers(store).await;
+    crate::batch::serve(&env.frontend, handed.batch_operations);
     env
 }
 
 /// In this environment, batch operations wait for a driver.
-pub(crate) async fn env_without_drivers(store: Arc<dyn Store>) -> TestEnv {
-    let namespaces = Namespaces::open(
-        &crate::registry::Registries::alone(Arc::clone(&store)),
-        &[],
-        &BTreeMap::new(),
-    )
-    .await;
+pub(crate) async fn env_without_drivers(store: Arc<dyn Store>) -> (TestEnv, Handed) {
+    let namespaces =
+        Namespaces::open(&Registries::alone(Arc::clone(&store)), &[], &BTreeMap::new()).await;
     let namespaces = Arc::new(namespaces.unwrap());
     let options = NodeOptions::default();
-    let access = Arc::new(
-        AccessControl::open(&crate::registry::Registries::alone(Arc::clone(&store)), None)
-            .await
-            .unwrap(),
-    );
-    let node = Node::start(options, &crate::registry::Registries::alone(store), namespaces.clone())
-        .await
-        .unwrap();
+    let access =
+        Arc::new(AccessControl::open(&Registries::alone(Arc::clone(&store)), None).await.unwrap());
+    let (node, handed) =
+        Node::start(options, &Registries::alone(store), namespaces.clone()).await.unwrap();
     let (stop, stopping) = watch::channel(false);
-    let address = ([127, 0, 0, 1], 1).into();
-    let frontend = Frontend::new(
+    let frontend = Frontend::new(FrontendParts {
         node,
         namespaces,
         access,
-        Limits::default(),
-        Duration::from_millis(50),
-        (address, address),
+        sign_in: None,
+        limits: Limits::default(),
+        history_wait: Duration::from_millis(50),
+        addresses: Addresses::none(None),
+        tls: None,
+        tracer: None,
+        time_skipping: None,
+        audit: None,
         stopping,
-    );
-    TestEnv { frontend: Arc::new(frontend), stop }
+    });
+    (TestEnv { frontend: Arc::new(frontend), stop }, handed)
 }
 
 impl TestEnv {
@@ -328,9 +325,7 @@ async fn a_deleted_namespace_leaves_its_name_free() {
     env.ask(&register).await.unwrap();
 
     // A restart finds the same, and that the old namespace must still be cleaned up.
-    let names = Namespaces::open(&crate::registry::Registries::alone(store), &[], &BTreeMap::new())
-        .await
-        .unwrap();
+    let names = Namespaces::open(&Registries::alone(store), &[], &BTreeMap::new()).await.unwrap();
     assert_ne!(names.by_name("n").unwrap().namespace.id, id);
     assert_eq!(names.deleted().len(), 1);
     assert_eq!(names.cluster_id(), env.frontend.namespaces.cluster_id());

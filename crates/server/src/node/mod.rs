@@ -52,7 +52,7 @@ pub(crate) use self::poll::{PolledKind, PolledWorkflowTask};
 pub(crate) use self::stranded::LISTED_MAX;
 pub(crate) use self::update::{UpdateWait, UpdateWithStartError, Updated};
 use crate::access::CallbackTokens;
-use crate::background::{Vital, restarting};
+use crate::background::Vital;
 use crate::clock::{Clock, SystemClock};
 use crate::deployments::Deployments;
 use crate::error::WireError;
@@ -72,6 +72,8 @@ use crate::web_client::AppTransport;
 
 /// The default of [`NodeOptions::poll_hold_max`] (docs/behaviour.md#long-polls).
 pub(crate) const POLL_HOLD_MAX: Duration = Duration::from_secs(60);
+/// The default of [`NodeOptions::cache_bytes_max`].
+pub(crate) const CACHE_BYTES_MAX: usize = 128 << 20;
 /// An empty answer is sent this long before the client's deadline.
 const POLL_MARGIN: Duration = Duration::from_millis(1500);
 /// Polls with less time than this are answered at once.
@@ -107,7 +109,7 @@ impl Default for NodeOptions {
     fn default() -> Self {
         let (seed, _) = Uuid::new_v4().as_u64_pair();
         Self {
-            cache_bytes_max: 256 << 20,
+            cache_bytes_max: CACHE_BYTES_MAX,
             limits: Limits::default(),
             clock: Arc::new(SystemClock::default()),
             seed,
@@ -136,8 +138,6 @@ pub(crate) struct Node {
     pub deployments: Arc<Deployments>,
     pub saved_views: SavedViews,
     pub functions: Arc<Functions>,
-    /// The calls of function runs, for the server, which has the keys that sign them.
-    pub(crate) function_offers: Mutex<Option<Offers>>,
     pub quotas: Quotas,
     pub statistics: Arc<Statistics>,
     pub metrics: Arc<Metrics>,
@@ -152,8 +152,6 @@ pub(crate) struct Node {
     pub clock: Arc<dyn Clock>,
     /// The tasks that the node cannot work without. The server adds the tasks that serve the API.
     pub vital: Vital,
-    /// Batch operations to carry out, for the frontend, whose API they call.
-    pub(crate) batch_operations: Mutex<Option<mpsc::UnboundedReceiver<ExecutionKey>>>,
     liveness: Liveness,
     /// When [`Node::ready`] last wrote to the store, unless the store has refused a write since.
     store_wrote: Mutex<Option<Timestamp>>,
@@ -166,6 +164,14 @@ pub(crate) struct Node {
     pub poll_hold_max: Duration,
     /// Writes the statistics.
     keeper: Mutex<Option<JoinHandle<()>>>,
+}
+
+/// The work that the shards hand to the parts above the node.
+pub(crate) struct Handed {
+    /// For the frontend, whose API they call.
+    pub batch_operations: mpsc::UnboundedReceiver<ExecutionKey>,
+    /// For the server, which has the keys that sign the calls.
+    pub function_offers: Offers,
 }
 
 pub(crate) struct Nexus {
@@ -185,7 +191,7 @@ impl Node {
         options: NodeOptions,
         registries: &Registries,
         namespaces: Arc<dyn NamespaceById>,
-    ) -> Result<Arc<Self>, StoreError> {
+    ) -> Result<(Arc<Self>, Handed), StoreError> {
         let (store, peers, vital) = (registries.store(), registries.peers(), Vital::default());
         let endpoints = Arc::new(Endpoints::open(registries).await?);
         let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
@@ -228,18 +234,7 @@ impl Node {
             recovering,
             peers: peers.clone(),
         });
-        let tasks = matching.clone();
-        let recovered = Arc::new(tokio::sync::Mutex::new(recovered));
-        let wait_max = options.recovery_wait_max;
-        restarting("let tasks go after the start", move || {
-            let (tasks, recovered) = (tasks.clone(), Arc::clone(&recovered));
-            async move {
-                // The channel closes when the last shard has dropped its sender.
-                let mut recovered = recovered.lock().await;
-                let _: Result<Option<()>, _> = timeout(wait_max, recovered.recv()).await;
-                tasks.recovered();
-            }
-        });
+        release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
         let nexus = Nexus { endpoints, tasks: Arc::default(), breakers: Arc::default() };
         let for_statistics = Arc::clone(&namespaces);
         let outside_calls = OutsideCalls {
@@ -265,7 +260,6 @@ impl Node {
             deployments,
             saved_views,
             functions,
-            function_offers: Mutex::new(Some(function_offers)),
             quotas,
             statistics,
             metrics,
@@ -277,7 +271,6 @@ impl Node {
             store,
             clock: options.clock,
             vital,
-            batch_operations: Mutex::new(Some(batch_operations)),
             liveness: Liveness::default(),
             store_wrote: Mutex::default(),
             store_failed: AtomicU64::default(),
@@ -287,7 +280,7 @@ impl Node {
             keeper: Mutex::default(),
         });
         *lock(&node.keeper) = Some(node.keep_statistics(for_statistics));
-        Ok(node)
+        Ok((node, Handed { batch_operations, function_offers }))
     }
 
     /// `None` unless the node is a member of a cluster.
@@ -344,4 +337,12 @@ pub(crate) fn poll_hold(left: Duration, max: Duration) -> Option<Duration> {
     let held = left.min(max);
     // A short poll gets at least half of its time.
     Some(held - POLL_MARGIN.min(held / 2))
+}
+
+/// Lets tasks go to workers when the last shard has dropped its sender of `recovered`, or after `wait_max`.
+fn release_tasks_after(mut recovered: mpsc::Receiver<()>, wait_max: Duration, matching: Matching) {
+    tokio::spawn(async move {
+        let _: Result<Option<()>, _> = timeout(wait_max, recovered.recv()).await;
+        matching.recovered();
+    });
 }

@@ -30,7 +30,7 @@ pub(crate) async fn handle(
         memory: bytes(resident_memory()),
         commit_p50: commits.quantile(0.5).map(wire),
         commit_p99: commits.quantile(0.99).map(wire),
-        ui_address: frontend.ui_address.map_or_else(String::new, |address| address.to_string()),
-        ui_url: frontend.ui_url.clone().unwrap_or_default(),
+        ui_address: frontend.addresses.ui.map_or_else(String::new, |address| address.to_string()),
+        ui_url: frontend.addresses.ui_url.clone().unwrap_or_default(),
     })
 }

@@ -13,8 +13,8 @@ pub(crate) async fn handle(
     let cluster = ClusterMetadata {
         cluster_name: CLUSTER_NAME.to_owned(),
         cluster_id: frontend.namespaces.cluster_id().to_owned(),
-        address: frontend.address.to_string(),
-        http_address: frontend.http_address.to_string(),
+        address: frontend.addresses.grpc.to_string(),
+        http_address: frontend.addresses.http.to_string(),
         initial_failover_version: 1,
         history_shard_count: HISTORY_SHARD_COUNT,
         is_connection_enabled: true,

@@ -130,7 +130,7 @@ mod tests {
         old_count: usize,
     ) -> (Arc<FaultyStore>, TestEnv) {
         let store = Arc::new(FaultyStore::default());
-        let env = env_without_drivers(store.clone()).await;
+        let (env, _) = env_without_drivers(store.clone()).await;
         let namespace = env.frontend.namespaces.by_name("default").unwrap().namespace.id;
         let now = env.frontend.node.clock.now();
         let writes = failures.into_iter().enumerate().map(|(index, (workflow_type, error))| {

@@ -14,7 +14,7 @@ pub(crate) async fn handle(
         Some(peers) => {
             peers.view().members.iter().map(|member| Contact::of(member).address).collect()
         }
-        None => vec![frontend.address.to_string()],
+        None => vec![frontend.addresses.grpc.to_string()],
     };
     // The keys are those of the reference.
     let partition = |(index, owner_host_name)| TaskQueuePartitionMetadata {

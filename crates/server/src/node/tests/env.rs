@@ -200,7 +200,7 @@ impl TestEnv {
             recovery_wait_max: PATIENCE,
             ..NodeOptions::default()
         };
-        let node = Node::start(
+        let (node, _) = Node::start(
             options,
             &crate::registry::Registries::alone(Arc::clone(&store)),
             namespaces.clone(),
