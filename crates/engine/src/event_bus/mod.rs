@@ -14,7 +14,6 @@ mod cancellations;
 mod crons;
 mod dispatch;
 mod events;
-mod execution_state;
 mod flow;
 mod gates;
 mod keys;
@@ -29,7 +28,7 @@ mod tests;
 mod transaction;
 mod waits;
 
-pub(crate) use self::execution_state::start;
 pub use self::request::{Request, Response};
 pub use self::state::State;
+pub(crate) use self::state::start;
 pub use self::transaction::Surroundings;

@@ -2,8 +2,6 @@
 //! requests are done.
 
 use std::collections::VecDeque;
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -12,20 +10,20 @@ use uuid::Uuid;
 use super::agenda::Next;
 use super::request::{Progress, Request, Response};
 use super::transaction::{Decided, PAGE, Surroundings, Transaction};
-use crate::formats::event_bus::OutboxEntry;
+use crate::Env;
+use crate::formats::event_bus::{Change, OutboxEntry};
 use crate::functions::BUS_ID;
 use crate::ids::Now;
-use crate::machine::{Envelope, Kind, Message, MessageAnswer};
-use crate::owned_rows::cache::{Missing, Rows};
-use crate::owned_rows::outbox::Outbox;
-use crate::owned_rows::{Advanced, FoundRows, RowOwner, Ticket};
+use crate::machine::{Envelope, Kind, Message, StartOutcome};
+use crate::owned_rows::cache::Missing;
+use crate::owned_rows::driver::{Driver, Receipt};
+use crate::owned_rows::rules::Rules;
+use crate::owned_rows::{Advanced, Ticket};
 use crate::rejection::Rejection;
 use crate::time::Timestamp;
 
 /// In one round, requests get so many uses of rows, and the agenda as many. Together they take about a millisecond.
 const ROUND_USES: usize = if cfg!(test) { 32 } else { 500 };
-/// While so many changes wait for the disk, the bus makes no further ones.
-const PENDING_MAX: usize = 1_500;
 /// A transaction that has missed rows so often keeps them in the cache. They may be more than the cache holds otherwise.
 const MISSES_MAX: u32 = 4;
 
@@ -33,22 +31,10 @@ type Answer = Result<Response, Rejection>;
 
 #[derive(Clone, Debug)]
 pub struct State {
-    pub(super) id: Arc<str>,
-    pub(super) run_id: Uuid,
-    pub(super) namespace_id: Uuid,
-    pub(super) created: Timestamp,
-    pub(super) seq: u64,
-    /// Set while its rows are removed, because its namespace is deleted. Then it closes. Both are in memory only.
-    pub(super) is_deleting: bool,
-    pub(super) close_time: Option<Timestamp>,
-    pub(super) rows: Rows,
-    pub(super) outbox: Outbox,
+    pub(super) driver: Driver,
     /// In the order of their turns.
     pub(super) tasks: VecDeque<Task>,
     pub(super) agenda: Agenda,
-    last_ticket: Ticket,
-    reads_begun: u64,
-    reads_ended: u64,
     /// For the removal of answered messages.
     answers_wait: ReadWait,
 }
@@ -94,54 +80,33 @@ struct Round<'r> {
     advanced: Advanced<Answer>,
 }
 
-impl State {
-    pub(super) fn new(run_id: Uuid, namespace_id: Uuid, created: Timestamp) -> Self {
-        Self {
-            id: BUS_ID.into(),
-            run_id,
-            namespace_id,
-            created,
-            seq: 0,
-            is_deleting: false,
-            close_time: None,
-            rows: Rows::default(),
-            outbox: Outbox::new(),
-            tasks: VecDeque::new(),
-            agenda: Agenda::Idle(Some(Timestamp::MIN)),
-            last_ticket: 0,
-            reads_begun: 0,
-            reads_ended: 0,
-            answers_wait: ReadWait::default(),
-        }
-    }
+/// Creates a bus. The caller derives its run id from its namespace, so that readers need not look it up.
+pub(crate) fn start(run_id: Uuid, now: &Now, env: Env<'_>) -> StartOutcome<State> {
+    let created = Change { namespace_id: Bytes::copy_from_slice(env.namespace.id.as_bytes()) };
+    let state = State::with(Driver::new(BUS_ID.into(), run_id, env.namespace.id, now.time));
+    StartOutcome::opened(state, created, now.time, |_| Vec::new())
+}
 
+impl State {
     pub(crate) fn submit(&mut self, request: Request) -> Ticket {
-        self.last_ticket += 1;
-        let (ticket, (response, wait)) = (self.last_ticket, Default::default());
+        let ticket = self.driver.next_ticket();
+        let (response, wait) = Default::default();
         self.tasks.push_back(Task { ticket, request, done: 0, since: 0, response, wait });
         ticket
     }
 
     fn missed(&self, wait: ReadWait) -> ReadWait {
-        ReadWait { until: self.reads_begun + 1, misses: wait.misses + 1 }
+        ReadWait { until: self.driver.next_read(), misses: wait.misses + 1 }
     }
 
     fn is_over(&self, wait: ReadWait) -> bool {
-        wait.until <= self.reads_ended
+        self.driver.has_read(wait.until)
     }
 
     fn open_agenda(&mut self) {
         if let Agenda::Idle(_) = self.agenda {
             self.agenda = Agenda::Open(ReadWait::default());
         }
-    }
-
-    fn outbox_has_work(&self) -> bool {
-        self.outbox.has_work() && !self.is_deleting
-    }
-
-    fn can_advance_outbox(&self) -> bool {
-        self.outbox_has_work() && self.outbox.needs_reads <= self.reads_ended
     }
 
     /// Works for about a millisecond. `commits` are the last durable one, and the one that gets the writes.
@@ -151,14 +116,14 @@ impl State {
         commits: (u64, u64),
         around: &Surroundings<'_>,
     ) -> Advanced<Answer> {
-        self.rows.set_durable(commits.0);
+        self.driver.rows.set_durable(commits.0);
         let round = &mut Round { now, around, advanced: Advanced::default() };
-        if self.can_advance_outbox() {
+        if self.driver.can_advance_outbox() {
             self.remove_answered(round);
         }
-        self.rows.uses = 0;
+        self.driver.rows.uses = 0;
         for _ in 0..self.tasks.len() {
-            if self.rows.uses >= ROUND_USES {
+            if self.driver.rows.uses >= ROUND_USES {
                 break;
             }
             let Some(task) = self.tasks.pop_front() else { break };
@@ -166,15 +131,9 @@ impl State {
                 self.tasks.push_back(task);
             }
         }
-        self.rows.uses = 0;
+        self.driver.rows.uses = 0;
         self.follow_agenda(round);
-        if self.can_advance_outbox() {
-            let envelope = |seq, row| envelope(self.namespace_id, seq, row);
-            match self.outbox.send(&mut self.rows, round.now.time.millis(), envelope) {
-                Ok(messages) => round.advanced.messages = messages,
-                Err(Missing) => self.outbox.needs_reads = self.reads_begun + 1,
-            }
-        }
+        round.advanced.messages = self.driver.messages(round.now.time, envelope);
         let of_agenda = if let Agenda::Open(wait) = self.agenda { Some(wait) } else { None };
         if self
             .tasks
@@ -184,42 +143,37 @@ impl State {
             .chain([self.answers_wait])
             .all(|wait| wait.misses < MISSES_MAX)
         {
-            self.rows.evict_if_full();
+            self.driver.rows.evict_if_full();
         }
-        let reads = self.rows.begin_read();
-        self.reads_begun += u64::from(reads.is_some());
-        Advanced {
-            writes: self.rows.write(commits.1),
-            reads,
-            ..std::mem::take(&mut round.advanced)
-        }
+        self.driver.end_round(commits.1, std::mem::take(&mut round.advanced))
     }
 
     fn remove_answered(&mut self, round: &mut Round<'_>) {
-        let (now, before) = (round.now.time.millis(), std::mem::take(&mut self.answers_wait));
-        for (seq, answer) in std::mem::take(&mut self.outbox.answers) {
-            match self.transact(round, |transaction| transaction.answered(seq, &answer)) {
-                Ok(true) => self.outbox.done(seq),
-                Ok(false) | Err(Undone::Panicked) => self.outbox.failed(seq, now),
-                Err(Undone::Missing) => {
-                    self.outbox.answers.push((seq, answer));
-                    self.answers_wait = self.missed(before);
-                    self.outbox.needs_reads = self.answers_wait.until;
-                }
-            }
+        let before = std::mem::take(&mut self.answers_wait);
+        for (seq, answer) in self.driver.take_answers() {
+            let receipt =
+                match self.transact(round, |transaction| transaction.answered(seq, &answer)) {
+                    Ok(true) => Receipt::Removed,
+                    Ok(false) | Err(Undone::Panicked) => Receipt::Failed,
+                    Err(Undone::Missing) => {
+                        self.answers_wait = self.missed(before);
+                        Receipt::Missing
+                    }
+                };
+            self.driver.handled((seq, answer), receipt, round.now.time);
         }
     }
 
     /// Returns the task unless it is done.
     fn run_task(&mut self, mut task: Task, round: &mut Round<'_>) -> Option<Task> {
-        if self.is_deleting {
+        if self.driver.is_deleting {
             let refusal =
                 Rejection::FailedPrecondition("The namespace is being deleted.".to_owned());
             round.advanced.answers.push((task.ticket, Err(refusal)));
             return None;
         }
         while task.done < task.request.part_count() {
-            if self.rows.uses >= ROUND_USES || !self.is_over(task.wait) {
+            if self.driver.rows.uses >= ROUND_USES || !self.is_over(task.wait) {
                 return Some(task);
             }
             match self.transact(round, |transaction| {
@@ -260,7 +214,7 @@ impl State {
     fn follow_agenda(&mut self, round: &mut Round<'_>) {
         while let Agenda::Open(wait) = self.agenda
             && self.is_over(wait)
-            && self.rows.uses < ROUND_USES
+            && self.driver.rows.uses < ROUND_USES
         {
             self.agenda = match self.do_next(round) {
                 Ok(Next::Nothing(until)) => Agenda::Idle(until.map(Timestamp)),
@@ -271,9 +225,9 @@ impl State {
     }
 
     fn do_next(&mut self, round: &mut Round<'_>) -> Result<Next, Undone> {
-        if self.is_deleting {
+        if self.driver.is_deleting {
             let has_removed = self.transact(round, |transaction| transaction.remove_some())?;
-            self.close_time = (!has_removed).then_some(round.now.time);
+            self.driver.close_time = (!has_removed).then_some(round.now.time);
             return Ok(if has_removed { Next::Timer(Bytes::new()) } else { Next::Nothing(None) });
         }
         let next = self.transact(round, |transaction| transaction.next())?;
@@ -297,27 +251,16 @@ impl State {
         round: &mut Round<'_>,
         act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
     ) -> Result<T, Undone> {
-        let run = || {
-            let mut transaction = Transaction::begin(&mut self.rows, round.now, round.around)?;
+        let attempt = self.driver.attempt(|rows| {
+            let mut transaction = Transaction::begin(rows, round.now, round.around)?;
             let result = act(&mut transaction)?;
             Ok((result, transaction.finish()))
-        };
-        // A transaction changes nothing but rows, so one that panics is undone like any other.
-        match catch_unwind(AssertUnwindSafe(run)) {
-            Ok(Ok((result, finished))) => {
-                self.rows.keep();
-                self.outbox.has_more |= finished.has_posted;
-                Ok(result)
-            }
-            failed => {
-                self.rows.undo();
-                Err(if matches!(failed, Ok(Err(Missing))) {
-                    Undone::Missing
-                } else {
-                    Undone::Panicked
-                })
-            }
-        }
+        });
+        let (result, finished) =
+            attempt.map_err(|stop| stop.map_or(Undone::Panicked, |Missing| Undone::Missing))?;
+        self.driver.rows.keep();
+        self.driver.outbox.has_more |= finished.has_posted;
+        Ok(result)
     }
 
     /// Runs a transaction and undoes it, so that the next read also gets its rows.
@@ -326,13 +269,13 @@ impl State {
         round: &mut Round<'_>,
         act: impl FnOnce(&mut Transaction<'_>) -> Decided,
     ) {
-        if self.rows.uses < 2 * ROUND_USES {
+        if self.driver.rows.uses < 2 * ROUND_USES {
             let _ = self.transact(round, |transaction| act(transaction).and(Err::<(), _>(Missing)));
         }
     }
 }
 
-fn envelope(namespace_id: Uuid, seq: u64, row: Bytes) -> Option<Envelope> {
+fn envelope((namespace_id, _): (Uuid, &str), seq: u64, row: Bytes) -> Option<Envelope> {
     let OutboxEntry { to, message, rule, .. } = OutboxEntry::decode(row).ok()?;
     let message = message.kind?;
     let (kind, run_id) = match &message {
@@ -343,42 +286,57 @@ fn envelope(namespace_id: Uuid, seq: u64, row: Bytes) -> Option<Envelope> {
     Some(Envelope { seq, namespace_id, kind, id: to, run_id, message })
 }
 
-impl RowOwner for State {
-    fn has_tasks(&self) -> bool {
-        !self.tasks.is_empty() || matches!(self.agenda, Agenda::Open(_)) || self.outbox_has_work()
+impl Rules for State {
+    const KIND: Kind = Kind::EventBus;
+    type Created = Change;
+
+    fn with(driver: Driver) -> Self {
+        let agenda = Agenda::Idle(Some(Timestamp::MIN));
+        Self { driver, tasks: VecDeque::new(), agenda, answers_wait: ReadWait::default() }
     }
 
-    fn can_advance(&self, durable: u64) -> bool {
-        let has_work = self.tasks.iter().any(|task| self.is_over(task.wait))
+    fn namespace_of(created: &Change) -> &Bytes {
+        &created.namespace_id
+    }
+
+    fn driver(&self) -> &Driver {
+        &self.driver
+    }
+
+    fn driver_mut(&mut self) -> &mut Driver {
+        &mut self.driver
+    }
+
+    fn has_work(&self) -> bool {
+        !self.tasks.is_empty() || matches!(self.agenda, Agenda::Open(_))
+    }
+
+    fn can_work(&self) -> bool {
+        self.tasks.iter().any(|task| self.is_over(task.wait))
             || matches!(self.agenda, Agenda::Open(wait) if self.is_over(wait))
-            || self.can_advance_outbox();
-        has_work && self.rows.pending(durable) < PENDING_MAX
     }
 
-    fn begun(&self) -> Vec<Ticket> {
+    fn work_count(&self) -> usize {
+        usize::from(self.has_work())
+    }
+
+    fn request_count(&self) -> usize {
+        self.tasks.len()
+    }
+
+    fn partly_done(&self) -> Vec<Ticket> {
         self.tasks.iter().filter(|task| task.done > 0).map(|task| task.ticket).collect()
     }
 
-    fn rows_read(&mut self, results: Vec<FoundRows>) {
-        self.rows.end_read(results);
-        self.reads_ended += 1;
+    fn deadline(&self) -> Option<Timestamp> {
+        if let Agenda::Idle(until) = self.agenda { until } else { None }
     }
 
-    fn wake(&mut self, now: Timestamp) {
-        self.outbox.wake(now.millis());
+    fn load_at(&self) -> Option<Timestamp> {
+        if let Agenda::Idle(until) = self.agenda { until } else { Some(Timestamp::MIN) }
+    }
+
+    fn time_has_come(&mut self, _now: Timestamp) {
         self.open_agenda();
-    }
-
-    fn delete(&mut self, now: Timestamp) {
-        self.is_deleting = true;
-        self.wake(now);
-    }
-
-    fn message_answered(&mut self, seq: u64, answer: MessageAnswer) {
-        self.outbox.answers.push((seq, answer));
-    }
-
-    fn message_failed(&mut self, seq: u64, now: Timestamp) {
-        self.outbox.failed(seq, now.millis());
     }
 }

@@ -12,7 +12,6 @@
 //! - [`validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
 
 mod class;
-mod execution_state;
 mod job;
 mod keys;
 mod large;
@@ -31,10 +30,10 @@ mod waits;
 mod wake_ups;
 
 pub use class::Class;
-pub(crate) use execution_state::start;
 pub use proto::steadfast::jobs::v1 as api;
 pub use refusal::Refusal;
 pub use set::State;
+pub(crate) use set::start;
 pub use validate::validate;
 
 pub use crate::machine::set_of;

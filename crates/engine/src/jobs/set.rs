@@ -2,7 +2,6 @@
 //! to read, and which batches are done.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,18 +19,17 @@ use super::session::needs_receipt;
 use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, at_latest, later};
 use super::waits::{Awaited, Task, Waits};
 use super::wake_ups::WakeUps;
-use crate::formats::queue_set::{EventBatch, EventId, OutboxEntry, Session};
+use crate::Env;
+use crate::formats::queue_set::{Change, EventBatch, EventId, OutboxEntry, Session};
 use crate::ids::Now;
-use crate::machine::{self, Envelope, JobRequest, MessageAnswer};
-use crate::owned_rows::cache::{Missing, Rows};
-use crate::owned_rows::outbox::Outbox;
-use crate::owned_rows::{Advanced, FoundRows, RowOwner, Ticket};
+use crate::machine::{self, Envelope, JobRequest, StartOutcome};
+use crate::owned_rows::driver::{Driver, Receipt};
+use crate::owned_rows::rules::Rules;
+use crate::owned_rows::{Advanced, Ticket};
 use crate::time::Timestamp;
 
 /// After so many uses of rows, the set begins no further operation in this round. They take about a millisecond.
 const ROUND_USES: usize = if cfg!(test) { 64 } else { 1_000 };
-/// While so many changes wait for the disk, the set makes no further ones.
-const PENDING_MAX: usize = 1_500;
 /// A batch takes no further job when its outcomes have so many bytes. Without this, a small batch could ask for gigabytes.
 const ANSWER_BYTES: usize = 16 << 20;
 const WAIT_MAX_MS: u64 = 60_000;
@@ -43,21 +41,12 @@ const CLIENTS_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct State {
-    pub(super) id: Arc<str>,
-    pub(super) run_id: Uuid,
-    pub(super) namespace_id: Uuid,
-    pub(super) created: Timestamp,
-    pub(super) seq: u64,
-    /// Set while its rows are removed, because its namespace is deleted. Then it closes. Both are in memory only.
-    pub(super) is_deleting: bool,
-    pub(super) close_time: Option<Timestamp>,
-    pub(super) server_back: Timestamp,
-    pub(super) rows: Rows,
+    pub(super) driver: Driver,
+    server_back: Timestamp,
     /// The tasks that do not wait for a job or an event, in the order of their turns.
     pub(super) tasks: VecDeque<Task>,
     pub(super) waits: Waits,
     wake_ups: WakeUps,
-    pub(super) outbox: Outbox,
     /// When rows may expire. It is 0 until the set has read that.
     pub(super) next_expiry: Option<i64>,
     /// The queues of the chores among the tasks. An empty name stands for the removal of what has expired.
@@ -66,9 +55,6 @@ pub struct State {
     clients: BTreeMap<(String, String, bool), (i64, Client)>,
     /// When none of them counts any more.
     pub(super) attended_until: Option<i64>,
-    last_ticket: Ticket,
-    reads_begun: u64,
-    reads_ended: u64,
 }
 
 /// One call of [`State::advance`].
@@ -96,32 +82,18 @@ enum Pause {
     Waits(i64),
 }
 
-impl State {
-    pub(super) fn new(id: Arc<str>, run_id: Uuid, namespace_id: Uuid, created: Timestamp) -> Self {
-        Self {
-            id,
-            run_id,
-            namespace_id,
-            created,
-            seq: 0,
-            is_deleting: false,
-            close_time: None,
-            server_back: Timestamp::MIN,
-            rows: Rows::default(),
-            tasks: VecDeque::new(),
-            waits: Waits::default(),
-            wake_ups: WakeUps::default(),
-            outbox: Outbox::new(),
-            next_expiry: Some(0),
-            chores: BTreeSet::new(),
-            clients: BTreeMap::new(),
-            attended_until: None,
-            last_ticket: 0,
-            reads_begun: 0,
-            reads_ended: 0,
-        }
-    }
+/// Creates a set. The caller derives its run id from its namespace and its id, so that readers need not look it up.
+pub(crate) fn start(
+    (set, run_id): (Arc<str>, Uuid),
+    now: &Now,
+    env: Env<'_>,
+) -> StartOutcome<State> {
+    let created = Change { namespace_id: Bytes::copy_from_slice(env.namespace.id.as_bytes()) };
+    let state = State::with(Driver::new(set, run_id, env.namespace.id, now.time));
+    StartOutcome::opened(state, created, now.time, |_| Vec::new())
+}
 
+impl State {
     /// Takes a batch of [valid](super::validate) operations. Only an operation that is alone in its batch can wait.
     pub fn submit(&mut self, batch: Batch, now: Timestamp) -> Ticket {
         let mut task = Task { batch, ..Task::default() };
@@ -141,9 +113,9 @@ impl State {
     }
 
     fn push(&mut self, task: Task) -> Ticket {
-        self.last_ticket += 1;
-        self.tasks.push_back(Task { ticket: self.last_ticket, ..task });
-        self.last_ticket
+        let ticket = self.driver.next_ticket();
+        self.tasks.push_back(Task { ticket, ..task });
+        ticket
     }
 
     fn add_chore(&mut self, queue: &str, kind: Option<Kind>) {
@@ -158,25 +130,8 @@ impl State {
         }
     }
 
-    /// When [`Self::wake`] has something to do, in milliseconds since the epoch.
-    pub(super) fn next_wake(&self) -> Option<i64> {
-        let expiry = self.next_expiry.filter(|_| !self.chores.contains(""));
-        [expiry, self.waits.first_time(), self.attended_until, self.outbox.next_wake()]
-            .into_iter()
-            .flatten()
-            .min()
-    }
-
-    fn outbox_has_work(&self) -> bool {
-        self.outbox.has_work() && !self.is_deleting
-    }
-
-    fn can_advance_outbox(&self) -> bool {
-        self.outbox_has_work() && self.outbox.needs_reads <= self.reads_ended
-    }
-
     fn next_task(&self) -> Option<usize> {
-        self.tasks.iter().position(|task| task.needs_reads <= self.reads_ended)
+        self.tasks.iter().position(|task| self.driver.has_read(task.needs_reads))
     }
 
     /// Carries out operations for about a millisecond. `commits` are the last durable one, and the one that gets the writes.
@@ -187,16 +142,14 @@ impl State {
         commits: (u64, u64),
         is_gone: &dyn Fn(Ticket) -> bool,
     ) -> Advanced<Vec<Outcome>> {
-        self.rows.set_durable(commits.0);
-        self.rows.uses = 0;
+        self.driver.rows.set_durable(commits.0);
+        self.driver.rows.uses = 0;
         let mut round =
             Round { now, is_gone, events: BTreeMap::new(), advanced: Advanced::default() };
         let mut first_has_moved = false;
-        if self.can_advance_outbox() {
-            self.remove_answered(&mut round);
-        }
+        self.remove_answered(&mut round);
         loop {
-            while self.rows.uses < ROUND_USES
+            while self.driver.rows.uses < ROUND_USES
                 && let Some(index) = self.next_task()
             {
                 first_has_moved |= self.run_task(index, &mut round) && index == 0;
@@ -206,47 +159,36 @@ impl State {
             }
             self.write_events(&mut round);
         }
-        if self.can_advance_outbox() {
-            let envelope = |seq, row| envelope((self.namespace_id, &self.id), seq, row);
-            match self.outbox.send(&mut self.rows, round.now.time.millis(), envelope) {
-                Ok(messages) => round.advanced.messages = messages,
-                Err(Missing) => self.outbox.needs_reads = self.reads_begun + 1,
-            }
-        }
+        round.advanced.messages = self.driver.messages(round.now.time, envelope);
         // An operation may need several reads. The first task keeps what it has read, so that one always gets on.
         if first_has_moved
             || self.tasks.front().is_none_or(|task| task.needs_reads == 0)
-                && self.outbox.answers.is_empty()
+                && self.driver.outbox.answers.is_empty()
         {
-            self.rows.evict_if_full();
+            self.driver.rows.evict_if_full();
         }
-        let reads = self.rows.begin_read();
-        self.reads_begun += u64::from(reads.is_some());
-        Advanced { writes: self.rows.write(commits.1), reads, ..round.advanced }
+        self.driver.end_round(commits.1, round.advanced)
     }
 
     fn remove_answered(&mut self, round: &mut Round<'_>) {
         let (batch, none) = Default::default();
-        for (seq, answer) in std::mem::take(&mut self.outbox.answers) {
-            match self
-                .transact(&batch, &none, round, |transaction| transaction.answered(seq, &answer))
-            {
-                Ok(_) => self.outbox.done(seq),
-                Err(Stop::Refused(_)) => self.outbox.failed(seq, round.now.time.millis()),
-                Err(Stop::Missing) => {
-                    self.outbox.answers.push((seq, answer));
-                    self.outbox.needs_reads = self.reads_begun + 1;
-                }
-            }
+        for (seq, answer) in self.driver.take_answers() {
+            let answered = |transaction: &mut Transaction<'_>| transaction.answered(seq, &answer);
+            let receipt = match self.transact(&batch, &none, round, answered) {
+                Ok(_) => Receipt::Removed,
+                Err(Stop::Refused(_)) => Receipt::Failed,
+                Err(Stop::Missing) => Receipt::Missing,
+            };
+            self.driver.handled((seq, answer), receipt, round.now.time);
         }
     }
 
     fn write_events(&mut self, round: &mut Round<'_>) {
         for (queue, (keys, last, batch)) in std::mem::take(&mut round.events) {
-            self.rows.set(keys.events_to(last), Some(batch.encode_to_vec().into()));
+            self.driver.rows.set(keys.events_to(last), Some(batch.encode_to_vec().into()));
             self.tasks.extend(std::iter::from_fn(|| self.waits.pop(&queue, Awaited::Event)));
         }
-        self.rows.keep();
+        self.driver.rows.keep();
     }
 
     /// Returns whether an operation has got all rows that it needs.
@@ -261,7 +203,7 @@ impl State {
         task.needs_reads = 0;
         match pause {
             Pause::Missing => {
-                self.tasks.insert(index, Task { needs_reads: self.reads_begun + 1, ..task })
+                self.tasks.insert(index, Task { needs_reads: self.driver.next_read(), ..task })
             }
             Pause::Waits(again_at) => {
                 self.tasks.extend(self.waits.pop_with_other_limits(&task));
@@ -272,7 +214,7 @@ impl State {
             }
             Pause::None if task.is_chore => {
                 self.chores.remove(task.first().0);
-                if self.is_deleting && self.close_time.is_none() {
+                if self.driver.is_deleting && self.driver.close_time.is_none() {
                     self.add_chore("", None);
                 }
             }
@@ -338,7 +280,7 @@ impl State {
             }
             task.outcome_bytes += outcome.encoded_len();
             outcomes.push(outcome);
-            if self.rows.uses >= ROUND_USES {
+            if self.driver.rows.uses >= ROUND_USES {
                 break;
             }
         }
@@ -382,15 +324,15 @@ impl State {
     ) -> Decided<(outcome::Kind, Writes)> {
         let done = outcome::Kind::Done(Nothing {});
         match &operation.kind {
-            None if self.is_deleting => {
+            None if self.driver.is_deleting => {
                 let (has_removed, writes) =
                     self.transact(batch, operation, round, |transaction| {
                         transaction.remove_some()
                     })?;
-                self.close_time = (!has_removed).then_some(round.now.time);
+                self.driver.close_time = (!has_removed).then_some(round.now.time);
                 return Ok((done, writes));
             }
-            _ if self.is_deleting => {
+            _ if self.driver.is_deleting => {
                 return Err(Refusal::invalid("the namespace is being deleted").into());
             }
             Some(Kind::EndWait(end)) => self.end_wait(&operation.queue, end, round),
@@ -442,20 +384,17 @@ impl State {
         act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
     ) -> Decided<(T, Writes)> {
         let time = self.times(batch, round.now);
-        let mut transaction = Transaction::new(&mut self.rows, time, round.now, batch, operation);
-        // A transaction changes nothing but rows, so one that panics is undone like any other. The panic hook has logged it.
-        let result = match catch_unwind(AssertUnwindSafe(|| act(&mut transaction))) {
-            Ok(Ok(result)) => result,
-            failed => {
-                self.rows.undo();
-                return Err(failed.ok().and_then(Result::err).unwrap_or(Refusal::Panicked.into()));
-            }
-        };
-        self.next_expiry = transaction.next_expiry.unwrap_or(self.next_expiry);
-        self.outbox.has_more |= transaction.has_posted;
-        let queues = transaction.finish();
-        let writes = if self.rows.is_changed() { Writes::Some } else { Writes::None };
-        self.rows.keep();
+        let attempt = self.driver.attempt(|rows| {
+            let mut transaction = Transaction::new(rows, time, round.now, batch, operation);
+            let result = act(&mut transaction)?;
+            Ok((result, transaction.next_expiry, transaction.has_posted, transaction.finish()))
+        });
+        let (result, next_expiry, has_posted, queues) =
+            attempt.map_err(|stop: Option<Stop>| stop.unwrap_or(Refusal::Panicked.into()))?;
+        self.next_expiry = next_expiry.unwrap_or(self.next_expiry);
+        self.driver.outbox.has_more |= has_posted;
+        let writes = if self.driver.rows.is_changed() { Writes::Some } else { Writes::None };
+        self.driver.rows.keep();
         queues.into_iter().for_each(|queue| self.changed(queue, round));
         Ok((result, writes))
     }
@@ -473,13 +412,16 @@ impl State {
             |operation: &&Operation| matches!(operation.kind, Some(Kind::Add(_) | Kind::Note(_)));
         for operation in batch.operations[missed..].iter().take_while(is_add).skip(1) {
             // A note can have a page of jobs.
-            if matches!(operation.kind, Some(Kind::Note(_))) && self.rows.uses >= 4 * ROUND_USES {
+            if matches!(operation.kind, Some(Kind::Note(_)))
+                && self.driver.rows.uses >= 4 * ROUND_USES
+            {
                 return;
             }
-            let mut transaction =
-                Transaction::new(&mut self.rows, time, round.now, batch, operation);
-            drop(catch_unwind(AssertUnwindSafe(|| transaction.carry_out())));
-            self.rows.undo();
+            let tried = |rows: &mut _| {
+                Transaction::new(rows, time, round.now, batch, operation).carry_out()
+            };
+            drop(self.driver.attempt(tried));
+            self.driver.rows.undo();
         }
     }
 
@@ -549,48 +491,84 @@ impl State {
     }
 }
 
-impl RowOwner for State {
-    fn has_tasks(&self) -> bool {
-        !self.tasks.is_empty() || self.outbox_has_work()
+impl Rules for State {
+    const KIND: machine::Kind = machine::Kind::QueueSet;
+    type Created = Change;
+
+    fn with(driver: Driver) -> Self {
+        Self {
+            driver,
+            server_back: Timestamp::MIN,
+            tasks: VecDeque::new(),
+            waits: Waits::default(),
+            wake_ups: WakeUps::default(),
+            next_expiry: Some(0),
+            chores: BTreeSet::new(),
+            clients: BTreeMap::new(),
+            attended_until: None,
+        }
     }
 
-    fn can_advance(&self, durable: u64) -> bool {
-        (self.next_task().is_some() || self.can_advance_outbox())
-            && self.rows.pending(durable) < PENDING_MAX
+    fn namespace_of(created: &Change) -> &Bytes {
+        &created.namespace_id
     }
 
-    fn begun(&self) -> Vec<Ticket> {
+    fn driver(&self) -> &Driver {
+        &self.driver
+    }
+
+    fn driver_mut(&mut self) -> &mut Driver {
+        &mut self.driver
+    }
+
+    fn has_work(&self) -> bool {
+        !self.tasks.is_empty()
+    }
+
+    fn can_work(&self) -> bool {
+        self.next_task().is_some()
+    }
+
+    fn work_count(&self) -> usize {
+        self.tasks.len()
+    }
+
+    fn request_count(&self) -> usize {
+        self.tasks.len() + self.waits.len()
+    }
+
+    fn partly_done(&self) -> Vec<Ticket> {
         self.tasks.iter().filter(|task| !task.outcomes.is_empty()).map(|task| task.ticket).collect()
     }
 
-    fn rows_read(&mut self, results: Vec<FoundRows>) {
-        self.rows.end_read(results);
-        self.reads_ended += 1;
+    fn has_callers(&self) -> bool {
+        self.waits.len() > 0 || self.attended_until.is_some()
     }
 
-    fn wake(&mut self, now: Timestamp) {
+    fn deadline(&self) -> Option<Timestamp> {
+        let expiry = self.next_expiry.filter(|_| !self.chores.contains(""));
+        let all = [expiry, self.waits.first_time(), self.attended_until];
+        all.into_iter().flatten().min().map(Timestamp::from_millis)
+    }
+
+    /// Delays and locks only matter to workers, and a worker's call loads the set.
+    fn load_at(&self) -> Option<Timestamp> {
+        self.next_expiry.map(Timestamp::from_millis)
+    }
+
+    fn time_has_come(&mut self, now: Timestamp) {
         let now = now.millis();
-        self.outbox.wake(now);
         self.tasks.extend(std::iter::from_fn(|| self.waits.pop_due(now)));
         if self.attended_until.take_if(|until| *until <= now).is_some() {
             self.clients.clear();
         }
-        if self.is_deleting || self.next_expiry.is_some_and(|at| at <= now) {
+        if self.driver.is_deleting || self.next_expiry.is_some_and(|at| at <= now) {
             self.add_chore("", None);
         }
     }
 
-    fn delete(&mut self, now: Timestamp) {
-        self.is_deleting = true;
-        self.wake(now);
-    }
-
-    fn message_answered(&mut self, seq: u64, answer: MessageAnswer) {
-        self.outbox.answers.push((seq, answer));
-    }
-
-    fn message_failed(&mut self, seq: u64, now: Timestamp) {
-        self.outbox.failed(seq, now.millis());
+    fn outage_ended(&mut self, at: Timestamp) {
+        self.server_back = self.server_back.max(at);
     }
 }
 

@@ -4,11 +4,14 @@
 //! Memory is only a cache of the rows. Each operation is a transaction on that cache. If it needs a row that is not there, it is undone,
 //! the server reads the row, and the operation begins again.
 //!
+//! - [`driver`]: what all owners do alike. [`rules`]: what each kind adds.
 //! - [`cache`]: the rows in memory. [`key`]: their keys. [`outbox`]: messages that are rows.
 
 pub(crate) mod cache;
+pub(crate) mod driver;
 pub(crate) mod key;
 pub(crate) mod outbox;
+pub(crate) mod rules;
 
 use bytes::Bytes;
 
