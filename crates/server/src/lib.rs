@@ -45,6 +45,7 @@ pub mod namespaces;
 mod nexus;
 mod node;
 mod offload;
+mod outbound_loop;
 mod output;
 mod page_token;
 mod peers;

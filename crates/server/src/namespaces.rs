@@ -1,6 +1,7 @@
 //! Namespaces, and this cluster's id, in the [registry](crate::registry).
 
 mod emptied;
+mod lookup;
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,10 +18,10 @@ use store::{Store, StoreError};
 use uuid::Uuid;
 
 use self::emptied::Emptied;
+pub(crate) use self::lookup::{NamespaceById, NamespaceLookup};
 use crate::call_context::CallContext;
 use crate::error::WireError;
 use crate::registry::{self, Entries, Registries, Registry, Write, put};
-use crate::shard::{NamespaceById, NamespaceLookup};
 
 pub(crate) const SYSTEM_NAMESPACE: &str = "temporal-system";
 pub(crate) const SYSTEM_ID: Uuid = Uuid::from_u128(0x32049b68_7872_4094_8e63_d0dd59896a83);

@@ -24,7 +24,7 @@ use uuid::Uuid;
 use crate::background::restarting;
 use crate::error::CallError;
 use crate::grpc::Frontend;
-use crate::shard::{NamespaceById, NamespaceLookup};
+use crate::namespaces::{NamespaceById, NamespaceLookup};
 
 /// Where older versions stored the requests of batch operations, and their progress.
 const JOB: &str = "batch/job/";

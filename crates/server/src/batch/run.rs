@@ -33,7 +33,8 @@ use uuid::Uuid;
 
 use crate::error::{CallError, WireError};
 use crate::grpc::{Caller, Frontend, Metadata, WORKFLOW_SERVICE};
-use crate::shard::{NamespaceById, When};
+use crate::namespaces::NamespaceById;
+use crate::shard::When;
 
 /// The number of targets on a page. Their results are recorded together.
 const PAGE: usize = 100;

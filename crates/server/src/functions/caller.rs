@@ -1,18 +1,14 @@
 //! Makes the calls that function runs offer. A call that waits here is only an offer: its run may leave memory meanwhile. When it is the
 //! call's turn, the caller claims it, gets its body, and gives the answer back to the run.
 
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::time::Duration;
 
-use engine::Namespace;
 use engine::execution::{AppCall, FunctionCall, FunctionOffer, Reply};
 use engine::function_run::answer::{Answer, Failure, Outcome};
 use engine::function_run::{CALL_TIME_MAX, Input};
-use futures_util::FutureExt as _;
 use store::ExecutionKey;
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::connect::{self, Expected, Need};
@@ -20,14 +16,12 @@ use super::outages::Callee;
 use super::over_http::Invocation;
 use super::{Functions, fetch, over_http};
 use crate::access::Secret;
-use crate::fair_semaphore::FairSemaphore;
+use crate::outbound_loop::{CallsMax, Executions, Permits, guarded, make_all};
 use crate::peers::Peers;
-use crate::shard::{CallError, NamespaceById, NamespaceLookup, Shards, shard_of};
+use crate::shard::shard_of;
 
-/// The most calls at a time: of one function, of one namespace, and of this node. Each may need a file descriptor.
-const CALLS_MAX: [usize; 3] = [250, 1000, 4000];
-/// If the store is unavailable: the pause before the next try.
-const AGAIN_AFTER: Duration = Duration::from_millis(500);
+/// A destination is a function.
+const CALLS_MAX: CallsMax = CallsMax { of_destination: 250, of_namespace: 1000, of_node: 4000 };
 
 pub(crate) type Offers = mpsc::UnboundedReceiver<(ExecutionKey, Box<FunctionOffer>)>;
 
@@ -35,11 +29,11 @@ pub(crate) type Offers = mpsc::UnboundedReceiver<(ExecutionKey, Box<FunctionOffe
 pub(crate) type SigningKeys = Box<dyn Fn(Uuid) -> Vec<(String, Secret)> + Send + Sync>;
 
 pub(crate) struct Caller {
-    pub(crate) functions: Arc<Functions>,
-    pub(crate) shards: Shards,
-    pub(crate) namespaces: Arc<dyn NamespaceById>,
-    pub(crate) signing_keys: SigningKeys,
-    pub(crate) peers: Option<Arc<Peers>>,
+    functions: Arc<Functions>,
+    executions: Executions,
+    signing_keys: SigningKeys,
+    peers: Option<Arc<Peers>>,
+    permits: Permits<(Uuid, String)>,
 }
 
 /// The shard of the run begins no calls now.
@@ -50,57 +44,44 @@ fn shard(key: &ExecutionKey) -> u32 {
 }
 
 impl Caller {
+    pub(crate) fn new(
+        functions: Arc<Functions>,
+        executions: Executions,
+        signing_keys: SigningKeys,
+        peers: Option<Arc<Peers>>,
+    ) -> Self {
+        Self { functions, executions, signing_keys, peers, permits: Permits::new(CALLS_MAX) }
+    }
+
     /// Makes all calls that come in, until all senders are gone.
-    pub(crate) async fn run(self, mut offers: Offers) {
+    pub(crate) async fn run(self, offers: Offers) {
         let this = Arc::new(self);
-        let of_functions = FairSemaphore::new(CALLS_MAX[0], usize::MAX);
-        let of_namespaces = FairSemaphore::new(CALLS_MAX[1], CALLS_MAX[2]);
-        // The calls end with this task.
-        let mut calls = tokio::task::JoinSet::new();
+        make_all(offers, |(key, offer)| Arc::clone(&this).serve_offer(key, offer)).await;
+    }
+
+    async fn serve_offer(self: Arc<Self>, key: ExecutionKey, offer: Box<FunctionOffer>) {
         loop {
-            let (key, offer) = tokio::select! {
-                biased;
-                Some(_) = calls.join_next() => continue,
-                offer = offers.recv() => match offer {
-                    Some(offer) => offer,
-                    None => return,
-                },
-            };
-            let (this, of_functions, of_namespaces) =
-                (Arc::clone(&this), Arc::clone(&of_functions), Arc::clone(&of_namespaces));
-            calls.spawn(async move {
-                loop {
-                    let permit =
-                        of_functions.take((key.namespace, offer.function_id.clone())).await;
-                    // Boxed, so that an offer that waits takes little memory.
-                    let Err(Draining) = Box::pin(this.serve(&key, &offer, &of_namespaces)).await
-                    else {
-                        return;
-                    };
-                    // The runs of other shards need it.
-                    drop(permit);
-                    Box::pin(this.functions.drain.resumed(shard(&key))).await;
-                }
-            });
+            let function = (key.namespace, offer.function_id.clone());
+            let permit = self.permits.of_destinations.take(function).await;
+            // Boxed, so that an offer that waits takes little memory.
+            let Err(Draining) = Box::pin(self.serve(&key, &offer)).await else { return };
+            // The runs of other shards need it.
+            drop(permit);
+            Box::pin(self.functions.drain.resumed(shard(&key))).await;
         }
     }
 
     /// Waits for the turn of a call, claims it, and makes it.
-    async fn serve(
-        &self,
-        key: &ExecutionKey,
-        offer: &FunctionOffer,
-        of_namespaces: &Arc<FairSemaphore<Uuid>>,
-    ) -> Result<(), Draining> {
+    async fn serve(&self, key: &ExecutionKey, offer: &FunctionOffer) -> Result<(), Draining> {
         let (callee, token) = (self.callee(key, offer), Uuid::new_v4());
         let mut served = Ok(());
         let claim = async {
-            let permit = of_namespaces.take(key.namespace).await;
+            let permit = self.permits.of_namespaces.take(key.namespace).await;
             let Some(under_way) = self.functions.drain.begin_call(Some(shard(key))) else {
                 served = Err(Draining);
                 return None;
             };
-            match self.step(key, Input::Claim(offer.step_id.clone(), token)).await {
+            match self.executions.record(key, Input::Claim(offer.step_id.clone(), token)).await {
                 Some(Reply::FunctionCall(call)) => Some((permit, under_way, call)),
                 _ => None,
             }
@@ -143,9 +124,9 @@ impl Caller {
                 }
             }
         };
-        let answer = match timeout(CALL_TIME_MAX, AssertUnwindSafe(making).catch_unwind()).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => Failure::of_server("the server has failed to make the call").into(),
+        let answer = match timeout(CALL_TIME_MAX, guarded(making)).await {
+            Ok(Some(answer)) => answer,
+            Ok(None) => Failure::of_server("the server has failed to make the call").into(),
             Err(_) => Failure::of_server("there was no answer within two hours").into(),
         };
         match (&answer.outcome, &callee) {
@@ -153,7 +134,8 @@ impl Caller {
             (_, Some(callee)) => self.functions.outages.end(callee),
             (_, None) => {}
         }
-        let is_recorded = self.step(key, Input::Answered(token, Box::new(answer))).await.is_some();
+        let is_recorded =
+            self.executions.record(key, Input::Answered(token, Box::new(answer))).await.is_some();
         if let Some(expected) = expected.filter(|_| is_recorded) {
             expected.confirm();
         }
@@ -192,7 +174,8 @@ impl Caller {
                     return Need::Later;
                 }
                 // A run that was canceled in the meantime refuses the same claim.
-                match self.step(key, Input::Claim(offer.step_id.clone(), token)).await {
+                match self.executions.record(key, Input::Claim(offer.step_id.clone(), token)).await
+                {
                     Some(Reply::FunctionCall(_)) => Need::Now,
                     _ => Need::Never,
                 }
@@ -249,28 +232,5 @@ impl Caller {
             return Failure::of_server(&why).into();
         }
         answer
-    }
-
-    /// Gives a run an input, as often as it takes to record it. `None` if the run refuses it, or has left this node. The node that has it
-    /// then makes the call again.
-    async fn step(&self, key: &ExecutionKey, input: Input) -> Option<Reply> {
-        loop {
-            let namespace: Option<Arc<Namespace>> =
-                match self.namespaces.namespace_by_id(key.namespace) {
-                    NamespaceLookup::Unknown => None,
-                    found => Some(found.known()?),
-                };
-            if let Some(namespace) = namespace {
-                match self
-                    .shards
-                    .step(&namespace, Arc::clone(&key.id), Some(key.run_id), input.clone())
-                    .await
-                {
-                    Err(CallError::Unavailable(_)) if !self.shards.is_stopping() => {}
-                    stepped => return stepped.ok().map(|stepped| stepped.reply),
-                }
-            }
-            sleep(AGAIN_AFTER).await;
-        }
     }
 }

@@ -10,8 +10,8 @@ use uuid::Uuid;
 use crate::error::CallError;
 use crate::functions::connect::Need;
 use crate::grpc::Frontend;
+use crate::namespaces::NamespaceById as _;
 use crate::peers::{self, PeerRequest, id_of};
-use crate::shard::NamespaceById as _;
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct IsOpen {

@@ -1,19 +1,17 @@
 //! Makes the calls that executions ask for: requests to Nexus handlers, and completion callbacks. The answer goes back
 //! to the execution as an input. If a crash loses a call, its execution asks for it again.
 
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Namespace;
 use engine::execution::{
-    CallbackAnswer, CallbackCall, Input, Kind, NexusAnswer, NexusCall, OutsideCall,
-    callback_answered, nexus_answered,
+    CallbackAnswer, CallbackCall, Kind, NexusAnswer, NexusCall, OutsideCall, callback_answered,
+    nexus_answered,
 };
 use engine::nexus::answer::{refused, to_cancel, to_start};
 use engine::nexus::callback::TOKEN_HEADER;
 use engine::nexus::failure::handler_failure;
-use futures_util::FutureExt;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::nexus::v1::Request;
 use proto::temporal::api::nexus::v1::request::Variant;
@@ -30,27 +28,21 @@ use super::{json, wire};
 use crate::access::{CallbackTokens, TokenHolder};
 use crate::fair_semaphore::{FairSemaphore, Permit};
 use crate::matching::Matching;
-use crate::shard::{CallError, NamespaceById, NamespaceLookup, Shards};
+use crate::namespaces::NamespaceLookup;
+use crate::outbound_loop::{CallsMax, Executions, Permits, guarded, make_all};
 
-/// If an answer cannot be recorded: the pause before the next attempt.
-const AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// The part of a request's time that is reserved for its way to the worker and back.
 const MARGIN: Duration = Duration::from_secs(2);
 /// If a call waited for longer than this, its execution is asked whether it still wants the answer.
 const WAIT_MAX: Duration = Duration::from_secs(1);
-/// The most calls to one destination at a time, as in the reference.
-const DESTINATION_MAX: usize = 100;
-/// The most calls of one namespace at a time.
-const NAMESPACE_MAX: usize = 250;
-/// The most calls of all namespaces at a time. Each may need a file descriptor.
-const CALLS_MAX: usize = 1000;
+/// The limit for a destination is that of the reference.
+const CALLS_MAX: CallsMax = CallsMax { of_destination: 100, of_namespace: 250, of_node: 1000 };
 /// The most worker commands of one namespace at a time. Those for dead workers wait for long, and must leave room for Nexus requests.
 const COMMANDS_MAX: usize = 1000;
 
 pub(crate) struct OutsideCalls {
-    pub shards: Shards,
+    pub executions: Executions,
     pub matching: Matching,
-    pub namespaces: Arc<dyn NamespaceById>,
     pub endpoints: Arc<Endpoints>,
     /// Requests that wait for a worker.
     pub tasks: Arc<NexusTasks>,
@@ -63,18 +55,15 @@ pub(crate) struct OutsideCalls {
 }
 
 /// Limits how many calls are made at a time.
-#[derive(Debug)]
 pub(crate) struct CallLimits {
-    destinations: Arc<FairSemaphore<Destination>>,
-    namespaces: Arc<FairSemaphore<Uuid>>,
+    calls: Permits<Destination>,
     pub(super) commands: Arc<FairSemaphore<Uuid>>,
 }
 
 impl Default for CallLimits {
     fn default() -> Self {
         Self {
-            destinations: FairSemaphore::new(DESTINATION_MAX, usize::MAX),
-            namespaces: FairSemaphore::new(NAMESPACE_MAX, CALLS_MAX),
+            calls: Permits::new(CALLS_MAX),
             commands: FairSemaphore::new(COMMANDS_MAX, usize::MAX),
         }
     }
@@ -82,34 +71,23 @@ impl Default for CallLimits {
 
 impl OutsideCalls {
     /// Makes all calls that come in, until all senders are gone.
-    pub(crate) async fn run(self, mut calls: mpsc::UnboundedReceiver<(ExecutionKey, OutsideCall)>) {
+    pub(crate) async fn run(self, calls: mpsc::UnboundedReceiver<(ExecutionKey, OutsideCall)>) {
         let this = Arc::new(self);
-        while let Some((key, call)) = calls.recv().await {
-            let this = Arc::clone(&this);
-            tokio::spawn(async move {
-                match call {
-                    OutsideCall::Nexus(call) => this.nexus(&key, *call).await,
-                    OutsideCall::Callback(call) => this.callback(&key, *call).await,
-                    OutsideCall::CancelActivity(command) => {
-                        this.cancel_activity(key.namespace, *command).await
-                    }
-                }
-            });
-        }
+        make_all(calls, |(key, call)| Arc::clone(&this).serve(key, call)).await;
     }
 
-    /// The namespace of a caller; `None` if it is being deleted.
-    async fn namespace(&self, caller: &ExecutionKey) -> Option<Arc<Namespace>> {
-        loop {
-            match self.namespaces.namespace_by_id(caller.namespace) {
-                NamespaceLookup::Unknown => tokio::time::sleep(AGAIN_AFTER).await,
-                found => return found.known(),
+    async fn serve(self: Arc<Self>, key: ExecutionKey, call: OutsideCall) {
+        match call {
+            OutsideCall::Nexus(call) => self.nexus(&key, *call).await,
+            OutsideCall::Callback(call) => self.callback(&key, *call).await,
+            OutsideCall::CancelActivity(command) => {
+                self.cancel_activity(key.namespace, *command).await
             }
         }
     }
 
     async fn nexus(&self, key: &ExecutionKey, call: NexusCall) {
-        let Some(namespace) = self.namespace(key).await else {
+        let Some(namespace) = self.executions.namespace(key).await else {
             return;
         };
         let destination = destination(key.namespace, &call.endpoint);
@@ -118,7 +96,7 @@ impl OutsideCalls {
         let is_wanted = || async {
             let run_id = Some(key.run_id);
             let execution = Arc::clone(&key.id);
-            let shards = &self.shards;
+            let shards = &self.executions.shards;
             let look = shards.read_execution(&namespace, kind, execution, run_id, move |state| {
                 state.awaits_nexus_answer(id)
             });
@@ -141,11 +119,10 @@ impl OutsideCalls {
         let answer =
             asked.await.unwrap_or_else(|failure| NexusAnswer::Refused { failure, retryable: true });
         let input = nexus_answered(kind, (id, attempt, cancel), Box::new(answer));
-        self.tell(&namespace, key, input).await;
+        self.executions.record(key, input).await;
     }
 
-    /// Waits until a call may be made. `None` if the call is no longer wanted. The permit of the namespace comes last,
-    /// so that a call that waits for its destination does not take it from others.
+    /// Waits until a call may be made. `None` if the call is no longer wanted.
     async fn permits<F>(
         &self,
         destination: &Destination,
@@ -154,11 +131,11 @@ impl OutsideCalls {
     where
         F: Future<Output = bool>,
     {
-        let of_destination = self.limits.destinations.take(destination.clone()).await;
+        let of_destination = self.limits.calls.of_destinations.take(destination.clone()).await;
         if !self.breakers.wait_for_turn(destination, is_wanted).await {
             return None;
         }
-        let of_namespace = self.limits.namespaces.take(destination.0).await;
+        let of_namespace = self.limits.calls.of_namespaces.take(destination.0).await;
         Some((of_destination, of_namespace))
     }
 
@@ -199,7 +176,7 @@ impl OutsideCalls {
     }
 
     async fn ask_worker(&self, worker: &Worker, call: NexusCall) -> NexusAnswer {
-        let namespace = match self.namespaces.namespace_by_id(worker.namespace()) {
+        let namespace = match self.executions.namespaces.namespace_by_id(worker.namespace()) {
             NamespaceLookup::Known(namespace) => namespace,
             NamespaceLookup::Deleted(_) => {
                 return refused(handler_failure("NOT_FOUND", "invalid endpoint target"));
@@ -223,7 +200,7 @@ impl OutsideCalls {
     }
 
     async fn callback(&self, key: &ExecutionKey, call: CallbackCall) {
-        let Some(namespace) = self.namespace(key).await else {
+        let Some(namespace) = self.executions.namespace(key).await else {
             return;
         };
         let destination = destination(key.namespace, &call.url);
@@ -241,7 +218,7 @@ impl OutsideCalls {
         });
         let kind = Kind::of(key.kind).unwrap_or(Kind::Workflow);
         let input = callback_answered(kind, index, attempt, answer);
-        self.tell(&namespace, key, input).await;
+        self.executions.record(key, input).await;
     }
 
     /// Makes a call, and tells the breaker whether the destination is down.
@@ -262,23 +239,7 @@ impl OutsideCalls {
             self.breakers.record(destination, !is_down(&answer));
             answer
         };
-        let made = AssertUnwindSafe(call).catch_unwind().await;
-        made.map_err(|_| call_failure("the server failed to make the call"))
-    }
-
-    /// Passes an answer to its execution. The execution waits for it, so this tries again until the answer is recorded. If
-    /// the execution's shard has left this server, the server that has it makes the call again.
-    async fn tell(&self, namespace: &Arc<Namespace>, key: &ExecutionKey, input: Input) {
-        loop {
-            let id = Arc::clone(&key.id);
-            let step = self.shards.step(namespace, id, Some(key.run_id), input.clone());
-            match step.await {
-                Err(CallError::Unavailable(_)) if !self.shards.is_stopping() => {
-                    tokio::time::sleep(AGAIN_AFTER).await;
-                }
-                Ok(_) | Err(_) => return,
-            }
-        }
+        guarded(call).await.ok_or_else(|| call_failure("the server failed to make the call"))
     }
 }
 

@@ -59,12 +59,14 @@ use crate::error::WireError;
 use crate::functions::{DRAIN_TIMEOUT, Functions, Offers};
 use crate::matching::{Matching, PendingRequests, Query};
 use crate::metrics::Metrics;
+use crate::namespaces::NamespaceById;
 use crate::nexus::{Breakers, CallLimits, Endpoints, HttpClient, NexusTasks, OutsideCalls};
+use crate::outbound_loop::Executions;
 use crate::peers::{Contact, Peers};
 use crate::quotas::Quotas;
 use crate::registry::Registries;
 use crate::saved_views::SavedViews;
-use crate::shard::{NamespaceById, ShardOptions, Shards};
+use crate::shard::{ShardOptions, Shards};
 use crate::statistics::Statistics;
 use crate::sync::{Mutex, lock};
 use crate::task_queues::TaskQueueConfigs;
@@ -238,9 +240,8 @@ impl Node {
         let nexus = Nexus { endpoints, tasks: Arc::default(), breakers: Arc::default() };
         let for_statistics = Arc::clone(&namespaces);
         let outside_calls = OutsideCalls {
-            shards: shards.clone(),
+            executions: Executions { shards: shards.clone(), namespaces },
             matching: matching.clone(),
-            namespaces,
             endpoints: Arc::clone(&nexus.endpoints),
             tasks: Arc::clone(&nexus.tasks),
             breakers: Arc::clone(&nexus.breakers),

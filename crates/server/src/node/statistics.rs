@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::Node;
 use crate::background::restarting;
 use crate::error::WireError;
-use crate::shard::NamespaceById;
+use crate::namespaces::NamespaceById;
 use crate::visibility::open;
 
 impl Node {

@@ -24,6 +24,7 @@ use crate::http::{self as http_port, CodecServer, PageOptions, PortKind};
 use crate::moving::notes::admit_server;
 use crate::namespaces::Namespaces;
 use crate::node::{Handed, Node, NodeOptions};
+use crate::outbound_loop::Executions;
 use crate::peers::Peers;
 use crate::registry::Registries;
 use crate::time_skipping::RETENTION_S;
@@ -171,13 +172,15 @@ impl Background {
         urls: Vec<String>,
     ) {
         let (node, access) = (&frontend.node, frontend.access.clone());
-        let caller = functions::Caller {
-            functions: node.functions.clone(),
-            shards: node.shards.clone(),
-            namespaces: frontend.namespaces.clone(),
-            signing_keys: Box::new(move |namespace| access.signing_keys(namespace)),
-            peers: node.peers.clone(),
-        };
+        let executions =
+            Executions { shards: node.shards.clone(), namespaces: frontend.namespaces.clone() };
+        let signing_keys = Box::new(move |namespace| access.signing_keys(namespace));
+        let caller = functions::Caller::new(
+            node.functions.clone(),
+            executions,
+            signing_keys,
+            node.peers.clone(),
+        );
         self.0.push(node.vital.spawn_finite("the task that calls apps", caller.run(offers)));
         for url in urls {
             let frontend = frontend.clone();

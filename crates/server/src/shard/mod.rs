@@ -59,10 +59,7 @@ mod update;
 mod wake_times;
 mod wake_ups;
 
-use std::sync::Arc;
-
 use bytes::Bytes;
-use engine::Namespace;
 use engine::execution::Reply;
 use engine::ids::EventId;
 use engine::workflow::StartReply;
@@ -81,30 +78,7 @@ pub(crate) use self::slot::{SHARD_COUNT, shard_of};
 pub(crate) use self::steps::Steps;
 pub(crate) use self::update::FollowedUpdate;
 pub(crate) use crate::error::CallError;
-
-/// Finds namespaces for deadlines, loads and messages between executions, which have only an id.
-pub(crate) trait NamespaceById: Send + Sync {
-    /// A known namespace never becomes unknown.
-    fn namespace_by_id(&self, id: Uuid) -> NamespaceLookup;
-}
-
-#[derive(Debug, Clone)]
-pub(crate) enum NamespaceLookup {
-    Known(Arc<Namespace>),
-    /// It is deleted. The server deletes its executions, each as soon as it has told others that it has ended.
-    Deleted(Arc<Namespace>),
-    /// The server has not heard of it, or cannot read it. The shard must keep its work and look again later.
-    Unknown,
-}
-
-impl NamespaceLookup {
-    pub(crate) fn known(self) -> Option<Arc<Namespace>> {
-        match self {
-            Self::Known(namespace) => Some(namespace),
-            Self::Deleted(_) | Self::Unknown => None,
-        }
-    }
-}
+use crate::namespaces::{NamespaceById, NamespaceLookup};
 
 #[derive(Debug)]
 pub(crate) struct Started {

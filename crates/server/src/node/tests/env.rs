@@ -35,10 +35,9 @@ use uuid::Uuid;
 
 use crate::clock::{Clock, Waits};
 use crate::matching::Poll;
+use crate::namespaces::{NamespaceById, NamespaceLookup};
 use crate::node::{Node, NodeOptions, PolledWorkflowTask};
-use crate::shard::{
-    CallError, HistoryRequest, NamespaceById, NamespaceLookup, Started, Stepped, shard_of, slot_of,
-};
+use crate::shard::{CallError, HistoryRequest, Started, Stepped, shard_of, slot_of};
 use crate::sync::{Mutex, lock};
 
 /// A clock that only moves when a test moves it.
