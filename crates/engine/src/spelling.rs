@@ -24,39 +24,9 @@ pub fn camel(name: &str, prefix: &str) -> String {
     text
 }
 
-/// The ids that are most like a mistyped one, the best first, at most `max`. An id of which it is the beginning is like it.
-pub fn alike<'i>(typed: &str, ids: impl IntoIterator<Item = &'i str>, max: usize) -> Vec<&'i str> {
-    /// Two letters of an id with ten.
-    const LIKE: f64 = 0.8;
-    let plain = typed.to_lowercase();
-    let likeness = |id: &str| match id.to_lowercase() {
-        id if !plain.is_empty() && id.starts_with(&plain) => 1.0,
-        id => strsim::normalized_damerau_levenshtein(&plain, &id),
-    };
-    let ids = ids.into_iter().map(|id| (likeness(id), id));
-    let mut alike: Vec<_> = ids.filter(|(likeness, _)| *likeness >= LIKE).collect();
-    alike.sort_by(|(a, id), (b, other)| b.total_cmp(a).then_with(|| id.cmp(other)));
-    alike.dedup();
-    alike.into_iter().take(max).map(|(_, id)| id).collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{alike, snake};
-
-    #[test]
-    fn mistyped_ids_are_found() {
-        let ids = ["invoice-2024-11", "invoice-2024-12", "order-1", "invoice-2024-11", "Order-17"];
-        for (typed, expected) in [
-            ("invoice-2042-11", &["invoice-2024-11", "invoice-2024-12"][..]),
-            ("invocie-2024-12", &["invoice-2024-12", "invoice-2024-11"]),
-            ("order", &["Order-17", "order-1"]),
-            ("payment", &[]),
-            ("", &[]),
-        ] {
-            assert_eq!(alike(typed, ids, 3), expected, "{typed}");
-        }
-    }
+    use super::snake;
 
     #[test]
     fn both_spellings_mean_the_same() {

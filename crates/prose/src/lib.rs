@@ -1,4 +1,11 @@
-//! Text for people, as all crates write it. This crate uses no other one.
+//! Text for people, as all crates write it: counts, sizes, [durations](duration), and what was meant with a [mistyped] name.
+//! This crate uses no other crate of the workspace.
+
+mod amount;
+pub mod duration;
+pub mod mistyped;
+
+pub use self::amount::{counted, number, size};
 
 /// At most so many characters, and "…" if that is not all.
 pub fn cut(text: &str, chars_max: usize) -> String {

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine::time::Timestamp;
+use prose::duration::rounded;
 use proto::steadfast::api::v1::{
     ClusterEventKind, ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
 };
-use ui::span_text;
 
 use crate::peers::{AUTH, Contact};
 
@@ -174,7 +174,7 @@ pub(crate) fn of_standbys(replication: &Replication) -> Vec<ClusterProblem> {
     }
     problems.extend(replication.standbys.iter().filter_map(|standby| {
         let lag = lag(standby).filter(|lag| *lag > LAG_MAX)?;
-        let summary = format!("The standby {} is {} behind.", standby.name, span_text(lag));
+        let summary = format!("The standby {} is {} behind.", standby.name, rounded(lag));
         let advice = "A failover to it would take long, or lose work if it is not synchronous. Check its disk and its network.";
         Some(problem(STANDBY_LAGGING, &standby.name, summary, advice))
     }));

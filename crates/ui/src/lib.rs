@@ -39,7 +39,6 @@ mod pages;
 mod payloads;
 mod routes;
 mod runbook;
-mod spelling;
 mod values;
 mod view;
 mod words;
@@ -53,7 +52,6 @@ pub use forgery::is_same_origin;
 pub use headers::add_security_headers;
 pub use runbook::Runbook;
 pub use view::{REFRESH, segment};
-pub use words::{size, span_text};
 
 use std::sync::Arc;
 

@@ -5,6 +5,8 @@ use std::time::Duration;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
+pub(crate) use prose::duration::rounded as span_text;
+pub(crate) use prose::{number, size};
 
 use crate::view::View;
 
@@ -68,87 +70,12 @@ fn day(date: Date, today: Date) -> String {
     date.strftime("%-d %b %Y").to_string()
 }
 
-/// A span in its one or two largest units: "0.9 s", "41 min", "2 min 5 s", "13 days".
-pub fn span_text(span: Duration) -> String {
-    let seconds = span.as_secs();
-    let (large, small, names) = match seconds {
-        0 if span.subsec_millis() < 100 => return format!("{} ms", span.as_millis()),
-        0..10 => return format!("{:.1} s", span.as_secs_f64()).replace(".0 s", " s"),
-        10..60 => return format!("{seconds} s"),
-        60..600 => (seconds / 60, seconds % 60, ["min", "s"]),
-        600..3600 => (seconds / 60, 0, ["min", ""]),
-        3600..36_000 => (seconds / 3600, seconds % 3600 / 60, ["h", "min"]),
-        36_000..172_800 => (seconds / 3600, 0, ["h", ""]),
-        _ => (seconds / 86_400, 0, ["days", ""]),
-    };
-    let [large_name, small_name] = names;
-    match small {
-        0 => format!("{large} {large_name}"),
-        _ => format!("{large} {large_name} {small} {small_name}"),
-    }
-}
-
 /// The span from one time to another: "41 min". Nothing if the second comes first.
 pub(crate) fn span_between(from: Timestamp, to: Timestamp) -> String {
     Duration::try_from(to.duration_since(from)).map_or_else(|_| String::new(), span_text)
 }
 
-/// A count with separators: "18,412".
-pub(crate) fn number(count: i64) -> String {
-    let digits = count.unsigned_abs().to_string();
-    let mut text = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    if count < 0 { format!("-{text}") } else { text }
-}
-
-/// A count and what it counts: "1 workflow", "212 workflows".
+/// A count with separators, and what it counts: "1,212 workflows".
 pub(crate) fn counted(count: i64, one: &str) -> String {
-    let ending = if count == 1 { "" } else { "s" };
-    format!("{} {one}{ending}", number(count))
-}
-
-/// A size: "96 bytes", "9 KB", "3.1 MB".
-pub fn size(bytes: u64) -> String {
-    match bytes {
-        1 => "1 byte".to_owned(),
-        0..1_000 => format!("{bytes} bytes"),
-        1_000..1_000_000 => format!("{} KB", bytes.div_ceil(1_000)),
-        1_000_000..1_000_000_000 => format!("{:.1} MB", bytes as f64 / 1e6),
-        _ => format!("{:.1} GB", bytes as f64 / 1e9),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn spans_have_their_largest_units() {
-        let text = |seconds: f64| span_text(Duration::from_secs_f64(seconds));
-        let shown = [0.012, 0.9, 4.0, 59.0, 65.0, 660.0, 7_500.0, 100_000.0, 1_200_000.0].map(text);
-        let expected = [
-            "12 ms",
-            "0.9 s",
-            "4 s",
-            "59 s",
-            "1 min 5 s",
-            "11 min",
-            "2 h 5 min",
-            "27 h",
-            "13 days",
-        ];
-        assert_eq!(shown, expected);
-    }
-
-    #[test]
-    fn numbers_have_separators() {
-        let shown = [0, 999, 1_000, 18_412, -1_234_567].map(number);
-        assert_eq!(shown, ["0", "999", "1,000", "18,412", "-1,234,567"]);
-        assert_eq!([counted(1, "workflow"), counted(212, "worker")], ["1 workflow", "212 workers"]);
-    }
+    prose::counted(number(count), one)
 }

@@ -6,11 +6,12 @@ use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason, Te
 
 use super::around::{Queue, QueueName, Surroundings};
 use super::attempt::{Attempt, Gone};
-use super::words::{Target, Words, counted, say};
+use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, FaultKind, Workflow};
 use super::{Finding, action, queue, session, urgency, whole};
 use crate::machine::STUCK_AFTER;
 use crate::time::Timestamp;
+use prose::counted;
 
 fn named(activity: &Activity) -> Words {
     let link = Target::ActivityId(activity.id.clone());

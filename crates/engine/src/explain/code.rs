@@ -7,13 +7,14 @@ use proto::temporal::api::failure::v1::Failure;
 use sdks::{failure, said};
 
 use super::around::{Queue, Surroundings};
-use super::words::{Target, Words, counted, error_in_code, say};
+use super::words::{Target, Words, error_in_code, say};
 use super::workflow::{Task, Workflow};
 use super::{Finding, action, queue};
 use crate::machine::STUCK_AFTER;
 use crate::time::Timestamp;
 use crate::workflow::state::Problem;
 use crate::workflow::{helps_to_wait, task_problem};
+use prose::counted;
 
 /// A workflow task takes milliseconds. After this time, something is worth saying.
 const NORMAL_TIME: Duration = Duration::from_secs(2);

@@ -5,10 +5,11 @@ use proto::temporal::api::common::v1::WorkflowExecution;
 
 use super::Finding;
 use super::around::{Endpoint, Surroundings};
-use super::words::{Target, Words, child_link, counted, say, workflow as link};
+use super::words::{Target, Words, child_link, say, workflow as link};
 use super::workflow::{Child, Operation, Workflow};
 use crate::machine::STUCK_AFTER;
 use crate::nexus::endpoint::host;
+use prose::counted;
 
 /// The child that matters most: one that is stuck, else the first.
 pub(super) fn children(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {

@@ -4,7 +4,7 @@ use proto::steadfast::api::v1::function_step::Kind as StepKind;
 use proto::steadfast::api::v1::{Condition, Explanation, FunctionRunStatus, Level, Reason};
 
 use super::around::Surroundings;
-use super::words::{Words, counted, say};
+use super::words::{Words, say};
 use super::{Finding, explanation, whole};
 use crate::event_bus::read::Line;
 use crate::formats::function_run::{Call, Closed, FunctionStep};
@@ -12,6 +12,7 @@ use crate::function_run::{CallPhase, DISCOVERY, State};
 use crate::functions::json::error_text;
 use crate::machine::STUCK_AFTER;
 use crate::time::Timestamp;
+use prose::counted;
 
 /// So many calls and steps are looked at.
 const SHOWN_MAX: usize = 5;
@@ -65,7 +66,7 @@ impl FunctionRun {
     pub fn waiting_claim(&self) -> Option<u64> {
         self.calls
             .iter()
-            .find(|(_, phase, _)| *phase == CallPhase::Slot)
+            .find(|(_, phase, _)| *phase == CallPhase::Permit)
             .map(|(call, ..)| call.claim)
     }
 }
@@ -149,8 +150,8 @@ fn of_call(
         (CallPhase::Running(_), Some(why)) if own_try.is_some() => cannot_reach(run, call, why),
         _ if call.attempt > 0 && own_try.is_none() => fails(run, call, phase, subject),
         // The calls that hold the slots wait for the app, so a higher limit would not help.
-        (CallPhase::Slot, Some(why)) => cannot_reach(run, call, why),
-        (CallPhase::Slot, None) => held_back(line).since(Timestamp(call.due)),
+        (CallPhase::Permit, Some(why)) => cannot_reach(run, call, why),
+        (CallPhase::Permit, None) => held_back(line).since(Timestamp(call.due)),
         (CallPhase::Running(since), _) => {
             let what =
                 if call.step_id == DISCOVERY { say("the function") } else { subject.inside() };
@@ -221,7 +222,7 @@ fn fails(run: &FunctionRun, call: &Call, phase: CallPhase, subject: Words) -> Fi
     let next = match phase {
         CallPhase::Due(at) => attempt.text("begins at ").time(at).text("."),
         CallPhase::Running(_) => attempt.text("runs now."),
-        CallPhase::Slot | CallPhase::Offered => attempt.text("waits for its turn."),
+        CallPhase::Permit | CallPhase::Offered => attempt.text("waits for its turn."),
     };
     Finding::new(condition, Reason::FunctionFails, sentence)
         .know(Level::Info, next)

@@ -6,9 +6,10 @@ use proto::steadfast::api::v1::{Condition, Explanation, Level, Reason};
 use proto::steadfast::jobs::v1::{Group, Job, JobState, Queue};
 
 use super::around::{Surroundings, ready_count};
-use super::words::{Words, counted, job_queue_link, say};
+use super::words::{Words, job_queue_link, say};
 use super::{Finding, explanation, whole};
 use crate::time::Timestamp;
+use prose::counted;
 
 /// A queue in which jobs wait for so long, while no worker takes one, needs attention.
 pub const NEGLECTED_AFTER: Duration = Duration::from_secs(60);

@@ -10,12 +10,13 @@ use proto::temporal::api::enums::v1::TaskQueueType;
 use uuid::Uuid;
 
 use super::around::{Surroundings, ready_count};
-use super::words::{Target, Words, counted, job_queue_link, say};
+use super::words::{Target, Words, job_queue_link, say};
 use crate::deployment::Version;
 use crate::matching::{Departure, Presence, PresentWorker};
 use crate::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, PROBLEM_QUEUE};
 use crate::spelling::camel;
 use crate::time::Timestamp;
+use prose::counted;
 
 /// The problems of open workflows, as values of [`PROBLEM`]. Those of closed ones are the names of their statuses.
 pub fn open_problems() -> impl Iterator<Item = String> {
@@ -464,7 +465,7 @@ pub fn new_function_failure(group: &Group, at: Timestamp) -> Problem {
 
 /// Runs of a function that failed with too many different errors to name. Without `function_id`, they are of many functions.
 pub fn many_function_failures(function_id: &str, count: i64) -> Problem {
-    let runs = say(&format!("{} of ", counted(count.try_into().unwrap_or_default(), "run")));
+    let runs = say(&format!("{} of ", counted(count, "run")));
     let runs =
         if function_id.is_empty() { runs.text("many functions") } else { runs.code(function_id) };
     Problem {

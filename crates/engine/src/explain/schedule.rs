@@ -7,10 +7,11 @@ use proto::temporal::api::schedule::v1::{Schedule, ScheduleActionResult, Schedul
 use proto::temporal::api::workflowservice::v1::DescribeScheduleResponse;
 
 use super::around::Surroundings;
-use super::words::{Words, counted, say, workflow as link};
+use super::words::{Words, say, workflow as link};
 use super::{Finding, action, explanation, whole};
 use crate::machine::job_queue;
 use crate::time::Timestamp;
+use prose::counted;
 
 /// The workflow whose explanation [`schedule`] needs: the one that still runs, or the last one that ended.
 pub fn schedule_depends_on(info: &ScheduleInfo) -> Option<&WorkflowExecution> {

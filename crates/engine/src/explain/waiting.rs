@@ -5,9 +5,10 @@ use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 use super::around::{Code, Queue, Surroundings};
 use super::queue::{polled_by, similar};
 use super::recent::{Failed, Signal};
-use super::words::{Words, counted, say, workflow as link};
+use super::words::{Words, say, workflow as link};
 use super::workflow::Workflow;
 use super::{Finding, action, session};
+use prose::counted;
 
 /// The signals that a sentence names.
 const NAMED_MAX: usize = 3;

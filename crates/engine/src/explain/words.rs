@@ -164,12 +164,6 @@ pub(super) fn job_queue_link(name: &str) -> Words {
         .link(Target::Job(JobKey { queue: name.to_owned(), id: String::new() }))
 }
 
-/// "1 worker", "6 workers".
-pub(super) fn counted(count: usize, one: &str) -> String {
-    let ending = if count == 1 { "" } else { "s" };
-    format!("{count} {one}{ending}")
-}
-
 /// A text as a line, with times in a zone.
 pub fn plain(text: &Text, zone: &TimeZone) -> String {
     let spans = text.spans.iter().filter_map(|span| span.value.as_ref());
@@ -177,7 +171,7 @@ pub fn plain(text: &Text, zone: &TimeZone) -> String {
         .map(|value| match value {
             Value::Text(text) | Value::Code(text) => text.replace(['\n', '\r'], " "),
             Value::Time(time) => clock(Timestamp::from_proto(time), zone),
-            Value::Duration(span) => short(time::duration(Some(span))),
+            Value::Duration(span) => prose::duration::precise(time::duration(Some(span))),
         })
         .collect()
 }
@@ -185,20 +179,4 @@ pub fn plain(text: &Text, zone: &TimeZone) -> String {
 fn clock(at: Timestamp, zone: &TimeZone) -> String {
     let at = jiff::Timestamp::from_nanosecond(at.0.into()).unwrap_or(jiff::Timestamp::MAX);
     at.to_zoned(zone.clone()).strftime("%Y-%m-%d %H:%M:%S %Z").to_string()
-}
-
-/// A span in its one or two largest units.
-fn short(span: Duration) -> String {
-    let seconds = span.as_secs();
-    let pair = |large: u64, name: &str, small: u64, small_name: &str| match small {
-        0 => format!("{large} {name}"),
-        _ => format!("{large} {name} {small} {small_name}"),
-    };
-    match seconds {
-        0 => format!("{} ms", span.as_millis()),
-        1..60 => format!("{seconds} s"),
-        60..3600 => pair(seconds / 60, "min", seconds % 60, "s"),
-        3600..172_800 => pair(seconds / 3600, "h", seconds % 3600 / 60, "min"),
-        _ => format!("{} days", seconds / 86_400),
-    }
 }

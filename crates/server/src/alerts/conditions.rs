@@ -7,9 +7,11 @@ use engine::explain::{plain, problem};
 use engine::spelling::camel;
 use engine::time::Timestamp;
 use jiff::tz::TimeZone;
+use prose::duration::rounded;
+use prose::{cut, size};
 use proto::steadfast::api::v1::{ClusterProblem, Level, Problem, Reason, Text, span};
 use store::Disk;
-use ui::{Runbook, segment, size, span_text};
+use ui::{Runbook, segment};
 
 use super::alert::{Alert, Severity, Source, fingerprint};
 use crate::cluster_problems;
@@ -130,9 +132,7 @@ fn line(text: Option<&Text>) -> String {
 
 /// One line, whatever users have put into the text.
 pub(super) fn shortened(text: &str) -> String {
-    let letters = text.chars().map(|letter| if letter.is_control() { ' ' } else { letter });
-    let ending = text.chars().nth(TEXT_MAX).map(|_| '…');
-    letters.take(TEXT_MAX).chain(ending).collect()
+    cut(text, TEXT_MAX).replace(char::is_control, " ")
 }
 
 /// A task queue whose workers do not keep up. `age` is that of the oldest task.
@@ -144,7 +144,7 @@ pub(super) fn backlog(
 ) -> Alert {
     let task_queue = queue.to_owned();
     let problem = Problem { reason: Reason::Backlog.into(), task_queue, ..Problem::default() };
-    let (tasks, age_text) = (if count == 1 { "task waits" } else { "tasks wait" }, span_text(age));
+    let (tasks, age_text) = (if count == 1 { "task waits" } else { "tasks wait" }, rounded(age));
     Alert {
         summary: shortened(&format!("{count} {tasks} in {queue}, the oldest for {age_text}.")),
         detail: "Its workers do not keep up, or a rate limit holds the tasks back.".to_owned(),
@@ -223,7 +223,7 @@ pub(super) fn certificate(
         id: fingerprint(&[CERTIFICATE_EXPIRES, kind.label()]),
         severity: Severity::Error,
         summary: match left {
-            Ok(left) => format!("{what} expires in {}.", span_text(left)),
+            Ok(left) => format!("{what} expires in {}.", rounded(left)),
             Err(_) => format!("{what} has expired."),
         },
         detail: detail.to_owned(),
@@ -261,7 +261,7 @@ impl RecentCalls {
         (errors >= ERRORS_MIN && percent >= ERROR_PERCENT_MIN).then(|| Alert {
             severity: Severity::Critical,
             summary: format!("The server fails {percent} % of its calls."),
-            detail: format!("{errors} of {calls} in the last {}.", span_text(window)),
+            detail: format!("{errors} of {calls} in the last {}.", rounded(window)),
             count: errors,
             ..of_server(SERVER_ERRORS, Some(Runbook::SlowOrFailingServer), now)
         })

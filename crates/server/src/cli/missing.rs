@@ -2,7 +2,7 @@
 
 use client::Client;
 use engine::explain::problem::quoted;
-use engine::spelling::alike;
+use prose::mistyped::alike;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::workflowservice::v1::{
     ListNamespacesRequest, ListSchedulesRequest, ListWorkflowExecutionsRequest,

@@ -11,7 +11,8 @@ use super::connect::{connect_with_hint, failure};
 use super::page::printable;
 use crate::config::moving::{Backup, Export, Import, Moving, Restore, StoreFlags};
 use crate::moving::temporal::{self, Report, Source};
-use crate::moving::{self, MoveError, Place, backup, counted};
+use crate::moving::{self, MoveError, Place, backup};
+use prose::counted;
 
 /// The whole output, and the exit code.
 pub(super) async fn moving(command: &Moving) -> Result<(String, ExitCode), String> {

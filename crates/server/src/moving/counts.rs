@@ -68,8 +68,3 @@ impl fmt::Display for Counts {
         line("audit log entries", &self.audit_entries)
     }
 }
-
-/// Such as "1 record" and "2 records".
-pub(crate) fn counted(count: u64, one: &str) -> String {
-    format!("{count} {one}{}", if count == 1 { "" } else { "s" })
-}

@@ -17,6 +17,5 @@ mod place;
 mod target;
 pub(crate) mod temporal;
 
-pub(crate) use self::counts::counted;
 pub(crate) use self::error::MoveError;
 pub(crate) use self::place::Place;

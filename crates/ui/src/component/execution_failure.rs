@@ -5,8 +5,9 @@ use proto::temporal::api::enums::v1::{RetryState, TimeoutType};
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 
-use super::name::{cut, shown};
+use super::name::shown;
 use super::{coloured_icon, payload};
+use prose::cut;
 
 const MESSAGE_MAX: usize = 500;
 const STACK_TRACE_MAX: usize = 4_000;

@@ -1,6 +1,7 @@
 //! Texts that people have chosen, such as names, ids and notes. They may be long, have no spaces, and contain anything.
 
 use maud::{Markup, html};
+use prose::cut;
 
 /// Browsers may break a word after so many characters.
 const WORD_MAX: usize = 16;
@@ -9,14 +10,6 @@ const ID_PIECE: usize = 24;
 /// Names up to this length stay in one line.
 const LINE_MAX: usize = 24;
 const TOOLTIP_MAX: usize = 200;
-
-/// At most so many characters, and "…" if that is not all.
-pub(crate) fn cut(text: &str, characters: usize) -> String {
-    match text.char_indices().nth(characters) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
-}
 
 fn pieces(text: &str, characters: usize) -> Vec<String> {
     let text: Vec<char> = text.chars().collect();

@@ -114,7 +114,7 @@ async fn list(view: View, values: Values) -> Result<Response, Failure> {
                             }
                             @match details {
                                 Ok(details) => {
-                                    td.all { (name::cut(&details.reason, 200)) }
+                                    td.all { (prose::cut(&details.reason, 200)) }
                                     td.r data-l="done" { (number(details.complete_operation_count)) }
                                     td.r data-l="failed" { (failed(details.failure_operation_count)) }
                                 },
@@ -205,10 +205,10 @@ async fn show(view: &View, id: &str, typed: &Typed) -> Result<Response, Failure>
                 (fact("Failed", &failed(bad)))
                 @if is_running { (fact("Left", &left(view, started, processed, total))) }
                 @if let Some(started) = started {
-                    (fact("Started", &html! { (view.when(started)) @if !found.identity.is_empty() { " by " (name::cut(&found.identity, 100)) } }))
+                    (fact("Started", &html! { (view.when(started)) @if !found.identity.is_empty() { " by " (prose::cut(&found.identity, 100)) } }))
                     @if let Some(ended) = ended { (fact("Took", &html! { (span_between(started, ended)) })) }
                 }
-                (fact("Reason", &html! { (name::cut(&found.reason, 1000)) }))
+                (fact("Reason", &html! { (prose::cut(&found.reason, 1000)) }))
             }
         }
         @if bad > 0 {
@@ -248,7 +248,7 @@ fn targets(view: &View, found: &DescribeBatchOperationResponse) -> Markup {
         section {
             div.head { h2 { "For" } }
             @if !found.query.is_empty() {
-                p { code { (name::cut(&found.query, 1000)) } }
+                p { code { (prose::cut(&found.query, 1000)) } }
                 p { a href=(list) { "Show those that match now" } }
             }
             @if !found.executions.is_empty() {

@@ -17,9 +17,9 @@ use crate::component::{coloured_icon, icon, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Lacks;
 use crate::runbook::Runbook;
-use crate::spelling::similar;
 use crate::view::{View, segment};
 use crate::words::{size, time};
+use prose::mistyped::similar;
 
 /// Shows failed calls as pages: what happened, that nothing was changed, and what to do.
 pub(crate) async fn show_failures(

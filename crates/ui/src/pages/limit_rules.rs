@@ -51,10 +51,10 @@ fn row(path: &str, rule: &LimitRule) -> Markup {
             td.all { b { (name::shown(&rule.name, 200)) } }
             td.all {
                 (if rule.subject() == Subject::Workflows { "workflows" } else { "activities" })
-                @if !rule.r#type.is_empty() { " of the type " code { (name::cut(&rule.r#type, 100)) } }
-                @if !rule.task_queue.is_empty() { " on " code { (name::cut(&rule.task_queue, 100)) } }
+                @if !rule.r#type.is_empty() { " of the type " code { (prose::cut(&rule.r#type, 100)) } }
+                @if !rule.task_queue.is_empty() { " on " code { (prose::cut(&rule.task_queue, 100)) } }
             }
-            td.all { @if rule.key.is_empty() { "the fairness key" } @else { code { (name::cut(&rule.key, 200)) } } }
+            td.all { @if rule.key.is_empty() { "the fairness key" } @else { code { (prose::cut(&rule.key, 200)) } } }
             td.all {
                 @if rule.concurrency > 0 { div { (number(rule.concurrency.into())) " at a time" } }
                 @if rule.rate > 0 { div { (number(rule.rate.into())) " in " (period(rule).unwrap_or_else(|| "1 s".to_owned())) } }

@@ -9,7 +9,6 @@ use crate::account::Need;
 use crate::api::Failure;
 use crate::api::sign_in::{Onward, Proof, SSO_CALLBACK, SsoAnswer, has_bearer_token};
 use crate::component::form::Typed;
-use crate::component::name;
 use crate::frame::plain;
 use crate::routes::Routes;
 use crate::values::Values;
@@ -84,7 +83,7 @@ fn form(view: &View, typed: &Typed) -> Response {
     let has_sso = view.sign_in().is_some_and(|sign_in| sign_in.has_sso());
     let main = html! {
         h1 { "Sign in" }
-        @if next != "/" { p.soft { "to continue to " span.id { (name::cut(&wanted, 60)) } } }
+        @if next != "/" { p.soft { "to continue to " span.id { (prose::cut(&wanted, 60)) } } }
         @if typed.has("signed-out") { p.note role="status" { "You have signed out." } }
         (typed.problem())
         @if has_sso {

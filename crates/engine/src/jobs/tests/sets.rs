@@ -59,7 +59,7 @@ impl Sets {
     pub(super) fn step(&mut self) -> bool {
         for from in 0..TAGS.len() {
             let world = &mut self.worlds[from];
-            if world.set.outbox.next_wake().is_some() {
+            if world.set.driver.outbox.next_wake().is_some() {
                 world.pass(1000);
             }
             world.step();

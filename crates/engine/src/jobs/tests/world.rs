@@ -14,6 +14,8 @@ use crate::jobs::refusal::Refusal;
 use crate::jobs::{Class, State, set_of, validate};
 use crate::limits::Limits;
 use crate::machine::Envelope;
+use crate::owned_rows::driver::Driver;
+use crate::owned_rows::rules::Rules as _;
 use crate::owned_rows::{FoundRows, RowOwner as _, Ticket};
 use crate::tests::random::Random;
 use crate::tests::rows::{Rows, find};
@@ -62,7 +64,7 @@ pub(super) fn validated(text: &str) -> Result<Operation, Refusal> {
 }
 
 fn new_set(id: &str) -> State {
-    State::new(id.into(), Uuid::nil(), Uuid::nil(), Timestamp(0))
+    State::with(Driver::new(id.into(), Uuid::nil(), Uuid::nil(), Timestamp(0)))
 }
 
 fn json(outcome: &Outcome) -> Value {
@@ -141,7 +143,7 @@ impl World {
 
     /// Loses all that is not durable.
     pub(super) fn crash(&mut self) {
-        (self.set, self.found) = (new_set(&self.set.id), None);
+        (self.set, self.found) = (new_set(&self.set.driver.id), None);
         self.commits.clear();
         self.answers.clear();
     }

@@ -114,7 +114,7 @@ pub(super) async fn show(
             section.box { (facts(view, &info)) }
         }
     };
-    let title = format!("{} {}", look.word, name::cut(id, 100));
+    let title = format!("{} {}", look.word, prose::cut(id, 100));
     let mut page = Page::new(Place::Activities, title, main);
     page.execution = Some((info.activity_id, info.run_id));
     Ok(page.show(view).await)
@@ -200,7 +200,7 @@ fn facts(view: &View, info: &ActivityExecutionInfo) -> Markup {
             @if !info.canceled_reason.is_empty() { dt { "Canceled" } dd { (info.canceled_reason) } }
             dt { "Run" } dd { code { (info.run_id) } }
             @for (name, payload) in info.search_attributes.iter().flat_map(|found| &found.indexed_fields) {
-                dt { (name) } dd { (name::cut(&payload::attribute(view, payload), 300)) }
+                dt { (name) } dd { (prose::cut(&payload::attribute(view, payload), 300)) }
             }
         }
     }

@@ -202,7 +202,7 @@ fn row(
     let kind = row.activity_type.as_ref().map_or("", |kind| &kind.name);
     html! {
         tr {
-            td { input type="checkbox" name="run" value=(row.run_id) aria-label={ "Select " (name::cut(&row.activity_id, 60)) }; }
+            td { input type="checkbox" name="run" value=(row.run_id) aria-label={ "Select " (prose::cut(&row.activity_id, 60)) }; }
             td { (st(&look, look.word)) }
             td.all {
                 a href=(view.link(["activities", &row.activity_id, &row.run_id])) { b { (name::shown(kind, 200)) } }

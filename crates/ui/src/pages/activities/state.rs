@@ -78,7 +78,7 @@ pub(super) fn detail(
             span.soft { ", " (attempt(info)) }
         },
         State::Waiting => {
-            html! { span.soft { "for a worker of " code { (name::cut(&info.task_queue, 60)) } } }
+            html! { span.soft { "for a worker of " code { (prose::cut(&info.task_queue, 60)) } } }
         }
         State::Other(Condition::Completed) => html! {},
         State::Other(condition) => html! {

@@ -53,7 +53,7 @@ pub(super) async fn show(view: View, values: Values) -> Result<Response, Failure
     };
     let title = match list.is_of_all {
         true => "Audit log".to_owned(),
-        false => format!("Audit log of {}", name::cut(&namespace, 100)),
+        false => format!("Audit log of {}", prose::cut(&namespace, 100)),
     };
     let main = html! {
         div.row { h1 { "Access and audit" } }

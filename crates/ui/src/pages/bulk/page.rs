@@ -56,7 +56,7 @@ async fn try_start(view: &View, typed: &mut Typed) -> Result<Option<Response>, F
         let shown = selection.counted(shown.parse().unwrap_or_default());
         let text = match &*count {
             "" => format!("This affects {shown}. Type the number to confirm."),
-            count => format!("This affects {shown}, not {}.", name::cut(count, 20)),
+            count => format!("This affects {shown}, not {}.", prose::cut(count, 20)),
         };
         typed.wrong("count", text);
     }

@@ -21,9 +21,9 @@ use crate::frame::{Page, Place};
 use crate::listing::{from_hex, next_page};
 use crate::pages::failed_call::not_found;
 use crate::routes::Routes;
-use crate::spelling::similar;
 use crate::view::View;
 use crate::words::time;
+use prose::mistyped::similar;
 
 const PAGE_SIZE: i32 = 20;
 

@@ -51,5 +51,5 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         section id="outcomes" data-live { h2 { "What it did" } (outcome::all(&view, &event)) }
         (payload::figures("Event", &[json], &format!("{events}/{}?download=event", event.id), &Room::new(DATA_BYTES)))
     };
-    Ok(Page::new(Place::Events, name::cut(&event.name, 100), main).show(&view).await)
+    Ok(Page::new(Place::Events, prose::cut(&event.name, 100), main).show(&view).await)
 }

@@ -97,7 +97,7 @@ fn row(view: &View, event: &Event) -> Markup {
         tr {
             td.nw { @if let Some(time) = time(event.receive_time.as_ref()) { (view.when(time)) } }
             td { a href=(view.link(["events", &event.id])) { b { (name::shown(&event.name, 100)) } } }
-            td.all.soft { code { (name::cut(&event::data(event).unwrap_or_else(|| "…".to_owned()), 80)) } }
+            td.all.soft { code { (prose::cut(&event::data(event).unwrap_or_else(|| "…".to_owned()), 80)) } }
             td.all { (outcome::first(view, event)) }
         }
     }

@@ -58,6 +58,6 @@ fn shown(view: &View, outcome: &EventOutcome) -> Markup {
     html! {
         (coloured_icon(look.icon, look.class)) " "
         @if !receiver.is_empty() { a href=(address) { (name::shown(receiver, 100)) } " " }
-        span.soft { (look.word) @if !detail.is_empty() { ": " (name::cut(detail, 300)) } }
+        span.soft { (look.word) @if !detail.is_empty() { ": " (prose::cut(detail, 300)) } }
     }
 }

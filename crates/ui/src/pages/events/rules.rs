@@ -36,7 +36,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
 
 fn row(path: &str, rule: &EventRule) -> Markup {
     let address = |verb| Values::of([("name", &*rule.name)]).after(&format!("{path}/{verb}"));
-    let code = |text| html! { code { (name::cut(text, 200)) } };
+    let code = |text| html! { code { (prose::cut(text, 200)) } };
     html! {
         tr {
             td.all { b { (name::shown(&rule.name, 200)) } }

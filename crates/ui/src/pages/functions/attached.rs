@@ -49,7 +49,7 @@ pub(super) fn sections(view: &View, run: &FunctionRun) -> Markup {
                     tr {
                         td.all { (steps.name(&entry.step_id)) @if !entry.span_id.is_empty() { " " span.soft { "span " (entry.span_id) } } }
                         td.all { (name::shown(&entry.kind, 100)) }
-                        td.all { code { (name::cut(&entry.values_json, VALUES_CHARACTERS)) } }
+                        td.all { code { (prose::cut(&entry.values_json, VALUES_CHARACTERS)) } }
                     }
                 } }
             }
@@ -91,9 +91,9 @@ fn span_row(steps: &Steps<'_>, span: &FunctionSpan) -> Markup {
     html! {
         tr {
             td { (st(&look, look.word)) }
-            td.all { b { (name::shown(&span.name, 100)) } " " span.soft { (name::cut(&span.status_message, 200)) } }
+            td.all { b { (name::shown(&span.name, 100)) } " " span.soft { (prose::cut(&span.status_message, 200)) } }
             td.all { (steps.name(&span.step_id)) @if span.attempt > 0 { " " span.soft { "attempt " (span.attempt.saturating_add(1)) } } }
-            td.all { code { (name::cut(&span.attributes_json, ATTRIBUTES_CHARACTERS)) } }
+            td.all { code { (prose::cut(&span.attributes_json, ATTRIBUTES_CHARACTERS)) } }
             td.r.nw { @if let Some((began, ended)) = times { (span_between(began, ended)) } }
         }
     }

@@ -67,7 +67,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         }
         (more(&values, &path, &found.next_page_token))
     };
-    Ok(Page::new(Place::Functions, name::cut(&id, 100), main).show(&view).await)
+    Ok(Page::new(Place::Functions, prose::cut(&id, 100), main).show(&view).await)
 }
 
 pub(super) async fn endpoints(view: View, values: Values) -> Result<Response, Failure> {
@@ -117,7 +117,7 @@ fn facts(function: &Function) -> Markup {
     ];
     html! {
         @for (title, text) in all.iter().filter(|(_, text)| !text.is_empty()) {
-            p { span.soft { (title) ": " } (name::cut(text, 1000)) }
+            p { span.soft { (title) ": " } (prose::cut(text, 1000)) }
         }
     }
 }
@@ -149,7 +149,7 @@ fn row(view: &View, run: &FunctionRun, has_name: bool) -> Markup {
         tr {
             td { (st(&look, look.word)) }
             td.all {
-                @if has_name { b { (name::shown(&run.function_id, 100)) } " " span.soft { (name::cut(&run.app, 100)) } " " }
+                @if has_name { b { (name::shown(&run.function_id, 100)) } " " span.soft { (prose::cut(&run.app, 100)) } " " }
                 a.id href=(view.link(["function-runs", &run.id])) { (run.id) }
             }
             td.nw { (view.when(created)) }

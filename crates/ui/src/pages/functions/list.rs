@@ -66,7 +66,7 @@ fn row(view: &View, function: &Function) -> Markup {
 }
 
 fn lines(lines: &[String]) -> Markup {
-    html! { @for line in lines { div { (name::cut(line, 120)) } } }
+    html! { @for line in lines { div { (prose::cut(line, 120)) } } }
 }
 
 pub(super) fn held_back(function: &Function) -> Vec<String> {
@@ -85,9 +85,9 @@ fn app_row(view: &View, app: &App) -> Markup {
         |verb, field, value| Values::of([(field, value)]).after(&view.link(["apps", verb]));
     html! {
         tr {
-            td.all { b { (name::shown(&app.name, 100)) } " " span.soft { (name::cut(&app.version, 40)) } }
-            td.all { @if app.url.is_empty() { "Its workers connect to the server" } @else { code { (name::cut(&app.url, 120)) } } }
-            td { (name::cut(&app.sdk, 40)) }
+            td.all { b { (name::shown(&app.name, 100)) } " " span.soft { (prose::cut(&app.version, 40)) } }
+            td.all { @if app.url.is_empty() { "Its workers connect to the server" } @else { code { (prose::cut(&app.url, 120)) } } }
+            td { (prose::cut(&app.sdk, 40)) }
             td {
                 @if !app.signing_key.is_empty() { "signed with " (name::shown(&app.signing_key, 60)) }
                 @else if !app.url.is_empty() { "not signed" }

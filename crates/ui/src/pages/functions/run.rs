@@ -75,7 +75,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             }
         }
     };
-    let title = format!("{} · {}", look.word, name::cut(&run.function_id, 100));
+    let title = format!("{} · {}", look.word, prose::cut(&run.function_id, 100));
     Ok(Page::new(Place::Functions, title, main).show(&view).await)
 }
 
@@ -133,7 +133,7 @@ fn row(view: &View, path: &str, run: &FunctionRun, step: &FunctionStep) -> Marku
             }
             td.all {
                 @if !step.result_json.is_empty() {
-                    a href=(Values::of([("download", &*step.id)]).after(path)) title="Download" { code { (name::cut(&step.result_json, 120)) } }
+                    a href=(Values::of([("download", &*step.id)]).after(path)) title="Download" { code { (prose::cut(&step.result_json, 120)) } }
                 } @else if let Some(due) = time(step.due_time.as_ref()).filter(|_| is_open) {
                     span.soft { (if step.kind() == Kind::Sleep { "ends " } else { "times out " }) (until(view, due)) }
                 }

@@ -65,7 +65,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             (facts(&view, &job))
             @for (title, part) in parts { (payload::figures(title, &[part], &format!("{path}?download={title}"), &room)) }
             @if let Some(trace) = job.stack_traces.last() {
-                figure { figcaption { b { "Stack trace" } " of the last failure" } pre { (name::cut(trace, 4000)) } }
+                figure { figcaption { b { "Stack trace" } " of the last failure" } pre { (prose::cut(trace, 4000)) } }
             }
             @if logs.count > 0 { (log(&logs)) }
             @for (title, count, some) in &children {
@@ -74,7 +74,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             }
         }
     };
-    Ok(Page::new(Place::JobQueues, format!("{} · {}", look.word, name::cut(&id, 100)), main)
+    Ok(Page::new(Place::JobQueues, format!("{} · {}", look.word, prose::cut(&id, 100)), main)
         .show(&view)
         .await)
 }
@@ -134,7 +134,7 @@ fn log(Logs { lines, count }: &Logs) -> Markup {
     html! {
         figure {
             figcaption { b { "Log" } " " (counted(signed(*count), "line")) @if *count > lines.len() as u64 { ", the last " (lines.len()) } }
-            pre { @for line in lines.iter().rev() { (name::cut(line, 500)) "\n" } }
+            pre { @for line in lines.iter().rev() { (prose::cut(line, 500)) "\n" } }
         }
     }
 }

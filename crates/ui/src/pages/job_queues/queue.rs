@@ -66,7 +66,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         }
         @if let Some(more) = more { p.row.pad { a.btn href=(more) { "More" } } }
     };
-    Ok(Page::new(Place::JobQueues, name::cut(&name, 100), main).show(&view).await)
+    Ok(Page::new(Place::JobQueues, prose::cut(&name, 100), main).show(&view).await)
 }
 
 async fn find(
@@ -123,7 +123,7 @@ fn table(view: &View, jobs: &[Job]) -> Markup {
                     @for job in jobs {
                         @let look = look_of_job(job);
                         tr {
-                            td { input type="checkbox" name="id" value=(job.id) aria-label={ "Select " (name::cut(&job.id, 60)) }; }
+                            td { input type="checkbox" name="id" value=(job.id) aria-label={ "Select " (prose::cut(&job.id, 60)) }; }
                             td { (st(&look, look.word)) }
                             td.all {
                                 a href=(job_address(view, &queue_name(view), &job.id)) {

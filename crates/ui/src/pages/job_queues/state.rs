@@ -83,7 +83,7 @@ pub(super) fn detail(job: &Job) -> Markup {
         @match (job.state(), &job.error, &job.progress) {
             (JobState::Completed, ..) => {}
             (JobState::WaitingChildren, ..) => { "for " (counted(signed(job.children.unwrap_or_default().pending), "job")) }
-            (JobState::Active, _, Some(progress)) => code { (name::cut(&progress.text, 80)) },
+            (JobState::Active, _, Some(progress)) => code { (prose::cut(&progress.text, 80)) },
             (_, Some(error), _) => {
                 span.c.(look_of_job(job).class) { (name::shown(error, 300)) }
                 span.soft { ", " (attempt(job, job.attempts_made)) }

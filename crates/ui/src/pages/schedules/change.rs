@@ -125,7 +125,7 @@ pub(super) async fn show(view: View, mut typed: Typed) -> Result<Response, Failu
             form.box.flow method="post" {
                 (fields(action, &typed))
                 (typed.hidden(&["do", "id"]))
-                (buttons(kind, &format!("{} {}", action.verb(), name::cut(&what, NAME_MAX)), &back))
+                (buttons(kind, &format!("{} {}", action.verb(), prose::cut(&what, NAME_MAX)), &back))
             }
         }
     };

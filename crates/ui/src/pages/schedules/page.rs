@@ -28,10 +28,10 @@ use crate::listing::filter::quoted;
 use crate::pages::failed_call::not_found;
 use crate::payloads::AnyMessage;
 use crate::runbook::Runbook;
-use crate::spelling::similar;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{counted, number, span, span_text, time};
+use prose::mistyped::similar;
 
 /// How many of the last runs are shown.
 const LAST_RUNS: usize = 10;

@@ -10,7 +10,7 @@ use super::attempts;
 use super::steps::{Kind, Step};
 use super::timeline::{NAME_MAX, Timeline, span_of};
 use crate::component::payload::{self, figures};
-use crate::component::{count, execution_failure, look, name, workflow_address};
+use crate::component::{count, execution_failure, look, workflow_address};
 use crate::words::{span, span_text, time};
 
 /// What a step shows of its data once the page has much already.
@@ -44,7 +44,7 @@ fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
     let view = timeline.view;
     let by = |word: &str| {
         html! {
-            @if !step.identity.is_empty() { " " (word) " " code { (name::cut(step.identity, NAME_MAX)) } }
+            @if !step.identity.is_empty() { " " (word) " " code { (prose::cut(step.identity, NAME_MAX)) } }
         }
     };
     let word = look(step.condition).word;
@@ -54,7 +54,7 @@ fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
             (Kind::Signal, _) => { "Sent" (by("by")) " at " (view.when(step.start)) "." },
             (Kind::SentSignal, condition) => {
                 @if condition == Condition::Failed { "Not delivered to " } @else { "Sent to " }
-                a.id href=(workflow_address(view, step.id, step.run_id)) { (name::cut(step.id, NAME_MAX)) }
+                a.id href=(workflow_address(view, step.id, step.run_id)) { (prose::cut(step.id, NAME_MAX)) }
                 " at " (view.when(step.start)) "."
                 @if condition == Condition::Failed { " Event " (step.result_event_id) " says why." }
             },
@@ -70,7 +70,7 @@ fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
             (Kind::Timer, Condition::Completed) => @if let Some(at) = step.end { "Fired at " (view.when(at)) "." },
             (Kind::Child, _) => {
                 "The child workflow "
-                a.id href=(workflow_address(view, step.id, step.run_id)) { (name::cut(step.id, NAME_MAX)) }
+                a.id href=(workflow_address(view, step.id, step.run_id)) { (prose::cut(step.id, NAME_MAX)) }
                 @if step.is_pending() { " runs since " (view.when(step.start)) } @else { ": " (word.to_lowercase()) }
             },
             _ if step.is_pending() => { (word) (by("on")) ", began " (count::ago(view, step.start)) },

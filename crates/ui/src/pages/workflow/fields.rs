@@ -11,9 +11,9 @@ use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::HistoryEvent;
 
-use crate::component::name::cut;
 use crate::payloads::AnyMessage;
 use crate::words;
+use prose::cut;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Value {

@@ -5,7 +5,7 @@ use proto::steadfast::api::v1::{Action, ActionKind, Condition, Explanation};
 
 use super::Workflow;
 use super::target::Target;
-use crate::component::{copy, count, icon, name, payload, workflows_address};
+use crate::component::{copy, count, icon, payload, workflows_address};
 use crate::listing::filter::quoted;
 use crate::values::Values;
 use crate::view::View;
@@ -63,7 +63,7 @@ pub(super) fn header(view: &View, workflow: &Workflow) -> Markup {
         header.flow {
             p.crumb {
                 a href=(view.link(["workflows"])) { "Workflows" } " / "
-                a href=(of_type(view, kind)) { (name::cut(kind, VALUE_MAX)) }
+                a href=(of_type(view, kind)) { (prose::cut(kind, VALUE_MAX)) }
             }
             div.row {
                 h1 { span.id { (target.id) } " " (copy(&target.id, "workflow id")) }
@@ -113,11 +113,11 @@ pub(super) fn facts(view: &View, workflow: &Workflow) -> Markup {
     html! {
         dl.facts id="facts" data-live {
             div {
-                dt { "Type" } dd { a href=(of_type(view, workflow.kind())) { (name::cut(workflow.kind(), VALUE_MAX)) } }
+                dt { "Type" } dd { a href=(of_type(view, workflow.kind())) { (prose::cut(workflow.kind(), VALUE_MAX)) } }
             }
             div {
                 dt { "Task queue" }
-                dd { a href=(view.link(["task-queues", &info.task_queue])) { (name::cut(&info.task_queue, VALUE_MAX)) } }
+                dd { a href=(view.link(["task-queues", &info.task_queue])) { (prose::cut(&info.task_queue, VALUE_MAX)) } }
             }
             div {
                 dt { "Started" }
@@ -141,15 +141,15 @@ pub(super) fn facts(view: &View, workflow: &Workflow) -> Markup {
             } @else if !build.is_empty() {
                 div {
                     dt { "Build" }
-                    dd title=(build) { (name::cut(build, BUILD_MAX)) }
+                    dd title=(build) { (prose::cut(build, BUILD_MAX)) }
                 }
             }
             div {
                 dt { "Run" } dd { span.id { (workflow.target.run_id) } " " (copy(&workflow.target.run_id, "run id")) }
             }
-            @for (name, value) in attributes { div { dt { (name) } dd { (name::cut(&payload::attribute(view, value), VALUE_MAX)) } } }
+            @for (name, value) in attributes { div { dt { (name) } dd { (prose::cut(&payload::attribute(view, value), VALUE_MAX)) } } }
             @for (name, value) in info.memo.iter().flat_map(|memo| &memo.fields).take(10) {
-                div { dt { (name::cut(name, VALUE_MAX)) } dd { (name::cut(&payload::attribute(view, value), VALUE_MAX)) } }
+                div { dt { (prose::cut(name, VALUE_MAX)) } dd { (prose::cut(&payload::attribute(view, value), VALUE_MAX)) } }
             }
         }
     }
@@ -210,7 +210,7 @@ fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup 
             &if name.is_empty() {
                 "Signal…".to_owned()
             } else {
-                format!("Send {}…", name::cut(name, 40).trim_end_matches('…'))
+                format!("Send {}…", prose::cut(name, 40).trim_end_matches('…'))
             },
         ),
         ActionKind::TerminateWorkflow => link(target.page(view, ["terminate"]), "Terminate…"),

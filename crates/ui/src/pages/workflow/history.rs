@@ -16,7 +16,7 @@ use super::target::Target;
 use super::timeline::{NAME_MAX, span_of};
 use crate::component::form::hidden;
 use crate::component::payload::{Room, figures};
-use crate::component::{execution_failure, icon, name};
+use crate::component::{execution_failure, icon};
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{counted, number, size, span_text, time};
@@ -252,11 +252,11 @@ impl<'a> History<'a> {
             @if fields.iter().any(|field| simple(&field.value)) {
                 dl.list {
                     @for field in fields.iter().filter(|field| simple(&field.value)) {
-                        dt { (name::cut(&field.name, NAME_MAX)) }
+                        dt { (prose::cut(&field.name, NAME_MAX)) }
                         dd {
                             @match &field.value {
                                 Value::Text(text) => {
-                                    (name::cut(text, TEXT_MAX))
+                                    (prose::cut(text, TEXT_MAX))
                                 },
                                 Value::Event(id) if here(*id) => a href={ "#e" (id) } { (id) },
                                 Value::Event(id) => {
@@ -274,7 +274,7 @@ impl<'a> History<'a> {
                 @match &field.value {
                     Value::Data(payloads) => {
                         @let address = target.data(view, event.event_id, &field.name);
-                        (figures(&name::cut(&field.name, NAME_MAX), payloads, &address, room))
+                        (figures(&prose::cut(&field.name, NAME_MAX), payloads, &address, room))
                     },
                     Value::Failure(failure) => ul.tree { (execution_failure::causes(failure, 0)) },
                     _ => {},
@@ -291,7 +291,7 @@ impl<'a> History<'a> {
 
 /// What matters most about an event, and how its name looks.
 fn note(event: &HistoryEvent, step: Option<&Step<'_>>) -> (String, &'static str) {
-    let short = |text: &str| name::cut(text, NAME_MAX);
+    let short = |text: &str| prose::cut(text, NAME_MAX);
     if let Some(step) = step {
         let begins = step.event_id == event.event_id;
         let name = short(&step.name);

@@ -36,7 +36,7 @@ use self::timeline::Timeline;
 use crate::account::READ;
 use crate::api::Failure;
 use crate::component::payload::Room;
-use crate::component::{condition, look, name, none, why};
+use crate::component::{condition, look, none, why};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
 use crate::runbook::Runbook;
@@ -179,7 +179,7 @@ async fn missing(view: &View, target: &Target) -> Response {
         "Closed workflows are deleted after some time. "
         a href=(view.link(["workflows"])) { "Show all workflows" }
     };
-    let title = format!("No workflow “{}”", name::cut(&target.id, timeline::NAME_MAX));
+    let title = format!("No workflow “{}”", prose::cut(&target.id, timeline::NAME_MAX));
     let page = Page::new(Place::Workflows, title.as_str(), none(&title, &explanation));
     (StatusCode::NOT_FOUND, page.show(view).await).into_response()
 }
@@ -277,7 +277,7 @@ async fn timeline_section(
                 } }
                 @if !name.is_empty() {
                     a.tag href=(options.changed(&[("name", ""), ("rows", "")], "steps")) title="Show all steps" {
-                        "Only " b { (name::cut(name, timeline::NAME_MAX)) }
+                        "Only " b { (prose::cut(name, timeline::NAME_MAX)) }
                         (crate::component::icon("i-x"))
                     }
                 }

@@ -11,7 +11,7 @@ use super::Workflow;
 use super::steps::{Kind, Step, Steps};
 use crate::component::payload::{Room, empty_figure, figures};
 use crate::component::{
-    coloured_icon, execution_failure, icon, look, name, workflow_address, workflows_address,
+    coloured_icon, execution_failure, icon, look, workflow_address, workflows_address,
 };
 use crate::listing::filter::quoted;
 use crate::view::View;
@@ -126,7 +126,7 @@ fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
     let this = html! {
         li {
             @let look = look(workflow.condition());
-            (coloured_icon(look.icon, look.class)) " " a aria-current="true" { (name::cut(&target.id, ID_MAX)) } " "
+            (coloured_icon(look.icon, look.class)) " " a aria-current="true" { (prose::cut(&target.id, ID_MAX)) } " "
             span.soft { "this one" }
             @if !children.is_empty() {
                 ul {
@@ -145,7 +145,7 @@ fn relations(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
     let above = |execution: &WorkflowExecution, word: &str, below: Markup| {
         html! {
             li {
-                (icon("k-child")) " " a href=(other(execution)) { (name::cut(&execution.workflow_id, ID_MAX)) } " "
+                (icon("k-child")) " " a href=(other(execution)) { (prose::cut(&execution.workflow_id, ID_MAX)) } " "
                 span.soft { (word) }
                 ul { (below) }
             }
@@ -184,8 +184,8 @@ fn child_line(view: &View, child: &Step<'_>) -> Markup {
     html! {
         li {
             (coloured_icon(look.icon, look.class)) " "
-            a href=(workflow_address(view, child.id, child.run_id)) { (name::cut(child.id, ID_MAX)) }
-            " " span.soft { (name::cut(&child.name, ID_MAX)) }
+            a href=(workflow_address(view, child.id, child.run_id)) { (prose::cut(child.id, ID_MAX)) }
+            " " span.soft { (prose::cut(&child.name, ID_MAX)) }
         }
     }
 }

@@ -12,7 +12,7 @@ use super::steps::{CodeRuns, Kind, Row, Step};
 use super::target::Target;
 use crate::component::chart::percent;
 use crate::component::payload::{Room, first_value, text};
-use crate::component::{count, execution_failure, icon, look, name};
+use crate::component::{count, execution_failure, icon, look};
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{counted, number, span_text, time};
@@ -212,7 +212,7 @@ impl Timeline<'_> {
                 summary {
                     span class=(if failed > 0 { "step-name is-bad" } else { "step-name" }) {
                         (icon(kind_icon(first.kind)))
-                        span { b { (name::cut(&first.name, NAME_MAX)) } " " @if !instant { small { (times) } } }
+                        span { b { (prose::cut(&first.name, NAME_MAX)) } " " @if !instant { small { (times) } } }
                         em { (word) }
                     }
                     svg class=(if instant { "track" } else { "track thin" }) role="img"
@@ -295,7 +295,7 @@ impl Timeline<'_> {
                 summary {
                     span class={ "step-name " (class) } {
                         (icon(kind_icon(step.kind)))
-                        span { b { (name::cut(&step.name, NAME_MAX)) } " " small { (hint(step)) } }
+                        span { b { (prose::cut(&step.name, NAME_MAX)) } " " small { (hint(step)) } }
                         em { (self.word(step)) }
                     }
                     svg.track role="img" aria-label=(spoken) {
@@ -443,7 +443,7 @@ impl Timeline<'_> {
         let took = took(attempt).map(span_text).unwrap_or_default();
         let outcome = match &attempt.failure {
             Some(failure) => {
-                name::cut(&execution_failure::kind(sdks::failure::origin(failure)), NAME_MAX)
+                prose::cut(&execution_failure::kind(sdks::failure::origin(failure)), NAME_MAX)
             }
             None if attempt.same_failure => "same error".to_owned(),
             None => "completed".to_owned(),
@@ -485,7 +485,7 @@ pub(super) fn hint(step: &Step<'_>) -> String {
             .or_else(|| Some(first_value(text(step.input.first()?)?)?.to_owned())),
     };
     let value = value.unwrap_or_default();
-    name::cut(&value, HINT_MAX)
+    prose::cut(&value, HINT_MAX)
 }
 
 /// What the marks mean.

@@ -35,11 +35,11 @@ pub(super) fn links(path: &str, list: &List, custom: &Attributes) -> Markup {
     html! {
         span.soft { "Add:" }
         @for (title, attribute) in SYSTEM { " " a href=(address(attribute)) { (title) } }
-        @for attribute in names().take(CUSTOM_MAX) { " " a href=(address(attribute)) { (name::cut(attribute, 40)) } }
+        @for attribute in names().take(CUSTOM_MAX) { " " a href=(address(attribute)) { (prose::cut(attribute, 40)) } }
         @if custom.len() > CUSTOM_MAX {
             details.menu {
                 summary { a { "more…" } }
-                ul { @for attribute in names().skip(CUSTOM_MAX) { li { a href=(address(attribute)) { (name::cut(attribute, 40)) } } } }
+                ul { @for attribute in names().skip(CUSTOM_MAX) { li { a href=(address(attribute)) { (prose::cut(attribute, 40)) } } } }
             }
         }
     }
@@ -59,7 +59,7 @@ pub(super) fn columns(path: &str, list: &List, custom: &Attributes) -> Markup {
                     li {
                         a href=(list.toggled(attribute).address(path)) aria-current=[is_shown.then_some("true")] {
                             @if is_shown { (icon("s-ok")) " " }
-                            (name::cut(attribute, 40))
+                            (prose::cut(attribute, 40))
                         }
                     }
                 }

@@ -21,7 +21,7 @@ use super::{add, download, find, syntax};
 use crate::account::WRITE;
 use crate::api::Failure;
 use crate::component::form::{Typed, hidden};
-use crate::component::{icon, name, none, problem};
+use crate::component::{icon, none, problem};
 use crate::frame::{Page, Place, lacks_worker};
 use crate::listing::filter::{Filter, quoted};
 use crate::listing::list::List;
@@ -131,7 +131,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
             (counts::tabs(&path, &list, known.counts.as_ref()))
             @if let Some((sort, anyway)) = &slow_sort {
                 p.note {
-                    "To sort so many workflows by " (name::cut(&sort.column, 40))
+                    "To sort so many workflows by " (prose::cut(&sort.column, 40))
                     " may take some seconds. These are the running ones, and then the latest. "
                     a href=(anyway) { "Sort anyway" }
                 }

@@ -5,14 +5,13 @@ use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
 
 use super::counts::groups;
 use crate::api::Failure;
-use crate::component::name;
 use crate::listing::filter::{Comparison, Filter, quoted};
 use crate::listing::list::List;
 use crate::pages::namespaces::attributes::Attributes;
 use crate::pages::namespaces::settings;
-use crate::spelling::similar;
 use crate::view::View;
 use crate::words::{number, span_text};
+use prose::mistyped::similar;
 
 /// Attributes that every workflow has.
 const SYSTEM: [&str; 12] = [
@@ -139,9 +138,9 @@ pub(super) async fn other_type(view: &View, list: &List, filter: &Filter) -> Opt
         list.filtered(&filter).address(&view.link(["workflows"]))
     };
     Some(html! {
-        "There is no type " (name::cut(&asked, 60)) ". "
+        "There is no type " (prose::cut(&asked, 60)) ". "
         @if let Some(name) = meant {
-            "Did you mean " a href=(address(name)) { (name::cut(name, 60)) } "? It has " (number(count)) ". "
+            "Did you mean " a href=(address(name)) { (prose::cut(name, 60)) } "? It has " (number(count)) ". "
         }
     })
 }

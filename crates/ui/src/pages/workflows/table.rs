@@ -73,7 +73,7 @@ pub(super) fn table(
                         @if is_sortable(column, attributes) {
                             (heading(path, list, column, column, *numeric, if *numeric { "r" } else { "" }))
                         } @else {
-                            th { (name::cut(column, 40)) }
+                            th { (prose::cut(column, 40)) }
                         }
                     }
                 }
@@ -108,7 +108,7 @@ fn heading(
     html! {
         th class=[Some(class).filter(|class| !class.is_empty())] aria-sort=[direction] {
             a href=(list.sorted(column, descending).address(path)) {
-                (name::cut(title, 40))
+                (prose::cut(title, 40))
                 @match sort {
                     Some(sort) if sort.descending => { " " (icon("i-down")) },
                     Some(_) => " ↑",
@@ -142,7 +142,7 @@ fn row<'a>(
     };
     html! {
         tr {
-            td { input type="checkbox" name="run" value=(run_id) aria-label={ "Select " (name::cut(&workflow_id, 60)) }; }
+            td { input type="checkbox" name="run" value=(run_id) aria-label={ "Select " (prose::cut(&workflow_id, 60)) }; }
             td { (st(&look, look.word)) }
             td.all {
                 a.id href=(workflow_address(view, &workflow_id, &run_id)) { (name::id(&workflow_id, SHOWN)) }
@@ -165,10 +165,10 @@ fn row<'a>(
                 }
             }
             @for (column, numeric) in columns {
-                td class=[numeric.then_some("r nw")] data-l=(name::cut(column, 40)) {
+                td class=[numeric.then_some("r nw")] data-l=(prose::cut(column, 40)) {
                     @if let Some(payload) = attribute(row, column) {
                         @let text = payload::attribute(view, payload);
-                        @if *numeric { (name::cut(&text, 40)) } @else { (name::shown(&text, SHOWN)) }
+                        @if *numeric { (prose::cut(&text, 40)) } @else { (name::shown(&text, SHOWN)) }
                     }
                 }
             }

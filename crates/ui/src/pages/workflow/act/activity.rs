@@ -20,7 +20,7 @@ use proto::temporal::api::workflowservice::v1::{
 use super::{done, page};
 use crate::api::Failure;
 use crate::component::form::{Typed, buttons, once, request_id, span_field};
-use crate::component::{condition, count, execution_failure, name};
+use crate::component::{condition, count, execution_failure};
 use crate::listing::{from_hex, to_hex};
 use crate::pages::action::Action;
 use crate::pages::workflow::load;
@@ -70,7 +70,7 @@ async fn pending(
 }
 
 fn kind(activity: &PendingActivityInfo) -> String {
-    name::cut(activity.activity_type.as_ref().map_or("activity", |kind| &kind.name), NAME_MAX)
+    prose::cut(activity.activity_type.as_ref().map_or("activity", |kind| &kind.name), NAME_MAX)
 }
 
 /// How things stand with the activity now.

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use super::{done, page};
 use crate::api::Failure;
 use crate::component::form::{Typed, buttons, once, request_id};
-use crate::component::{condition, icon, name, workflows_address};
+use crate::component::{condition, icon, workflows_address};
 use crate::listing::filter::quoted;
 use crate::pages::action::Action;
 use crate::pages::workflow::steps::{Kind, Row, Step, rows, steps};
@@ -72,7 +72,7 @@ async fn show(
 ) -> Result<Response, Failure> {
     let workflow = Workflow::read(view, target).await?;
     let verb = verb(action);
-    let title = format!("{verb} {}?", name::cut(&target.id, NAME_MAX));
+    let title = format!("{verb} {}?", prose::cut(&target.id, NAME_MAX));
     let form = html! {
         div.cols.main {
             section.flow { (affected(view, &workflow, action)) }
@@ -108,7 +108,7 @@ fn affected(view: &View, workflow: &Workflow, action: Action) -> Markup {
             table.cards {
                 tbody {
                     tr {
-                        td { a.id href=(workflow.target.address(view)) { (name::cut(&workflow.target.id, NAME_MAX)) } }
+                        td { a.id href=(workflow.target.address(view)) { (prose::cut(&workflow.target.id, NAME_MAX)) } }
                         td { (state::state(view, workflow.condition(), workflow.explanation.as_ref(), workflow.close)) }
                         td.all { "started " (view.when(workflow.start)) }
                     }
@@ -145,7 +145,7 @@ fn line(row: &Row<'_>) -> Markup {
     let many = row.steps().len();
     html! {
         tr {
-            td { (icon(kind_icon(step.kind))) " " b { (name::cut(&step.name, NAME_MAX)) } " " span.soft { (hint(step)) } }
+            td { (icon(kind_icon(step.kind))) " " b { (prose::cut(&step.name, NAME_MAX)) } " " span.soft { (hint(step)) } }
             td {
                 @if many > 1 { (counted(many as i64, "time")) } @else {
                     (condition::shown(step.condition))

@@ -17,7 +17,7 @@ use super::{done, page};
 use crate::api::Failure;
 use crate::component::form::{Typed, buttons, once, request_id};
 use crate::component::payload::{empty_figure, small_json, string, text};
-use crate::component::{copy, execution_failure, name};
+use crate::component::{copy, execution_failure};
 use crate::pages::workflow::load;
 use crate::pages::workflow::target::Target;
 use crate::payloads::AnyMessage;
@@ -128,7 +128,7 @@ async fn form(view: &View, target: &Target, kind: Kind, mut typed: Typed) -> Res
     let name = typed.get("name");
     let (word, list) = (kind.word(), kind.list());
     let received =
-        names.iter().map(|name| name::cut(name, NAME_MAX)).collect::<Vec<_>>().join(", ");
+        names.iter().map(|name| prose::cut(name, NAME_MAX)).collect::<Vec<_>>().join(", ");
     let received = if names.is_empty() { received } else { format!("Received before: {received}") };
     let (article, effect) = match kind {
         Kind::Signal => (
@@ -144,7 +144,7 @@ async fn form(view: &View, target: &Target, kind: Kind, mut typed: Typed) -> Res
         form.cols.main method="post" {
             div.flow {
                 @if !typed.has("input") && !source.is_empty() {
-                    p.soft { "The arguments are those of the last " code { (name::cut(name, NAME_MAX)) } "." }
+                    p.soft { "The arguments are those of the last " code { (prose::cut(name, NAME_MAX)) } "." }
                 }
                 (typed.arguments(&source))
             }
@@ -282,7 +282,7 @@ impl Metadata {
             let named = definitions.map(|definition| {
                 (
                     string(&definition["name"]),
-                    name::cut(&string(&definition["description"]), NAME_MAX),
+                    prose::cut(&string(&definition["description"]), NAME_MAX),
                 )
             });
             // A handler that takes every name has none.
@@ -314,7 +314,7 @@ pub(super) async fn query(view: View, target: Target, values: Values) -> Respons
     let is_asked = is_asked && typed.is_fine();
     let (mut metadata, mut answer) = (Vec::new(), None);
     if let Some(queue) = queue_without_worker(&view, &target).await {
-        let queue = name::cut(&queue, NAME_MAX);
+        let queue = prose::cut(&queue, NAME_MAX);
         typed.wrong("", format!("No worker polls the task queue {queue}, so nobody can answer."));
     } else {
         let named = async {
@@ -358,7 +358,7 @@ pub(super) async fn query(view: View, target: Target, values: Values) -> Respons
             (buttons("", "Ask", &target.address(&view)))
         }
     };
-    page(&view, Some(&target), &name::cut(title, NAME_MAX), &effect, &typed, &form).await
+    page(&view, Some(&target), &prose::cut(title, NAME_MAX), &effect, &typed, &form).await
 }
 
 /// The part that the page of the workflow shows, too.
@@ -369,14 +369,14 @@ fn section(page: &str, metadata: &Metadata) -> Markup {
             p.row {
                 @for (name, description) in &metadata.queries {
                     a.btn href=(Values::of([("name", &name[..])]).after(page)) title=(description) {
-                        (name::cut(name, NAME_MAX))
+                        (prose::cut(name, NAME_MAX))
                     }
                 }
                 a.btn href={ (page) "?name=" (CALL_STACK) } { "Call stack" }
                 a.btn href=(page) { "Ask the workflow…" }
             }
             @if !metadata.details.is_empty() {
-                figure.pad { figcaption { b { "Current details" } } pre { (name::cut(&metadata.details, DETAILS_MAX)) } }
+                figure.pad { figcaption { b { "Current details" } } pre { (prose::cut(&metadata.details, DETAILS_MAX)) } }
             }
         }
     }
@@ -385,14 +385,14 @@ fn section(page: &str, metadata: &Metadata) -> Markup {
 fn answered(view: &View, name: &str, answer: &[Payload]) -> Markup {
     let note = format!("answered at {}", view.when(view.now));
     let Some(payload) = answer.first() else {
-        return empty_figure(&name::cut(name, NAME_MAX), &note, "It answered nothing.");
+        return empty_figure(&prose::cut(name, NAME_MAX), &note, "It answered nothing.");
     };
     // Call stacks are strings with line ends; as JSON nobody could read them.
     let text = string(payload).or_else(|| text(payload).map(ToOwned::to_owned)).unwrap_or_default();
-    let text = name::cut(&text, ANSWER_MAX);
+    let text = prose::cut(&text, ANSWER_MAX);
     html! {
         figure id="answer" {
-            figcaption { b { (name::cut(name, NAME_MAX)) } " " (note) " " (copy(&text, "answer")) }
+            figcaption { b { (prose::cut(name, NAME_MAX)) } " " (note) " " (copy(&text, "answer")) }
             pre { (text) }
         }
     }

@@ -13,7 +13,6 @@ use maud::{Markup, html};
 use super::target::Target;
 use crate::account::{READ, WRITE};
 use crate::component::form::Typed;
-use crate::component::name;
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
 use crate::view::View;
@@ -57,7 +56,7 @@ async fn page(
     let main = html! {
         p.crumb {
             a href=(view.link(["workflows"])) { "Workflows" }
-            @if let Some(target) = target { " / " a.id href=(target.address(view)) { (name::cut(&target.id, ID_MAX)) } }
+            @if let Some(target) = target { " / " a.id href=(target.address(view)) { (prose::cut(&target.id, ID_MAX)) } }
         }
         h1 { (title) }
         (typed.problem())

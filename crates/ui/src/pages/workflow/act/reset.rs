@@ -10,7 +10,7 @@ use super::{done, page};
 use crate::api::Failure;
 use crate::component::form::{Typed, once, request_id};
 use crate::component::payload::{first_value, inline, text};
-use crate::component::{execution_failure, icon, look, name, st};
+use crate::component::{execution_failure, icon, look, st};
 use crate::pages::workflow::steps::{Kind, Step, steps};
 use crate::pages::workflow::target::Target;
 use crate::pages::workflow::timeline::hint;
@@ -182,8 +182,8 @@ fn rows(view: &View, point: &Point<'_>, chosen: i64) -> Markup {
         }
         @for (index, step) in point.steps.iter().enumerate() {
             tr aria-selected=[(point.event_id == chosen).then_some("true")] {
-                td { @if index == 0 { (radio(point.event_id, chosen, &name::cut(&step.name, TEXT_MAX))) } }
-                td { b { (name::cut(&step.name, TEXT_MAX)) } " " span.soft { (hint(step)) } }
+                td { @if index == 0 { (radio(point.event_id, chosen, &prose::cut(&step.name, TEXT_MAX))) } }
+                td { b { (prose::cut(&step.name, TEXT_MAX)) } " " span.soft { (hint(step)) } }
                 td { (outcome(step)) }
                 td.nw { (view.when(step.start)) }
                 td {
@@ -204,7 +204,7 @@ fn outcome(step: &Step<'_>) -> Markup {
         step.failure.map(|failure| execution_failure::kind(execution_failure::root(failure)));
     let value = step.result.first().and_then(text).and_then(first_value).map(ToOwned::to_owned);
     let word = cause.or(value).unwrap_or_else(|| look.word.to_owned());
-    st(&look, name::cut(&word, TEXT_MAX))
+    st(&look, prose::cut(&word, TEXT_MAX))
 }
 
 /// What runs again, in a sentence.
@@ -218,12 +218,12 @@ fn summary(steps: &[Step<'_>], event_id: i64) -> Markup {
             @match again.as_slice() {
                 [] => "No step runs again, only the workflow's code.",
                 [step] => {
-                    b { (name::cut(&step.name, TEXT_MAX)) } " runs again"
+                    b { (prose::cut(&step.name, TEXT_MAX)) } " runs again"
                     @if let Some(input) = step.input.first() { " with " (inline(input, 2 * TEXT_MAX)) }
                     ". Then the workflow's code continues."
                 },
                 [first, ..] => {
-                    b { (name::cut(&first.name, TEXT_MAX)) } " and " (counted((again.len() - 1) as i64, "more step"))
+                    b { (prose::cut(&first.name, TEXT_MAX)) } " and " (counted((again.len() - 1) as i64, "more step"))
                     " can run again, if the code starts them again."
                 },
             }

@@ -11,8 +11,8 @@ use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
 
 use super::{done, page};
 use crate::api::Failure;
+use crate::component::coloured_icon;
 use crate::component::form::{Typed, buttons, once, request_id, span_field};
-use crate::component::{coloured_icon, name};
 use crate::pages::workflow::load;
 use crate::pages::workflow::target::Target;
 use crate::view::View;
@@ -121,7 +121,7 @@ fn effect(view: &View, source: &Source) -> Markup {
     html! {
         @match &source.target {
             Some(target) => p.note {
-                "Everything is filled in from " a.id href=(target.address(view)) { (name::cut(&target.id, NAME_MAX)) }
+                "Everything is filled in from " a.id href=(target.address(view)) { (prose::cut(&target.id, NAME_MAX)) }
                 ". Every step runs again, also those that were completed. To keep them, "
                 a href=(target.page(view, ["reset"])) { "reset it instead" } "."
             },
@@ -145,7 +145,7 @@ async fn open_run(view: &View, id: &str) -> Option<Target> {
 fn replace(view: &View, running: &Target, back: &str) -> Markup {
     html! {
         p.note.is-bad {
-            b { a.id href=(running.address(view)) { (name::cut(&running.id, NAME_MAX)) } " is still running." }
+            b { a.id href=(running.address(view)) { (prose::cut(&running.id, NAME_MAX)) } " is still running." }
             " Write another id above, or replace the open run. Then it stops immediately and cannot clean up."
             " This cannot be undone."
         }
