@@ -3,9 +3,10 @@
 use std::sync::LazyLock;
 
 use axum::http::Method;
+use percent_encoding::percent_decode_str;
 use prost_reflect::{DescriptorPool, DynamicMessage, ExtensionDescriptor, MethodDescriptor};
 
-use super::fields::{self, FieldPath, decoded};
+use super::fields::{self, FieldPath};
 use crate::descriptors;
 use crate::error::WireError;
 use crate::grpc::{OPERATOR_SERVICE, STEADFAST_SERVICE, WORKFLOW_SERVICE};
@@ -176,7 +177,10 @@ impl Route {
             match segment {
                 Segment::Literal(literal) if literal == text => {}
                 Segment::Field(at) if !text.is_empty() => {
-                    values.push((&self.fields[*at], decoded(text, false)));
+                    values.push((
+                        &self.fields[*at],
+                        percent_decode_str(text).decode_utf8_lossy().into_owned(),
+                    ));
                 }
                 Segment::Literal(_) | Segment::Field(_) => return None,
             }

@@ -28,13 +28,11 @@ pub(super) fn from_query(
     in_path: &[FieldPath],
 ) -> Result<DynamicMessage, String> {
     let mut filled = DynamicMessage::new(message.clone());
-    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let (name, value) = (decoded(name, true), decoded(value, true));
+    for (name, value) in form_urlencoded::parse(query.as_bytes()) {
         // An entry of a map has the form name[key].
         let (name, key) = match name.strip_suffix(']').and_then(|name| name.split_once('[')) {
             Some((name, key)) => (name, Some(key)),
-            None => (name.as_str(), None),
+            None => (&*name, None),
         };
         match find(message, name) {
             Some(path) if in_path.contains(&path) => {}
@@ -140,10 +138,4 @@ fn scalar(kind: &Kind, text: &str) -> Result<Value, String> {
             Value::Message(message.map_err(|error| error.to_string())?)
         }
     })
-}
-
-/// Decodes text of a URL: `%2F`, and in a query also `+`.
-pub(super) fn decoded(text: &str, plus_is_blank: bool) -> String {
-    let text = if plus_is_blank { text.replace('+', " ") } else { text.to_owned() };
-    percent_encoding::percent_decode_str(&text).decode_utf8_lossy().into_owned()
 }

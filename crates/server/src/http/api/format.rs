@@ -34,10 +34,7 @@ impl Format {
     pub(super) fn of<B>(request: &Request<B>) -> (Self, Self) {
         let inbound = named(request.headers(), header::CONTENT_TYPE).unwrap_or_default();
         let query = request.uri().query().unwrap_or_default();
-        let flag = |name| {
-            let mut pairs = query.split('&');
-            pairs.any(|pair| pair.split('=').next() == Some(name))
-        };
+        let flag = |name| form_urlencoded::parse(query.as_bytes()).any(|(given, _)| given == name);
         let (pretty, long) = (flag("pretty"), flag("noPayloadShorthand"));
         let asked = if pretty || long {
             let mut all = FORMATS.into_iter();

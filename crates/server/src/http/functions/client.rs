@@ -8,7 +8,6 @@ use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use percent_encoding::percent_decode_str;
 use prost::Message as _;
 use proto::steadfast::api::v1::{KeyPurpose, SendEventsRequest};
 use serde::Serialize;
@@ -68,14 +67,10 @@ pub(super) fn text<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
 }
 
 /// The values of each name in a query.
-pub(super) fn query(query: Option<&str>) -> BTreeMap<&str, Vec<String>> {
+pub(super) fn query(query: Option<&str>) -> BTreeMap<String, Vec<String>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
-    for (name, value) in
-        query.unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='))
-    {
-        all.entry(name)
-            .or_default()
-            .push(percent_decode_str(&value.replace('+', " ")).decode_utf8_lossy().into_owned());
+    for (name, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned() {
+        all.entry(name).or_default().push(value);
     }
     all
 }

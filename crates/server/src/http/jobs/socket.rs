@@ -96,9 +96,9 @@ pub(super) async fn accept(
     if let Err(error) = client.refuse_stranger() {
         return refused(&refusal_of(&error));
     }
-    let mut parameters = request.uri().query().unwrap_or_default().split('&');
-    let session =
-        parameters.find_map(|pair| pair.strip_prefix("session=")).unwrap_or_default().to_owned();
+    let query = request.uri().query().unwrap_or_default();
+    let session = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "session");
+    let session = session.map(|(_, session)| session.into_owned()).unwrap_or_default();
     // Each call copies the session and the namespace, so both must be short.
     if session.len() > SESSION_MAX || client.namespace.len() > client.frontend.limits.id_length_max
     {

@@ -230,10 +230,9 @@ impl HandlerRequest {
     }
 
     fn parameter(&self, wanted: &str) -> String {
-        let pairs = self.query.split('&').filter_map(|pair| pair.split_once('='));
-        let mut values = pairs.filter(|(name, _)| *name == wanted).map(|(_, value)| value);
-        let value = values.next_back().unwrap_or_default().replace('+', " ");
-        percent_decode_str(&value).decode_utf8_lossy().into_owned()
+        let pairs = form_urlencoded::parse(self.query.as_bytes());
+        let last = pairs.filter(|(name, _)| name == wanted).last();
+        last.map(|(_, value)| value.into_owned()).unwrap_or_default()
     }
 
     fn request(
