@@ -55,7 +55,7 @@ struct Arguments {
     /// The kinds of faults in the cluster. The default is all of them.
     #[arg(long, requires = "chaos", value_delimiter = ',')]
     faults: Vec<Fault>,
-    /// Put no load on the cluster. An idle node promises more, so others replace it later.
+    /// Put no load on the cluster. An idle node has a longer lease, so others replace it later.
     #[arg(long, requires = "chaos")]
     idle: bool,
     /// Only check this database file, which no server may have open.

@@ -92,7 +92,7 @@ impl Storage {
             }
             Durability::Replicated => "all acknowledged work is on its disk and on a standby",
         };
-        let runs = |it: &&Member| it.id != store.id() && it.is_promised();
+        let runs = |it: &&Member| it.id != store.id() && it.holds_lease();
         let others = match store.views().borrow().members.iter().filter(runs).count() {
             0 => "no other node yet".to_owned(),
             1 => "1 other node".to_owned(),
@@ -113,7 +113,7 @@ impl Storage {
 
 /// A node that has died does not count: the operator may start the whole cluster again without access control.
 fn has_access_control(member: &Member) -> bool {
-    member.is_promised() && Contact::of(member).settings.contains_key(AUTH)
+    member.holds_lease() && Contact::of(member).settings.contains_key(AUTH)
 }
 
 /// The inner error says that this machine's clock differs too much from the database's.

@@ -65,7 +65,7 @@ impl Cluster {
             return;
         }
         let error = |most: u64| chance::within(0..2 * most + 1).cast_signed() - most.cast_signed();
-        // A promise allows for clocks whose speeds differ by a twentieth.
+        // A lease allows for clocks whose speeds differ by a twentieth.
         let clock_error = ClockError { drift: error(20), offset: error(self.clock_offset_max) };
         let process = scheduler::start(&format!("node-{number}"), clock_error);
         trace::outline(format_args!("node {number} starts with {clock_error:?}"));

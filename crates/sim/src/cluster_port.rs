@@ -52,7 +52,7 @@ impl ClusterPort {
             handler.ok_or_else(|| TransportError::Unreachable("the port is closed".to_owned()))?;
         let is_member = || self.membership.views().borrow().member(from).is_some();
         // It may have just joined.
-        if !is_member() && (self.membership.look().await.is_err() || !is_member()) {
+        if !is_member() && (self.membership.heartbeat().await.is_err() || !is_member()) {
             return Err(TransportError::Broken("the sender is no member".to_owned()));
         }
         // The real port closes the connection of a node that has left.

@@ -56,7 +56,7 @@ pub(crate) async fn cause(cluster: Arc<Cluster>, until: Millis) {
             }
             let (fault, name) = chance::one_of(&kinds);
             let node = chance::index(NODES);
-            // Shorter than any promise, longer than that of a busy node, or longer than all.
+            // Shorter than any lease, longer than that of a busy node, or longer than all.
             let (least, most) = chance::one_of(&[(1, 500), (500, 3_000), (3_000, 7_000)]);
             let span = chance::within(least..most);
             trace::count(name);

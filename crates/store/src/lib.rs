@@ -38,7 +38,9 @@ pub use filter::{
 };
 #[allow(deprecated)]
 pub use inline_commits::InlineCommits;
-pub use membership::{Member, Membership, Promise, View};
+#[expect(deprecated, reason = "programs may use it")]
+pub use membership::Promise;
+pub use membership::{Lease, Member, Membership, View};
 pub use memory::MemoryStore;
 pub use model::{
     AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,

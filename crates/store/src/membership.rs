@@ -22,20 +22,30 @@ pub trait Membership: Send + Sync {
     /// This node's id.
     fn id(&self) -> Uuid;
 
-    /// Whether this node's [promise](Promise) holds now. If so, no other node has fenced it yet, and all that it has
-    /// read from memory so far was up to date.
+    /// Whether this node's [`Lease`] holds now. If so, no other node has fenced it yet, and all that it has read from memory so far
+    /// was up to date.
+    fn holds_lease(&self) -> bool {
+        self.is_promised()
+    }
+
+    /// Renews the lease, and reads the view. When this returns, the view has all that was committed before the call.
+    fn heartbeat(&self) -> StoreFuture<()> {
+        self.look()
+    }
+
+    /// What a store implements for [`Self::holds_lease`].
     fn is_promised(&self) -> bool;
 
-    /// The last view. The store looks by itself each time that it renews the promise.
-    fn views(&self) -> watch::Receiver<Arc<View>>;
-
-    /// Renews the promise, and looks. When this returns, the view has all that was committed before the call.
+    /// What a store implements for [`Self::heartbeat`].
     fn look(&self) -> StoreFuture<()>;
 
-    /// Removes a member, unless it has committed since the view in which it had this number of `commits`. Then looks.
+    /// The view of the last heartbeat. The store sends heartbeats by itself.
+    fn views(&self) -> watch::Receiver<Arc<View>>;
+
+    /// Removes a member, unless it has committed since the view in which it had this number of `commits`. Then sends a heartbeat.
     fn fence(&self, member: Uuid, commits: u64) -> StoreFuture<()>;
 
-    /// Gives shards of this node to another member, and looks. The caller must have closed them.
+    /// Gives shards of this node to another member, and sends a heartbeat. The caller must have closed them.
     fn hand_over(&self, shards: Vec<u32>, to: Uuid) -> StoreFuture<()>;
 }
 
@@ -71,79 +81,97 @@ pub struct Member {
     pub contact: Bytes,
     /// Grows with each of its commits.
     pub commits: u64,
-    /// From this time on it may be fenced, unless it has committed again. It is never too early.
+    /// The end of its lease. From this time on it may be fenced, unless it has committed again. It is never too early.
     pub promise_end: Instant,
 }
 
 impl Member {
-    /// Whether its promise holds. A node that was killed stays a member until another one fences it.
-    pub fn is_promised(&self) -> bool {
+    /// Whether its lease holds. A node that was killed stays a member until another one fences it.
+    pub fn holds_lease(&self) -> bool {
         Instant::now() < self.promise_end
+    }
+
+    #[deprecated(note = "use `holds_lease`")]
+    pub fn is_promised(&self) -> bool {
+        self.holds_lease()
     }
 }
 
-/// A node's promise: "I commit again within this time, or I answer nothing from memory." Each commit renews it.
+/// A node's lease: the time for which it may answer from memory, and in which no other node fences it. Each commit renews it.
 ///
-/// A busy node promises little, so that others replace it soon. An idle one promises more, so that it need not commit often.
+/// A busy node has a short lease, so that others replace it soon. An idle one has a longer one, so that it needs few heartbeats.
 #[derive(Debug, Clone, Copy)]
-pub struct Promise {
+pub struct Lease {
     holds_until: Instant,
     busy_until: Instant,
-    /// When the node last began to look.
-    looked_at: Instant,
+    /// When the last heartbeat began.
+    last_heartbeat: Instant,
     /// How long the last commit took.
     took: Duration,
 }
 
-/// How long a promise lasts, and after which time the node renews it.
+#[deprecated(note = "use `Lease`")]
+pub type Promise = Lease;
+
+/// How long a lease lasts, and after which time the node renews it.
 const BUSY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(400));
 const IDLE: (Duration, Duration) = (Duration::from_millis(4500), Duration::from_secs(4));
 /// A node counts as busy for this long after it has written something.
 const BUSY_FOR: Duration = Duration::from_secs(2);
 
-impl Promise {
-    /// How long the promise of a node that joins lasts.
+impl Lease {
+    /// How long the lease of a node that joins lasts.
     pub const FIRST: Duration = IDLE.0;
     /// After a restart of the database, all nodes are late. They get this much more time to connect again.
     pub const RECONNECT_TIME: Duration = Duration::from_secs(2);
 
     /// For a node that has begun to join at this time.
     pub fn new(now: Instant) -> Self {
-        Self { holds_until: now, busy_until: now, looked_at: now, took: Duration::ZERO }
+        Self { holds_until: now, busy_until: now, last_heartbeat: now, took: Duration::ZERO }
     }
 
     pub fn holds(&self, now: Instant) -> bool {
         now < self.holds_until
     }
 
-    /// When the node must look next.
+    /// When the next heartbeat is due.
+    pub fn heartbeat_at(&self) -> Instant {
+        self.last_heartbeat + if self.last_heartbeat < self.busy_until { BUSY.1 } else { IDLE.1 }
+    }
+
+    /// Called before a heartbeat is sent.
+    pub fn begin_heartbeat(&mut self, now: Instant) {
+        self.last_heartbeat = now;
+    }
+
+    #[deprecated(note = "use `heartbeat_at`")]
     pub fn look_at(&self) -> Instant {
-        self.looked_at + if self.looked_at < self.busy_until { BUSY.1 } else { IDLE.1 }
+        self.heartbeat_at()
     }
 
-    /// Called before the node looks.
+    #[deprecated(note = "use `begin_heartbeat`")]
     pub fn looks(&mut self, now: Instant) {
-        self.looked_at = now;
+        self.begin_heartbeat(now);
     }
 
-    /// Called before a commit is sent. Returns how long its promise lasts. `writes` is false for an empty commit.
+    /// Called before a commit is sent. Returns how long its lease lasts. `writes` is false for an empty commit.
     pub fn send(&mut self, now: Instant, writes: bool) -> Duration {
         if writes {
             self.busy_until = now + BUSY_FOR;
         }
         let lasts = if now < self.busy_until { BUSY.0 } else { IDLE.0 }.max(3 * self.took);
-        // The commit replaces a longer promise even if its answer never arrives.
+        // The commit replaces a longer lease even if its answer never arrives.
         self.holds_until = self.holds_until.min(now + counted(lasts));
         lasts
     }
 
-    /// Called when the commit that was `sent` with a promise that `lasts` so long is acknowledged.
+    /// Called when the commit that was `sent` with a lease that `lasts` so long is acknowledged.
     pub fn acknowledge(&mut self, sent: Instant, lasts: Duration, now: Instant) {
         (self.holds_until, self.took) = (sent + counted(lasts), now - sent);
     }
 }
 
-/// The part of a promise that its node relies on. The rest is for clocks that run at different speeds.
+/// The part of a lease that its node relies on. The rest is for clocks that run at different speeds.
 fn counted(lasts: Duration) -> Duration {
     lasts - lasts / 20
 }
@@ -154,29 +182,29 @@ mod tests {
 
     const MILLISECOND: Duration = Duration::from_millis(1);
 
-    fn commit(promise: &mut Promise, at: Instant, writes: bool) -> Duration {
-        let lasts = promise.send(at, writes);
-        promise.acknowledge(at, lasts, at + MILLISECOND);
+    fn commit(lease: &mut Lease, at: Instant, writes: bool) -> Duration {
+        let lasts = lease.send(at, writes);
+        lease.acknowledge(at, lasts, at + MILLISECOND);
         lasts
     }
 
     #[test]
-    fn a_promise_ends_for_its_node_before_it_ends_for_others() {
+    fn a_lease_ends_for_its_node_before_it_ends_for_others() {
         for writes in [false, true] {
             let now = Instant::now();
-            let mut promise = Promise::new(now);
-            let lasts = commit(&mut promise, now, writes);
-            assert!(promise.holds(promise.look_at() + 100 * MILLISECOND));
-            assert!(!promise.holds(now + lasts - MILLISECOND));
+            let mut lease = Lease::new(now);
+            let lasts = commit(&mut lease, now, writes);
+            assert!(lease.holds(lease.heartbeat_at() + 100 * MILLISECOND));
+            assert!(!lease.holds(now + lasts - MILLISECOND));
         }
     }
 
     #[test]
-    fn a_commit_without_an_answer_shortens_the_promise() {
+    fn a_commit_without_an_answer_shortens_the_lease() {
         let now = Instant::now();
-        let mut promise = Promise::new(now);
-        commit(&mut promise, now, false);
-        let lasts = promise.send(now, true);
-        assert!(!promise.holds(now + lasts));
+        let mut lease = Lease::new(now);
+        commit(&mut lease, now, false);
+        let lasts = lease.send(now, true);
+        assert!(!lease.holds(now + lasts));
     }
 }

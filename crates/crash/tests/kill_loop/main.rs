@@ -60,7 +60,7 @@ async fn work_is_lost_if_syncs_cover_nothing() {
     assert!(findings.iter().any(is_loss), "{findings:?}");
 }
 
-/// Each start waits for the promise of the killed server, so there are fewer kills.
+/// Each start waits for the lease of the killed server, so there are fewer kills.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_acknowledged_work_is_lost_on_postgres() {
     let postgres = test_postgres::Postgres::start();

@@ -96,12 +96,12 @@ impl Duty {
     }
 }
 
-/// Waits until it is this node's turn, or until it no longer is. No change announces the end of a promise, so it also looks after
+/// Waits until it is this node's turn, or until it no longer is. No change announces the end of a lease, so it also looks after
 /// each `interval`.
 pub(super) async fn until_turn_is(wanted: bool, peers: &Peers, interval: Duration) {
     let mut changes = peers.changes();
     loop {
-        let can_commit = peers.membership.is_promised();
+        let can_commit = peers.membership.holds_lease();
         let has_turn =
             !peers.is_leaving() && has_turn(peers.id, &peers.view(), &peers.links(), can_commit);
         if has_turn == wanted {

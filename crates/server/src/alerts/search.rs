@@ -231,7 +231,7 @@ impl InServer {
         let counts = Some([stats.batches, stats.failed, errors]);
         let is_full = disk.as_ref().is_some_and(|disk| disk.free < DISK_FREE_MIN);
         // A check of readiness writes to the disk. An idle server skips it, because no caller can be failing.
-        let is_late = node.peers.as_ref().is_some_and(|peers| !peers.membership.is_promised());
+        let is_late = node.peers.as_ref().is_some_and(|peers| !peers.membership.holds_lease());
         let is_idle = counts == self.sound_at && stats.queued == 0 && !is_full && !is_late;
         let fault = if is_idle { None } else { frontend.ready().await.err() };
         let fault = fault.filter(|fault| *fault != Fault::Stopping);
@@ -305,7 +305,7 @@ mod tests {
     #[tokio::test]
     async fn the_store_is_only_asked_after_a_write() {
         let store = Arc::new(FaultyStore::default());
-        let env = env_without_drivers(store.clone()).await;
+        let (env, _) = env_without_drivers(store.clone()).await;
         let (mut in_server, mut in_namespaces) = (InServer::default(), InNamespaces::default());
         let mut queries = async || {
             in_server.search(&env.frontend, THRESHOLDS, HOUR).await;
@@ -321,7 +321,7 @@ mod tests {
     #[tokio::test]
     async fn only_the_namespace_with_a_write_is_searched_and_only_for_what_is_reported() {
         let store = Arc::new(FaultyStore::default());
-        let env = env_without_drivers(store.clone()).await;
+        let (env, _) = env_without_drivers(store.clone()).await;
         let request = RegisterNamespaceRequest {
             namespace: "other".to_owned(),
             workflow_execution_retention_period: (HOUR * 24).try_into().ok(),
@@ -345,7 +345,7 @@ mod tests {
     #[tokio::test]
     async fn each_kind_of_search_fails_alone_and_is_tried_again() {
         let store = Arc::new(FaultyStore::default());
-        let env = env_without_drivers(store.clone()).await;
+        let (env, _) = env_without_drivers(store.clone()).await;
         let searched = |found: &InNamespaces| {
             ProblemKind::ALL.map(|kind| {
                 let (namespace, source) = (Some("default".to_owned()), Source::Store(kind));
@@ -362,7 +362,7 @@ mod tests {
     #[tokio::test]
     async fn the_problem_of_a_schedule_is_gone_only_if_the_store_says_so() {
         let store = Arc::new(FaultyStore::default());
-        let env = env_without_drivers(store.clone()).await;
+        let (env, _) = env_without_drivers(store.clone()).await;
         let entry = env.frontend.namespaces.by_name("default").unwrap();
         let mut found =
             InNamespace { schedules: ["nightly".to_owned()].into(), ..InNamespace::default() };
@@ -377,7 +377,7 @@ mod tests {
     #[tokio::test]
     async fn a_disk_that_hangs_takes_one_thread_and_resolves_nothing() {
         let store = Arc::new(FaultyStore::default());
-        let env = env_without_drivers(store.clone()).await;
+        let (env, _) = env_without_drivers(store.clone()).await;
         let mut in_server = InServer::default();
         store.disk_hangs.store(true, SeqCst);
         tokio::join!(in_server.search(&env.frontend, THRESHOLDS, HOUR), env.frontend.node.disk());
@@ -392,7 +392,7 @@ mod tests {
     #[tokio::test]
     async fn calls_that_fail_are_reported_although_the_server_is_ready() {
         let store = Arc::new(FaultyStore::default());
-        let env = env_without_drivers(store.clone()).await;
+        let (env, _) = env_without_drivers(store.clone()).await;
         let mut in_server = InServer::default();
         assert_eq!(in_server.search(&env.frontend, THRESHOLDS, HOUR).await, []);
         for _ in 0..10 {

@@ -9,7 +9,7 @@ use crate::{deployments, task_queues};
 
 /// Reads the view and the registry now, for a peer that has changed them.
 pub(super) async fn look(frontend: &Frontend, peers: &Peers) -> Looked {
-    let has_read = peers.membership.look().await.is_ok() && follow(frontend, peers).await;
+    let has_read = peers.membership.heartbeat().await.is_ok() && follow(frontend, peers).await;
     Looked { has_failed: !has_read }
 }
 

@@ -135,7 +135,7 @@ impl Ownership {
 
     async fn fence(&mut self) -> Result<(), StoreError> {
         // An old view is no proof. And if the database was away, the new one gives the peer time to connect again.
-        self.peers.membership.look().await?;
+        self.peers.membership.heartbeat().await?;
         let failed = std::mem::take(&mut self.failed_fences);
         let Some((_, peer)) = self.next_suspect().filter(|(at, _)| *at <= Instant::now()) else {
             return Ok(());
@@ -165,7 +165,7 @@ impl Ownership {
         if let count @ 1.. = taken.iter().filter(|taken| taken.is_ok()).count() {
             self.node.record_event(ClusterEventKind::Takeover, None, count);
         }
-        self.peers.membership.look().await?;
+        self.peers.membership.heartbeat().await?;
         self.announce();
         let failure = taken
             .into_iter()

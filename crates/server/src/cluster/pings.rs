@@ -17,7 +17,7 @@ const PING_EVERY: Duration = Duration::from_millis(500);
 const PING_TIME: Duration = Duration::from_secs(1);
 /// A silent peer is usually replaced before the log reports it.
 const WARN_AFTER: Duration = Duration::from_secs(8);
-/// A link is broken if pings fail for so long. The promise of a peer that has died ends earlier.
+/// A link is broken if pings fail for so long. The lease of a peer that has died ends earlier.
 const BROKEN_AFTER: Duration = Duration::from_secs(5);
 /// See [`Break::lasts`].
 const LASTS_AFTER: Duration = Duration::from_secs(10);
@@ -42,8 +42,8 @@ async fn ping(peers: &Peers, id: Uuid) -> Uuid {
     let (mut answered, mut has_warned) = (Instant::now(), false);
     let (mut outage, mut before) = (Outage::default(), (Instant::now(), false));
     while let Some(peer) = peers.view().member(id) {
-        let (began, is_promised) = (Instant::now(), peers.membership.is_promised());
-        let (last_began, was_promised) = std::mem::replace(&mut before, (began, is_promised));
+        let (began, holds_lease) = (Instant::now(), peers.membership.holds_lease());
+        let (last_began, held_lease) = std::mem::replace(&mut before, (began, holds_lease));
         let was_silent = peers.is_silent(id);
         outage.add(Round {
             // The time in which this node was frozen does not count.
@@ -51,8 +51,8 @@ async fn ping(peers: &Peers, id: Uuid) -> Uuid {
             has_answered: !was_silent,
             has_pinged: peers.take_ping(id),
             commits: peer.commits,
-            is_promised: began < peer.promise_end,
-            is_view_old: !(was_promised && is_promised),
+            holds_lease: began < peer.promise_end,
+            is_view_old: !(held_lease && holds_lease),
         });
         // A member without a contact is a tool, which pings nobody.
         if !peer.contact.is_empty() {
@@ -65,8 +65,8 @@ async fn ping(peers: &Peers, id: Uuid) -> Uuid {
         match status {
             Ok(_) => (answered, has_warned) = (began, false),
             // It may have left, or this node may have been fenced.
-            Err(_) if !was_silent => drop(peers.membership.look()),
-            Err(error) if began - answered > WARN_AFTER && is_promised && !has_warned => {
+            Err(_) if !was_silent => drop(peers.membership.heartbeat()),
+            Err(error) if began - answered > WARN_AFTER && holds_lease && !has_warned => {
                 has_warned = true;
                 let node = &peer.name;
                 tracing::warn!(node, %error, "a node cannot be reached; check its --cluster-address and the firewall");
@@ -86,7 +86,7 @@ struct Round {
     has_answered: bool,
     has_pinged: bool,
     commits: u64,
-    is_promised: bool,
+    holds_lease: bool,
     /// This node has been without its database.
     is_view_old: bool,
 }
@@ -106,11 +106,11 @@ impl Outage {
         let go_on = |time, is_over| if is_over { Duration::ZERO } else { time + round.time };
         self.without_answer = go_on(self.without_answer, round.has_answered);
         self.without_ping = go_on(self.without_ping, round.has_pinged);
-        // After the database was away, even a dead peer has a promise, and commits that this node had not seen.
+        // After the database was away, even a dead peer has a lease, and commits that this node had not seen.
         if round.has_answered || round.is_view_old {
             self.commits = round.commits;
         }
-        let works = round.has_answered || round.is_promised && round.commits != self.commits;
+        let works = round.has_answered || round.holds_lease && round.commits != self.commits;
         if works || self.broken != Break::default() {
             self.broken = Break {
                 to_peer: self.without_answer >= BROKEN_AFTER,
@@ -130,7 +130,7 @@ mod tests {
         has_answered: true,
         has_pinged: true,
         commits: 1,
-        is_promised: true,
+        holds_lease: true,
         is_view_old: false,
     };
     const GONE: Round = Round { has_answered: false, has_pinged: false, ..WELL };
@@ -150,15 +150,15 @@ mod tests {
         assert_eq!(after(&[(5, commits)]), [true, true, false]);
         assert_eq!(after(&[(5, Round { has_pinged: true, ..commits })]), [true, false, false]);
         assert_eq!(after(&[(10, Round { has_pinged: false, ..WELL })]), [false, true, true]);
-        // An idle node sees the peer's next promise only with its own next look.
-        assert_eq!(after(&[(9, commits), (1, Round { is_promised: false, ..commits })]), [true; 3]);
+        // An idle node sees the peer's next lease only with its own next heartbeat.
+        assert_eq!(after(&[(9, commits), (1, Round { holds_lease: false, ..commits })]), [true; 3]);
         assert_eq!(after(&[(10, commits), (1, WELL)]), [false; 3]);
     }
 
     #[test]
     fn a_peer_that_has_died_is_no_broken_link() {
         let last = Round { commits: 2, ..GONE };
-        assert_eq!(after(&[(4, last), (9, Round { is_promised: false, ..last })]), [false; 3]);
+        assert_eq!(after(&[(4, last), (9, Round { holds_lease: false, ..last })]), [false; 3]);
         // It has died together with the database.
         assert_eq!(after(&[(9, Round { is_view_old: true, ..last }), (9, last)]), [false; 3]);
     }

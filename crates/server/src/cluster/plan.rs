@@ -13,7 +13,7 @@ use crate::shard::SHARD_COUNT;
 
 /// A peer that answers pings but cannot commit gets this much time. The database may only be slow.
 const LATE_MAX: Duration = Duration::from_secs(2);
-/// A peer that says that all is well is fenced this long after its promise. That is longer than the time between two looks.
+/// A peer that says that all is well is fenced this long after its lease. That is longer than the time between two heartbeats.
 const TRUST_MAX: Duration = Duration::from_secs(10);
 
 /// When a member may be fenced, unless it commits before.
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn no_member_is_fenced_within_its_promise() {
+    fn no_member_is_fenced_within_its_lease() {
         let peer = Member { promise_end: Instant::now() + 10 * SECOND, ..member(1) };
         let end = peer.promise_end;
         let at = |link| fence_at(&peer, &Links::from([(peer.id, link)]));

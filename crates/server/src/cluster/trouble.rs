@@ -18,7 +18,7 @@ pub(super) async fn watch(peers: Arc<Peers>) {
     let (mut failed, mut late) = (0, None);
     loop {
         sleep(CHECK_EVERY).await;
-        let is_late = !peers.membership.is_promised();
+        let is_late = !peers.membership.holds_lease();
         failed = if is_late || peers.reaches_few_shards() { failed + 1 } else { 0 };
         if failed == CHECKS {
             // Those that come back to this node are sent away again.

@@ -63,7 +63,7 @@ fn checked(file: File) -> Result<BufReader<File>, FormatError> {
     Ok(input)
 }
 
-/// Reads on a thread of its own: a pipe may be silent for long, and the store must keep its promise meanwhile.
+/// Reads on a thread of its own: a pipe may be silent for long, and the store must renew its lease meanwhile.
 fn read(mut reader: Reader<Box<dyn BufRead + Send>>) -> Blocks {
     let (sender, blocks) = channel(1);
     std::thread::spawn(move || {

@@ -78,10 +78,10 @@ impl Place {
         }
     }
 
-    /// A node that was killed leaves its row behind. It is dead if it breaks its promise, which takes a few seconds.
+    /// A node that was killed leaves its row behind. It is dead if its lease ends, which takes a few seconds.
     async fn wait_until_unused(&self, address: &PostgresAddress) -> Result<View, MoveError> {
         let view = PostgresStore::view(address).await.map_err(self.failed())?;
-        while view.members.iter().any(store::Member::is_promised) {
+        while view.members.iter().any(store::Member::holds_lease) {
             sleep(LOOK_AGAIN_AFTER).await;
             self.check_unused_since(address, &view).await?;
         }

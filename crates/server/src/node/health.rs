@@ -68,7 +68,7 @@ impl Node {
         if self
             .peers
             .as_ref()
-            .is_some_and(|it| it.reaches_few_shards() && it.membership.is_promised())
+            .is_some_and(|it| it.reaches_few_shards() && it.membership.holds_lease())
         {
             return Err(Fault::Apart);
         }
@@ -108,8 +108,8 @@ impl Node {
     async fn store_writes(&self, until: Instant) -> Result<(), Fault> {
         let failed = self.store.stats().failed;
         let has_failed = failed != self.store_failed.load(Ordering::Relaxed);
-        // Each renewal of the promise is a commit, so probes need no query of their own. But it also succeeds on a full disk.
-        if !has_failed && self.peers.as_ref().is_some_and(|peers| peers.membership.is_promised()) {
+        // Each renewal of the lease is a commit, so probes need no query of their own. But it also succeeds on a full disk.
+        if !has_failed && self.peers.as_ref().is_some_and(|peers| peers.membership.holds_lease()) {
             return Ok(());
         }
         let now = self.clock.now();

@@ -48,7 +48,7 @@ pub(crate) const DUTY_SHARD: u32 = 0;
 pub(crate) struct Link {
     /// Since when it does not answer.
     pub(crate) silent_since: Option<Instant>,
-    /// Since when it says that its promise does not hold.
+    /// Since when it says that its lease does not hold.
     pub(crate) late_since: Option<Instant>,
     pub(crate) is_leaving: bool,
     /// It says that it gives its shards away, because it has lost other nodes.
@@ -157,12 +157,12 @@ impl Peers {
     }
 
     /// Returns when all that this node has read from memory so far is known to have been up to date
-    /// (docs/cluster.md#answers-rest-on-the-promise). That is at once, unless its commits are late.
+    /// (docs/cluster.md#answers-rest-on-the-lease). That is at once, unless its commits are late.
     ///
     /// # Errors
     /// The store is unavailable, or other nodes have taken this one's place.
     pub(crate) async fn confirm(&self) -> Result<(), StoreError> {
-        if self.membership.is_promised() { Ok(()) } else { self.membership.look().await }
+        if self.membership.holds_lease() { Ok(()) } else { self.membership.heartbeat().await }
     }
 
     pub(crate) fn is_leaving(&self) -> bool {
@@ -237,7 +237,7 @@ impl Peers {
 
     pub(crate) fn status(&self) -> Status {
         Status {
-            is_promised: self.membership.is_promised(),
+            holds_lease: self.membership.holds_lease(),
             is_leaving: self.is_leaving(),
             is_cut_off: self.is_cut_off(),
         }
@@ -251,8 +251,8 @@ impl Peers {
             let before = links.get(&peer).copied();
             let mut link = before.unwrap_or_default();
             link.silent_since = status.is_none().then(|| link.silent_since.unwrap_or(now));
-            if let Some(Status { is_promised, is_leaving, is_cut_off }) = status {
-                link.late_since = (!is_promised).then(|| link.late_since.unwrap_or(now));
+            if let Some(Status { holds_lease, is_leaving, is_cut_off }) = status {
+                link.late_since = (!holds_lease).then(|| link.late_since.unwrap_or(now));
                 link.is_leaving |= is_leaving;
                 link.is_cut_off = is_cut_off;
             }
@@ -327,7 +327,7 @@ impl Peers {
     }
 
     /// Tells all other members that the members or the owners have changed, and waits until they have read it. One
-    /// that cannot be reached finds the change with its next look, within a few seconds.
+    /// that cannot be reached finds the change with its next heartbeat, within a few seconds.
     pub(crate) async fn announce_change(&self) {
         for (peer, response) in self.ask_all(&Look {}).await {
             if let Err(error) = response {

@@ -257,7 +257,7 @@ impl Shared {
             if *look_at < came + LOOK_FOR_STRANGERS_EVERY {
                 sleep_until(*look_at).await;
                 *look_at = Instant::now() + LOOK_FOR_STRANGERS_EVERY;
-                self.membership.look().await.ok()?;
+                self.membership.heartbeat().await.ok()?;
             }
         }
         is_member().then_some((stream, key))

@@ -65,7 +65,7 @@ pub(crate) trait PeerRequest: Message + Default {
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct Status {
     #[prost(bool, tag = "1")]
-    pub(crate) is_promised: bool,
+    pub(crate) holds_lease: bool,
     #[prost(bool, tag = "2")]
     pub(crate) is_leaving: bool,
     #[prost(bool, tag = "3")]

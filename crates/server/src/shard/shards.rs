@@ -578,7 +578,7 @@ impl Shards {
     }
 
     /// Each answer of a shard passes through here. It may come from memory, so it only counts if no other node has taken the
-    /// shard meanwhile (docs/cluster.md#answers-rest-on-the-promise).
+    /// shard meanwhile (docs/cluster.md#answers-rest-on-the-lease).
     async fn confirmed<T>(&self, answer: Result<T, CallError>) -> Result<T, CallError> {
         match &answer {
             Ok(_) | Err(CallError::Rejected(_)) => self.confirm().await?,

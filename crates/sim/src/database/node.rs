@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::{Member, Promise, StoreError, View};
+use store::{Lease, Member, StoreError, View};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
@@ -19,7 +19,7 @@ use crate::trace;
 
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Between two looks, while they fail.
+/// Between two heartbeats, while they fail.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(400);
 /// How long a node that stops waits for the database.
 const LEAVE_TIME: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ pub(super) struct Status {
     pub(super) id: Uuid,
     pub(super) database: Arc<Database>,
     pub(super) endpoint: Endpoint,
-    pub(super) promise: Shared<Promise>,
+    pub(super) lease: Shared<Lease>,
     pub(super) view: watch::Sender<Arc<View>>,
     pub(super) is_fenced: watch::Sender<bool>,
 }
@@ -43,8 +43,8 @@ pub(super) struct Node {
     failing_since: Option<Instant>,
     attempted_at: Instant,
     reconnected_at: Option<Instant>,
-    /// The number of commits of each member, and when the promise of that commit ends.
-    promises: BTreeMap<Uuid, (u64, Instant)>,
+    /// The number of commits of each member, and when the lease of that commit ends.
+    leases: BTreeMap<Uuid, (u64, Instant)>,
 }
 
 /// The result of a commit that got through.
@@ -62,34 +62,34 @@ impl Node {
         let name = format!("{}/{:.4}", scheduler::name(endpoint.process), id.to_string());
         let joined = database.query(endpoint, connection, move |tables| {
             trace::outline(format_args!("{name} joins"));
-            let (at, lasts) = (scheduler::now(), millis(Promise::FIRST));
+            let (at, lasts) = (scheduler::now(), millis(Lease::FIRST));
             tables.members.insert(id, MemberRow { name, commits: 0, at, lasts });
         });
         joined.await.map_err(unavailable)?;
-        let promise = Shared::new(Promise::new(now));
+        let lease = Shared::new(Lease::new(now));
         let (view, is_fenced) = Default::default();
         Ok(Self {
-            status: Arc::new(Status { id, database, endpoint, promise, view, is_fenced }),
+            status: Arc::new(Status { id, database, endpoint, lease, view, is_fenced }),
             commits: 0,
             connection: Some(connection),
             failing_since: None,
             attempted_at: now,
             reconnected_at: None,
-            promises: BTreeMap::new(),
+            leases: BTreeMap::new(),
         })
     }
 
-    pub(super) fn look_at(&self) -> Instant {
+    pub(super) fn heartbeat_at(&self) -> Instant {
         match self.failing_since {
             Some(_) => self.attempted_at + LOOK_AGAIN_AFTER,
-            None => self.status.promise.lock().look_at(),
+            None => self.status.lease.lock().heartbeat_at(),
         }
     }
 
-    /// Renews the promise with an empty commit, which also returns the next view.
-    pub(super) async fn look(&mut self) -> Result<(), StoreError> {
+    /// Renews the lease with an empty commit, which also returns the next view.
+    pub(super) async fn heartbeat(&mut self) -> Result<(), StoreError> {
         let seen = loop {
-            self.status.promise.lock().looks(Instant::now());
+            self.status.lease.lock().begin_heartbeat(Instant::now());
             let committed = self.commit(false, |tables| tables.look()).await;
             self.attempted_at = Instant::now();
             if let Committed { result, is_acknowledged: true } = committed? {
@@ -102,15 +102,15 @@ impl Node {
     }
 
     fn view(&mut self, Seen { members, owners, revision }: Seen) -> View {
-        let before = std::mem::take(&mut self.promises);
+        let before = std::mem::take(&mut self.leases);
         let member = |(id, row, left): (Uuid, MemberRow, Millis)| {
             let MemberRow { name, commits, lasts, .. } = row;
             let mut end = Instant::now() + Duration::from_millis(left);
             if let Some((_, first)) = before.get(&id).filter(|(seen, _)| *seen == commits) {
                 end = end.min(*first);
             }
-            self.promises.insert(id, (commits, end));
-            let excused = Promise::RECONNECT_TIME + Duration::from_millis(lasts);
+            self.leases.insert(id, (commits, end));
+            let excused = Lease::RECONNECT_TIME + Duration::from_millis(lasts);
             let promise_end = self.reconnected_at.map_or(end, |at| end.max(at + excused));
             // The port is found by the id, but a member without a contact counts as a tool.
             Member { id, name, contact: Bytes::from_static(b"port"), commits, promise_end }
@@ -133,7 +133,7 @@ impl Node {
                 break false;
             }
             let (id, expected, sent) = (self.status.id, self.commits, Instant::now());
-            let lasts = self.status.promise.lock().send(sent, writes);
+            let lasts = self.status.lease.lock().send(sent, writes);
             let (statement, kept) = (statement.clone(), result.clone());
             let run = move |tables: &mut Tables| {
                 tables.count_commit(id, expected, millis(lasts), writes)?;
@@ -143,7 +143,7 @@ impl Node {
             match self.status.database.query(self.status.endpoint, connection, run).await {
                 Ok(Ok(())) => {
                     self.commits = expected + 1;
-                    self.status.promise.lock().acknowledge(sent, lasts, Instant::now());
+                    self.status.lease.lock().acknowledge(sent, lasts, Instant::now());
                     break true;
                 }
                 Ok(Err(Refusal::DiskFull)) => {

@@ -82,7 +82,7 @@ impl Membership for NodeStore {
     }
 
     fn is_promised(&self) -> bool {
-        self.status.promise.lock().holds(Instant::now())
+        self.status.lease.lock().holds(Instant::now())
     }
 
     fn views(&self) -> watch::Receiver<Arc<View>> {
@@ -90,7 +90,7 @@ impl Membership for NodeStore {
     }
 
     fn look(&self) -> StoreFuture<()> {
-        self.tell(Request::Look(Instant::now()))
+        self.tell(Request::Heartbeat(Instant::now()))
     }
 
     fn fence(&self, member: Uuid, commits: u64) -> StoreFuture<()> {

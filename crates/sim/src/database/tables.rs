@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::FutureExt as _;
-use store::{Batch, MemoryStore, Promise, Store, StoreError, StoreFuture};
+use store::{Batch, Lease, MemoryStore, Store, StoreError, StoreFuture};
 use uuid::Uuid;
 
 use crate::scheduler::{self, Millis};
@@ -23,7 +23,7 @@ pub(super) struct Tables {
 pub(super) struct MemberRow {
     pub(super) name: String,
     pub(super) commits: u64,
-    /// The time of the last commit, and how long its promise lasts.
+    /// The time of the last commit, and how long its lease lasts.
     pub(super) at: Millis,
     pub(super) lasts: Millis,
 }
@@ -35,7 +35,7 @@ struct ShardRow {
 
 /// The result of a look.
 pub(super) struct Seen {
-    /// Each with the rest of its promise.
+    /// Each with the rest of its lease.
     pub(super) members: Vec<(Uuid, MemberRow, Millis)>,
     pub(super) owners: BTreeMap<u32, Uuid>,
     pub(super) revision: u64,
@@ -86,7 +86,7 @@ impl Tables {
 
     pub(super) fn look(&self) -> Seen {
         let excused =
-            self.started_at.map_or(0, |at| at + Promise::RECONNECT_TIME.as_millis() as Millis);
+            self.started_at.map_or(0, |at| at + Lease::RECONNECT_TIME.as_millis() as Millis);
         let left =
             |row: &MemberRow| (row.at.max(excused) + row.lasts).saturating_sub(scheduler::now());
         let registry = self.data(|data| data.registry_read("", u64::MAX));

@@ -18,7 +18,7 @@ pub(super) type Statement = Box<dyn FnOnce(&mut Tables) -> Result<u64, StoreErro
 pub(super) enum Request {
     Write(Item),
     /// With the time at which the caller asked.
-    Look(Instant),
+    Heartbeat(Instant),
     Fence {
         member: Uuid,
         commits: u64,
@@ -48,26 +48,26 @@ pub(super) struct Writer {
     node: Node,
     /// The shards that this node has taken.
     shards: BTreeMap<u32, Shard>,
-    /// The result of the last look. It also answers all who asked before this time.
+    /// The result of the last heartbeat. It also answers all who asked before this time.
     looked: (Instant, Result<(), StoreError>),
 }
 
 impl Writer {
     pub(super) async fn new(mut node: Node) -> Result<Self, StoreError> {
         let looked = (Instant::now(), Ok(()));
-        node.look().await?;
+        node.heartbeat().await?;
         Ok(Self { node, shards: BTreeMap::new(), looked })
     }
 
     pub(super) async fn run(mut self, mut queue: UnboundedReceiver<(Request, Reply)>) {
         let mut next = None;
         let closer = loop {
-            if self.node.look_at() <= Instant::now() {
-                drop(self.look().await);
+            if self.node.heartbeat_at() <= Instant::now() {
+                drop(self.heartbeat().await);
             }
             let received = match next.take() {
                 Some(request) => Ok(Some(request)),
-                None => timeout_at(self.node.look_at(), queue.recv()).await,
+                None => timeout_at(self.node.heartbeat_at(), queue.recv()).await,
             };
             let Ok(received) = received else { continue };
             let Some((request, reply)) = received else { break None };
@@ -84,9 +84,9 @@ impl Writer {
                     self.commit(group).await;
                     continue;
                 }
-                // Time stands still during a turn, so a caller with the same time may have asked after the look began.
-                Request::Look(asked) if asked < self.looked.0 => self.looked.1.clone(),
-                Request::Look(_) => self.look().await,
+                // Time stands still during a turn, so a caller with the same time may have asked after the heartbeat began.
+                Request::Heartbeat(asked) if asked < self.looked.0 => self.looked.1.clone(),
+                Request::Heartbeat(_) => self.heartbeat().await,
                 Request::Fence { member, commits } => {
                     self.change(move |tables| tables.fence(member, commits)).await
                 }
@@ -103,9 +103,9 @@ impl Writer {
         drop(closer.map(|reply| reply.send(Ok(0))));
     }
 
-    async fn look(&mut self) -> Result<(), StoreError> {
+    async fn heartbeat(&mut self) -> Result<(), StoreError> {
         let began = Instant::now();
-        let result = self.node.look().await;
+        let result = self.node.heartbeat().await;
         self.looked = (if result.is_ok() { began } else { Instant::now() }, result.clone());
         result
     }
@@ -116,7 +116,7 @@ impl Writer {
         statement: impl FnOnce(&mut Tables) + Send + 'static,
     ) -> Result<(), StoreError> {
         self.node.commit(true, statement).await?;
-        self.look().await
+        self.heartbeat().await
     }
 
     async fn commit(&mut self, group: Vec<(Item, Reply)>) {

@@ -49,7 +49,7 @@ impl PostgresStore {
                     return Err(PostgresError::OtherCluster(other));
                 }
                 let members = Self::view(address).await?.members.into_iter();
-                let running = members.filter(crate::Member::is_promised);
+                let running = members.filter(crate::Member::holds_lease);
                 match Vec::from_iter(running.map(|member| member.name)) {
                     names if names.is_empty() => {
                         Tables::Read(lists.read(point::check()).await.map(|check| check.damage()))

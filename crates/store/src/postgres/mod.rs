@@ -158,7 +158,7 @@ impl Membership for PostgresStore {
     }
 
     fn is_promised(&self) -> bool {
-        self.status.promise().holds(Instant::now()) && self.status.ended.borrow().is_none()
+        self.status.lease().holds(Instant::now()) && self.status.ended.borrow().is_none()
     }
 
     fn views(&self) -> watch::Receiver<Arc<View>> {
@@ -166,7 +166,7 @@ impl Membership for PostgresStore {
     }
 
     fn look(&self) -> StoreFuture<()> {
-        self.ask(|reply| Request::Look(Instant::now(), reply))
+        self.ask(|reply| Request::Heartbeat(Instant::now(), reply))
     }
 
     fn fence(&self, member: Uuid, commits: u64) -> StoreFuture<()> {

@@ -23,11 +23,11 @@ use super::connection::{Connection, Purpose, within};
 use super::failure::Failure;
 use super::statement::Parameters;
 use super::view::{self, Views};
-use crate::membership::{Promise, View};
+use crate::membership::{Lease, View};
 
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Between two looks, while they fail.
+/// Between two heartbeats, while they fail.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(400);
 /// How long a node that stops waits for the database.
 const LEAVE_TIME: Duration = Duration::from_secs(1);
@@ -83,7 +83,7 @@ pub struct Joining {
 /// What a node shows to others than its writer.
 pub(super) struct Status {
     pub(super) id: Uuid,
-    promise: Mutex<Promise>,
+    lease: Mutex<Lease>,
     pub(super) view: watch::Sender<Arc<View>>,
     pub(super) ended: watch::Sender<Option<Ended>>,
     /// Of the connections for reading. It grows when the node connects again.
@@ -93,9 +93,9 @@ pub(super) struct Status {
 }
 
 impl Status {
-    pub(super) fn promise(&self) -> MutexGuard<'_, Promise> {
-        // No change of a promise can panic halfway.
-        self.promise.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn lease(&self) -> MutexGuard<'_, Lease> {
+        // No change of a lease can panic halfway.
+        self.lease.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -124,7 +124,7 @@ impl Node {
         const INSERT: &str = "INSERT INTO nodes SELECT $1, min(free), $2, $3, (SELECT revision FROM steadfast), 0, $4, \
             clock_timestamp() FROM generate_series(0, (SELECT count(*) FROM nodes)) AS free \
             WHERE free NOT IN (SELECT seat FROM nodes) ON CONFLICT DO NOTHING RETURNING seat";
-        let (id, lasts, now) = (Uuid::new_v4(), milliseconds(Promise::FIRST), Instant::now());
+        let (id, lasts, now) = (Uuid::new_v4(), milliseconds(Lease::FIRST), Instant::now());
         let contact = &joining.contact[..];
         let row = [
             (&id as _, Type::UUID),
@@ -140,7 +140,7 @@ impl Node {
         };
         let status = Status {
             id,
-            promise: Mutex::new(Promise::new(now)),
+            lease: Mutex::new(Lease::new(now)),
             view: watch::Sender::default(),
             ended: watch::Sender::new(None),
             generation: Arc::default(),
@@ -158,20 +158,20 @@ impl Node {
         })
     }
 
-    /// When the next [look](Self::look) is due.
-    pub(super) fn look_at(&self) -> Instant {
+    /// When the next [heartbeat](Self::heartbeat) is due.
+    pub(super) fn heartbeat_at(&self) -> Instant {
         match self.failing_since {
             Some(_) => self.attempted_at + LOOK_AGAIN_AFTER,
-            None => self.status.promise().look_at(),
+            None => self.status.lease().heartbeat_at(),
         }
     }
 
-    /// Renews the promise with an empty commit, which also returns the next view.
-    pub(super) async fn look(&mut self) -> Result<(), WriteError> {
+    /// Renews the lease with an empty commit, which also returns the next view.
+    pub(super) async fn heartbeat(&mut self) -> Result<(), WriteError> {
         let commit = CommitStatement { results: view::results(), ..CommitStatement::default() };
         let known = self.status.revision.load(Ordering::SeqCst);
         let row = loop {
-            self.status.promise().looks(Instant::now());
+            self.status.lease().begin_heartbeat(Instant::now());
             let committed = self.commit(&commit).await;
             self.attempted_at = Instant::now();
             if let Some(row) = committed? {
@@ -230,7 +230,7 @@ impl Node {
                 break None;
             }
             let sent = Instant::now();
-            let lasts = self.status.promise().send(sent, !parts.is_empty());
+            let lasts = self.status.lease().send(sent, !parts.is_empty());
             let promise_ms = milliseconds(lasts);
             let mut bound = parameters.bound();
             bound.extend([
@@ -241,7 +241,7 @@ impl Node {
             match self.connected().await?.query(&text, &bound).await {
                 Ok(mut rows) => {
                     self.commits = expected + 1;
-                    self.status.promise().acknowledge(sent, lasts, Instant::now());
+                    self.status.lease().acknowledge(sent, lasts, Instant::now());
                     break rows.pop();
                 }
                 // A full disk of the WAL has the code of a refusal, but the commit may have got through.
@@ -341,7 +341,7 @@ impl Node {
         if let Err(failure) =
             within(LEAVE_TIME, connection.query("DELETE FROM nodes WHERE id = $1", &id)).await
         {
-            tracing::warn!("other nodes must wait for this node's promise to end: {failure}");
+            tracing::warn!("other nodes must wait for this node's lease to end: {failure}");
         }
     }
 }

@@ -8,7 +8,7 @@ use tokio_postgres::Row;
 use uuid::Uuid;
 
 use super::row::unsigned;
-use crate::membership::{Member, Promise, View};
+use crate::membership::{Lease, Member, View};
 
 /// The columns that a commit returns for [`Views::read`].
 ///
@@ -16,11 +16,11 @@ use crate::membership::{Member, Promise, View};
 pub(super) fn results() -> String {
     let end = format!(
         "greatest(at, pg_postmaster_start_time() + interval '{:?}') + promise_ms * interval '1 ms'",
-        Promise::RECONNECT_TIME
+        Lease::RECONNECT_TIME
     );
     let left = format!(
         "least(greatest(ceil(extract(epoch FROM {end} - clock_timestamp()) * 1000), 0), promise_ms + {})::integer",
-        Promise::RECONNECT_TIME.as_millis()
+        Lease::RECONNECT_TIME.as_millis()
     );
     let members = ["id", "name", "contact", "commits", "promise_ms", &left]
         .map(|column| format!(", ARRAY(SELECT {column} FROM nodes ORDER BY id)"));
@@ -29,11 +29,11 @@ pub(super) fn results() -> String {
     members.concat() + &owners.concat() + ", (SELECT revision FROM steadfast)"
 }
 
-/// What earlier looks have shown.
+/// What earlier heartbeats have shown.
 #[derive(Default)]
 pub(super) struct Views {
-    /// The number of commits of each member, and when the promise of that commit ends.
-    promises: HashMap<Uuid, (u64, Instant)>,
+    /// The number of commits of each member, and when the lease of that commit ends.
+    leases: HashMap<Uuid, (u64, Instant)>,
     /// When this node last connected again. The others may have lost their connections, too.
     pub(super) reconnected_at: Option<Instant>,
 }
@@ -47,7 +47,7 @@ impl Views {
         let (lasts, left): (Vec<i32>, Vec<i32>) = (row.try_get(5)?, row.try_get(6)?);
         let (shards, owners): (Vec<i32>, Vec<Uuid>) = (row.try_get(7)?, row.try_get(8)?);
         let span = |milliseconds: i32| Duration::from_millis(milliseconds.unsigned_abs().into());
-        let before = std::mem::take(&mut self.promises);
+        let before = std::mem::take(&mut self.leases);
         let mut members = Vec::new();
         for (index, (name, contact)) in names.into_iter().zip(contacts).enumerate() {
             let (id, commits) = (ids[index], commits[index].cast_unsigned());
@@ -56,8 +56,8 @@ impl Views {
             if let Some((_, first)) = before.get(&id).filter(|(seen, _)| *seen == commits) {
                 end = end.min(*first);
             }
-            self.promises.insert(id, (commits, end));
-            let excused = Promise::RECONNECT_TIME + span(lasts[index]);
+            self.leases.insert(id, (commits, end));
+            let excused = Lease::RECONNECT_TIME + span(lasts[index]);
             let promise_end = self.reconnected_at.map_or(end, |at| end.max(at + excused));
             members.push(Member { id, name, contact: contact.into(), commits, promise_end });
         }

@@ -28,7 +28,7 @@ const TIDY_AFTER: Duration = Duration::from_secs(60);
 pub(super) enum Request {
     Write(Item),
     /// With the time at which the caller asked.
-    Look(Instant, Reply<()>),
+    Heartbeat(Instant, Reply<()>),
     Fence {
         member: Uuid,
         commits: u64,
@@ -49,7 +49,7 @@ pub(super) struct Writer {
     /// The time of the last entry of the audit log, and the greatest time in it. They differ after a wrong clock was corrected.
     audit_times: (i64, i64),
     tidy_at: Option<Instant>,
-    /// The result of the last look. It also answers all who asked before this time.
+    /// The result of the last heartbeat. It also answers all who asked before this time.
     looked: (Instant, Result<(), StoreError>),
     counters: Arc<Counters>,
 }
@@ -71,7 +71,7 @@ impl Writer {
         node.commit(&CommitStatement { parts: parts.to_owned(), ..CommitStatement::default() })
             .await?;
         let looked = (Instant::now(), Ok(()));
-        node.look().await?;
+        node.heartbeat().await?;
         Ok(Self {
             node,
             looked,
@@ -88,9 +88,9 @@ impl Writer {
     pub(super) async fn run(mut self, mut queue: UnboundedReceiver<Request>) {
         let mut next = None;
         let closer = loop {
-            if self.node.look_at() <= Instant::now() {
+            if self.node.heartbeat_at() <= Instant::now() {
                 // The node logs a failure, and the next commit reports it.
-                drop(self.look().await);
+                drop(self.heartbeat().await);
             }
             if self.tidy_at.take_if(|at| *at <= Instant::now()).is_some() {
                 // After a failure, the rows stay until the next time.
@@ -98,7 +98,7 @@ impl Writer {
             }
             let request = match next.take() {
                 Some(request) => Ok(Some(request)),
-                None => timeout_at(self.node.look_at(), queue.recv()).await,
+                None => timeout_at(self.node.heartbeat_at(), queue.recv()).await,
             };
             match request {
                 Ok(Some(Request::Write(first))) => {
@@ -106,10 +106,10 @@ impl Writer {
                     (items, next) = gather(first, &mut queue);
                     self.commit(items).await;
                 }
-                Ok(Some(Request::Look(asked, reply))) if asked <= self.looked.0 => {
+                Ok(Some(Request::Heartbeat(asked, reply))) if asked <= self.looked.0 => {
                     drop(reply.send(self.looked.1.clone()));
                 }
-                Ok(Some(Request::Look(_, reply))) => drop(reply.send(self.look().await)),
+                Ok(Some(Request::Heartbeat(_, reply))) => drop(reply.send(self.heartbeat().await)),
                 Ok(Some(Request::Fence { member, commits, reply })) => {
                     drop(reply.send(self.change(ownership::fence(member, commits)).await));
                 }
@@ -128,9 +128,9 @@ impl Writer {
         drop(closer.map(|reply| reply.send(Ok(()))));
     }
 
-    async fn look(&mut self) -> Result<(), StoreError> {
+    async fn heartbeat(&mut self) -> Result<(), StoreError> {
         let began = Instant::now();
-        let result = self.node.look().await.map_err(StoreError::unavailable);
+        let result = self.node.heartbeat().await.map_err(StoreError::unavailable);
         self.looked = (if result.is_ok() { began } else { Instant::now() }, result.clone());
         result
     }
@@ -138,7 +138,7 @@ impl Writer {
     /// Changes members or owners, and shows the result in the view.
     async fn change(&mut self, commit: CommitStatement<'_>) -> Result<(), StoreError> {
         self.node.commit(&commit).await.map_err(StoreError::unavailable)?;
-        self.look().await
+        self.heartbeat().await
     }
 
     /// Commits a group and answers all of its callers.

@@ -263,7 +263,7 @@ fn a_shard_is_taken_only_from_a_node_that_is_gone() {
         let view = look(&second);
         let Some(member) = view.member(first.id()) else { return true };
         if member.promise_end <= tokio::time::Instant::now() {
-            assert!(!first.is_promised());
+            assert!(!first.holds_lease());
             wait(second.fence(member.id, member.commits)).unwrap();
         }
         false

@@ -24,7 +24,7 @@ use super::killer::{self, Options, Report};
 use crate::error::Error;
 use crate::random::Random;
 
-/// After this time without a write, a node makes its long promise.
+/// After this time without a write, a node takes its long lease.
 const IDLE_AFTER: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]

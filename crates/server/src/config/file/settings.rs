@@ -180,7 +180,7 @@ impl<'r> Reader<'r> {
         let typed = typed.trim_start_matches('-').trim_start_matches("steadfast-");
         let similar = |typed: &str| {
             let names = self.keys.iter().map(|key| key.name);
-            engine::spelling::alike(typed, names.clone(), usize::MAX)
+            prose::mistyped::alike(typed, names.clone(), usize::MAX)
                 .into_iter()
                 .min_by_key(|name| name.len().abs_diff(typed.len()))
                 .map(str::to_owned)
