@@ -9,7 +9,7 @@
 //! - [`workflow`]: the workflow machine, the largest part. [`activity`]: standalone activities.
 //! - [`jobs`]: job queues. [`event_bus`]: events, and the flow control of functions. [`owned_rows`]: what these two share.
 //! - [`function_run`]: one run of a function with steps. [`functions`]: their settings, events and expressions.
-//! - [`slots`]: limits per key for workflows and activities.
+//! - [`permits`]: limits per key for workflows and activities.
 //! - [`schedule`]: the schedule machine: when to start which workflow.
 //! - [`deployment`]: worker deployments: their versions, and which of them a task goes to.
 //! - [`matching`]: pairs ready tasks with waiting pollers.
@@ -51,12 +51,12 @@ pub mod matching;
 pub mod nexus;
 pub mod nexus_operation;
 pub mod owned_rows;
+pub mod permits;
 pub mod rejection;
 pub mod retry;
 pub mod saved_view;
 pub mod schedule;
 pub mod search_attributes;
-pub mod slots;
 pub mod spelling;
 pub mod statistics;
 pub mod steady_time;

@@ -171,11 +171,6 @@ impl Counters {
         }
     }
 
-    /// The items that are handed to the writer, and not answered yet.
-    pub(crate) fn queued(&self) -> u64 {
-        self.queued.load(Ordering::Relaxed)
-    }
-
     /// Counts an item that is handed to the writer.
     pub(crate) fn queue(&self) {
         add(&self.queued, 1);

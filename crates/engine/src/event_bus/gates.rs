@@ -1,7 +1,7 @@
-//! Gates: slots for calls, and a line of those that wait for one (docs/flow-control.md).
+//! Gates: permits for calls, and a line of those that wait for one (docs/flow-control.md).
 //!
-//! A claim passes its gates one after the other, and keeps the slots that it has. It belongs to a call of a run, not to a connection or a
-//! node. Only the run gives it back, so no crash loses a slot or gives one out twice.
+//! A claim passes its gates one after the other, and keeps the permits that it has. It belongs to a call of a run, not to a connection or a
+//! node. Only the run gives it back, so no crash loses a permit or gives one out twice.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub(super) const FIRST_CLAIM: u64 = 1;
 /// What a gate demands of a claim now.
 pub(super) enum Demand {
     /// Fewer holders than this.
-    Slots(u32),
+    Permits(u32),
     /// A pause between two passes. So many pauses may be made up for later.
     Pace { pause: Duration, burst: u32 },
 }
@@ -29,9 +29,9 @@ impl GateUse {
     /// A limit that no longer exists demands nothing.
     pub(super) fn demand(&self, function_id: &str, catalog: &Catalog) -> Demand {
         if let Some(rule) = catalog.limit(&self.rule) {
-            let (slots, burst) = (rule.given.concurrency, rule.given.burst.saturating_sub(1));
-            return match self.has_slots() {
-                true => Demand::Slots(if slots == 0 { u32::MAX } else { slots }),
+            let (permits, burst) = (rule.given.concurrency, rule.given.burst.saturating_sub(1));
+            return match self.has_permits() {
+                true => Demand::Permits(if permits == 0 { u32::MAX } else { permits }),
                 false => Demand::Pace { pause: rule.pause().unwrap_or_default(), burst },
             };
         }
@@ -48,13 +48,13 @@ impl GateUse {
             }
             Some(Limit::Concurrency(index)) => {
                 let limit = function.and_then(|function| function.concurrency.get(index as usize));
-                Demand::Slots(limit.map_or(u32::MAX, |limit| limit.limit))
+                Demand::Permits(limit.map_or(u32::MAX, |limit| limit.limit))
             }
-            None => Demand::Slots(u32::MAX),
+            None => Demand::Permits(u32::MAX),
         }
     }
 
-    fn has_slots(&self) -> bool {
+    fn has_permits(&self) -> bool {
         !matches!(self.limit, Some(Limit::Throttle(_) | Limit::ThrottleCheck(_)))
     }
 
@@ -83,7 +83,7 @@ impl Claim {
     /// Its row among the holders of a gate, if that gate has such rows.
     fn as_holder(&self, used: &GateUse) -> Option<Bytes> {
         let row = || Table::Holders.key().bytes(&used.gate).bytes(&self.key()).done();
-        (used.has_slots() && !used.rule.is_empty()).then(row)
+        (used.has_permits() && !used.rule.is_empty()).then(row)
     }
 
     fn place_in(&self, gate: &[u8]) -> Bytes {
@@ -105,7 +105,7 @@ impl Transaction<'_> {
         if asked.replaces > 0
             && let Some(expired) = self.get::<Claim>(&keys::claim(run_id, asked.replaces))?
         {
-            // It keeps its slots and its place, and passes the throttle again. Only first calls expire, so that is its last gate.
+            // It keeps its permits and its place, and passes the throttle again. Only first calls expire, so that is its last gate.
             self.remove(expired.key());
             let passed = expired.passed.saturating_sub(1);
             return self.walk(Claim { number: asked.claim, passed, ..expired });
@@ -127,7 +127,7 @@ impl Transaction<'_> {
         let Acquire { claim: number, is_first, .. } = asked;
         self.head.last_place += 1;
         let gates =
-            Vec::from_iter(run.gates.iter().filter(|gate| is_first || gate.has_slots()).cloned());
+            Vec::from_iter(run.gates.iter().filter(|gate| is_first || gate.has_permits()).cloned());
         self.get_all::<Gate>(gates.iter().map(|it| Table::Gates.row(&it.gate)))?;
         let (run_id, function_id) = (run_id.to_owned(), run.function_id.clone());
         self.walk(Claim {
@@ -181,14 +181,14 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// A claim has got its slots late, and too soon after another start. It goes back to the throttle, which then opens no earlier than
-    /// its check. To wait with the slots would stop the runs that have started. The next time, the claim does wait with them, because it
-    /// might otherwise never have a slot and a turn together.
+    /// A claim has got its permits late, and too soon after another start. It goes back to the throttle, which then opens no earlier than
+    /// its check. To wait with the permits would stop the runs that have started. The next time, the claim does wait with them, because it
+    /// might otherwise never have a permit and a turn together.
     fn start_over(&mut self, claim: &mut Claim, paced_until: i64) -> Decided {
         for used in claim.gates.iter().take(claim.passed as usize) {
             let key = Table::Gates.row(&used.gate);
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();
-            if used.has_slots() {
+            if used.has_permits() {
                 gate.held = gate.held.saturating_sub(1);
                 // The next in line may start over, too. A timer keeps each transaction short.
                 let look_at = (gate.waiting > 0).then(|| self.time());
@@ -204,7 +204,7 @@ impl Transaction<'_> {
     /// When a claim may pass. `None` if a holder must leave first.
     fn opens(&self, gate: &mut Gate, demand: &Demand) -> Option<i64> {
         match *demand {
-            Demand::Slots(limit) => (gate.held < limit).then(|| self.time()),
+            Demand::Permits(limit) => (gate.held < limit).then(|| self.time()),
             Demand::Pace { pause, .. } if pause.is_zero() => Some(self.time()),
             Demand::Pace { pause, burst } => {
                 // The debt from a slower rate does not count.
@@ -224,7 +224,7 @@ impl Transaction<'_> {
         let follows_timer = gate.waiting > 0 || claim.next_gate().is_some_and(GateUse::is_check);
         claim.passed += 1;
         match *demand {
-            Demand::Slots(_) => gate.held += 1,
+            Demand::Permits(_) => gate.held += 1,
             Demand::Pace { pause, .. } => {
                 let late = if follows_timer { LATE_MAX } else { 0 };
                 gate.paced_until = later(gate.paced_until.max(self.time() - late), pause);
@@ -279,14 +279,14 @@ impl Transaction<'_> {
         passed.into_iter().try_for_each(|claim| self.walk(claim))
     }
 
-    /// A claim gives its slots back, or leaves its line.
+    /// A claim gives its permits back, or leaves its line.
     pub(super) fn release(&mut self, key: Bytes) -> Decided {
         let Some(claim) = self.get::<Claim>(&key)? else { return Ok(()) };
         self.remove(key);
         let mut changed = Vec::new();
         for (index, used) in (0..=claim.passed)
             .zip(&claim.gates)
-            .filter(|(index, used)| used.has_slots() || *index == claim.passed)
+            .filter(|(index, used)| used.has_permits() || *index == claim.passed)
         {
             let key = Table::Gates.row(&used.gate);
             let mut gate: Gate = self.get(&key)?.unwrap_or_default();

@@ -87,7 +87,7 @@ pub(super) enum Table {
     Cancellations = 22,
     /// By number: an `OutboxEntry` for an event of the future.
     Delayed = 23,
-    /// By the gate of a limit rule and the key of a claim that has one of its slots: nothing.
+    /// By the gate of a limit rule and the key of a claim that has one of its permits: nothing.
     Holders = 24,
     /// By gate: an `Inquiry`.
     Inquiries = 25,

@@ -4,8 +4,8 @@
 //! - [`state`]: takes requests, and says what to read, to write and to answer. [`transaction`]: one piece of work. [`keys`]: the rows.
 //! - [`request`]: what callers and runs ask for. [`agenda`]: what is due, in the order of time.
 //! - [`events`]: accepts events, and removes old ones. [`dispatch`]: passes one on.
-//! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`]: slots for calls. [`waits`]: runs that wait.
-//! - [`slots`]: the same gates for workflows and activities.
+//! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`]: permits for calls. [`waits`]: runs that wait.
+//! - [`permits`]: the same gates for workflows and activities.
 //! - [`crons`], [`cancellations`], [`review`]: work that goes on by timers.
 //! - [`read`]: what needs nothing but the store.
 
@@ -17,11 +17,11 @@ mod events;
 mod flow;
 mod gates;
 mod keys;
+mod permits;
 pub mod read;
 mod request;
 mod review;
 mod runs;
-mod slots;
 mod state;
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use proto::steadfast::api::v1 as api;
 use super::gates::Demand;
 use super::keys::{self, Table};
 use crate::formats::event_bus::{Cancellation, Claim, EventId, Gate, Head};
-use crate::formats::slots::Holder;
+use crate::formats::permits::Holder;
 use crate::functions::event::INTERNAL;
 use crate::functions::{Catalog, Event, Expression, Work};
 use crate::owned_rows::key::{just, signed_at};
@@ -265,7 +265,7 @@ fn line_at(claim: &Bytes, catalog: &Catalog, found: &mut Found<'_>) -> Read<Opti
     let Some(used) = claim.next_gate() else { return Ok(None) };
     let Gate { held, waiting, .. } = found.get(&Table::Gates.row(&used.gate))?.unwrap_or_default();
     let (limit, is_rate) = match used.demand(&claim.function_id, catalog) {
-        Demand::Slots(limit) => (format!("concurrency: {limit}"), false),
+        Demand::Permits(limit) => (format!("concurrency: {limit}"), false),
         Demand::Pace { pause, .. } => (format!("throttle: one start in {pause:.1?}"), true),
     };
     Ok(Some(Line { rule: used.rule.clone(), limit, is_rate, key: used.key.clone(), held, waiting }))

@@ -9,7 +9,7 @@ use super::transaction::{Decided, Transaction};
 use crate::formats::event_bus::{EventId, OutboxEntry, Run, Wait};
 use crate::formats::functions::request::Kind;
 use crate::formats::functions::{Requests, news};
-use crate::formats::slots::SlotRequest;
+use crate::formats::permits::PermitRequest;
 use crate::functions::Event;
 use crate::functions::event::Written;
 use crate::machine::{Message, MessageAnswer};
@@ -33,7 +33,7 @@ pub enum Request {
     Cancel(Cancellation),
     DeleteCancellation(String),
     OfRun(Requests),
-    Slot(SlotRequest),
+    Permit(PermitRequest),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -119,7 +119,7 @@ impl Transaction<'_> {
                     self.remove(key);
                 }
             }
-            Request::Slot(request) => self.serve_slot(request)?,
+            Request::Permit(request) => self.serve_permit(request)?,
             Request::OfRun(requests) => {
                 if let Some(since) = self.serve_run(requests, part, since)? {
                     return Ok(Progress::LookedUpTo(since));
@@ -192,7 +192,7 @@ impl Transaction<'_> {
         if !matches!(answer, MessageAnswer::Taken(()) | MessageAnswer::Started(_))
             && let Some(entry) = self.get::<OutboxEntry>(&key)?
         {
-            if let Some(Message::SlotGranted(grant)) = &entry.message.kind {
+            if let Some(Message::PermitGranted(grant)) = &entry.message.kind {
                 self.grant_refused(seq, &grant.holder)?;
             } else if !entry.rule.is_empty() {
                 self.workflow_answered(entry, answer);

@@ -26,7 +26,7 @@ const PRIORITY_MAX: f64 = 600.0;
 const CHAIN_PAUSE: Duration = Duration::from_millis(100);
 
 /// The gates that the calls of a run pass, in their order. All runs pass shared gates in the same order, so none can wait for another in a
-/// circle. Narrow gates come first, so that a call holds no slot of a wide one while it waits for its key.
+/// circle. Narrow gates come first, so that a call holds no permit of a wide one while it waits for its key.
 fn gates(function: &Function, event: &Value, work: &mut Work) -> Vec<GateUse> {
     let mut key_of =
         |key: &Option<Expression>| key.as_ref().map(|it| it.key(event, work)).unwrap_or_default();
@@ -36,7 +36,7 @@ fn gates(function: &Function, event: &Value, work: &mut Work) -> Vec<GateUse> {
         limit: Some(limit),
         rule: String::new(),
     };
-    let mut slots = Vec::from_iter((0..).zip(&function.concurrency).map(|(index, limit)| {
+    let mut permits = Vec::from_iter((0..).zip(&function.concurrency).map(|(index, limit)| {
         let own = [&*function.id, limit.key.as_ref().map_or("", Expression::text)];
         let parts = if limit.is_shared { ["", "shared"] } else { own };
         (
@@ -45,15 +45,16 @@ fn gates(function: &Function, event: &Value, work: &mut Work) -> Vec<GateUse> {
             limit.limit,
         )
     }));
-    slots.sort_by(|one, other| (one.0, &one.1.gate, one.2).cmp(&(other.0, &other.1.gate, other.2)));
-    // With two slots of the same gate, a call could wait for itself.
-    slots.dedup_by(|one, other| one.1.gate == other.1.gate);
+    permits
+        .sort_by(|one, other| (one.0, &one.1.gate, one.2).cmp(&(other.0, &other.1.gate, other.2)));
+    // With two permits of the same gate, a call could wait for itself.
+    permits.dedup_by(|one, other| one.1.gate == other.1.gate);
     let throttle_key = function.throttle.as_ref().map(|rate| key_of(&rate.key));
     let throttle = |name, limit| Some(gate([&function.id, name], throttle_key.clone()?, limit));
-    // Slots may become free together.
-    let check = throttle("\0check", Limit::ThrottleCheck(true)).filter(|_| !slots.is_empty());
-    let slots = slots.into_iter().map(|(_, gate, _)| gate);
-    throttle("\0throttle", Limit::Throttle(true)).into_iter().chain(slots).chain(check).collect()
+    // Permits may become free together.
+    let check = throttle("\0check", Limit::ThrottleCheck(true)).filter(|_| !permits.is_empty());
+    let permits = permits.into_iter().map(|(_, gate, _)| gate);
+    throttle("\0throttle", Limit::Throttle(true)).into_iter().chain(permits).chain(check).collect()
 }
 
 impl Transaction<'_> {

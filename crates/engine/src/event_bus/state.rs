@@ -279,7 +279,7 @@ fn envelope((namespace_id, _): (Uuid, &str), seq: u64, row: Bytes) -> Option<Env
     let OutboxEntry { to, message, rule, .. } = OutboxEntry::decode(row).ok()?;
     let message = message.kind?;
     let (kind, run_id) = match &message {
-        Message::SlotGranted(grant) => grant.holder.receiver(),
+        Message::PermitGranted(grant) => grant.holder.receiver(),
         _ if rule.is_empty() => (Kind::FunctionRun, None),
         _ => (Kind::Workflow, None),
     };
@@ -316,8 +316,9 @@ impl Rules for State {
             || matches!(self.agenda, Agenda::Open(wait) if self.is_over(wait))
     }
 
+    /// A bus counts once, and its outbox counts already.
     fn work_count(&self) -> usize {
-        usize::from(self.has_work())
+        usize::from(self.has_work() && self.driver.outbox.is_empty())
     }
 
     fn request_count(&self) -> usize {

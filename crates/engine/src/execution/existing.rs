@@ -15,8 +15,8 @@ use crate::machine::{
     NexusAnswer, NexusCompletion,
 };
 use crate::owned_rows::RowOwner;
+use crate::permits::Limited;
 use crate::rejection::Rejection;
-use crate::slots::Limited;
 use crate::{
     Env, activity, batch, event_bus, function_run, jobs, machine, nexus_operation, schedule,
     workflow,

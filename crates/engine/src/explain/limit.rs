@@ -6,8 +6,8 @@ use super::Finding;
 use super::around::Surroundings;
 use super::words::say;
 use crate::event_bus::read::Line;
-use crate::formats::slots::Holder;
-use crate::slots::Limited;
+use crate::formats::permits::Holder;
+use crate::permits::Limited;
 
 /// The server looks for so many tasks of an execution in the lines.
 const LOOKED_AT_MAX: usize = 3;

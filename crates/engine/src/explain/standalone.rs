@@ -12,7 +12,7 @@ use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, Pause, short_text};
 use super::{Finding, action, explanation, queue, whole};
 use crate::activity::{self, Include, State};
-use crate::slots::{Holder, Limited};
+use crate::permits::{Holder, Limited};
 use crate::time::{Timestamp, duration};
 
 /// An activity that belongs to no workflow, as far as the rules need it. Small enough to leave the shard.

@@ -22,7 +22,7 @@ use super::problem::Group;
 use crate::deployment::Directive;
 use crate::ids::EventId;
 use crate::machine::job_queue;
-use crate::slots::{Holder, Limited};
+use crate::permits::{Holder, Limited};
 use crate::time::{Timestamp, duration};
 use crate::workflow::state::activity::Activity as PendingActivity;
 use crate::workflow::state::{FirstTask, Problem};

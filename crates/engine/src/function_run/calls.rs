@@ -1,4 +1,4 @@
-//! The calls of a run: slots, offers, fences and retries (docs/functions.md#calls).
+//! The calls of a run: permits, offers, fences and retries (docs/functions.md#calls).
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ pub(super) fn advance(step: &mut Step<'_>) {
     let moves = |call: &&Call| match step.state.phase(call) {
         CallPhase::Running(since) => since.after(ANSWER_TIME_MAX) <= now,
         CallPhase::Due(at) => at <= now || !is_open,
-        CallPhase::Slot | CallPhase::Offered => !is_open,
+        CallPhase::Permit | CallPhase::Offered => !is_open,
     };
     for call in Vec::from_iter(step.state.stored.calls.values().filter(moves).cloned()) {
         let was_running = step.state.running.remove(&call.step_id).is_some();
@@ -119,15 +119,15 @@ pub(super) fn claim(
         .get(step_id)
         .filter(|_| state.is_open() && !is_late)
         .ok_or_else(stale)?;
-    let has_slots = call.is_granted || !needs_grant(state.start(), state.stored.last_claim == 0);
+    let has_permits = call.is_granted || !needs_grant(state.start(), state.stored.last_claim == 0);
     let is_ready = match state.phase(call) {
         CallPhase::Offered => true,
         CallPhase::Running(_) => {
             state.running.get(step_id).is_some_and(|running| running.token == token)
         }
         // The run has left memory since its offer. In any other case, it offers the call again.
-        CallPhase::Due(at) => at <= step.time() && has_slots,
-        CallPhase::Slot => false,
+        CallPhase::Due(at) => at <= step.time() && has_permits,
+        CallPhase::Permit => false,
     };
     if !is_ready {
         return Err(stale());
@@ -360,7 +360,7 @@ fn end(step: &mut Step<'_>, call: &Call) {
     release(step, call);
     step.state.offered.remove(&call.step_id);
     step.change(ChangeKind::CallEnded(call.step_id.clone()));
-    // A call that is under way when its run closes keeps its slots until now, because the app still works on it.
+    // A call that is under way when its run closes keeps its permits until now, because the app still works on it.
     if !step.state.is_open() && step.state.stored.calls.is_empty() {
         step.change(Request::Closed(true));
     }

@@ -108,7 +108,7 @@ impl ExecutionState for State {
         self.earliest(|phase, _| match phase {
             CallPhase::Due(at) => Some(at),
             CallPhase::Running(since) => Some(since.after(ANSWER_TIME_MAX)),
-            CallPhase::Slot | CallPhase::Offered => None,
+            CallPhase::Permit | CallPhase::Offered => None,
         })
     }
 
@@ -116,7 +116,7 @@ impl ExecutionState for State {
         if !self.stored.outbox.is_empty() {
             return Some(Timestamp::MIN);
         }
-        self.earliest(|phase, due| (phase != CallPhase::Slot).then_some(due))
+        self.earliest(|phase, due| (phase != CallPhase::Permit).then_some(due))
     }
 
     fn at_work(&self, _now: Timestamp) -> usize {
@@ -175,7 +175,7 @@ impl ExecutionState for State {
             + self.stored.steps.len() * STEP_BYTES
     }
 
-    /// A closed run with a call must still give its slots back.
+    /// A closed run with a call must still give its permits back.
     fn has_messages(&self) -> bool {
         !self.stored.outbox.is_empty() || !self.is_open() && !self.stored.calls.is_empty()
     }

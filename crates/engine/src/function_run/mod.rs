@@ -1,5 +1,5 @@
 //! One run of a function (docs/functions.md). The server calls the app with the results of all steps so far, and the app answers with
-//! what to do next. Whatever concerns other runs, such as events and slots, the run requests from the [event bus](crate::event_bus).
+//! what to do next. Whatever concerns other runs, such as events and permits, the run requests from the [event bus](crate::event_bus).
 //!
 //! - [`state`]: the fold. [`execution_state`]: what the shard asks. [`describe`]: what people see.
 //! - [`input`]: the inputs, and what follows each of them. [`calls`]: when the app is called, and again.

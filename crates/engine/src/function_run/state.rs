@@ -50,7 +50,7 @@ pub(super) struct Running {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum CallPhase {
     Due(Timestamp),
-    Slot,
+    Permit,
     /// The server makes it when it has room, and when the app can be reached.
     Offered,
     /// Since this time.
@@ -75,7 +75,7 @@ impl State {
     pub(crate) fn phase(&self, call: &Call) -> CallPhase {
         match self.running.get(&call.step_id) {
             Some(running) => CallPhase::Running(running.began),
-            None if call.claim > 0 && !call.is_granted => CallPhase::Slot,
+            None if call.claim > 0 && !call.is_granted => CallPhase::Permit,
             None if self.offered.contains(&call.step_id) => CallPhase::Offered,
             None => CallPhase::Due(Timestamp(call.due)),
         }

@@ -58,7 +58,7 @@ impl Message {
             | Self::SignalWorkflow(_)
             | Self::JobRequest(_)
             | Self::ToFunctionRun(_)
-            | Self::SlotGranted(_)
+            | Self::PermitGranted(_)
             | Self::RequestCancel(_)
             | Self::ChildAwaits(_)
             | Self::ParentAwaits(_)
@@ -71,7 +71,7 @@ impl Message {
             | Self::StopAction(_)
             | Self::JobNews(_)
             | Self::ToEventBus(_)
-            | Self::SlotRequest(_)
+            | Self::PermitRequest(_)
             | Self::ActionClosed(_) => MessageAnswer::Taken(()),
         }
     }

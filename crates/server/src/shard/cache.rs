@@ -12,8 +12,8 @@ use store::ExecutionKey;
 use uuid::Uuid;
 
 use super::cell::{Cell, CommitId};
+use super::hash_slot::SHARD_COUNT;
 use super::running_attempts::ShardAttempts;
-use super::slot::SHARD_COUNT;
 use crate::hash::{Equivalent, HashMap};
 use crate::memory_budget::MemoryBudget;
 

@@ -8,7 +8,7 @@ use engine::time::Timestamp;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::slot::SHARD_COUNT;
+use super::hash_slot::SHARD_COUNT;
 use crate::hash::HashSet;
 use crate::metrics::{self, Exposition, Labels, names};
 use crate::sync::{Mutex, lock};

@@ -210,7 +210,7 @@ impl Shard {
         }
         self.cache.insert(cell);
         Counters::add(&self.counters.loads, 1);
-        self.follow_slots(key.run_id, &mut effects, true, self.clock.now());
+        self.follow_permits(key.run_id, &mut effects, true, self.clock.now());
         if !effects.is_empty() {
             carry_out_effects(&key, effects, None, &self.outside);
         }

@@ -6,7 +6,7 @@ use arc_swap::ArcSwapOption;
 use tokio::sync::mpsc;
 
 use super::call::{Call, InboxEntry, Target, WakeUp};
-use super::slot::{SHARD_COUNT, shard_of};
+use super::hash_slot::{SHARD_COUNT, shard_of};
 
 /// The inbox of each shard that serves here.
 #[derive(Clone)]

@@ -13,7 +13,7 @@
 //!   [`wake_ups`], [`wake_times`]: when executions that are not in memory have work.
 //! - [`pipeline`], [`release`]: writes, and what waits until they are durable.
 //! - [`history`], [`events`]: reading history. [`attempts`]: the attempts of activities.
-//!   [`slot`]: the shard of an execution. [`check`]: whether shards can write.
+//!   [`hash_slot`]: the shard of an execution. [`check`]: whether shards can write.
 
 mod answer;
 mod attempts;
@@ -27,6 +27,7 @@ mod deadlines;
 mod event_bus;
 mod events;
 mod eviction;
+mod hash_slot;
 mod history;
 mod inbox;
 mod inboxes;
@@ -35,6 +36,7 @@ mod load;
 mod look;
 mod outbox;
 mod owned_rows;
+mod permits;
 mod pipeline;
 mod quarantine;
 mod query;
@@ -48,8 +50,6 @@ mod running_attempts;
 mod shard;
 mod shards;
 mod sleep;
-mod slot;
-mod slots;
 mod start;
 mod step;
 mod steps;
@@ -70,11 +70,11 @@ use uuid::Uuid;
 pub(crate) use self::answer::QueryAnswer;
 pub(crate) use self::attempts::AttemptsRequest;
 pub(crate) use self::check::{Check, ShardFault};
+pub use self::hash_slot::slot_of;
+pub(crate) use self::hash_slot::{SHARD_COUNT, shard_of};
 pub(crate) use self::row::row;
 pub(crate) use self::running_attempts::RunningAttempts;
 pub(crate) use self::shards::{ShardOptions, Shards};
-pub use self::slot::slot_of;
-pub(crate) use self::slot::{SHARD_COUNT, shard_of};
 pub(crate) use self::steps::Steps;
 pub(crate) use self::update::FollowedUpdate;
 pub(crate) use crate::error::CallError;

@@ -12,9 +12,9 @@ use uuid::Uuid;
 
 use super::answer::{Answer, News};
 use super::call::{Call, MessageCall, ReplyTo, Target};
+use super::hash_slot::slot_of;
 use super::inboxes::Inboxes;
 use super::owned_rows::run_of_owner;
-use super::slot::slot_of;
 use super::wake_ups::WakeUps;
 use super::{CallError, NamespaceById, NamespaceLookup};
 use crate::call_context::CallContext;
@@ -69,7 +69,7 @@ pub(super) struct Outside {
     pub(super) calls: CallsTo,
     pub(super) function_offers: FunctionOffersTo,
     pub(super) catalogs: Arc<Catalogs>,
-    /// Limits each namespace's [`Release::Message`]s under way. After a restart, all tasks in a line claim their slots again.
+    /// Limits each namespace's [`Release::Message`]s under way. After a restart, all tasks in a line claim their permits again.
     pub(super) loose_messages: Arc<FairSemaphore<Uuid>>,
     /// Gets the messages for shards that are not here. It is closed unless the node is a member of a cluster.
     pub(super) remote: mpsc::UnboundedSender<(Target, MessageCall)>,

@@ -15,9 +15,9 @@ use uuid::Uuid;
 
 use super::NamespaceById;
 use super::call::{MessageCall, ReplyTo, Target};
+use super::hash_slot::{shard_of, slot_of};
 use super::inboxes::Inboxes;
 use super::release::{Outside, deliver, reply};
-use super::slot::{shard_of, slot_of};
 use crate::peers::{Kind, PeerRequest, Peers, id_of};
 
 /// The most new messages in the requests that are made at one time.

@@ -8,7 +8,7 @@ use store::ExecutionKey;
 use uuid::Uuid;
 
 use super::cell::Cell;
-use super::slot::SHARD_COUNT;
+use super::hash_slot::SHARD_COUNT;
 use crate::hash::HashMap;
 use crate::sync::{Mutex, lock};
 

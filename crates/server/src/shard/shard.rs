@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use engine::execution::Execution;
 use engine::limits::Limits;
-use engine::slots::Slots;
+use engine::permits::Permits;
 use engine::time::Timestamp;
 use store::{ExecutionKey, Store, StoreError, StoreFuture};
 use tokio::sync::{mpsc, oneshot};
@@ -111,7 +111,7 @@ pub(super) struct Shard {
     /// offered again when the run is loaded.
     pub(super) offered_until: HashMap<Uuid, Timestamp>,
     /// For each run that holds a slot of a limit rule, or waits for one.
-    pub(super) slots: HashMap<Uuid, Slots>,
+    pub(super) permits: HashMap<Uuid, Permits>,
     /// Runs whose steps or writes failed, or that cannot be read.
     pub(super) broken: HashMap<Uuid, Broken>,
     /// When this shard began to serve, or went on after the process was frozen.
@@ -176,7 +176,7 @@ impl Shard {
             expired: VecDeque::new(),
             resend: VecDeque::new(),
             offered_until: HashMap::default(),
-            slots: HashMap::default(),
+            permits: HashMap::default(),
             broken: HashMap::default(),
             server_back: parts.clock.now(),
             store_back: Timestamp::MIN,
@@ -501,7 +501,7 @@ impl Shard {
         }
         self.drop_row_owners(&unavailable);
         for cell in self.cache.drop_undurable(durable) {
-            self.slots.remove(&cell.key.run_id);
+            self.permits.remove(&cell.key.run_id);
             self.refuse_waiting(cell.waiting, durable, &unavailable);
         }
         self.phase = self.reopen();
@@ -563,7 +563,7 @@ impl Shard {
         self.phase = Phase::Open;
         // Only now does the store show for certain whether a failed commit got through.
         for cell in self.cache.drop_where(|cell| cell.may_be_stale) {
-            self.slots.remove(&cell.key.run_id);
+            self.permits.remove(&cell.key.run_id);
         }
         self.outside.wake_ups.tell(Note::Opened(self.id, self.recovering.take()));
         // Loads that are under way may have read too early, too.

@@ -24,6 +24,7 @@ use super::call::{Call, InboxEntry, QueryCall, StartAnswer, Target};
 use super::cell::Cell;
 use super::check::Check;
 use super::counters::Counters;
+use super::hash_slot::{SHARD_COUNT, shard_of, slot_of};
 use super::history::{TaskHistoryPlan, View};
 use super::inboxes::{Inbox, Inboxes};
 use super::look::Reader;
@@ -31,7 +32,6 @@ use super::release::{BatchOperationsTo, CallsTo, FunctionOffersTo, LOOSE_MESSAGE
 use super::remote_messages::{self, Answers, Messages};
 use super::running_attempts::RunningAttempts;
 use super::shard::{Parts, Shard};
-use super::slot::{SHARD_COUNT, shard_of, slot_of};
 use super::wake_ups::{Note, WakeUps};
 use super::{
     CallError, HistoryPage, HistoryRequest, NamespaceById, QueryAnswer, Started, Stepped,

@@ -104,13 +104,13 @@ impl Shard {
                 let request = RowRequest::Events(event_bus::Request::OfRun(*requests));
                 return self.submit_message(target, run_id, request, reply_to, of_bus);
             }
-            Message::SlotRequest(request) => {
-                let request = RowRequest::Events(event_bus::Request::Slot(*request));
+            Message::PermitRequest(request) => {
+                let request = RowRequest::Events(event_bus::Request::Permit(*request));
                 return self.submit_message(target, run_id, request, reply_to, of_bus);
             }
-            Message::SlotGranted(grant) => match run_id {
-                Some(run_id) => return self.slot_granted(run_id, &grant, reply_to),
-                None => Message::SlotGranted(grant),
+            Message::PermitGranted(grant) => match run_id {
+                Some(run_id) => return self.permit_granted(run_id, &grant, reply_to),
+                None => Message::PermitGranted(grant),
             },
             message => message,
         };

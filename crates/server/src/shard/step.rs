@@ -153,7 +153,7 @@ impl Shard {
             cell.was_open = false;
             self.cache.closed(run_id);
         }
-        self.follow_slots(run_id, &mut effects, false, now);
+        self.follow_permits(run_id, &mut effects, false, now);
         if let Some(key) = key.as_ref().filter(|_| was_durable && commit == self.pipeline.next()) {
             self.offer_early(key, &mut effects);
         }
@@ -214,7 +214,7 @@ impl Shard {
         if !is_open {
             self.cache.closed(run_id);
         }
-        self.follow_slots(run_id, &mut effects, true, now);
+        self.follow_permits(run_id, &mut effects, true, now);
         if let Some(key) = key {
             self.hold(commit, Release::Effects(key, effects, self.pipeline.span()));
         }
@@ -357,7 +357,7 @@ impl Shard {
         let commit = self.write_deletion(key.clone());
         self.cache.put_tombstone(key, run.current, Tombstone::Deleted(commit));
         self.broken.remove(&key.run_id);
-        self.slots.remove(&key.run_id);
+        self.permits.remove(&key.run_id);
         self.outside.matching.withdraw_all(key.run_id);
         if let Some(parent) = &run.parent {
             let tell = child_deleted(key.namespace, parent, &key.id);

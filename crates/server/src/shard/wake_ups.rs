@@ -14,8 +14,8 @@ use tokio::sync::{Semaphore, mpsc};
 use uuid::Uuid;
 
 use super::call::{Recovering, WakeUp, WakeUpPermit};
+use super::hash_slot::{SHARD_COUNT, SLOT_COUNT, shard_of};
 use super::inboxes::Inboxes;
-use super::slot::{SHARD_COUNT, SLOT_COUNT, shard_of};
 use super::wake_times::{Reading, WakeTimes, expires};
 use crate::clock::{Clock, Waits};
 

@@ -17,7 +17,7 @@ fn send_keys(world: &mut World, first: u32, keys: &[&str]) {
 }
 
 #[test]
-fn each_key_has_its_own_slots() {
+fn each_key_has_its_own_permits() {
     let limit = json!([{"limit": 2, "key": KEY}]);
     story(&json!({"id": "f", "concurrency": limit, "program": taking(10)}), |world| {
         send_keys(world, 1, &["x", "x", "x", "y", "x", "x"]);
@@ -69,7 +69,7 @@ fn an_event_that_is_canceled_while_it_is_held_back_runs_no_step() {
 }
 
 #[test]
-fn a_run_that_sleeps_holds_no_slot() {
+fn a_run_that_sleeps_holds_no_permit() {
     let program = json!([{"id": "nap", "op": "Sleep", "name": "100s"}, {"id": "a", "takes": 10}]);
     story(&json!({"id": "f", "concurrency": 1, "program": program}), |world| {
         world.send("f", 1, "");
@@ -152,7 +152,7 @@ fn runs_below_the_limit_of_their_throttle_wait_only_for_their_app() {
 }
 
 #[test]
-fn a_throttle_spreads_the_runs_that_get_their_slots_together() {
+fn a_throttle_spreads_the_runs_that_get_their_permits_together() {
     let limit = json!([{"limit": 3, "key": "'database'", "scope": "env"}]);
     let throttle = json!({"limit": 1, "period": "10s"});
     let functions = json!([
@@ -162,7 +162,7 @@ fn a_throttle_spreads_the_runs_that_get_their_slots_together() {
     story(&functions, |world| {
         (1..=3).for_each(|n| world.send("g", n, ""));
         send_keys(world, 1, &[""; 5]);
-        // Those that wait for the throttle again hold no slots.
+        // Those that wait for the throttle again hold no permits.
         world.until(100);
         (4..=5).for_each(|n| world.send("g", n, ""));
         world.until(3 * DAY);
@@ -192,7 +192,7 @@ fn a_throttle_spreads_the_runs_that_have_waited_for_their_app() {
 }
 
 #[test]
-fn a_run_with_a_busy_slot_gets_a_turn_of_a_busy_throttle() {
+fn a_run_with_a_busy_permit_gets_a_turn_of_a_busy_throttle() {
     let limit = json!([{"limit": 1, "key": KEY, "scope": "env"}]);
     let throttle = json!({"limit": 1, "period": "10s"});
     let functions = json!([
@@ -214,7 +214,7 @@ fn a_run_with_a_busy_slot_gets_a_turn_of_a_busy_throttle() {
 }
 
 #[test]
-fn the_retry_of_a_lost_first_call_keeps_its_slot_through_an_outage() {
+fn the_retry_of_a_lost_first_call_keeps_its_permit_through_an_outage() {
     let throttle = json!({"limit": 1, "period": "10s"});
     story(
         &json!({"id": "f", "concurrency": 1, "throttle": throttle, "program": taking(5)}),
@@ -400,7 +400,7 @@ fn a_cron_tells_its_time_and_may_never_fire() {
 }
 
 #[test]
-fn no_crash_loses_a_slot_or_gives_one_out_twice() {
+fn no_crash_loses_a_permit_or_gives_one_out_twice() {
     let limits = json!([{"limit": 2, "key": KEY}, {"limit": 3}]);
     let parallel = json!([{"id": "b", "takes": 2}, {"id": "c", "takes": 3, "fails": 1}]);
     let mut function = json!({

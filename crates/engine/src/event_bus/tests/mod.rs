@@ -6,7 +6,7 @@ mod endpoints;
 mod events;
 mod flow;
 mod on_inngest;
+mod permits;
 mod runs;
-mod slots;
 mod waits;
 mod world;

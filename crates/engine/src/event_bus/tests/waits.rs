@@ -104,7 +104,7 @@ fn now_is_the_time_at_which_the_event_came() {
 
 #[test]
 fn an_event_counts_if_it_came_before_the_run_could_begin_its_wait() {
-    // The second run holds the only slot from 10 to 20, so the first cannot begin its wait.
+    // The second run holds the only permit from 10 to 20, so the first cannot begin its wait.
     let program = json!([{"id": "a", "takes": 10}, wait(SAME_KEY)]);
     let limit = json!([{"limit": 1, "key": "1", "scope": "env"}]);
     let other = json!({"id": "g", "concurrency": limit, "priority": {"run": "600"}, "program": [{"id": "a", "takes": 10}]});

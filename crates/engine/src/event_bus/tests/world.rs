@@ -16,6 +16,7 @@ use crate::event_bus::{Request, Response, State, Surroundings};
 use crate::function_run::answer::Answer;
 use crate::function_run::endpoint::EndpointStart;
 use crate::function_run::{self, Input};
+use crate::functions::BUS_ID;
 use crate::functions::event::{self, FirstId};
 use crate::functions::{Catalog, Event, LimitRule, id_bits, read_functions};
 use crate::ids::Now;
@@ -24,6 +25,8 @@ use crate::machine::{
     Reply, handle, load,
 };
 use crate::owned_rows::RowOwner as _;
+use crate::owned_rows::driver::Driver;
+use crate::owned_rows::rules::Rules as _;
 use crate::rejection::Rejection;
 use crate::steady_time::SteadyTime;
 use crate::tests::random::Random;
@@ -67,7 +70,7 @@ pub(super) struct World {
     work: Vec<Pending>,
     responses: BTreeMap<u64, Response>,
     pub(super) calls: Vec<Call>,
-    /// The ids of the workflows that want their slots. The log gets `id(ticket) at seconds` for the first grant of each ticket.
+    /// The ids of the workflows that want their permits. The log gets `id(ticket) at seconds` for the first grant of each ticket.
     pub(super) holders: BTreeSet<String>,
     /// While the app is down: the calls that wait for it.
     outage: Option<Vec<Pending>>,
@@ -91,7 +94,7 @@ pub(super) fn story(functions: &Value, tell: impl Fn(&mut World)) {
 }
 
 fn new_bus() -> State {
-    State::new(Uuid::nil(), Uuid::from_u128(1), BEGIN)
+    State::with(Driver::new(BUS_ID.into(), Uuid::nil(), Uuid::from_u128(1), BEGIN))
 }
 
 impl World {
@@ -327,7 +330,7 @@ impl World {
                 self.give(&id, Input::News(news)).unwrap();
                 MessageAnswer::Taken(())
             }
-            Message::SlotGranted(grant) if self.holders.contains(&id) => {
+            Message::PermitGranted(grant) if self.holders.contains(&id) => {
                 let entry = format!("{id}({}) at {}", grant.ticket, self.seconds());
                 self.log.extend(
                     (!self
@@ -338,7 +341,7 @@ impl World {
                 );
                 MessageAnswer::Taken(())
             }
-            Message::SlotGranted(_) => MessageAnswer::NotFound(()),
+            Message::PermitGranted(_) => MessageAnswer::NotFound(()),
             other => panic!("{other:?}"),
         };
         self.bus.message_answered(seq, answer);

@@ -69,8 +69,8 @@ pub(crate) fn received(step: &mut Step<'_>, message: Message) -> Result<Reply, R
         | Message::JobRequest(_)
         | Message::StartFunctionRun(_)
         | Message::ToFunctionRun(_)
-        | Message::SlotRequest(_)
-        | Message::SlotGranted(_)
+        | Message::PermitRequest(_)
+        | Message::PermitGranted(_)
         | Message::ToEventBus(_) => MessageAnswer::Taken(()),
         Message::NexusOperationCompleted(completion) => match nexus::complete(step, *completion) {
             Ok(()) => MessageAnswer::Taken(()),

@@ -494,8 +494,8 @@ fn message(line: &mut Line, sent: &Envelope) {
         | Message::SignalWorkflow(_)
         | Message::StartFunctionRun(_)
         | Message::ToFunctionRun(_)
-        | Message::SlotRequest(_)
-        | Message::SlotGranted(_)
+        | Message::PermitRequest(_)
+        | Message::PermitGranted(_)
         | Message::ToEventBus(_) => unreachable!("no workflow sends these"),
         Message::StartScheduled(_) => "StartScheduled",
         Message::StopAction(_) => "StopAction",

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::world::{DAY, World, story};
 use crate::event_bus::Request;
-use crate::formats::slots::{Holder, RuleKey, SlotRequest};
+use crate::formats::permits::{Holder, PermitRequest, RuleKey};
 
 fn rule(concurrency: u32) -> LimitRule {
     LimitRule {
@@ -27,7 +27,7 @@ fn with_rule(rule: &LimitRule, tell: impl Fn(&mut World)) {
 fn request(id: &str, ticket: i64, key: Option<&str>) -> Request {
     let holder = Holder { id: id.into(), run_id: id.into(), ..Holder::default() };
     let keys = Vec::from_iter(key.map(|key| RuleKey { rule: "r".into(), key: key.into() }));
-    Request::Slot(SlotRequest { holder, ticket, keys, rank: 0 })
+    Request::Permit(PermitRequest { holder, ticket, keys, rank: 0 })
 }
 
 fn claim(world: &mut World, id: &str, ticket: i64, key: &str) {
@@ -41,7 +41,7 @@ fn end(world: &mut World, id: &str, ticket: i64) {
 }
 
 #[test]
-fn a_slot_goes_to_the_next_of_its_key_and_a_repeated_claim_keeps_its_place() {
+fn a_permit_goes_to_the_next_of_its_key_and_a_repeated_claim_keeps_its_place() {
     with_rule(&rule(1), |world| {
         for (id, key) in [("a", "x"), ("b", "x"), ("c", "x"), ("d", "y"), ("gone", "x")] {
             claim(world, id, 1, key);
@@ -62,7 +62,7 @@ fn a_slot_goes_to_the_next_of_its_key_and_a_repeated_claim_keeps_its_place() {
 }
 
 #[test]
-fn a_late_request_takes_no_slot_away() {
+fn a_late_request_takes_no_permit_away() {
     with_rule(&rule(1), |world| {
         claim(world, "a", 5, "x");
         claim(world, "b", 1, "x");
@@ -89,7 +89,7 @@ fn a_line_finds_out_that_a_holder_is_gone_or_that_its_limit_has_changed() {
 }
 
 #[test]
-fn a_rate_holds_although_slots_come_free_together() {
+fn a_rate_holds_although_permits_come_free_together() {
     let rate = Some(proto::Duration { seconds: 10, nanos: 0 });
     with_rule(&LimitRule { rate: 1, rate_period: rate, ..rule(2) }, |world| {
         ["a", "b", "c", "d"].into_iter().for_each(|id| claim(world, id, 1, "x"));

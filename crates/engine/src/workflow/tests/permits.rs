@@ -7,17 +7,17 @@ use proto::steadfast::api::v1 as api;
 use super::script::Script;
 use crate::functions::{Catalog, LimitRule};
 use crate::machine::Effect;
-use crate::slots::{Limited, Slots};
+use crate::permits::{Limited, Permits};
 
-/// The first run ends while its offer is held back. Returns whether the bus frees its slot without asking the current run.
+/// The first run ends while its offer is held back. Returns whether the bus frees its permit without asking the current run.
 fn frees_at_once(ending: &str) -> bool {
     let subject = api::limit_rule::Subject::Workflows.into();
     let rule = api::LimitRule { name: "r".into(), subject, concurrency: 1, ..Default::default() };
     let catalog = Catalog::default().with_limits([Arc::new(LimitRule::new(rule).unwrap())]);
-    let (mut script, mut slots) = (Script::new(), Slots::default());
+    let (mut script, mut permits) = (Script::new(), Permits::default());
     let mut follow = |script: &Script, effects: &mut [Effect]| {
         let world = &script.world;
-        slots.follow(Limited::Workflow(&world.runs[0].state), &catalog, effects, world.now)
+        permits.follow(Limited::Workflow(&world.runs[0].state), &catalog, effects, world.now)
     };
     script.play("start").unwrap();
     let offer = script.world.runs[0].workflow_offer.clone().unwrap();
@@ -32,6 +32,6 @@ fn a_workflow_that_ends_in_the_line_leaves_it() {
 }
 
 #[test]
-fn a_successor_keeps_the_slot_although_a_repeated_offer_was_held_back() {
+fn a_successor_keeps_the_permit_although_a_repeated_offer_was_held_back() {
     assert!(!frees_at_once("worker completes commands=(ContinueAsNew)"));
 }

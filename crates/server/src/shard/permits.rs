@@ -1,8 +1,8 @@
-//! Holds offers back until their limit rules allow them. [`engine::slots`] has the rules.
+//! Holds offers back until their limit rules allow them. [`engine::permits`] has the rules.
 
 use engine::execution::{Effect, Envelope, Kind, Message, MessageAnswer};
 use engine::functions::BUS_ID;
-use engine::slots::{Granted, SlotGrant, SlotRequest};
+use engine::permits::{Granted, PermitGrant, PermitRequest};
 use engine::time::Timestamp;
 use uuid::Uuid;
 
@@ -11,9 +11,9 @@ use super::release::{Release, reply};
 use super::shard::Shard;
 
 impl Shard {
-    /// Takes the offers that need slots out of a run's effects, and tells the event bus what has changed. `has_arrived` says that
+    /// Takes the offers that need permits out of a run's effects, and tells the event bus what has changed. `has_arrived` says that
     /// the run was just opened or loaded.
-    pub(super) fn follow_slots(
+    pub(super) fn follow_permits(
         &mut self,
         run_id: Uuid,
         effects: &mut [Effect],
@@ -22,32 +22,32 @@ impl Shard {
     ) {
         let Some(cell) = self.cache.get(run_id) else { return };
         if !self.outside.catalogs.has_limits(cell.key.namespace)
-            && !self.slots.contains_key(&run_id)
+            && !self.permits.contains_key(&run_id)
         {
             return;
         }
         let Some(run) = cell.state.limited() else { return };
         let catalog = self.outside.catalogs.of(cell.key.namespace);
-        let mut slots = self.slots.remove(&run_id).unwrap_or_default();
+        let mut permits = self.permits.remove(&run_id).unwrap_or_default();
         if has_arrived {
-            slots.note(run, &catalog);
+            permits.note(run, &catalog);
         }
-        let requests = slots.follow(run, &catalog, effects, now);
-        self.slots.extend((!slots.is_empty()).then_some((run_id, slots)));
+        let requests = permits.follow(run, &catalog, effects, now);
+        self.permits.extend((!permits.is_empty()).then_some((run_id, permits)));
         let (namespace, commit) = (cell.key.namespace, cell.last_commit);
         for request in requests {
             self.hold(commit, to_bus(namespace, request));
         }
     }
 
-    pub(super) fn slot_granted(&mut self, run_id: Uuid, grant: &SlotGrant, reply_to: ReplyTo) {
+    pub(super) fn permit_granted(&mut self, run_id: Uuid, grant: &PermitGrant, reply_to: ReplyTo) {
         let Some(cell) = self.cache.get(run_id) else {
             return reply(reply_to, None, &self.outside);
         };
-        let mut slots = self.slots.remove(&run_id).unwrap_or_default();
+        let mut permits = self.permits.remove(&run_id).unwrap_or_default();
         let granted =
-            cell.state.limited().map_or(Granted::NotNeeded, |run| slots.granted(run, grant));
-        self.slots.extend((!slots.is_empty()).then_some((run_id, slots)));
+            cell.state.limited().map_or(Granted::NotNeeded, |run| permits.granted(run, grant));
+        self.permits.extend((!permits.is_empty()).then_some((run_id, permits)));
         let (key, commit) = (cell.key.clone(), cell.last_commit);
         let mut answer = MessageAnswer::Taken(());
         match granted {
@@ -60,8 +60,8 @@ impl Shard {
     }
 }
 
-fn to_bus(namespace_id: Uuid, request: SlotRequest) -> Release {
-    let message = Message::SlotRequest(Box::new(request));
+fn to_bus(namespace_id: Uuid, request: PermitRequest) -> Release {
+    let message = Message::PermitRequest(Box::new(request));
     let (kind, id) = (Kind::EventBus, BUS_ID.to_owned());
     Release::Message(Box::new(Envelope { seq: 0, namespace_id, kind, id, run_id: None, message }))
 }

@@ -1,5 +1,5 @@
 //! The claims of workflows and activities (docs/architecture.md#limits-per-key). Their requests may be lost, late or repeated. So the bus frees
-//! a slot only for the ticket of the last claim, or when the holder has answered the last grant with a no.
+//! a permit only for the ticket of the last claim, or when the holder has answered the last grant with a no.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::keys::{self, Table};
 use super::transaction::{Decided, PAGE, Transaction, entry, later};
 use crate::formats::event_bus::gate_use::Limit;
 use crate::formats::event_bus::{Claim, Gate, GateUse, Inquiry};
-use crate::formats::slots::{Holder, RuleKey, SlotGrant, SlotRequest};
+use crate::formats::permits::{Holder, PermitGrant, PermitRequest, RuleKey};
 use crate::functions::Catalog;
 use crate::machine::{Kind, Message};
 use crate::owned_rows::key::after;
@@ -39,7 +39,7 @@ impl Holder {
 }
 
 /// All claims pass their gates in the same order, so none can wait for another in a circle. Gates with a key come first, so that a claim
-/// holds no slot of a wide gate while it waits for its key. Rates come last, so that starts keep their distance.
+/// holds no permit of a wide gate while it waits for its key. Rates come last, so that starts keep their distance.
 fn gates(keys: &[RuleKey], catalog: &Catalog) -> Vec<GateUse> {
     let mut gates = Vec::new();
     for RuleKey { rule: name, key } in keys {
@@ -62,10 +62,10 @@ fn gates(keys: &[RuleKey], catalog: &Catalog) -> Vec<GateUse> {
 }
 
 impl Transaction<'_> {
-    pub(super) fn serve_slot(&mut self, request: &SlotRequest) -> Decided {
-        let SlotRequest { holder, ticket, keys, rank } = request;
+    pub(super) fn serve_permit(&mut self, request: &PermitRequest) -> Decided {
+        let PermitRequest { holder, ticket, keys, rank } = request;
         let (key, gates) = (holder.claim_key(), gates(keys, &self.around.catalog));
-        let grant = Some(SlotGrant { holder: holder.clone(), ticket: *ticket });
+        let grant = Some(PermitGrant { holder: holder.clone(), ticket: *ticket });
         if let Some(mut claim) = self.get::<Claim>(&key)? {
             let known = claim.grant.as_ref().map_or(0, |grant| grant.ticket);
             let is_new_claim = !keys.is_empty() && *ticket > known;
@@ -95,7 +95,7 @@ impl Transaction<'_> {
     pub(super) fn grant(&mut self, claim: &mut Claim) {
         if let Some(grant) = claim.grant.clone().filter(|_| claim.next_gate().is_none()) {
             let to = grant.holder.id.clone();
-            claim.last_message = self.post(entry(&to, Message::SlotGranted(Box::new(grant))));
+            claim.last_message = self.post(entry(&to, Message::PermitGranted(Box::new(grant))));
         }
     }
 

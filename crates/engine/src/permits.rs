@@ -1,6 +1,6 @@
-//! The slots that a workflow or an activity needs under the limit rules of its namespace (docs/architecture.md#limits-per-key).
+//! The permits that a workflow or an activity needs under the limit rules of its namespace (docs/architecture.md#limits-per-key).
 //!
-//! The event bus stores who holds a slot. Whether a holder still needs it follows from its own state, so its journal has nothing about slots.
+//! The event bus stores who holds a permit. Whether a holder still needs it follows from its own state, so its journal has nothing about permits.
 //! The shard holds an offer back until the bus grants the claim.
 
 use std::collections::BTreeMap;
@@ -12,8 +12,8 @@ use proto::temporal::api::enums::v1::ContinueAsNewInitiator;
 use serde_json::{Map, Value};
 
 use crate::formats::activity::Status;
-use crate::formats::slots::RuleKey;
-pub use crate::formats::slots::{Holder, SlotGrant, SlotRequest};
+use crate::formats::permits::RuleKey;
+pub use crate::formats::permits::{Holder, PermitGrant, PermitRequest};
 use crate::functions::{Catalog, LimitRule, Work};
 use crate::ids::EventId;
 use crate::machine::{Effect, ExecutionState, Priority, job_queue};
@@ -35,11 +35,11 @@ pub enum Limited<'s> {
 }
 
 /// A holder within its run: the scheduled event and the attempt of an activity, or [`WHOLE`].
-type Slot = (EventId, i32);
+type Permit = (EventId, i32);
 /// The workflow itself.
-const WHOLE: Slot = (0, 0);
+const WHOLE: Permit = (0, 0);
 
-/// A holder that needs its slots now.
+/// A holder that needs its permits now.
 struct Task<'s> {
     subject: Subject,
     task_queue: &'s str,
@@ -50,12 +50,12 @@ struct Task<'s> {
 }
 
 impl<'s> Limited<'s> {
-    fn task(self, slot: Slot) -> Option<Task<'s>> {
+    fn task(self, permit: Permit) -> Option<Task<'s>> {
         match self {
             Self::Workflow(state) if !state.is_open() => None,
-            Self::Workflow(state) if slot == WHOLE => {
+            Self::Workflow(state) if permit == WHOLE => {
                 let (core, start) = (&state.core, &state.core.start);
-                // A run that waits for its cron time or a retry needs none. One that has continued as new keeps its slots.
+                // A run that waits for its cron time or a retry needs none. One that has continued as new keeps its permits.
                 let continues = start.attributes.initiator() == ContinueAsNewInitiator::Workflow
                     && start.attributes.cron_schedule.is_empty();
                 let has_task =
@@ -75,10 +75,11 @@ impl<'s> Limited<'s> {
                 })
             }
             Self::Workflow(state) => {
-                let activity = state.activities.get(&slot.0)?;
+                let activity = state.activities.get(&permit.0)?;
                 let is_with_worker = activity.started.is_some() && !activity.closing;
                 // A reset changes the number of the attempt that a worker has, so the number does not count then.
-                let is_due = activity.offered && activity.may_start() && activity.attempt == slot.1;
+                let is_due =
+                    activity.offered && activity.may_start() && activity.attempt == permit.1;
                 let is_job = job_queue(activity.task_queue()).is_some();
                 ((is_with_worker || is_due) && !is_job).then(|| Task {
                     subject: Subject::Activities,
@@ -92,7 +93,7 @@ impl<'s> Limited<'s> {
             Self::Standalone(state) => {
                 let is_with_worker = state.status().has_attempt();
                 let is_due = state.offered && state.status() == Status::Scheduled;
-                (is_with_worker || is_due && slot == (0, state.core.attempt)).then(|| Task {
+                (is_with_worker || is_due && permit == (0, state.core.attempt)).then(|| Task {
                     subject: Subject::Activities,
                     task_queue: state.task_queue(),
                     kind: state.activity_type(),
@@ -104,19 +105,19 @@ impl<'s> Limited<'s> {
         }
     }
 
-    fn tasks(self) -> impl Iterator<Item = (Slot, Task<'s>)> {
+    fn tasks(self) -> impl Iterator<Item = (Permit, Task<'s>)> {
         let (own, workflow) = match self {
             Self::Workflow(state) => (WHOLE, Some(state)),
             Self::Standalone(state) => ((0, state.core.attempt), None),
         };
         let activities = workflow.into_iter().flat_map(|state| state.activities.iter());
-        let slots = [own].into_iter().chain(activities.map(|(id, it)| (*id, it.attempt)));
-        slots.filter_map(move |slot| Some((slot, self.task(slot)?)))
+        let permits = [own].into_iter().chain(activities.map(|(id, it)| (*id, it.attempt)));
+        permits.filter_map(move |permit| Some((permit, self.task(permit)?)))
     }
 
-    fn holder(self, slot: Slot) -> Holder {
+    fn holder(self, permit: Permit) -> Holder {
         let (id, run_id) = match self {
-            Self::Workflow(state) if slot == WHOLE => {
+            Self::Workflow(state) if permit == WHOLE => {
                 (state.id(), state.first_execution_run_id().to_owned())
             }
             Self::Workflow(state) => (state.id(), state.run_id.to_string()),
@@ -127,8 +128,8 @@ impl<'s> Limited<'s> {
             is_standalone,
             id: id.to_string(),
             run_id,
-            scheduled_event_id: slot.0,
-            attempt: slot.1,
+            scheduled_event_id: permit.0,
+            attempt: permit.1,
         }
     }
 
@@ -139,11 +140,11 @@ impl<'s> Limited<'s> {
     /// The holders whose tasks no worker has yet, each with the id of its activity.
     pub(crate) fn unstarted(self) -> impl Iterator<Item = (Holder, &'s str)> {
         let tasks = self.tasks().filter(|(_, task)| !task.is_with_worker);
-        tasks.map(move |(slot, task)| (self.holder(slot), task.activity_id))
+        tasks.map(move |(permit, task)| (self.holder(permit), task.activity_id))
     }
 
-    /// The slot that an effect needs first, with its priority and since when it is ready.
-    fn slot_of(self, effect: &Effect) -> Option<(Slot, &Priority, Timestamp)> {
+    /// The permit that an effect needs first, with its priority and since when it is ready.
+    fn permit_of(self, effect: &Effect) -> Option<(Permit, &Priority, Timestamp)> {
         match (self, effect) {
             // Only the start of a workflow waits.
             (Self::Workflow(state), Effect::OfferWorkflowTask(offer)) => (state
@@ -251,69 +252,69 @@ fn rank(priority: &Priority, ready: Timestamp) -> i64 {
     (i64::from(clamp_priority(priority.key)) << 56) + ready.0 / 1000
 }
 
-/// What a shard knows about the slots of one run. It is in memory only, and outlasts the run's time in the cache.
+/// What a shard knows about the permits of one run. It is in memory only, and outlasts the run's time in the cache.
 #[derive(Debug, Default)]
-pub struct Slots(BTreeMap<Slot, Use>);
+pub struct Permits(BTreeMap<Permit, Use>);
 
 #[derive(Debug, Default)]
 struct Use {
     /// Of the last claim. 0 if that was before the run was loaded.
     ticket: i64,
     /// The offer that waits for a grant, and its claim.
-    held_back: Option<Box<(Effect, SlotRequest)>>,
+    held_back: Option<Box<(Effect, PermitRequest)>>,
 }
 
-impl Slots {
+impl Permits {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Notes which slots a run may hold. The shard calls this when it loads or opens the run.
+    /// Notes which permits a run may hold. The shard calls this when it loads or opens the run.
     pub fn note(&mut self, run: Limited<'_>, catalog: &Catalog) {
-        for (slot, task) in run.tasks() {
+        for (permit, task) in run.tasks() {
             if catalog.limits_for(task.subject, task.task_queue, task.kind).next().is_some() {
-                self.0.entry(slot).or_default();
+                self.0.entry(permit).or_default();
             }
         }
     }
 
-    /// Replaces each offer that needs slots by a withdrawal. Returns the requests for the bus, to send when the step is durable.
+    /// Replaces each offer that needs permits by a withdrawal. Returns the requests for the bus, to send when the step is durable.
     pub fn follow(
         &mut self,
         run: Limited<'_>,
         catalog: &Catalog,
         effects: &mut [Effect],
         now: Timestamp,
-    ) -> Vec<SlotRequest> {
-        let ended = self.0.extract_if(.., |slot, _| run.task(*slot).is_none());
-        let mut requests = Vec::from_iter(ended.map(|(slot, Use { ticket, held_back })| {
-            // Without the ticket, the bus asks the current run first. A successor or a reset may need the slots.
+    ) -> Vec<PermitRequest> {
+        let ended = self.0.extract_if(.., |permit, _| run.task(*permit).is_none());
+        let mut requests = Vec::from_iter(ended.map(|(permit, Use { ticket, held_back })| {
+            // Without the ticket, the bus asks the current run first. A successor or a reset may need the permits.
             // After a timeout, a worker may get its task through an earlier offer, while the repeated one is held back.
-            let has_had_slots = held_back.is_none() || run.has_completed_a_task();
-            let ticket = if slot == WHOLE && has_had_slots { 0 } else { ticket };
-            SlotRequest { holder: run.holder(slot), ticket, ..SlotRequest::default() }
+            let has_had_permits = held_back.is_none() || run.has_completed_a_task();
+            let ticket = if permit == WHOLE && has_had_permits { 0 } else { ticket };
+            PermitRequest { holder: run.holder(permit), ticket, ..PermitRequest::default() }
         }));
         let mut keys_of_tasks = Keys::new(run, now);
         for effect in effects {
-            let Some((slot, priority, ready)) = run.slot_of(effect) else { continue };
-            let Some(task) = run.task(slot) else { continue };
+            let Some((permit, priority, ready)) = run.permit_of(effect) else { continue };
+            let Some(task) = run.task(permit) else { continue };
             let rules = catalog.limits_for(task.subject, task.task_queue, task.kind);
             let keys = keys_of_tasks.of(rules, &task, priority);
             if keys.is_empty() {
                 // It has left its rules. Its earlier offer must not follow this one.
-                if let Some(Use { ticket, .. }) = self.0.remove(&slot) {
-                    requests.push(SlotRequest {
-                        holder: run.holder(slot),
+                if let Some(Use { ticket, .. }) = self.0.remove(&permit) {
+                    requests.push(PermitRequest {
+                        holder: run.holder(permit),
                         ticket,
-                        ..SlotRequest::default()
+                        ..PermitRequest::default()
                     });
                 }
                 continue;
             }
-            let known = self.0.entry(slot).or_default();
+            let known = self.0.entry(permit).or_default();
             known.ticket = now.0.max(known.ticket + 1);
-            let (holder, rank) = (run.holder(slot), rank(priority, ready));
-            let claim = SlotRequest { holder, ticket: known.ticket, keys, rank };
+            let (holder, rank) = (run.holder(permit), rank(priority, ready));
+            let claim = PermitRequest { holder, ticket: known.ticket, keys, rank };
             // Matching may still have an earlier offer, for example from before a pause.
             let withdrawal = Effect::Withdraw(match effect {
                 Effect::OfferWorkflowTask(offer) => offer.scheduled_event_id,
@@ -327,12 +328,12 @@ impl Slots {
         requests
     }
 
-    pub fn granted(&mut self, run: Limited<'_>, grant: &SlotGrant) -> Granted {
-        let slot = (grant.holder.scheduled_event_id, grant.holder.attempt);
-        if run.task(slot).is_none() || run.holder(slot) != grant.holder {
+    pub fn granted(&mut self, run: Limited<'_>, grant: &PermitGrant) -> Granted {
+        let permit = (grant.holder.scheduled_event_id, grant.holder.attempt);
+        if run.task(permit).is_none() || run.holder(permit) != grant.holder {
             return Granted::NotNeeded;
         }
-        let known = self.0.entry(slot).or_default();
+        let known = self.0.entry(permit).or_default();
         match known.held_back.as_deref_mut() {
             None => Granted::InUse,
             Some((_, claim)) if claim.ticket != grant.ticket => {
@@ -354,7 +355,7 @@ impl Slots {
 #[derive(Debug)]
 pub enum Granted {
     Offer(Effect),
-    ClaimAgain(SlotRequest),
+    ClaimAgain(PermitRequest),
     InUse,
     NotNeeded,
 }
