@@ -8,7 +8,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::Bytes;
-use engine::matching::Visit;
+use engine::matching::Steal;
 use engine::rejection::Rejection;
 use http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
@@ -47,7 +47,7 @@ pub(crate) enum Redirect {
     /// The node on which a caller waits for a worker's answer.
     Node(Uuid),
     /// A task for a poll. If it is gone, the poll goes on here.
-    Task(Visit),
+    Task(Steal),
 }
 
 impl WireError {
@@ -352,7 +352,7 @@ pub(crate) enum CallError {
     ShardNotHere(u32),
     /// Another node has a task for the poll.
     #[error("the task is on another node; poll again")]
-    TaskElsewhere(Visit),
+    TaskElsewhere(Steal),
     /// The caller's own deadline is over. DEADLINE_EXCEEDED on the wire.
     #[error("context deadline exceeded")]
     DeadlineExceeded,
@@ -382,8 +382,8 @@ impl From<CallError> for WireError {
             CallError::ShardNotHere(shard) => {
                 Self::unavailable(error.to_string()).redirect(Redirect::Shard(shard))
             }
-            CallError::TaskElsewhere(visit) => {
-                Self::unavailable(error.to_string()).redirect(Redirect::Task(visit))
+            CallError::TaskElsewhere(steal) => {
+                Self::unavailable(error.to_string()).redirect(Redirect::Task(steal))
             }
             CallError::DeadlineExceeded => Self::deadline_exceeded(),
         }

@@ -18,7 +18,7 @@ mod pollers;
 mod presence;
 mod reserved;
 mod scaling;
-mod sharing;
+mod stealing;
 mod workers;
 
 #[cfg(test)]
@@ -39,7 +39,7 @@ pub use self::limiter::{RateLimit, RateLimitState};
 pub use self::pollers::PollerInfo;
 pub use self::presence::{Presence, PresentWorker};
 pub use self::reserved::Reserved;
-pub use self::sharing::{Announcement, Rank, Sharing, Supply, Visit};
+pub use self::stealing::{Announcement, Rank, Steal, Supply, WorkStealing};
 pub use self::workers::{Arrival, Poller, WorkerId};
 
 /// Priorities are from 1, the most urgent, to this.
@@ -292,13 +292,13 @@ impl<T, W: Clone + Ord> Matcher<T, W> {
 
     /// Registers a poller and returns its worker.
     pub fn greet(&mut self, poller: Poller<'_>, now_ns: i64) -> Arrival {
-        let arrival = self.greet_visitor(poller, now_ns);
+        let arrival = self.note_remote_poll(poller, now_ns);
         self.pollers.touch(poller, arrival.worker, now_ns);
         arrival
     }
 
     /// As [`Matcher::greet`], for the poller of another node. Only that node lists it.
-    pub fn greet_visitor(&mut self, poller: Poller<'_>, now_ns: i64) -> Arrival {
+    pub fn note_remote_poll(&mut self, poller: Poller<'_>, now_ns: i64) -> Arrival {
         self.used_at_ns = now_ns;
         self.limiter.set_worker_rate(poller.max_tasks_per_second, now_ns);
         self.workers.greet(poller, now_ns)

@@ -2,13 +2,13 @@
 //!
 //! [`search`] collects facts, [`conditions`] says which of them are alerts, [`tracker`] decides who hears what and when,
 //! [`message`] writes it, and a [`receiver`] gets it. Only the first and the last do I/O. The loops in this file never
-//! wait for each other, so a store or a receiver that hangs delays nothing else. In a cluster, [`duty`] says which node
+//! wait for each other, so a store or a receiver that hangs delays nothing else. In a cluster, [`leader`] says which node
 //! runs them.
 
 mod alert;
 mod conditions;
-mod duty;
 mod email;
+mod leader;
 mod message;
 mod receiver;
 mod search;
@@ -27,9 +27,9 @@ use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 pub(crate) use self::conditions::reasons;
-pub(crate) use self::duty::{AskReport, AskWritten, Duty, Written};
-use self::duty::{WritesElsewhere, until_turn_is};
 pub(crate) use self::email::{Mailer, SmtpSecurity};
+pub(crate) use self::leader::{AlertLeader, AskReport, AskWritten, Written};
+use self::leader::{WritesElsewhere, until_turn_is};
 use self::message::Message;
 pub(crate) use self::receiver::Receiver;
 pub(crate) use self::search::Thresholds;
@@ -44,7 +44,7 @@ use crate::sync::{Mutex, lock};
 const NOTE: &str = "alerts";
 /// How long the start waits for that note.
 const READ_PATIENCE: Duration = Duration::from_secs(5);
-/// How long a node whose duty ends waits for its deliveries, and then for its note.
+/// How long a node that no longer leads waits for its deliveries, and then for its note.
 const FINISH_TIME: Duration = Duration::from_secs(1);
 /// The pause after a failed delivery or write: the first one, and the longest.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5 * 60));
@@ -72,19 +72,19 @@ impl AlertOptions {
     }
 }
 
-/// Reports problems until the server stops. In a cluster, it only does so while this node is on duty.
-pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertOptions>, duty: Duty) {
+/// Reports problems until the server stops. In a cluster, it only does so while this node is the leader.
+pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertOptions>, leader: AlertLeader) {
     let (mut in_server, interval) = (InServer::default(), options.timing.interval());
     let take_turns = async {
         let Some(peers) = frontend.node.peers.as_deref() else {
             return send_until(pending(), &frontend, &options, &mut in_server).await;
         };
         loop {
-            duty.end();
+            leader.end();
             let search = async {
                 let (thresholds, window) = (options.thresholds, options.timing.window());
                 loop {
-                    duty.found(&in_server.search(&frontend, thresholds, window).await);
+                    leader.found(&in_server.search(&frontend, thresholds, window).await);
                     sleep(interval).await;
                 }
             };
@@ -93,7 +93,7 @@ pub(crate) async fn run(frontend: Arc<Frontend>, options: Arc<AlertOptions>, dut
                 () = until_turn_is(true, peers, interval) => {}
                 () = search => {}
             }
-            duty.begin(peers).await;
+            leader.begin(peers).await;
             tracing::info!("this node sends the alerts of the cluster now");
             let end = until_turn_is(false, peers, interval);
             send_until(end, &frontend, &options, &mut in_server).await;
@@ -186,7 +186,7 @@ impl Alerts<'_> {
         loop {
             let mut found = in_server.search(self.frontend, thresholds, timing.window()).await;
             if let Some(peers) = &self.frontend.node.peers {
-                found = duty::of_all_nodes(found, peers).await;
+                found = leader::of_all_nodes(found, peers).await;
             }
             let in_namespaces = lock(&self.in_namespaces).clone();
             found.extend(in_namespaces.alerts().cloned());

@@ -22,7 +22,7 @@ use store::Membership;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::alerts::Duty;
+use crate::alerts::AlertLeader;
 use crate::background::restarting;
 use crate::grpc::Frontend;
 use crate::node::Node;
@@ -44,20 +44,24 @@ pub struct ClusterOptions {
 pub(crate) struct Cluster {
     peers: Arc<Peers>,
     node: Arc<Node>,
-    duty: Duty,
+    leader: AlertLeader,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl Cluster {
     /// Begins to serve peers, and to take shards. Returns when the peers know this node, and it knows their last changes.
-    pub(crate) async fn join(frontend: &Arc<Frontend>, peers: Arc<Peers>, duty: Duty) -> Self {
+    pub(crate) async fn join(
+        frontend: &Arc<Frontend>,
+        peers: Arc<Peers>,
+        leader: AlertLeader,
+    ) -> Self {
         let vital = &frontend.node.vital;
-        let serving = peers.transport.serve(serve::handler(frontend, &peers, &duty));
+        let serving = peers.transport.serve(serve::handler(frontend, &peers, &leader));
         let mut cluster = Self {
             tasks: vec![vital.spawn("the task that serves other nodes", serving)],
             peers,
             node: Arc::clone(&frontend.node),
-            duty,
+            leader,
         };
         let peers = &cluster.peers;
         frontend.node.record_event(ClusterEventKind::Join, None, 0);
@@ -99,7 +103,7 @@ impl Cluster {
             while ownership::has_shards_to_give(peers) {
                 changes.next().await;
             }
-            self.duty.ended().await;
+            self.leader.ended().await;
         };
         let status = peers.status();
         // Peers that do not answer find out by themselves.

@@ -7,21 +7,25 @@ use tokio::time::Instant;
 
 use super::follow;
 use crate::access::AskLastUses;
-use crate::alerts::{AskReport, AskWritten, Duty, Written};
+use crate::alerts::{AlertLeader, AskReport, AskWritten, Written};
 use crate::functions::connect::ForwardedCall;
 use crate::grpc::{DescribeNode, Frontend};
 use crate::peers::{Kind, Look, PeerHandler, Peers, Received, Status, refusal};
 
-pub(super) fn handler(frontend: &Arc<Frontend>, peers: &Arc<Peers>, duty: &Duty) -> PeerHandler {
-    let duty = duty.clone();
+pub(super) fn handler(
+    frontend: &Arc<Frontend>,
+    peers: &Arc<Peers>,
+    leader: &AlertLeader,
+) -> PeerHandler {
+    let leader = leader.clone();
     let (frontend, peers) = (Arc::downgrade(frontend), Arc::downgrade(peers));
     Arc::new(move |request| {
         let server = frontend.upgrade().zip(peers.upgrade());
-        let duty = duty.clone();
+        let leader = leader.clone();
         Box::pin(async move {
             match (server, Received::read(request)) {
                 (Some((frontend, peers)), Some(request)) => {
-                    answer(&frontend, &peers, &duty, request).await
+                    answer(&frontend, &peers, &leader, request).await
                 }
                 (None, _) => refusal("the node has stopped"),
                 (_, None) => refusal("the node is too old for this request"),
@@ -30,7 +34,12 @@ pub(super) fn handler(frontend: &Arc<Frontend>, peers: &Arc<Peers>, duty: &Duty)
     })
 }
 
-async fn answer(frontend: &Arc<Frontend>, peers: &Peers, duty: &Duty, request: Received) -> Bytes {
+async fn answer(
+    frontend: &Arc<Frontend>,
+    peers: &Peers,
+    leader: &AlertLeader,
+    request: Received,
+) -> Bytes {
     let (node, from) = (&frontend.node, request.from);
     match request.kind {
         Kind::Ping => {
@@ -67,7 +76,7 @@ async fn answer(frontend: &Arc<Frontend>, peers: &Peers, duty: &Duty, request: R
             request.answer(hear).await
         }
         Kind::LastUses => request.answer(async |AskLastUses {}| frontend.access.last_uses()).await,
-        Kind::AlertReport => request.answer(async |AskReport {}| duty.report()).await,
+        Kind::AlertReport => request.answer(async |AskReport {}| leader.report()).await,
         Kind::Written => request.answer(async |AskWritten {}| Written::take(node)).await,
         Kind::QuotaUsage => request.answer(async |usage| node.quotas.answer(from, usage)).await,
         Kind::DescribeNode => request.answer(|DescribeNode {}| frontend.describe_node()).await,

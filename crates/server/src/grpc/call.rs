@@ -118,8 +118,8 @@ pub(crate) struct Metadata {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Forwarded {
-    /// For a poll: see [`engine::matching::Visit::rival`].
-    pub(crate) rival: Option<Rank>,
+    /// For a poll: see [`engine::matching::Steal::best_other`].
+    pub(crate) best_other: Option<Rank>,
 }
 
 impl Metadata {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::matching::{Rank, Visit};
+use engine::matching::{Rank, Steal};
 use prost::Message;
 use store::Member;
 use tokio::time::{Instant, timeout};
@@ -63,9 +63,9 @@ pub(crate) struct ForwardedCall {
     /// As the header of W3C Trace Context. Empty if the call is not traced.
     #[prost(string, tag = "14")]
     trace_parent: String,
-    /// See [`Forwarded::rival`].
+    /// See [`Forwarded::best_other`].
     #[prost(message, optional, tag = "15")]
-    rival: Option<Rank>,
+    best_other: Option<Rank>,
 }
 
 /// Without a name and an id, the role applies everywhere.
@@ -142,8 +142,9 @@ impl Forwarding<'_> {
                         .await
                         .unwrap_or(Err(error));
                 }
-                Some(Redirect::Task(Visit { node, rival })) => {
-                    if let Some(task) = self.visit(self.peers.view().member(node), rival).await {
+                Some(Redirect::Task(Steal { node, best_other })) => {
+                    if let Some(task) = self.steal(self.peers.view().member(node), best_other).await
+                    {
                         return Ok(task);
                     }
                 }
@@ -208,9 +209,10 @@ impl Forwarding<'_> {
     }
 
     /// Polls another node without waiting there. Returns the framed task, if there was one.
-    async fn visit(&self, node: Option<&Member>, rival: Option<Rank>) -> Option<Bytes> {
+    async fn steal(&self, node: Option<&Member>, best_other: Option<Rank>) -> Option<Bytes> {
         let node = node.filter(|node| !self.peers.is_silent(node.id))?;
-        let reply = self.peers.ask(node, &self.request(rival)).await.ok()?.into_result().ok()?;
+        let reply =
+            self.peers.ask(node, &self.request(best_other)).await.ok()?.into_result().ok()?;
         (!wire::unframe(reply.clone()).is_empty()).then_some(reply)
     }
 
@@ -219,12 +221,12 @@ impl Forwarding<'_> {
         self.peers.ask_all(&self.request(None)).await;
     }
 
-    fn request(&self, rival: Option<Rank>) -> ForwardedCall {
+    fn request(&self, best_other: Option<Rank>) -> ForwardedCall {
         ForwardedCall {
             service: self.rule.service.to_owned(),
             method: self.rule.method.to_owned(),
             message: self.message.clone(),
-            rival,
+            best_other,
             ..ForwardedCall::of(&self.metadata)
         }
     }
@@ -298,7 +300,7 @@ impl ForwardedCall {
                 .and_then(|left| Instant::now().checked_add(Duration::from_millis(left))),
             is_person: self.is_person,
             trace_parent: TraceParent::parse(&self.trace_parent, None).map(Arc::new),
-            forwarded: Some(Forwarded { rival: self.rival }),
+            forwarded: Some(Forwarded { best_other: self.best_other }),
             ..Metadata::of(caller)
         }
     }

@@ -1,5 +1,5 @@
 //! Tells other nodes what waits in the queues of this one, and hears the same from them. The rules are in
-//! [`engine::matching::Sharing`].
+//! [`engine::matching::WorkStealing`].
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

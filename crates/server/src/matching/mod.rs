@@ -42,7 +42,7 @@ use std::time::Duration;
 
 use engine::deployment::{Directive, Version};
 use engine::execution::{ActivityTaskOffer, WorkflowTaskOffer};
-use engine::matching::{POLLER_TTL, QUERY_POLLER_WITHIN, RateLimit, STICKY_POLLER_WITHIN, Visit};
+use engine::matching::{POLLER_TTL, QUERY_POLLER_WITHIN, RateLimit, STICKY_POLLER_WITHIN, Steal};
 use engine::rejection::Rejection;
 use proto::temporal::api::enums::v1::{TaskQueueType, VersioningBehavior};
 use proto::temporal::api::taskqueue::v1::TaskQueueConfig;
@@ -55,7 +55,7 @@ use self::families::Families;
 use self::life_signs::LifeSigns;
 use self::parts::{routed, stored};
 pub(crate) use self::pending::PendingRequests;
-pub(crate) use self::poll::{Poll, Visitor};
+pub(crate) use self::poll::{Poll, RemotePoll};
 use self::presence::LastWorkers;
 pub(crate) use self::queue::Delivery;
 use self::queue::{Context, Offer, Queue};
@@ -373,7 +373,7 @@ impl Matching {
         namespace: Uuid,
         kind: QueueKind,
         poll: &Poll,
-    ) -> Result<Option<Delivery>, Visit> {
+    ) -> Result<Option<Delivery>, Steal> {
         let now_ns = self.now_ns();
         // A sticky queue belongs to one worker, so it has no parts for versions.
         let version = poll.version.as_ref().filter(|_| !poll.sticky);
@@ -405,7 +405,7 @@ impl Matching {
             let sends_heartbeats = !poll.worker_instance_key.is_empty();
             connection.expect_silence(sdks::silence_max(&poll.sdk.0, sends_heartbeats));
         }
-        if delivery.is_none() && !poll.sticky && poll.visit.is_none() {
+        if delivery.is_none() && !poll.sticky && poll.remote.is_none() {
             queue.counts.poll_timed_out((kind.task_queue_type(), name));
         }
         Ok(delivery)

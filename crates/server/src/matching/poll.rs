@@ -34,12 +34,12 @@ pub(crate) struct Poll {
     /// The poll must be answered before this time.
     pub until: Instant,
     /// Set if the worker polls another node.
-    pub visit: Option<Visitor>,
+    pub remote: Option<RemotePoll>,
 }
 
 /// A poll of another node. It gets a task at once, or none.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Visitor {
-    /// See [`engine::matching::Visit::rival`].
-    pub rival: Option<Rank>,
+pub(crate) struct RemotePoll {
+    /// See [`engine::matching::Steal::best_other`].
+    pub best_other: Option<Rank>,
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use engine::deployment::Version;
 use engine::execution::Priority;
 use engine::matching::{
-    Announcement, IDLE_AFTER, Matcher, Poller, Presence, RateLimit, Reserved, Sharing, TaskMeta,
-    Visit, WorkerId,
+    Announcement, IDLE_AFTER, Matcher, Poller, Presence, RateLimit, Reserved, Steal, TaskMeta,
+    WorkStealing, WorkerId,
 };
 use engine::time::Timestamp;
 use proto::temporal::api::enums::v1::TaskQueueType;
@@ -58,7 +58,7 @@ pub(super) struct Queue {
 
 struct Inner {
     matcher: Matcher<Offer, u64>,
-    sharing: Sharing,
+    sharing: WorkStealing,
     waiting: HashMap<u64, Waiter>,
     next_waiter: u64,
     /// When a timer will release the next task that a rate limit holds back.
@@ -70,7 +70,7 @@ struct Inner {
 }
 
 struct Waiter {
-    sender: oneshot::Sender<Result<Delivery, Visit>>,
+    sender: oneshot::Sender<Result<Delivery, Steal>>,
     worker_instance_key: String,
 }
 
@@ -193,7 +193,7 @@ impl Queue {
         matcher.hold(held);
         let inner = Inner {
             matcher,
-            sharing: Sharing::default(),
+            sharing: WorkStealing::default(),
             waiting: HashMap::default(),
             next_waiter: 0,
             timed_ns: None,
@@ -332,7 +332,7 @@ impl Queue {
         }
     }
 
-    /// See [`Sharing::announce`]. Does nothing if that has happened since it became due at this time.
+    /// See [`WorkStealing::announce`]. Does nothing if that has happened since it became due at this time.
     pub(super) fn announce(&self, due_ns: i64) -> (Option<Announcement>, Option<i64>) {
         let (now_ns, inner) = (self.now_ns(), &mut *lock(&self.inner));
         if !inner.sharing.is_due(due_ns) || inner.unloaded {
@@ -349,11 +349,11 @@ impl Queue {
         while inner.sharing.has_remote(now_ns)
             && let Some(waiter) = inner.matcher.dismiss_waiter()
         {
-            if let (Some(waiter), Some(visit)) =
-                (inner.waiting.remove(&waiter), inner.sharing.visit(None, now_ns))
+            if let (Some(waiter), Some(steal)) =
+                (inner.waiting.remove(&waiter), inner.sharing.steal(None, now_ns))
             {
                 // If the poller has disconnected, the other node announces its task again.
-                drop(waiter.sender.send(Err(visit)));
+                drop(waiter.sender.send(Err(steal)));
             }
         }
     }
@@ -364,7 +364,7 @@ impl Queue {
         poll: &Poll,
         has_left: &(dyn Fn() -> bool + Sync),
         now_ns: i64,
-    ) -> Result<Option<Delivery>, Visit> {
+    ) -> Result<Option<Delivery>, Steal> {
         let (mut receiver, waiting, worker) = {
             let mut inner = lock(&self.inner);
             // Check this under the lock. The shutdown of a worker is recorded first, and its polls are ended
@@ -383,24 +383,24 @@ impl Queue {
                 connection: poll.connection.as_ref().map(ClientConnection::end),
             };
             self.changed(&mut inner, now_ns);
-            let arrival = match poll.visit {
-                Some(_) => inner.matcher.greet_visitor(poller, now_ns),
+            let arrival = match poll.remote {
+                Some(_) => inner.matcher.note_remote_poll(poller, now_ns),
                 None => inner.matcher.greet(poller, now_ns),
             };
             let next = |inner: &Inner| inner.matcher.supply(now_ns).ready.map(|(rank, _)| rank);
-            if let Some(visitor) = poll.visit {
-                if visitor.rival.is_some_and(|rival| next(&inner) > Some(rival)) {
+            if let Some(remote) = poll.remote {
+                if remote.best_other.is_some_and(|best_other| next(&inner) > Some(best_other)) {
                     return Ok(None);
                 }
             } else if inner.sharing.has_remote(now_ns) {
                 let local = next(&inner);
-                inner.sharing.visit(local, now_ns).map_or(Ok(()), Err)?;
+                inner.sharing.steal(local, now_ns).map_or(Ok(()), Err)?;
             }
             if let Some(offer) = inner.matcher.poll_as(waiter, arrival, now_ns) {
-                inner.gave(poll.visit.is_none(), now_ns);
+                inner.gave(poll.remote.is_none(), now_ns);
                 return Ok(Some(self.delivery(offer).for_worker(arrival.worker)));
             }
-            if poll.visit.is_some() {
+            if poll.remote.is_some() {
                 inner.matcher.cancel(&waiter);
                 return Ok(None);
             }

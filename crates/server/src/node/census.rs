@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::Node;
 use crate::hash::HashMap;
 use crate::metrics::{Exposition, Labels, OTHER, ROWS_MAX, expose_job_queues, names};
-use crate::peers::{DUTY_SHARD, Peers};
+use crate::peers::{LEADER_SHARD, Peers};
 use crate::shard::CallError;
 use crate::sync::{Mutex, lock};
 use crate::visibility::{closed_recently, count_groups, kind_is, open, stuck};
@@ -69,7 +69,7 @@ impl Node {
     /// The latest count. Counts again if it is not fresh.
     pub(crate) async fn census(self: &Arc<Self>, namespaces: &[Arc<Namespace>]) -> Arc<Counted> {
         let counts =
-            |peers: &Peers| peers.view().owner(DUTY_SHARD).is_some_and(|it| it.id == peers.id);
+            |peers: &Peers| peers.view().owner(LEADER_SHARD).is_some_and(|it| it.id == peers.id);
         if !self.peers.as_deref().is_none_or(counts) {
             return Arc::default();
         }

@@ -41,7 +41,7 @@ const ALL_WITHIN: Duration = Duration::from_secs(3);
 const TELL_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// The owner of this shard does what only one node may do.
-pub(crate) const DUTY_SHARD: u32 = 0;
+pub(crate) const LEADER_SHARD: u32 = 0;
 
 /// What this node knows of a peer from the peer itself.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -195,8 +195,8 @@ impl Background {
         &mut self,
         frontend: &Arc<Frontend>,
         options: Option<AlertOptions>,
-    ) -> alerts::Duty {
-        let leader = alerts::Duty::default();
+    ) -> alerts::AlertLeader {
+        let leader = alerts::AlertLeader::default();
         let Some(mut options) = options else { return leader };
         // Nobody can follow a link to 0.0.0.0.
         let address = frontend.addresses.ui.filter(|address| !address.ip().is_unspecified());

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::task_view;
 use super::task_view::{HISTORY, next_page, normal_queue};
 use crate::grpc::{Call, Frontend, Metadata, WireError, api, deployment, validate};
-use crate::matching::{Poll, QueueKind, Visitor};
+use crate::matching::{Poll, QueueKind, RemotePoll};
 use crate::node::{PolledKind, PolledWorkflowTask, poll_hold};
 use crate::wire::Reply;
 
@@ -66,7 +66,7 @@ pub(crate) fn poll(
         sdk: (metadata.client_name.to_string(), metadata.client_version.to_string()),
         connection: metadata.caller.connection().cloned(),
         until: now + hold,
-        visit: metadata.forwarded.map(|forwarded| Visitor { rival: forwarded.rival }),
+        remote: metadata.forwarded.map(|forwarded| RemotePoll { best_other: forwarded.best_other }),
     }))
 }
 

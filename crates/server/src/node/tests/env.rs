@@ -269,7 +269,7 @@ impl TestEnv {
             sdk: Default::default(),
             connection: None,
             until: Instant::now() + PATIENCE,
-            visit: None,
+            remote: None,
         }
     }
 

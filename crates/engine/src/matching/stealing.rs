@@ -1,7 +1,7 @@
 //! One task queue on several nodes (docs/cluster.md#tasks).
 //!
 //! A task waits on the node of its execution. Each node tells the others what its part of the queue has ready, and a poller
-//! visits the node with the best task. The task itself never moves, so no lost message can lose it.
+//! steals from the node with the best task (work stealing). The task itself never moves, so no lost message can lose it.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +14,9 @@ const SECOND_NS: i64 = 1_000_000_000;
 const REPEAT_NS: i64 = SECOND_NS;
 /// A node says this often that its queue still has pollers. A sticky queue counts as dead after three times as long.
 const REPEAT_POLLED_NS: i64 = 3 * SECOND_NS;
-/// One announcement causes at most so many visits from each node.
-const VISITS_MAX: usize = 64;
-/// A queue is busy if its own pollers take more tasks in a second. A visit costs more than the exact order is worth then.
+/// One announcement causes at most so many steals from each node.
+const STEALS_MAX: usize = 64;
+/// A queue is busy if its own pollers take more tasks in a second. A steal costs more than the exact order is worth then.
 const BUSY_FROM: u32 = 50;
 /// A busy queue keeps a task for its own pollers until they have taken none for this long.
 const BUSY_KEEP_NS: i64 = 20 * MILLISECOND_NS;
@@ -78,27 +78,27 @@ impl Announcement {
 
 /// Sends a poller to another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Visit {
+pub struct Steal {
     pub node: Uuid,
     /// The best task that the poller can have in another place. It takes no worse one.
-    pub rival: Option<Rank>,
+    pub best_other: Option<Rank>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Remote {
     next: Rank,
     /// How many more pollers go there.
-    visits: u32,
+    steals: u32,
     heard_ns: i64,
 }
 
 /// What one node knows about the other parts of a queue, and what it has told them.
 #[derive(Debug, Default)]
-pub struct Sharing {
+pub struct WorkStealing {
     remote: BTreeMap<Uuid, Remote>,
     /// When a poller was last at another node.
     polled_ns: Option<i64>,
-    /// When [`Sharing::announce`] is due.
+    /// When [`WorkStealing::announce`] is due.
     due_ns: Option<i64>,
     /// What the others believe to be ready here, and when they were told.
     told: Option<((Rank, usize), i64)>,
@@ -114,12 +114,12 @@ pub struct Sharing {
     taken_ns: i64,
 }
 
-impl Sharing {
+impl WorkStealing {
     fn is_busy(&self, now_ns: i64) -> bool {
         now_ns < self.busy_until_ns
     }
 
-    /// A task has left: for a poller of this node or for a visitor, and under a rate limit or not.
+    /// A task has left: for a poller of this node or for a remote poll, and under a rate limit or not.
     pub fn gave(&mut self, is_local: bool, is_limited: bool, now_ns: i64) {
         self.has_given = true;
         self.spent = self.spent.saturating_add(is_limited.into());
@@ -139,14 +139,14 @@ impl Sharing {
         self.has_new_rate = true;
     }
 
-    /// The queue has changed. Returns when [`Sharing::announce`] is due, if that is earlier than before.
+    /// The queue has changed. Returns when [`WorkStealing::announce`] is due, if that is earlier than before.
     pub fn changed(&mut self, now_ns: i64) -> Option<i64> {
         let due_ns = if self.is_busy(now_ns) { now_ns + BUSY_KEEP_NS } else { now_ns };
         let is_earlier = self.due_ns.is_none_or(|before_ns| due_ns < before_ns);
         is_earlier.then(|| *self.due_ns.insert(due_ns))
     }
 
-    /// Whether this is still the time at which [`Sharing::announce`] is due.
+    /// Whether this is still the time at which [`WorkStealing::announce`] is due.
     pub fn is_due(&self, at_ns: i64) -> bool {
         self.due_ns == Some(at_ns)
     }
@@ -162,7 +162,7 @@ impl Sharing {
         let ready = supply
             .ready
             .filter(|_| kept.is_none())
-            .map(|(next, count)| (next, count.min(VISITS_MAX)));
+            .map(|(next, count)| (next, count.min(STEALS_MAX)));
         let is_stale =
             |(told, at_ns)| Some(told) != ready || self.has_given || now_ns >= at_ns + REPEAT_NS;
         let is_polled_again = |polled_ns| {
@@ -204,7 +204,7 @@ impl Sharing {
         match announcement.next {
             Some(next) => self
                 .remote
-                .insert(node, Remote { next, visits: announcement.count, heard_ns: now_ns }),
+                .insert(node, Remote { next, steals: announcement.count, heard_ns: now_ns }),
             None => self.remote.remove(&node),
         };
     }
@@ -212,12 +212,12 @@ impl Sharing {
     /// Whether another node may have a task.
     pub fn has_remote(&mut self, now_ns: i64) -> bool {
         self.remote
-            .retain(|_, remote| remote.visits > 0 && now_ns < remote.heard_ns + 3 * REPEAT_NS);
+            .retain(|_, remote| remote.steals > 0 && now_ns < remote.heard_ns + 3 * REPEAT_NS);
         !self.remote.is_empty()
     }
 
     /// Where a poller should go, unless the `local` task is at least as good as those of other nodes.
-    pub fn visit(&mut self, local: Option<Rank>, now_ns: i64) -> Option<Visit> {
+    pub fn steal(&mut self, local: Option<Rank>, now_ns: i64) -> Option<Steal> {
         self.has_remote(now_ns);
         let lead_ns = if self.is_busy(now_ns) { BUSY_LEAD_NS } else { 0 };
         let local = local
@@ -226,12 +226,12 @@ impl Sharing {
         if local.is_some_and(|local| local <= best.next) {
             return None;
         }
-        best.visits -= 1;
+        best.steals -= 1;
         let others =
             self.remote.iter().filter(|(other, _)| **other != node).map(|(_, remote)| remote.next);
-        // Under load the other announcements are out of date, and a visitor that insisted on them would come back empty.
-        let is_exact = self.remote.values().all(|remote| (remote.visits as usize) < VISITS_MAX / 2);
-        Some(Visit { node, rival: others.filter(|_| is_exact).chain(local).min() })
+        // Under load the other announcements are out of date, and a remote poll that insisted on them would come back empty.
+        let is_exact = self.remote.values().all(|remote| (remote.steals as usize) < STEALS_MAX / 2);
+        Some(Steal { node, best_other: others.filter(|_| is_exact).chain(local).min() })
     }
 
     /// Whether a poller was at another node within this last period.
@@ -255,35 +255,39 @@ mod tests {
         Supply { ready: Some((next, 1)), ..Supply::default() }
     }
 
-    fn hearing(ranks: &[Rank]) -> Sharing {
-        let mut sharing = Sharing::default();
+    fn hearing(ranks: &[Rank]) -> WorkStealing {
+        let mut stealing = WorkStealing::default();
         for (node, next) in NODES.into_iter().zip(ranks) {
-            sharing.receive(node, &Sharing::default().announce(supply(*next), NOW).0.unwrap(), NOW);
+            stealing.receive(
+                node,
+                &WorkStealing::default().announce(supply(*next), NOW).0.unwrap(),
+                NOW,
+            );
         }
-        sharing
+        stealing
     }
 
-    fn busy(mut sharing: Sharing) -> Sharing {
-        (0..=BUSY_FROM).for_each(|_| sharing.gave(true, false, NOW));
-        sharing
+    fn busy(mut stealing: WorkStealing) -> WorkStealing {
+        (0..=BUSY_FROM).for_each(|_| stealing.gave(true, false, NOW));
+        stealing
     }
 
     #[test]
     fn pollers_go_to_the_best_task_once() {
         let (urgent, old, local) = (rank(1, 0), rank(3, 9), rank(3, 5));
-        let mut sharing = hearing(&[old, urgent]);
+        let mut stealing = hearing(&[old, urgent]);
         assert_eq!(
-            sharing.visit(Some(local), NOW),
-            Some(Visit { node: NODES[1], rival: Some(old) })
+            stealing.steal(Some(local), NOW),
+            Some(Steal { node: NODES[1], best_other: Some(old) })
         );
         assert_eq!(
-            sharing.visit(Some(local), NOW),
-            Some(Visit { node: NODES[0], rival: Some(local) })
+            stealing.steal(Some(local), NOW),
+            Some(Steal { node: NODES[0], best_other: Some(local) })
         );
-        assert_eq!(sharing.visit(None, NOW), None);
-        assert_eq!(hearing(&[local]).visit(Some(old), NOW), None);
+        assert_eq!(stealing.steal(None, NOW), None);
+        assert_eq!(hearing(&[local]).steal(Some(old), NOW), None);
         assert_eq!(
-            hearing(&[old]).visit(None, NOW + 3 * REPEAT_NS),
+            hearing(&[old]).steal(None, NOW + 3 * REPEAT_NS),
             None,
             "the node may have died"
         );
@@ -291,32 +295,33 @@ mod tests {
 
     #[test]
     fn a_busy_queue_prefers_its_own_tasks_but_starves_no_other() {
-        let visits = |remote| busy(hearing(&[remote])).visit(Some(rank(3, 0)), NOW).is_some();
-        assert_eq!([rank(3, 50), rank(3, 500), rank(2, 0)].map(visits), [false, true, true]);
-        let mut sharing = busy(Sharing::default());
-        let (told, due_ns) = sharing.announce(supply(rank(3, 0)), NOW);
+        let steals = |remote| busy(hearing(&[remote])).steal(Some(rank(3, 0)), NOW).is_some();
+        assert_eq!([rank(3, 50), rank(3, 500), rank(2, 0)].map(steals), [false, true, true]);
+        let mut stealing = busy(WorkStealing::default());
+        let (told, due_ns) = stealing.announce(supply(rank(3, 0)), NOW);
         assert_eq!(told, None);
-        assert!(sharing.announce(supply(rank(3, 0)), due_ns.unwrap()).0.is_some());
+        assert!(stealing.announce(supply(rank(3, 0)), due_ns.unwrap()).0.is_some());
     }
 
     #[test]
     fn a_busy_queue_keeps_a_task_while_its_own_pollers_get_nearer() {
-        let is_told =
-            |age_ms| busy(Sharing::default()).announce(supply(rank(3, age_ms)), NOW).0.is_some();
+        let is_told = |age_ms| {
+            busy(WorkStealing::default()).announce(supply(rank(3, age_ms)), NOW).0.is_some()
+        };
         assert_eq!([100, 300].map(is_told), [false, true]);
     }
 
     #[test]
     fn a_waiting_task_is_announced_again_until_it_has_left() {
-        let mut sharing = Sharing::default();
-        let (first, due_ns) = sharing.announce(supply(rank(3, 0)), NOW);
-        assert_eq!(sharing.announce(supply(rank(3, 0)), NOW + 1), (None, due_ns));
-        assert_eq!(sharing.announce(supply(rank(3, 0)), due_ns.unwrap()).0, first);
+        let mut stealing = WorkStealing::default();
+        let (first, due_ns) = stealing.announce(supply(rank(3, 0)), NOW);
+        assert_eq!(stealing.announce(supply(rank(3, 0)), NOW + 1), (None, due_ns));
+        assert_eq!(stealing.announce(supply(rank(3, 0)), due_ns.unwrap()).0, first);
         let later = due_ns.unwrap() + 1;
         assert_eq!(
-            sharing.announce(Supply::default(), later),
+            stealing.announce(Supply::default(), later),
             (Some(Announcement::default()), None)
         );
-        assert_eq!(sharing.announce(Supply::default(), later), (None, None));
+        assert_eq!(stealing.announce(Supply::default(), later), (None, None));
     }
 }

@@ -1,4 +1,4 @@
-//! One node of a cluster sends the alerts for all of them (docs/cluster.md#alerts). It is **on duty**, and asks the others for what
+//! One node of a cluster sends the alerts for all of them (docs/cluster.md#alerts). It is the **leader**, and asks the others for what
 //! only they know.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,14 +13,14 @@ use uuid::Uuid;
 
 use super::alert::Alert;
 use crate::node::Node;
-use crate::peers::{DUTY_SHARD, Kind, Links, PeerRequest, Peers, id_of};
+use crate::peers::{Kind, LEADER_SHARD, Links, PeerRequest, Peers, id_of};
 
 /// How long a node waits for the one before it to store its note, and how often it asks.
 const RELIEF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(50));
 
 /// What the alerts of this node show to the rest of the server. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Duty(watch::Sender<Report>);
+pub(crate) struct AlertLeader(watch::Sender<Report>);
 
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct AskReport {}
@@ -29,7 +29,7 @@ pub(crate) struct AskReport {}
 pub(crate) struct Report {
     /// It stays true until the node has stored its note.
     #[prost(bool, tag = "1")]
-    is_on_duty: bool,
+    is_leader: bool,
     /// What is wrong with the node itself, as JSON.
     #[prost(bytes = "bytes", tag = "2")]
     alerts: Bytes,
@@ -63,33 +63,33 @@ impl Written {
     }
 }
 
-impl Duty {
+impl AlertLeader {
     pub(crate) fn report(&self) -> Report {
         self.0.borrow().clone()
     }
 
-    /// Waits until this node is off duty, and has stored its note.
+    /// Waits until this node no longer leads, and has stored its note.
     pub(crate) async fn ended(&self) {
         // The sender lives as long as `self`, so there is no error.
-        let _ = self.0.subscribe().wait_for(|report| !report.is_on_duty).await;
+        let _ = self.0.subscribe().wait_for(|report| !report.is_leader).await;
     }
 
-    /// Waits until no other node is on duty, but not for one that hangs.
+    /// Waits until no other node is the leader, but not for one that hangs.
     pub(super) async fn begin(&self, peers: &Peers) {
         let relieved = async {
-            while peers.ask_reachable(&AskReport {}).await.iter().any(|(_, it)| it.is_on_duty) {
+            while peers.ask_reachable(&AskReport {}).await.iter().any(|(_, it)| it.is_leader) {
                 sleep(RELIEF.1).await;
             }
         };
         let _ = timeout(RELIEF.0, relieved).await;
-        self.0.send_modify(|report| report.is_on_duty = true);
+        self.0.send_modify(|report| report.is_leader = true);
     }
 
     pub(super) fn end(&self) {
-        self.0.send_modify(|report| report.is_on_duty = false);
+        self.0.send_modify(|report| report.is_leader = false);
     }
 
-    /// Keeps what is wrong with this node, for the one on duty.
+    /// Keeps what is wrong with this node, for the leader.
     pub(super) fn found(&self, alerts: &[Alert]) {
         let alerts = serde_json::to_vec(alerts).unwrap_or_default().into();
         self.0.send_modify(|report| report.alerts = alerts);
@@ -115,7 +115,7 @@ pub(super) async fn until_turn_is(wanted: bool, peers: &Peers, interval: Duratio
 /// answers stands in.
 fn has_turn(me: Uuid, view: &View, links: &Links, can_commit: bool) -> bool {
     let answers = |id: &Uuid| links.get(id).is_none_or(|link| link.silent_since.is_none());
-    let owner = view.owner(DUTY_SHARD).map(|owner| owner.id).filter(answers);
+    let owner = view.owner(LEADER_SHARD).map(|owner| owner.id).filter(answers);
     let stand_in = view.members.iter().map(|member| member.id).find(answers);
     owner.or(stand_in.filter(|_| !can_commit)) == Some(me)
 }
@@ -175,7 +175,7 @@ mod tests {
             let (name, contact) = Default::default();
             Member { id, name, contact, commits: 0, promise_end: Instant::now() }
         };
-        let owners = [(DUTY_SHARD, ids[2])].into();
+        let owners = [(LEADER_SHARD, ids[2])].into();
         let view = View { members: ids.map(member).into(), owners, ..View::default() };
         let silent = Link { silent_since: Some(Instant::now()), ..Link::default() };
         let turns = |dead: &[Uuid], can_commit| {
