@@ -65,6 +65,7 @@ mod test_folder;
 pub mod time_skipping;
 mod tls;
 mod traces;
+mod transport_error;
 mod turns;
 mod visibility;
 mod web_client;

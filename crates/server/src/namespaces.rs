@@ -23,6 +23,8 @@ use crate::call_context::CallContext;
 use crate::error::WireError;
 use crate::registry::{self, Entries, Registries, Registry, Write, put};
 
+/// The name that stands for all namespaces.
+pub(crate) const ALL: &str = "*";
 pub(crate) const SYSTEM_NAMESPACE: &str = "temporal-system";
 pub(crate) const SYSTEM_ID: Uuid = Uuid::from_u128(0x32049b68_7872_4094_8e63_d0dd59896a83);
 /// The namespace that clients use when they name none.

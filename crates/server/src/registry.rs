@@ -162,7 +162,7 @@ impl Registries {
         Self { store, peers, open: Arc::default(), followed }
     }
 
-    #[cfg(test)]
+    /// For a server without peers.
     pub(crate) fn alone(store: Arc<dyn Store>) -> Self {
         Self::new(store, None)
     }

@@ -34,7 +34,7 @@ use tokio::time::Instant;
 use tower_service::Service;
 
 use crate::hosts::is_loopback;
-use crate::peers::TransportError;
+use crate::transport_error::TransportError;
 
 /// How long an HTTP/2 connection with an open request may be silent.
 const PING_AFTER: Duration = Duration::from_secs(30);

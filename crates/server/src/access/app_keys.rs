@@ -11,7 +11,8 @@ use super::control::{AccessControl, Credential};
 use super::principal::Role;
 use super::secret::{Secret, random_bytes};
 use crate::clock::wall_time;
-use crate::digest::Digest;
+use crate::digest::{Digest, hex};
+use crate::functions::without_key_prefix;
 
 /// The limits for the characters of a key that an operator brings.
 const LENGTH: std::ops::RangeInclusive<usize> = 16..=256;
@@ -21,19 +22,6 @@ pub(crate) struct AppKey {
     pub(crate) credential: Credential,
     pub(crate) principal: String,
     pub(crate) namespace: Uuid,
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .flat_map(|byte| [byte >> 4, byte & 15])
-        .filter_map(|digit| char::from_digit(digit.into(), 16))
-        .collect()
-}
-
-/// A signing key or its hash without a beginning such as `signkey-prod-`.
-pub(crate) fn without_key_prefix(key: &str) -> &str {
-    key.strip_prefix("signkey-").and_then(|rest| rest.split_once('-')).map_or(key, |(_, key)| key)
 }
 
 /// What an app presents for a signing key. `None` if the key is not hexadecimal.

@@ -50,7 +50,7 @@ pub(crate) struct CallbackTokens(hmac::Key);
 
 impl CallbackTokens {
     /// Reads the key, or creates it.
-    pub(super) async fn open(registries: &Registries) -> Result<Self, StoreError> {
+    pub(crate) async fn open(registries: &Registries) -> Result<Self, StoreError> {
         const NAME: &str = "callback-tokens";
         let find_or_create = |all: &Entries<SigningKey>| {
             Ok::<_, StoreError>(match all.get(NAME).filter(|key| !key.bytes.is_empty()) {

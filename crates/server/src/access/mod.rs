@@ -6,14 +6,13 @@
 //! - [`accounts`]: users, API keys and stored roles, in the registry. [`changes`]: the rules for changing them.
 //! - [`revision`]: tells waiting calls that an account has changed.
 //! - [`first_admin`]: the user and the key of the first start. [`last_uses`]: when keys were used, on any node.
-//! - [`passwords`], [`secret`]: how passwords and keys are made and stored.
+//! - [`passwords`]: how passwords are checked and stored. [`app_keys`]: the keys of apps.
 //! - [`jwt`]: checks tokens. [`key_set`]: the keys that sign them. [`signatures`]: the cryptography.
 //! - [`sign_in`]: the sessions of the web UI, and single sign-on.
-//! - [`callback_tokens`]: proves that this server gave out the token of a Nexus callback.
 
 mod accounts;
 mod app_keys;
-mod callback_tokens;
+pub(crate) mod callback_tokens;
 pub(crate) mod changes;
 mod control;
 mod first_admin;
@@ -23,13 +22,11 @@ mod last_uses;
 mod passwords;
 mod principal;
 mod revision;
-mod secret;
+pub(crate) mod secret;
 pub(crate) mod sign_in;
 mod signatures;
 
 pub(crate) use self::accounts::{Account, Accounts, StoredGrant};
-pub(crate) use self::app_keys::{hex, without_key_prefix};
-pub(crate) use self::callback_tokens::{CallbackTokens, TokenHolder};
 pub use self::control::AccessOptions;
 pub(crate) use self::control::{AccessControl, Credential, OpenError};
 pub(crate) use self::first_admin::AUTHOR as FIRST_ADMIN_AUTHOR;
@@ -42,5 +39,4 @@ pub(crate) use self::principal::{
     normal_name, parse_role, role_name,
 };
 pub(crate) use self::revision::Revision;
-pub use self::secret::Secret;
 pub use self::sign_in::{OidcOptions, SessionOptions, SignInOptions};

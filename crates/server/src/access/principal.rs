@@ -8,8 +8,7 @@ use engine::time::Timestamp;
 pub(crate) use proto::steadfast::api::v1::Role;
 use uuid::Uuid;
 
-/// How the API writes [`Place::All`].
-pub(crate) const ALL: &str = "*";
+pub(crate) use crate::namespaces::ALL;
 
 pub(crate) const ANONYMOUS: &str = "anonymous";
 /// A handler of a Nexus operation that has only its callback token.

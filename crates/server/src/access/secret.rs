@@ -55,7 +55,7 @@ impl Debug for Secret {
     }
 }
 
-pub(super) fn random_bytes<const BYTES: usize>() -> [u8; BYTES] {
+pub(crate) fn random_bytes<const BYTES: usize>() -> [u8; BYTES] {
     let mut bytes = [0; BYTES];
     // This fails only on a system without a source of random numbers. There the server cannot start: its ids need one.
     #[allow(clippy::expect_used)]

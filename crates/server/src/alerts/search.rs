@@ -281,7 +281,7 @@ mod tests {
 
     use super::*;
     use crate::grpc::api::{RegisterNamespaceRequest, StartWorkflowExecutionRequest};
-    use crate::grpc::tests::env_without_drivers;
+    use crate::grpc::test_env::env_without_drivers;
     use crate::grpc::{Caller, Metadata, WORKFLOW_SERVICE};
     use crate::node::tests::faulty_store::FaultyStore;
     use crate::sync::lock;

@@ -12,10 +12,10 @@ use store::StoreError;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
+use crate::error::CallError;
 use crate::matching::{Matching, QueueKind};
 use crate::registry::{Entries, Entry, Registries, Registry, Write, put};
 use crate::routes::Routes;
-use crate::shard::CallError;
 
 impl Entry for Deployment {
     type Record = Self;

@@ -33,6 +33,7 @@ pub(crate) use self::drain::{DRAIN_TIMEOUT, Drain};
 use self::outages::Outages;
 pub(crate) use self::over_http::{Registration, may_have_credentials, sync};
 use self::realtime::Realtime;
+pub(crate) use self::signature::without_key_prefix;
 use crate::registry::Registries;
 use crate::web_client::{AppTransport, WebClient};
 

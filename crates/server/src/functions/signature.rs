@@ -8,7 +8,14 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use subtle::ConstantTimeEq as _;
 
-use crate::access::{Secret, hex, without_key_prefix};
+use crate::access::Secret;
+use crate::digest::hex;
+
+/// A signing key or its hash without a beginning such as `signkey-prod-`.
+pub(crate) fn without_key_prefix(key: &str) -> &str {
+    key.strip_prefix("signkey-").and_then(|rest| rest.split_once('-')).map_or(key, |(_, key)| key)
+}
+
 use crate::clock::wall_time;
 
 pub(super) const HEADER: &str = "x-inngest-signature";

@@ -33,6 +33,7 @@ mod reply;
 mod rule;
 mod service;
 mod table;
+pub(crate) mod test_env;
 #[cfg(test)]
 pub(crate) mod tests;
 mod trace;

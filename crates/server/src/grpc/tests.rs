@@ -31,7 +31,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::Code;
 
-use super::{Addresses, Caller, Frontend, FrontendParts, Metadata};
+pub(crate) use super::test_env::{TestEnv, env, env_over, env_without_drivers};
+use super::{Caller, Frontend, Metadata};
 use crate::access::AccessControl;
 use crate::metrics::CountedCall;
 use crate::namespaces::Namespaces;
@@ -39,11 +40,6 @@ use crate::node::{Handed, Node, NodeOptions};
 use crate::registry::Registries;
 use crate::test_folder::Folder;
 use crate::wire;
-
-pub(crate) struct TestEnv {
-    pub(crate) frontend: Arc<Frontend>,
-    stop: watch::Sender<bool>,
-}
 
 pub(crate) type Refusal = (Code, String);
 
@@ -53,44 +49,6 @@ pub(super) fn counted<'f>(
 ) -> CountedCall<'f> {
     let operation = super::operation::operation(method, &[]);
     CountedCall::new(&frontend.node.metrics, operation, Instant::now())
-}
-
-pub(crate) async fn env() -> TestEnv {
-    env_over(Arc::new(MemoryStore::new())).await
-}
-
-async fn env_over(store: Arc<dyn Store>) -> TestEnv {
-    let (env, handed) = env_without_drivers(store).await;
-    crate::batch::serve(&env.frontend, handed.batch_operations);
-    env
-}
-
-/// In this environment, batch operations wait for a driver.
-pub(crate) async fn env_without_drivers(store: Arc<dyn Store>) -> (TestEnv, Handed) {
-    let namespaces =
-        Namespaces::open(&Registries::alone(Arc::clone(&store)), &[], &BTreeMap::new()).await;
-    let namespaces = Arc::new(namespaces.unwrap());
-    let options = NodeOptions::default();
-    let access =
-        Arc::new(AccessControl::open(&Registries::alone(Arc::clone(&store)), None).await.unwrap());
-    let (node, handed) =
-        Node::start(options, &Registries::alone(store), namespaces.clone()).await.unwrap();
-    let (stop, stopping) = watch::channel(false);
-    let frontend = Frontend::new(FrontendParts {
-        node,
-        namespaces,
-        access,
-        sign_in: None,
-        limits: Limits::default(),
-        history_wait: Duration::from_millis(50),
-        addresses: Addresses::none(None),
-        tls: None,
-        tracer: None,
-        time_skipping: None,
-        audit: None,
-        stopping,
-    });
-    (TestEnv { frontend: Arc::new(frontend), stop }, handed)
 }
 
 impl TestEnv {

@@ -222,7 +222,7 @@ mod tests {
     use tower_service::Service as _;
 
     use super::*;
-    use crate::grpc::tests::env;
+    use crate::grpc::test_env::env;
 
     const HEALTH: [&str; 2] = ["/healthz", "/metrics"];
     const CALLBACK: &str = "/nexus/callback";

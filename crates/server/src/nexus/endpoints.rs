@@ -9,7 +9,7 @@ use proto::temporal::api::common::v1::Payload;
 
 use uuid::Uuid;
 
-use crate::access::ALL;
+use crate::namespaces::ALL;
 use crate::registry::{Entries, Entry, Registry, put};
 use crate::shard::CallError;
 

@@ -6,6 +6,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use store::Member;
 
+pub use crate::transport_error::TransportError;
+
 /// Turns a peer's request into its response. Dropping the future cancels the request.
 pub type PeerHandler = Arc<dyn Fn(Bytes) -> BoxFuture<'static, Bytes> + Send + Sync>;
 
@@ -20,15 +22,4 @@ pub trait Transport: Send + Sync {
 
     /// Gives the requests of peers to `handler`, until the future is dropped.
     fn serve(&self, handler: PeerHandler) -> BoxFuture<'static, ()>;
-}
-
-/// Why a request has no response.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum TransportError {
-    /// The peer has not carried the request out, and never will.
-    #[error("{0}")]
-    Unreachable(String),
-    /// The peer may have carried it out.
-    #[error("{0}")]
-    Broken(String),
 }

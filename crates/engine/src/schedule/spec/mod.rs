@@ -75,6 +75,17 @@ enum Nominal {
     NotUntil(i64),
 }
 
+/// Changes a spec into its stored form.
+///
+/// # Errors
+/// The message for a client whose spec is not valid.
+pub fn canonicalize(spec: &mut ScheduleSpec) -> Result<(), String> {
+    let compiled = check_size(spec).and_then(|()| Spec::compile(spec));
+    *spec =
+        compiled.map_err(|error| format!("Invalid schedule spec: {error}"))?.canonical().clone();
+    Ok(())
+}
+
 impl Spec {
     /// # Errors
     /// The spec is invalid.

@@ -13,7 +13,6 @@ use std::sync::Arc;
 use engine::Namespace;
 use engine::deployment::validate_override;
 use engine::limits::Limits;
-use engine::schedule::spec::{Spec, check_size};
 use engine::schedule::{self, WORKFLOW_ID_PREFIX};
 use proto::temporal::api::enums::v1::{TaskQueueKind, WorkflowIdReusePolicy as Reuse};
 use proto::temporal::api::schedule::v1::Schedule;
@@ -37,12 +36,7 @@ pub(crate) fn new_id(schedule_id: &str, limits: &Limits) -> Result<(), WireError
 
 /// Changes the spec into its stored form.
 pub(crate) fn canonicalize(schedule: &mut Schedule) -> Result<(), WireError> {
-    let spec = schedule.spec.get_or_insert_default();
-    let compiled = check_size(spec)
-        .and_then(|()| Spec::compile(spec))
-        .map_err(|error| WireError::invalid(format!("Invalid schedule spec: {error}")))?;
-    *spec = compiled.canonical().clone();
-    Ok(())
+    schedule::spec::canonicalize(schedule.spec.get_or_insert_default()).map_err(WireError::invalid)
 }
 
 pub(crate) fn action(schedule: &Schedule) -> Option<&NewWorkflowExecutionInfo> {

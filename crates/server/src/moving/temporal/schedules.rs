@@ -14,8 +14,8 @@ use super::runs::{OLDER_COPY, Runs};
 use super::source::{Failure, Source};
 use super::writer::Writer;
 use crate::clock::wall_time;
-use crate::grpc::schedule::canonicalize;
 use crate::moving::error::MoveError;
+use engine::schedule::spec::canonicalize;
 
 pub(super) async fn take_all(
     source: &Source,
@@ -77,8 +77,8 @@ async fn take(
         DescribeScheduleRequest { namespace: source.namespace.clone(), schedule_id: id.to_owned() };
     let mut description = source.call(request).await?;
     if let Some(description) = &mut description {
-        canonicalize(description.schedule.get_or_insert_default())
-            .map_err(|error| Failure::OfOne(error.message))?;
+        let spec = description.schedule.get_or_insert_default().spec.get_or_insert_default();
+        canonicalize(spec).map_err(Failure::OfOne)?;
     }
     if let Some(ours) = ours {
         writer.delete(ours.key).await?;

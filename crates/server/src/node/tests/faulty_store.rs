@@ -16,27 +16,27 @@ use crate::sync::{Mutex, lock};
 /// Passes all calls on to a store in memory, and fails in the ways that a test chooses.
 #[derive(Default)]
 pub(crate) struct FaultyStore {
-    pub(super) inner: MemoryStore,
+    pub(crate) inner: MemoryStore,
     /// How many of the next commits fail.
-    pub(super) failing: AtomicU32,
+    pub(crate) failing: AtomicU32,
     /// How many of the next epochs cannot be opened.
     pub(crate) closed: AtomicU32,
     /// While this is set, the shards do not learn that their epochs cannot be opened.
-    pub(super) refusals_wait: watch::Sender<bool>,
+    pub(crate) refusals_wait: watch::Sender<bool>,
     /// The next commit that fails is written nevertheless, and the caller cannot know it.
-    pub(super) ambiguous: AtomicBool,
+    pub(crate) ambiguous: AtomicBool,
     /// The last commit that has failed, unless it was written. A test may write it later.
-    pub(super) failed: Mutex<Option<Batch>>,
+    pub(crate) failed: Mutex<Option<Batch>>,
     /// The most deletions in one commit.
-    pub(super) deletions_max: AtomicUsize,
+    pub(crate) deletions_max: AtomicUsize,
     /// Deletions do not become durable until something else is written.
-    pub(super) deletions_wait: watch::Sender<bool>,
+    pub(crate) deletions_wait: watch::Sender<bool>,
     /// While this is set, no commit becomes durable.
-    pub(super) stalled: watch::Sender<bool>,
+    pub(crate) stalled: watch::Sender<bool>,
     /// The number of writes in commits that came while `stalled` was set.
-    pub(super) writes_stalled: AtomicUsize,
+    pub(crate) writes_stalled: AtomicUsize,
     /// The next commit panics, in the shard that asks for it.
-    pub(super) panics: AtomicBool,
+    pub(crate) panics: AtomicBool,
     /// The disk is full. Only transactions that write nothing succeed.
     pub(crate) full: AtomicBool,
     /// How often [`Store::probe`] was called.
@@ -52,11 +52,11 @@ pub(crate) struct FaultyStore {
     /// Counts fail if their filter has this text.
     pub(crate) uncountable: Mutex<Option<&'static str>>,
     /// The record with this number is missing in all journals.
-    pub(super) missing: AtomicU64,
+    pub(crate) missing: AtomicU64,
     /// Records of this run contradict what is stored.
-    pub(super) contradicted: Mutex<Option<Uuid>>,
+    pub(crate) contradicted: Mutex<Option<Uuid>>,
     /// Writes fail as in a store whose writer has ended.
-    pub(super) ended: AtomicBool,
+    pub(crate) ended: AtomicBool,
 }
 
 impl FaultyStore {
@@ -252,6 +252,6 @@ impl Store for FaultyStore {
     }
 }
 
-pub(super) fn disk_full() -> StoreError {
+pub(crate) fn disk_full() -> StoreError {
     StoreError::Unavailable { cause: "disk full".into() }
 }
