@@ -1,0 +1,47 @@
+"""Unpacks a fixture, and starts a server on its data."""
+
+import subprocess
+import tarfile
+from contextlib import contextmanager
+from pathlib import Path
+
+from client import eventually
+from http_api import request
+from own_server import Server, binary
+from postgres import program
+
+FIXTURES = Path(__file__).resolve().parent / "fixtures"
+DATABASE, DUMP, EXPORT, ANSWERS = "steadfast.db", "dump.sql", "steadfast.export", "answers.json"
+AUDIT = ("--audit", "--audit-retention", "36500d")
+
+
+def steadfast(*arguments):
+    subprocess.run([binary(), *arguments], check=True)
+
+
+def unpack(fixture, folder):
+    with tarfile.open(fixture) as archive:
+        for member in archive:
+            (folder / member.name).write_bytes(archive.extractfile(member).read())
+
+
+def load(folder, url=None):
+    """Does what an operator does with these files, and returns the flags that name the store. `url` is that of an empty database."""
+    store = ["--store", url] if url else ["--db-filename", str(folder / DATABASE)]
+    if (folder / DUMP).exists():
+        subprocess.run([program("psql"), "-Xq", "-o", "/dev/null", "-v", "ON_ERROR_STOP=1", "-f", folder / DUMP, url], check=True)
+        steadfast("migrate", *store)
+    if (folder / EXPORT).exists():
+        steadfast("import", folder / EXPORT, *store)
+    return store
+
+
+@contextmanager
+def serving(*options, is_headless=True):
+    """A server that is ready. It is killed at the end."""
+    server = Server(f"--headless={str(is_headless).lower()}", *options)
+    try:
+        eventually(lambda: request("GET", "/readyz", address=server.http_address).status == 200, despite=(OSError,))
+        yield server
+    finally:
+        server.kill()

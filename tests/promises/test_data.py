@@ -1,0 +1,44 @@
+"""Data that a released program has written opens whole, and its open work ends."""
+
+import json
+
+import pytest
+from kinds import KINDS
+from stores import ANSWERS, AUDIT, FIXTURES, load, serving, unpack
+
+CASES = [
+    ("sqlite-1", "sqlite"),
+    ("sqlite-9", "sqlite"),
+    ("postgres-2", "postgres"),
+    ("export-2", "sqlite"),
+    ("export-2", "postgres"),
+]
+
+
+def without_new_fields(answer, released):
+    """A later program may add fields to an answer."""
+    if isinstance(answer, dict) and isinstance(released, dict):
+        return {key: without_new_fields(value, released[key]) for key, value in answer.items() if key in released}
+    if isinstance(answer, list) and isinstance(released, list) and len(answer) == len(released):
+        return [without_new_fields(*pair) for pair in zip(answer, released, strict=True)]
+    return answer
+
+
+@pytest.mark.parametrize(("fixture", "store"), CASES)
+def test_released_data_reads_the_same_and_its_work_ends(fixture, store, tmp_path, request):
+    unpack(FIXTURES / f"{fixture}.tar.xz", tmp_path)
+    released = json.loads((tmp_path / ANSWERS).read_text())
+    url = None
+    if store == "postgres":
+        postgres = request.getfixturevalue("postgres")
+        url = postgres.url(postgres.create_database())
+    with serving(*load(tmp_path, url), *AUDIT) as server:
+        kinds = {name: KINDS[name](server) for name in released}
+        for name, kind in kinds.items():
+            assert without_new_fields(kind.read(), released[name]) == released[name], name
+        for kind in kinds.values():
+            kind.finish()
+
+
+def test_each_fixture_has_a_case():
+    assert {path.name for path in FIXTURES.iterdir()} == {f"{fixture}.tar.xz" for fixture, _ in CASES}

@@ -1,0 +1,116 @@
+"""Lets the program in STEADFAST_BINARY write a fixture, and records its answers about that fixture (README.md)."""
+
+import argparse
+import json
+import re
+import shutil
+import sqlite3
+import struct
+import subprocess
+import tarfile
+import tempfile
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+from kinds import KINDS, Batches
+from postgres import Postgres, program
+from stores import (
+    ANSWERS,
+    AUDIT,
+    DATABASE,
+    DUMP,
+    EXPORT,
+    FIXTURES,
+    load,
+    serving,
+    steadfast,
+)
+
+SLOW_BATCHES = ("--dynamic-config-value", "worker.batcherRPS=1")
+
+
+def fill(store, kinds, flags, is_killed):
+    with serving(*store, *flags) as server:
+        for name in kinds:
+            KINDS[name](server).write()
+        if not is_killed:
+            server.child.terminate()
+            assert server.child.wait() == 0
+
+
+def write_sqlite(folder, kinds, flags):
+    fill(["--db-filename", str(folder / DATABASE)], kinds, flags, is_killed=True)
+    with tempfile.TemporaryDirectory() as scratch:
+        # To read the file changes it.
+        copy = shutil.copytree(folder, Path(scratch) / "copy")
+        with closing(sqlite3.connect(copy / DATABASE)) as database:
+            [version] = database.execute("PRAGMA user_version").fetchone()
+            if version == 9:
+                check_redo_log_and_series(database, (copy / f"{DATABASE}-redo").read_bytes())
+    return version
+
+
+def check_redo_log_and_series(database, log):
+    [generation] = database.execute("SELECT generation FROM redo").fetchone()
+    # Each of the log's two segments begins with a checksum, a length and a generation.
+    generations = [struct.unpack_from("<IIq", log, start)[2] for start in (0, 1 << 20)]
+    assert generation in generations, "the tables have all that is in the redo log: try again"
+    [series] = database.execute("SELECT count(*) FROM audit_series").fetchone()
+    assert series, "the audit log has no series: try again"
+
+
+def write_export(folder, kinds, flags):
+    with tempfile.TemporaryDirectory() as scratch:
+        store = ["--db-filename", f"{scratch}/{DATABASE}"]
+        fill(store, kinds, flags, is_killed=False)
+        steadfast("export", *store, folder / EXPORT)
+    return int(re.match(rb"steadfast export (\d+)", (folder / EXPORT).read_bytes())[1])
+
+
+def write_postgres(folder, kinds, flags, url):
+    fill(["--store", url], kinds, flags, is_killed=False)
+    dump = subprocess.check_output([program("pg_dump"), "--no-owner", "--no-privileges", url], text=True)
+    # Older versions of PostgreSQL do not know these lines.
+    (folder / DUMP).write_text(re.sub(r"(?m)^(\\(un)?restrict |SET transaction_timeout).*\n", "", dump))
+    return int(re.search(r"COPY steadfast\.steadfast .*\n(\d+)", dump)[1])
+
+
+def answers_about(folder, kinds, flags, url):
+    with tempfile.TemporaryDirectory() as scratch:
+        copy = shutil.copytree(folder, Path(scratch) / "copy")
+        with serving(*load(copy, url), *flags) as server:
+            assert not Batches(server).has_ended("open"), "the batch has ended already: try again"
+            return {name: KINDS[name](server).read() for name in kinds}
+
+
+def pack(folder, fixture):
+    with tarfile.open(fixture, "x:xz") as archive:
+        for path in sorted(folder.iterdir()):
+            member = tarfile.TarInfo(path.name)
+            member.size = path.stat().st_size
+            with path.open("rb") as file:
+                archive.addfile(member, file)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("format", choices=["sqlite", "postgres", "export"])
+    parser.add_argument("--without", nargs="+", default=[], choices=KINDS, help="what the program does not have")
+    arguments = parser.parse_args()
+    kinds = [name for name in KINDS if name not in arguments.without]
+    flags = SLOW_BATCHES + (AUDIT if "Audit" in kinds else ())
+    with ExitStack() as stack:
+        folder, url = Path(stack.enter_context(tempfile.TemporaryDirectory())), None
+        if arguments.format == "postgres":
+            postgres = Postgres()
+            stack.callback(postgres.stop)
+            version = write_postgres(folder, kinds, flags, postgres.url(postgres.create_database()))
+            url = postgres.url(postgres.create_database())
+        else:
+            version = {"sqlite": write_sqlite, "export": write_export}[arguments.format](folder, kinds, flags)
+        (folder / ANSWERS).write_text(json.dumps(answers_about(folder, kinds, flags, url), indent=1))
+        pack(folder, FIXTURES / f"{arguments.format}-{version}.tar.xz")
+
+
+if __name__ == "__main__":
+    main()
