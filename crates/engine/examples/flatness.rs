@@ -7,17 +7,17 @@
 
 use std::time::{Duration, Instant};
 
-use engine::deployment::Routing;
 use engine::execution::{
     ActivityFailed, ActivityTarget, Reply, StartActivityTask, WorkflowTask, token,
 };
-use engine::ids::Now;
-use engine::limits::Limits;
-use engine::matching::WorkerId;
-use engine::time::{Timestamp, wire};
-use engine::workflow::input::{StartWorkflowTask, WorkflowTaskCompleted};
-use engine::workflow::state::State;
-use engine::workflow::{Input, StartInput, handle, snapshot, start};
+use engine::routing::deployment::Routing;
+use engine::routing::matching::WorkerId;
+use engine::values::ids::Now;
+use engine::values::limits::Limits;
+use engine::values::time::{Timestamp, wire};
+use engine::workflows::workflow::input::{StartWorkflowTask, WorkflowTaskCompleted};
+use engine::workflows::workflow::state::State;
+use engine::workflows::workflow::{Input, StartInput, handle, snapshot, start};
 use engine::{Env, Namespace};
 use proto::temporal::api::command::v1::command::Attributes;
 use proto::temporal::api::command::v1::{
@@ -165,7 +165,7 @@ impl Bench {
         bench
     }
 
-    fn try_step(&mut self, input: Input) -> Result<Reply, engine::rejection::Rejection> {
+    fn try_step(&mut self, input: Input) -> Result<Reply, engine::values::rejection::Rejection> {
         self.seed += 1;
         let mut now = Now {
             time: self.time,
@@ -224,7 +224,7 @@ impl Bench {
         &mut self,
         task: &WorkflowTask,
         commands: Vec<Command>,
-    ) -> Result<Reply, engine::rejection::Rejection> {
+    ) -> Result<Reply, engine::values::rejection::Rejection> {
         let completed = WorkflowTaskCompleted {
             token: task.token.clone(),
             request: RespondWorkflowTaskCompletedRequest {

@@ -3,69 +3,31 @@
 //! May depend on `proto` and on pure libraries: no tokio, no async, no I/O, no clock, no randomness, no log lines.
 //! Time, random numbers and ids are arguments. Only this crate decides what an input does to an execution.
 //!
-//! - [`execution`]: one interface to executions of every kind, and how to add a kind.
-//! - `machine`: what all machines take and return. It knows none of them.
-//! - `formats`: what is stored and sent, generated from schemas.
-//! - [`workflow`]: the workflow machine, the largest part. [`activity`]: standalone activities.
-//! - [`jobs`]: job queues. [`event_bus`]: events, and the flow control of functions. [`owned_rows`]: what these two share.
-//! - [`function_run`]: one run of a function with steps. [`functions`]: their settings, events and expressions.
-//! - [`permits`]: limits per key for workflows and activities.
-//! - [`schedule`]: the schedule machine: when to start which workflow.
-//! - [`deployment`]: worker deployments: their versions, and which of them a task goes to.
-//! - [`matching`]: pairs ready tasks with waiting pollers.
-//! - [`nexus`]: endpoints, callbacks, and the protocol's failures and links.
-//! - [`visibility`]: list filters, from text to a tree.
-//! - [`explain`]: why an execution is not progressing, in a sentence.
-//! - [`batch`]: one operation on many executions.
-//! - [`causes`]: limits chains of causes in all messages from outside.
-//! - `earlier_starts`: recognises starts that are repeated after the id was used again.
-//! - `downtime`: timeouts of attempts whose worker could not report.
-//! - [`retry`], [`cron`], [`search_attributes`], [`limits`]: rules that several verbs share.
-//! - [`saved_view`]: which views of lists a namespace may save.
-//! - [`statistics`]: counts and latencies over time.
-//! - [`steady_time`]: keeps time steady when the wall clock is set.
-//! - [`time`], [`ids`], [`rejection`], [`spelling`]: values.
+//! Its layers, from the bottom. Each may use those before it, and `cargo xtask tidy` checks that.
+//!
+//! 1. [`values`]: times, ids, limits, and the stored formats.
+//! 2. [`search`]: search attributes and filters. [`routing`]: which worker gets a task.
+//! 3. `machine`: what all machines take and return. It knows none of them.
+//! 4. [`owned_rows`]: what job queues and the event bus share.
+//! 5. [`workflows`], [`jobs`] and [`events`]: the machines. None of the three uses another.
+//! 6. [`execution`]: one interface to executions of every kind, and how to add a kind.
+//! 7. [`explain`]: why an execution is not progressing, in a sentence.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
 
-pub mod activity;
-pub mod batch;
-pub mod causes;
-pub mod cron;
-pub mod deployment;
-mod downtime;
-mod earlier_starts;
-pub mod event_bus;
+pub mod events;
 pub mod execution;
 pub mod explain;
-mod formats;
-pub mod function_run;
-pub mod functions;
-pub mod ids;
 pub mod jobs;
-pub mod json_tree;
-pub mod limits;
 mod machine;
-pub mod matching;
-pub mod nexus;
-pub mod nexus_operation;
 pub mod owned_rows;
-pub mod permits;
-pub mod rejection;
-pub mod retry;
-pub mod saved_view;
-pub mod schedule;
-pub mod search_attributes;
-pub mod spelling;
-pub mod statistics;
-pub mod steady_time;
+pub mod routing;
+pub mod search;
 #[cfg(test)]
 mod tests;
-pub mod time;
-pub mod visibility;
-pub mod workflow;
-mod zone;
+pub mod values;
+pub mod workflows;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,7 +35,10 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::rejection::Rejection;
+use crate::routing::deployment;
+use crate::search::search_attributes;
+use crate::values::limits;
+use crate::values::rejection::Rejection;
 
 /// What a step must know about its namespace.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use engine::functions::Catalog;
+use engine::events::functions::Catalog;
 use uuid::Uuid;
 
 #[derive(Default)]

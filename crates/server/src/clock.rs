@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
-use engine::steady_time::SteadyTime;
-use engine::time::Timestamp;
+use engine::values::steady_time::SteadyTime;
+use engine::values::time::Timestamp;
 use prost::Message;
 use store::{Store, StoreError, StoreFuture};
 
@@ -12,7 +12,7 @@ use crate::sync::{Mutex, lock};
 
 /// The server's clock: one for the whole process, so that all agree.
 pub trait Clock: Send + Sync {
-    /// This instant. Never before an earlier one: see [`engine::steady_time`].
+    /// This instant. Never before an earlier one: see [`engine::values::steady_time`].
     fn now(&self) -> Timestamp;
 
     /// This instant, and how it stands to the wall clock.
@@ -41,7 +41,7 @@ pub enum Waits {
     },
 }
 
-/// The clock of the operating system, made steady: see [`engine::steady_time`].
+/// The clock of the operating system, made steady: see [`engine::values::steady_time`].
 #[derive(Debug)]
 pub struct SystemClock {
     /// The monotonic time counts from here.

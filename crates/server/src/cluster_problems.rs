@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use prose::duration::rounded;
 use proto::steadfast::api::v1::{
     ClusterEventKind, ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
@@ -183,7 +183,7 @@ pub(crate) fn of_standbys(replication: &Replication) -> Vec<ClusterProblem> {
 
 #[cfg(test)]
 mod tests {
-    use engine::time::wire;
+    use engine::values::time::wire;
     use proto::steadfast::api::v1::ClusterEvent;
 
     use super::*;

@@ -31,7 +31,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::NonEmptyStringValueParser;
 use clap::error::ErrorKind;
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
-use engine::search_attributes::{self, SearchAttributeType};
+use engine::search::search_attributes::{self, SearchAttributeType};
 use tracing_subscriber::filter::Targets;
 
 use self::access::AccessFlags;

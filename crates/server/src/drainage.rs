@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::deployment::{DrainagePace, Version};
-use engine::time::Timestamp;
+use engine::routing::deployment::{DrainagePace, Version};
+use engine::values::time::Timestamp;
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -66,8 +66,8 @@ async fn check(
 ) -> Result<(), CallError> {
     let pinned = visibility::count_pinned(&*node.store, namespace, version).await?;
     let now = node.clock.now();
-    let change = |deployment: &mut engine::deployment::Deployment,
-                  _: engine::deployment::Surroundings<'_>| {
+    let change = |deployment: &mut engine::routing::deployment::Deployment,
+                  _: engine::routing::deployment::Surroundings<'_>| {
         deployment.drainage_checked(&version.build_id, pinned, now);
         Ok(())
     };

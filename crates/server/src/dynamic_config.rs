@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use engine::cron::duration;
-use engine::deployment::DrainagePace;
-use engine::limits::AllowedAddress;
-use engine::limits::Limits;
+use engine::routing::deployment::DrainagePace;
+use engine::values::cron::duration;
+use engine::values::limits::{AllowedAddress, Limits};
 use proto::steadfast::api::v1::Quota;
 use serde_json::Value;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Namespace;
-use engine::search_attributes;
+use engine::search::search_attributes;
 use prost::Message;
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::errordetails::v1::NamespaceAlreadyExistsFailure;
@@ -21,7 +21,8 @@ use self::emptied::Emptied;
 pub(crate) use self::lookup::{NamespaceById, NamespaceLookup};
 use crate::call_context::CallContext;
 use crate::error::WireError;
-use crate::registry::{self, Entries, Registries, Registry, Write, put};
+use crate::registry;
+use crate::registry::{Entries, Registries, Registry, Write, put};
 
 /// The name that stands for all namespaces.
 pub(crate) const ALL: &str = "*";

@@ -13,7 +13,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use futures_util::future::BoxFuture;
 use prost::Message;
 use store::{Store, StoreError};

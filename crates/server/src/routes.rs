@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use engine::deployment::Routing;
+use engine::routing::deployment::Routing;
 use uuid::Uuid;
 
 /// The routing of each namespace that has deployments.

@@ -1,4 +1,4 @@
-//! Counts what happens in each namespace, for GetStatistics. The rules are in [`engine::statistics`].
+//! Counts what happens in each namespace, for GetStatistics. The rules are in [`engine::explain::statistics`].
 //!
 //! Counting changes a few numbers in memory. A task writes them at most every five minutes, and only if there is
 //! something new. A crash loses what was not written yet.
@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::execution::Observation;
-use engine::statistics::{HOUR, Hour, KEPT, POINT, number_of};
-use engine::time::Timestamp;
+use engine::explain::statistics::{HOUR, Hour, KEPT, POINT, number_of};
+use engine::values::time::Timestamp;
 use prost::Message;
 use store::{Store, StoreError};
 use tokio::sync::Notify;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use store::{
     BoxFuture, Durability, Ended, Joining, Member, Membership, MemoryStore, PostgresAddress,
     PostgresError, PostgresStore, SqliteStore, Store, StoreError,

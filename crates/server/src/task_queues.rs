@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use engine::matching::RateLimitState;
-use engine::time::Timestamp;
+use engine::routing::matching::RateLimitState;
+use engine::values::time::Timestamp;
 use prost::Message;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use proto::temporal::api::taskqueue::v1::{RateLimitConfig, TaskQueueConfig};

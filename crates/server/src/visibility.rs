@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::Namespace;
-use engine::deployment::Version;
 use engine::execution::Kind;
 use engine::explain::problem::open_problems;
-use engine::schedule;
-use engine::search_attributes::PROBLEM;
-use engine::time::{Timestamp, wire};
-use engine::visibility::{self, FilterError, Options, Query, Scope, attribute_type};
+use engine::routing::deployment::Version;
+use engine::search::search_attributes::PROBLEM;
+use engine::search::visibility::{self, FilterError, Options, Query, Scope, attribute_type};
+use engine::values::time::{Timestamp, wire};
+use engine::workflows::schedule;
 use prost::Message;
 use proto::Lists;
 use proto::temporal::api::common::v1::{

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use engine::causes;
+use engine::values::causes;
 use http::{HeaderMap, HeaderName};
 use http_body::Body;
 use http_body_util::BodyExt;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use engine::Namespace;
 use engine::execution::{Execution, Kind};
-use engine::time::Timestamp;
-use engine::workflow::Record;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::Record;
 use prost::Message;
 use proto::temporal::api::common::v1::{Payload, SearchAttributes};
 use proto::temporal::api::history::v1::History;

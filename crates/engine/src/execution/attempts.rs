@@ -6,7 +6,7 @@ use proto::steadfast::api::v1::ActivityAttempt;
 use uuid::Uuid;
 
 use crate::machine::{Attempts, AttemptsCursor};
-use crate::{activity, workflow};
+use crate::workflows::{activity, workflow};
 
 /// Reads a page of attempts from the records of a journal, one after the other.
 #[derive(Debug)]

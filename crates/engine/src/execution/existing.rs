@@ -9,18 +9,17 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::Transition;
-use crate::ids::{EventId, Now};
+use crate::events::{event_bus, function_run};
+use crate::execution::permits::Limited;
 use crate::machine::{
     CallbackAnswer, ExecutionState, JournalError, Journaled, Kind, Message, MessageAnswer,
     NexusAnswer, NexusCompletion,
 };
 use crate::owned_rows::RowOwner;
-use crate::permits::Limited;
-use crate::rejection::Rejection;
-use crate::{
-    Env, activity, batch, event_bus, function_run, jobs, machine, nexus_operation, schedule,
-    workflow,
-};
+use crate::values::ids::{EventId, Now};
+use crate::values::rejection::Rejection;
+use crate::workflows::{activity, batch, nexus_operation, schedule, workflow};
+use crate::{Env, jobs, machine};
 
 /// The state of an execution of any kind.
 #[expect(

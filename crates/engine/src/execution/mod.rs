@@ -27,24 +27,24 @@
 
 mod attempts;
 mod existing;
+pub mod permits;
 mod reset;
 mod row_requests;
 mod start;
 mod workflow_requests;
 
+use bytes::Bytes;
+
+use crate::machine;
+pub use crate::machine::*;
+use crate::values::rejection::Rejection;
+use crate::workflows::workflow;
 pub use attempts::AttemptReader;
 pub use existing::{Execution, Input, callback_answered, completed, nexus_answered};
 pub use reset::{JournalSeen, Reset, ResetOutcome};
 pub use row_requests::{RowAnswer, RowRequest};
 pub use start::{NewRun, StartInput, StartOutcome, StartReply, start, start_answer, start_message};
 pub use workflow_requests::{child_deleted, history_of};
-
-pub use crate::machine::*;
-
-use bytes::Bytes;
-
-use crate::rejection::Rejection;
-use crate::{machine, workflow};
 
 static NO_HISTORY: Bytes = Bytes::new();
 

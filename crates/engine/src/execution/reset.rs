@@ -11,10 +11,10 @@ use uuid::Uuid;
 use super::existing::of_another_kind;
 use super::{Execution, Input, NewRun};
 use crate::Env;
-use crate::ids::{EventId, Now};
-use crate::limits::Limits;
-use crate::rejection::Rejection;
-use crate::workflow::{self, Record, ResetInput};
+use crate::values::ids::{EventId, Now};
+use crate::values::limits::Limits;
+use crate::values::rejection::Rejection;
+use crate::workflows::workflow::{self, Record, ResetInput};
 
 /// How many records a journal had when it was read.
 #[derive(Clone, Debug)]

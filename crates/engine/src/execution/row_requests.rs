@@ -1,12 +1,12 @@
 //! Requests to executions that own rows. A request gets a ticket, and its answer comes when the execution has advanced.
 
 use super::Execution;
-use crate::event_bus::{self, Surroundings};
-use crate::ids::Now;
+use crate::events::event_bus::{self, Surroundings};
 use crate::jobs::api::{Batch, Outcome};
 use crate::owned_rows::{Advanced, Ticket};
-use crate::rejection::Rejection;
-use crate::time::Timestamp;
+use crate::values::ids::Now;
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
 
 #[derive(Debug)]
 pub enum RowRequest {

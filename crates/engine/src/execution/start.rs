@@ -10,16 +10,15 @@ use uuid::Uuid;
 
 use super::existing::of_another_kind;
 use super::{Execution, Record, Transition};
-use crate::Env;
-use crate::formats::functions::Start;
-use crate::function_run::endpoint::EndpointStart;
-use crate::functions::BUS_ID;
-use crate::ids::Now;
+use crate::events::function_run::endpoint::EndpointStart;
+use crate::events::functions::BUS_ID;
+use crate::events::{event_bus, function_run};
 use crate::machine::{Effect, Kind, Message, MessageAnswer, UpdateStage, WorkflowTask};
-use crate::rejection::Rejection;
-use crate::{
-    activity, batch, event_bus, function_run, jobs, machine, nexus_operation, schedule, workflow,
-};
+use crate::values::formats::functions::Start;
+use crate::values::ids::Now;
+use crate::values::rejection::Rejection;
+use crate::workflows::{activity, batch, nexus_operation, schedule, workflow};
+use crate::{Env, jobs, machine};
 
 #[derive(Clone, Debug)]
 pub enum StartInput {

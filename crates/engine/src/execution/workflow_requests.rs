@@ -8,10 +8,10 @@ use uuid::Uuid;
 use super::existing::of_another_kind;
 use super::{Execution, Input};
 use crate::machine::{Effect, Envelope, Kind, Message, NexusCompletion, UpdateStage};
-use crate::rejection::Rejection;
-use crate::time::Timestamp;
-use crate::workflow::query::{self, QueryTask, Route};
-use crate::workflow::{self, Unstored};
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
+use crate::workflows::workflow::query::{QueryTask, Route};
+use crate::workflows::workflow::{self, Unstored, query};
 
 impl Execution {
     /// Whether a worker has a workflow task. The journal does not have its start yet.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason, Text};
 
 use super::around::{Queue, QueueName, Surroundings};
@@ -10,8 +11,7 @@ use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, FaultKind, Workflow};
 use super::{Finding, action, queue, session, urgency, whole};
 use crate::machine::STUCK_AFTER;
-use crate::time::Timestamp;
-use prose::counted;
+use crate::values::time::Timestamp;
 
 fn named(activity: &Activity) -> Words {
     let link = Target::ActivityId(activity.id.clone());

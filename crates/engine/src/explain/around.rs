@@ -11,10 +11,10 @@ use sdks::Place;
 
 use super::recent::Recent;
 use super::words::{Target, Words};
-use crate::event_bus::read::Line;
-use crate::ids::EventId;
-use crate::matching::{Presence, PresentWorker};
-use crate::time::Timestamp;
+use crate::events::event_bus::read::Line;
+use crate::routing::matching::{Presence, PresentWorker};
+use crate::values::ids::EventId;
+use crate::values::time::Timestamp;
 
 /// A task queue, as an execution names it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -130,7 +130,7 @@ impl Code {
     /// Reads a worker's answers to the queries `__temporal_workflow_metadata` and `__stack_trace`. `None` if the first one
     /// cannot be read: it may be encrypted.
     pub fn read(metadata: &Payload, trace: Option<&Payload>) -> Option<Self> {
-        let metadata: serde_json::Value = crate::json_tree::parse(&metadata.data).ok()?;
+        let metadata: serde_json::Value = crate::values::json_tree::parse(&metadata.data).ok()?;
         let names = |kind: &str| -> Vec<String> {
             let all = metadata["definition"][kind].as_array().into_iter().flatten();
             let names = all.map(|one| one["name"].as_str().unwrap_or_default());

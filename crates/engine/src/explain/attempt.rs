@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::around::{Queue, QueueName, Surroundings};
 use super::workflow::{Activity, LOOKED_AT_MAX};
 use crate::machine::job_queue;
-use crate::matching::Presence;
-use crate::time::Timestamp;
-use crate::workflow::State;
+use crate::routing::matching::Presence;
+use crate::values::time::Timestamp;
+use crate::workflows::workflow::State;
 
 /// SDKs hold a heartbeat back for at most a minute.
 const HEARTBEATS_EVERY: Duration = Duration::from_secs(70);

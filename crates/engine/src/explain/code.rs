@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
 use proto::temporal::api::failure::v1::Failure;
 use sdks::{failure, said};
@@ -11,10 +12,9 @@ use super::words::{Target, Words, error_in_code, say};
 use super::workflow::{Task, Workflow};
 use super::{Finding, action, queue};
 use crate::machine::STUCK_AFTER;
-use crate::time::Timestamp;
-use crate::workflow::state::Problem;
-use crate::workflow::{helps_to_wait, task_problem};
-use prose::counted;
+use crate::values::time::Timestamp;
+use crate::workflows::workflow::state::Problem;
+use crate::workflows::workflow::{helps_to_wait, task_problem};
 
 /// A workflow task takes milliseconds. After this time, something is worth saying.
 const NORMAL_TIME: Duration = Duration::from_secs(2);

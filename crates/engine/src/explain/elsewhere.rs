@@ -1,5 +1,6 @@
 //! What a workflow waits for in other places: child workflows and Nexus operations.
 
+use prose::counted;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Reason, Text};
 use proto::temporal::api::common::v1::WorkflowExecution;
 
@@ -8,8 +9,7 @@ use super::around::{Endpoint, Surroundings};
 use super::words::{Target, Words, child_link, say, workflow as link};
 use super::workflow::{Child, Operation, Workflow};
 use crate::machine::STUCK_AFTER;
-use crate::nexus::endpoint::host;
-use prose::counted;
+use crate::workflows::nexus::endpoint::host;
 
 /// The child that matters most: one that is stuck, else the first.
 pub(super) fn children(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
@@ -83,7 +83,7 @@ fn because(named: Words, workflow: &Workflow, child_id: &str, why: &Explanation)
         }
         finding.next_steps.push((words(&step.text), action));
     }
-    Finding { since: why.since.as_ref().map(crate::time::Timestamp::from_proto), ..finding }
+    Finding { since: why.since.as_ref().map(crate::values::time::Timestamp::from_proto), ..finding }
 }
 
 pub(super) fn nexus_operations(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {

@@ -12,7 +12,7 @@ use super::words::{Words, child_link, error_in_code, say, workflow as link};
 use super::workflow::Workflow;
 use super::{Finding, action, session};
 use crate::machine::failure::SERVER_IDENTITY;
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 pub(super) fn ended(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
     let event = workflow.close.as_ref()?;

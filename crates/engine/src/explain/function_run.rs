@@ -1,18 +1,18 @@
 //! Why a function run does not progress, or how it ended.
 
+use prose::counted;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
 use proto::steadfast::api::v1::{Condition, Explanation, FunctionRunStatus, Level, Reason};
 
 use super::around::Surroundings;
 use super::words::{Words, say};
 use super::{Finding, explanation, whole};
-use crate::event_bus::read::Line;
-use crate::formats::function_run::{Call, Closed, FunctionStep};
-use crate::function_run::{CallPhase, DISCOVERY, State};
-use crate::functions::json::error_text;
+use crate::events::event_bus::read::Line;
+use crate::events::function_run::{CallPhase, DISCOVERY, State};
+use crate::events::functions::json::error_text;
 use crate::machine::STUCK_AFTER;
-use crate::time::Timestamp;
-use prose::counted;
+use crate::values::formats::function_run::{Call, Closed, FunctionStep};
+use crate::values::time::Timestamp;
 
 /// So many calls and steps are looked at.
 const SHOWN_MAX: usize = 5;

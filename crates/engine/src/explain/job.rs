@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use prose::counted;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Reason};
 use proto::steadfast::jobs::v1::{Group, Job, JobState, Queue};
 
 use super::around::{Surroundings, ready_count};
 use super::words::{Words, job_queue_link, say};
 use super::{Finding, explanation, whole};
-use crate::time::Timestamp;
-use prose::counted;
+use crate::values::time::Timestamp;
 
 /// A queue in which jobs wait for so long, while no worker takes one, needs attention.
 pub const NEGLECTED_AFTER: Duration = Duration::from_secs(60);

@@ -5,9 +5,9 @@ use proto::steadfast::api::v1::{Condition, Level, Reason};
 use super::Finding;
 use super::around::Surroundings;
 use super::words::say;
-use crate::event_bus::read::Line;
-use crate::formats::permits::Holder;
-use crate::permits::Limited;
+use crate::events::event_bus::read::Line;
+use crate::execution::permits::Limited;
+use crate::values::formats::permits::Holder;
 
 /// The server looks for so many tasks of an execution in the lines.
 const LOOKED_AT_MAX: usize = 3;

@@ -27,6 +27,7 @@ mod recent;
 mod schedule;
 mod session;
 mod standalone;
+pub mod statistics;
 mod waiting;
 mod whole;
 mod words;
@@ -50,7 +51,7 @@ pub use self::standalone::{Standalone, standalone};
 pub use self::words::plain;
 use self::words::{CHARS_MAX, Words, say};
 pub use self::workflow::{LOOKED_AT_MAX, Workflow};
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 /// What one rule found.
 #[derive(Clone, Debug)]

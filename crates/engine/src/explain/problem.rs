@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use prose::counted;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem, Reason};
 use proto::steadfast::jobs::v1::Queue;
 use proto::temporal::api::common::v1::WorkflowExecution;
@@ -11,12 +12,11 @@ use uuid::Uuid;
 
 use super::around::{Surroundings, ready_count};
 use super::words::{Target, Words, job_queue_link, say};
-use crate::deployment::Version;
-use crate::matching::{Departure, Presence, PresentWorker};
-use crate::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, PROBLEM_QUEUE};
-use crate::spelling::camel;
-use crate::time::Timestamp;
-use prose::counted;
+use crate::routing::deployment::Version;
+use crate::routing::matching::{Departure, Presence, PresentWorker};
+use crate::search::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, PROBLEM_QUEUE};
+use crate::values::spelling::camel;
+use crate::values::time::Timestamp;
 
 /// The problems of open workflows, as values of [`PROBLEM`]. Those of closed ones are the names of their statuses.
 pub fn open_problems() -> impl Iterator<Item = String> {
@@ -496,7 +496,7 @@ mod tests {
 
     use super::super::words::plain;
     use super::*;
-    use crate::matching::Stats;
+    use crate::routing::matching::Stats;
 
     #[test]
     fn a_queue_without_a_worker_says_who_waits() {

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 
 use super::around::{Queue, QueueName, Surroundings};
 use super::words::{Target, Words, say};
 use super::{Finding, action, session};
-use crate::matching::{Departure, PresentWorker};
-use crate::time::Timestamp;
-use prose::counted;
+use crate::routing::matching::{Departure, PresentWorker};
+use crate::values::time::Timestamp;
 
 /// A task that waits shorter than this is on its way to a worker.
 const NORMAL_WAIT: Duration = Duration::from_secs(2);

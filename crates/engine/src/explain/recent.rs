@@ -4,12 +4,11 @@ use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
-use sdks::failure;
 use sdks::marker::LocalActivity;
-use sdks::session;
+use sdks::{failure, session};
 
-use crate::ids::EventId;
-use crate::time::Timestamp;
+use crate::values::ids::EventId;
+use crate::values::time::Timestamp;
 
 /// A signal that a workflow has received or sent.
 #[derive(Clone, Debug, PartialEq, Eq)]

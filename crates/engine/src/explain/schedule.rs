@@ -1,5 +1,6 @@
 //! Why a schedule does not start workflows, from what DescribeSchedule shows of it.
 
+use prose::counted;
 use proto::steadfast::api::v1::{ActionKind, Condition, Explanation, Level, Reason};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::{ScheduleOverlapPolicy as Overlap, WorkflowExecutionStatus};
@@ -10,8 +11,7 @@ use super::around::Surroundings;
 use super::words::{Words, say, workflow as link};
 use super::{Finding, action, explanation, whole};
 use crate::machine::job_queue;
-use crate::time::Timestamp;
-use prose::counted;
+use crate::values::time::Timestamp;
 
 /// The workflow whose explanation [`schedule`] needs: the one that still runs, or the last one that ended.
 pub fn schedule_depends_on(info: &ScheduleInfo) -> Option<&WorkflowExecution> {

@@ -9,7 +9,7 @@ use super::around::{Queue, QueueName, Surroundings};
 use super::attempt::Attempt;
 use super::words::{Words, say};
 use super::workflow::{Activity, Workflow};
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 const STEP: &str = "Session";
 const ENDS: &str = ". The session fails if this worker stops, also for a deployment.";

@@ -7,13 +7,12 @@ use sdks::failure;
 
 use super::activity::{runs, trouble};
 use super::around::{QueueName, Surroundings};
-use super::limit;
 use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, Pause, short_text};
-use super::{Finding, action, explanation, queue, whole};
-use crate::activity::{self, Include, State};
-use crate::permits::{Holder, Limited};
-use crate::time::{Timestamp, duration};
+use super::{Finding, action, explanation, limit, queue, whole};
+use crate::execution::permits::{Holder, Limited};
+use crate::values::time::{Timestamp, duration};
+use crate::workflows::activity::{self, Include, State};
 
 /// An activity that belongs to no workflow, as far as the rules need it. Small enough to leave the shard.
 #[derive(Clone, Debug)]

@@ -6,8 +6,8 @@ use super::around::Surroundings;
 use super::words::{Words, say};
 use super::workflow::{Origin, Pause, Workflow};
 use super::{Finding, action};
-use crate::time::Timestamp;
-use crate::workflow::state::FirstTask;
+use crate::values::time::Timestamp;
+use crate::workflows::workflow::state::FirstTask;
 
 pub(super) fn refuses_writes(around: &Surroundings) -> Option<Finding> {
     around.fault.as_deref().map(refuses)

@@ -4,16 +4,15 @@ use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use prose::cut;
+pub(super) use proto::steadfast::api::v1::link::Target;
 use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{Link, Span, Text};
 use proto::steadfast::jobs::v1::JobKey;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::failure::v1::Failure;
 
-pub(super) use proto::steadfast::api::v1::link::Target;
-
 use crate::machine::job_queue;
-use crate::time::{self, Timestamp};
+use crate::values::time::{self, Timestamp};
 
 /// How much an answer shows of a text from outside. A reason or a note can have megabytes.
 pub(super) const CHARS_MAX: usize = 300;

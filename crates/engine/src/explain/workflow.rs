@@ -19,14 +19,14 @@ use sdks::{failure, said};
 use super::around::QueueName;
 use super::limit;
 use super::problem::Group;
-use crate::deployment::Directive;
-use crate::ids::EventId;
+use crate::execution::permits::{Holder, Limited};
 use crate::machine::job_queue;
-use crate::permits::{Holder, Limited};
-use crate::time::{Timestamp, duration};
-use crate::workflow::state::activity::Activity as PendingActivity;
-use crate::workflow::state::{FirstTask, Problem};
-use crate::workflow::{Cause, State};
+use crate::routing::deployment::Directive;
+use crate::values::ids::EventId;
+use crate::values::time::{Timestamp, duration};
+use crate::workflows::workflow::state::activity::Activity as PendingActivity;
+use crate::workflows::workflow::state::{FirstTask, Problem};
+use crate::workflows::workflow::{Cause, State};
 
 /// How many pending activities, children and operations the rules look at. Those in trouble come first.
 pub const LOOKED_AT_MAX: usize = 50;
@@ -406,7 +406,7 @@ impl Fault {
 }
 
 impl Pause {
-    pub(super) fn of(pause: &crate::workflow::state::activity::Pause) -> Self {
+    pub(super) fn of(pause: &crate::workflows::workflow::state::activity::Pause) -> Self {
         Self { since: pause.time, identity: pause.identity.clone(), reason: pause.reason.clone() }
     }
 }

@@ -9,11 +9,12 @@ use bytes::Bytes;
 use prost::Message as _;
 use proto::steadfast::jobs::v1::{Event, Job, JobState};
 
-use super::keys::{self, Key};
+use super::keys;
+use super::keys::Key;
 use super::refusal::Refusal;
 use super::transaction::{Decided, Queue, Stop, Transaction, at_latest, decode, job_event, later};
-use crate::formats::queue_set::{JobNumber, LineEntry, Lock, StoredGroup, StoredJob};
 use crate::machine::JobNewsKind;
+use crate::values::formats::queue_set::{JobNumber, LineEntry, Lock, StoredGroup, StoredJob};
 
 /// If the first job of a line must be read, so many are.
 const READ_AHEAD: usize = if cfg!(test) { 2 } else { 64 };

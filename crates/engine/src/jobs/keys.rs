@@ -11,10 +11,10 @@ use prost::Message as _;
 use proto::steadfast::jobs::v1::{ChildState, JobState};
 
 use super::refusal::Refusal;
-use crate::formats::queue_set::{Cursor, EventId};
 pub(super) use crate::owned_rows::key::{
     Key, after, everything, just, number_at, signed_at, with_prefix,
 };
+use crate::values::formats::queue_set::{Cursor, EventId};
 
 /// A `SetHead`.
 pub(super) fn set_head() -> Bytes {

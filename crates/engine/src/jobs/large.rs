@@ -9,7 +9,7 @@ use proto::steadfast::jobs::v1::{Job, Json};
 use super::job::OpenJob;
 use super::keys::Keys;
 use super::transaction::{Decided, Transaction};
-use crate::formats::queue_set::StoredJob;
+use crate::values::formats::queue_set::StoredJob;
 
 /// A value with more bytes is large.
 const SMALL_MAX: usize = if cfg!(test) { 200 } else { 8 << 10 };

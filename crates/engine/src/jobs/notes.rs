@@ -5,13 +5,14 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use proto::steadfast::jobs::v1::{self as api, Operation, operation};
+use proto::steadfast::jobs::v1 as api;
+use proto::steadfast::jobs::v1::{Operation, operation};
 
 use super::keys;
 use super::refusal::Refusal;
 use super::transaction::{Decided, PAGE, Transaction, decode};
-use crate::formats::queue_set::note::Kind;
-use crate::formats::queue_set::{Channel, JobNumber, Note, Notes, OutboxEntry};
+use crate::values::formats::queue_set::note::Kind;
+use crate::values::formats::queue_set::{Channel, JobNumber, Note, Notes, OutboxEntry};
 
 impl Notes {
     /// The operations for the receiver. `from` is the id of the sender.

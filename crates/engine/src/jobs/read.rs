@@ -7,21 +7,21 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use prost::Message;
+use proto::steadfast::jobs::v1 as api;
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{
-    self as api, ChildState, Job, JobState, Jobs, Operation, Outcome, outcome,
-};
+use proto::steadfast::jobs::v1::{ChildState, Job, JobState, Jobs, Operation, Outcome, outcome};
 
 use super::job::{may_be_active, show_lock};
-use super::keys::{self, Keys};
+use super::keys;
+use super::keys::Keys;
 use super::large::possible_large_keys;
 use super::refusal::Refusal;
 use super::transaction::{decode, until};
-use crate::formats::queue_set::{
+use crate::owned_rows::{FoundRows, RowQuery};
+use crate::values::formats::queue_set::{
     Cursor, Holder, JobNumber, LineEntry, QueueHead, StoredFlow, StoredGroup, StoredJob,
 };
-use crate::owned_rows::{FoundRows, RowQuery};
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 /// The length of a page: the default, and the most. A page of ids may be ten times as long.
 const LIMIT: (usize, usize) = (100, 1000);

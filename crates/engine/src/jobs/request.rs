@@ -11,8 +11,8 @@ use proto::temporal::api::common::v1::{Payload, Payloads};
 
 use super::refusal::Refusal;
 use super::{set_of, validate};
-use crate::limits::Limits;
 use crate::machine::{JobRequest, MessageAnswer, task_queue_of};
+use crate::values::limits::Limits;
 
 /// Each principal has its own sessions with this prefix: the server puts the principal's name after it, in quotes.
 pub const OWN_SESSION: &str = "own:";

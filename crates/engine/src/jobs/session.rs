@@ -10,7 +10,7 @@ use super::class::Class;
 use super::keys;
 use super::refusal::Refusal;
 use super::transaction::{Decided, Transaction, decode};
-use crate::formats::queue_set::{Receipt, Session};
+use crate::values::formats::queue_set::{Receipt, Session};
 
 /// How long a session lasts after its last change.
 const LIFETIME_MS: i64 = 60 * 60 * 1000;

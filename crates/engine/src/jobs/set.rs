@@ -19,14 +19,14 @@ use super::session::needs_receipt;
 use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, at_latest, later};
 use super::waits::{Awaited, Task, Waits};
 use super::wake_ups::WakeUps;
-use crate::Env;
-use crate::formats::queue_set::{Change, EventBatch, EventId, OutboxEntry, Session};
-use crate::ids::Now;
-use crate::machine::{self, Envelope, JobRequest, StartOutcome};
+use crate::machine::{Envelope, JobRequest, StartOutcome};
 use crate::owned_rows::driver::{Driver, Receipt};
 use crate::owned_rows::rules::Rules;
 use crate::owned_rows::{Advanced, Ticket};
-use crate::time::Timestamp;
+use crate::values::formats::queue_set::{Change, EventBatch, EventId, OutboxEntry, Session};
+use crate::values::ids::Now;
+use crate::values::time::Timestamp;
+use crate::{Env, machine};
 
 /// After so many uses of rows, the set begins no further operation in this round. They take about a millisecond.
 const ROUND_USES: usize = if cfg!(test) { 64 } else { 1_000 };

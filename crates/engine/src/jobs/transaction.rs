@@ -7,11 +7,12 @@ use bytes::Bytes;
 use prost::Message;
 use proto::steadfast::jobs::v1::{Batch, Event, JobState, Operation};
 
-use super::keys::{self, Keys};
+use super::keys;
+use super::keys::Keys;
 use super::refusal::Refusal;
-use crate::formats::queue_set::{EventId, QueueHead, SetHead};
-use crate::ids::Now;
 use crate::owned_rows::cache::{Missing, Rows};
+use crate::values::formats::queue_set::{EventId, QueueHead, SetHead};
+use crate::values::ids::Now;
 
 /// How many jobs or rows one operation deals with, if they may be many. This takes about a millisecond.
 pub(super) const PAGE: usize = if cfg!(test) { 8 } else { 200 };

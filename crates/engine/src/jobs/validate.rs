@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use proto::steadfast::jobs::v1 as api;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    self as api, History, JobState, Json, NewJob, Operation, RateLimit, Scheduler, StageFlow, Take,
-    Then,
+    History, JobState, Json, NewJob, Operation, RateLimit, Scheduler, StageFlow, Take, Then,
 };
 use serde::de::IgnoredAny;
 
 use super::operations::{REMOVAL, cron_of, event_id};
 use super::refusal::Refusal;
 use super::{keys, set_of};
-use crate::limits::Limits;
 use crate::machine::job_queue;
+use crate::values::limits::Limits;
 
 /// Bytes of names, ids and tokens. They are parts of keys, which may have 2,000 bytes.
 const NAME_MAX: usize = 1000;

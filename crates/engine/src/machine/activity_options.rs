@@ -4,9 +4,9 @@ use proto::temporal::api::activity::v1::ActivityOptions;
 use proto::temporal::api::enums::v1::TaskQueueKind;
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 
-use crate::rejection::Rejection;
-use crate::retry::{self, timeouts};
-use crate::time::wire;
+use crate::values::rejection::Rejection;
+use crate::values::retry::{self, timeouts};
+use crate::values::time::wire;
 
 /// Replaces the fields that the paths name, and normalises the result. Error texts contain the activity's id and type.
 pub(crate) fn merged(

@@ -4,8 +4,8 @@ use proto::temporal::api::common::v1::{Payloads, WorkerVersionStamp};
 use proto::temporal::api::failure::v1::Failure;
 
 use super::token::ActivityTaskToken;
-use crate::deployment::{Directive, Version};
-use crate::ids::EventId;
+use crate::routing::deployment::{Directive, Version};
+use crate::values::ids::EventId;
 
 /// A poller claims an activity task.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use prost::Message as _;
 use proto::steadfast::api::v1::ActivityAttempt;
 use proto::temporal::api::failure::v1::Failure;
 
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 /// Where the reading of a journal goes on. No attempt is under way there.
 #[derive(Clone, PartialEq, prost::Message)]

@@ -11,8 +11,8 @@ use prost::{DecodeError, Message};
 use proto::temporal::api::common::v1::{Link, Payload};
 use proto::temporal::api::failure::v1::Failure;
 
-pub use crate::formats::nexus::{CallbackAttempted, NexusAttemptFailed, NexusCompletion};
-use crate::ids::EventId;
+pub use crate::values::formats::nexus::{CallbackAttempted, NexusAttemptFailed, NexusCompletion};
+use crate::values::ids::EventId;
 
 /// A call to something that is not an execution of this server.
 #[derive(Clone, Debug)]

@@ -5,8 +5,8 @@ use std::fmt::Debug;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::failure::v1::{Failure, TerminatedFailureInfo};
 
-pub use crate::formats::machine::{Attached, ClientRequest};
-use crate::rejection::Rejection;
+pub use crate::values::formats::machine::{Attached, ClientRequest};
+use crate::values::rejection::Rejection;
 
 impl ClientRequest {
     /// The failure of an execution that this request terminates; `None` if the request is a repeat. `terminated_by` is the

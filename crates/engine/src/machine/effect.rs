@@ -6,10 +6,10 @@ use std::sync::Arc;
 use proto::temporal::api::common::v1::Priority as Wire;
 
 use super::{Envelope, FunctionOffer, Observation, OutsideCall};
-use crate::deployment::Directive;
-use crate::ids::EventId;
-use crate::matching::Reserved;
-use crate::time::Timestamp;
+use crate::routing::deployment::Directive;
+use crate::routing::matching::Reserved;
+use crate::values::ids::EventId;
+use crate::values::time::Timestamp;
 
 #[derive(Clone, Debug)]
 pub enum Effect {

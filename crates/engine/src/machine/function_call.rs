@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-pub use crate::formats::function_run::{Endpoint, Fetch};
+pub use crate::values::formats::function_run::{Endpoint, Fetch};
 
 /// A call that is ready. A run may offer it more than once.
 #[derive(Clone, Debug, PartialEq)]

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use proto::temporal::api::common::v1::SearchAttributes;
 
 use crate::Namespace;
-use crate::search_attributes::system;
-use crate::search_attributes::value::{self, Value};
-use crate::time::Timestamp;
+use crate::search::search_attributes::value::Value;
+use crate::search::search_attributes::{system, value};
+use crate::values::time::Timestamp;
 
 #[derive(Clone, Debug, Default)]
 pub struct IndexRow {

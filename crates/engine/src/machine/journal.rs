@@ -9,7 +9,7 @@ use prost::{EncodeError, Message};
 use uuid::Uuid;
 
 use super::ExecutionState;
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 /// Why a journal cannot be read: it is damaged, or a newer version of the server has written it.
 #[derive(Debug, thiserror::Error)]

@@ -2,7 +2,7 @@
 
 use uuid::Uuid;
 
-use crate::rejection::Rejection;
+use crate::values::rejection::Rejection;
 
 /// The numbers are stored, so they never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -5,8 +5,8 @@ use prost::Message;
 use uuid::Uuid;
 
 use super::ExecutionState;
-use crate::formats::machine::LongPollToken;
-use crate::rejection::Rejection;
+use crate::values::formats::machine::LongPollToken;
+use crate::values::rejection::Rejection;
 
 /// The token for the present state.
 pub(crate) fn long_poll_token(state: &impl ExecutionState) -> Bytes {

@@ -7,11 +7,11 @@ use prost::Message as _;
 use uuid::Uuid;
 
 use super::Kind;
-use crate::formats::machine as formats;
-pub use crate::formats::machine::job_news::Kind as JobNewsKind;
-pub use crate::formats::machine::message::Kind as Message;
-pub use crate::formats::machine::message_answer::Kind as MessageAnswer;
-pub use crate::formats::machine::{
+use crate::values::formats::machine as formats;
+pub use crate::values::formats::machine::job_news::Kind as JobNewsKind;
+pub use crate::values::formats::machine::message::Kind as Message;
+pub use crate::values::formats::machine::message_answer::Kind as MessageAnswer;
+pub use crate::values::formats::machine::{
     ActionClosed, ChildAwaits, ChildClosed, Inherited, JobNews, JobRequest, Origin,
     RequestCancelExternal, Sender, SignalExternal, StartChild, StartScheduled, StopAction, ToChild,
     Watcher,

@@ -14,9 +14,9 @@ use uuid::Uuid;
 
 use super::token::WorkflowTaskToken;
 use super::{FunctionCall, MessageAnswer};
-use crate::ids::EventId;
-use crate::rejection::Rejection;
-use crate::time::Timestamp;
+use crate::values::ids::EventId;
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
 
 #[derive(Debug)]
 pub enum Reply {

@@ -10,8 +10,8 @@ use uuid::Uuid;
 use super::journal::Journaled;
 use super::step::{Transition, encode_record};
 use super::{Attached, Effect};
-use crate::earlier_starts::{self, EarlierStart};
-use crate::time::Timestamp;
+use crate::values::earlier_starts::{self, EarlierStart};
+use crate::values::time::Timestamp;
 
 /// The result of a start. All of it is committed together.
 #[derive(Debug)]

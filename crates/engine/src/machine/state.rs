@@ -6,8 +6,8 @@ use uuid::Uuid;
 
 use super::{Effect, Envelope, IndexRow, Kind};
 use crate::Namespace;
-use crate::ids::EventId;
-use crate::time::Timestamp;
+use crate::values::ids::EventId;
+use crate::values::time::Timestamp;
 
 /// The memory for the state of an activity or a Nexus operation, without its payloads.
 pub(crate) const STATE_BYTES: usize = 4 << 10;

@@ -7,9 +7,9 @@ use prost::Message;
 use super::journal::{Journaled, Record};
 use super::{Effect, Reply};
 use crate::Env;
-use crate::ids::Now;
-use crate::rejection::Rejection;
-use crate::time::Timestamp;
+use crate::values::ids::Now;
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
 
 /// The rules of a kind without a history.
 pub(crate) trait Machine: Journaled {

@@ -5,11 +5,11 @@ use bytes::Bytes;
 use prost::Message;
 use uuid::Uuid;
 
-use crate::formats::machine::ReferenceToken;
-pub use crate::formats::machine::{
+use crate::values::formats::machine::ReferenceToken;
+pub use crate::values::formats::machine::{
     ActivityTaskToken, NexusTaskToken, QueryTaskToken, WorkflowTaskToken,
 };
-use crate::rejection::Rejection;
+use crate::values::rejection::Rejection;
 
 /// Decodes a workflow task's token.
 ///

@@ -10,7 +10,7 @@ use super::cache::{FoundRows, Missing, Rows};
 use super::outbox::Outbox;
 use super::{Advanced, Ticket};
 use crate::machine::{Envelope, MessageAnswer};
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 /// While this many changes wait for the disk, an owner makes no further ones.
 const PENDING_MAX: usize = 1_500;

@@ -17,7 +17,7 @@ use bytes::Bytes;
 
 pub use self::cache::{FoundRows, RowQuery};
 use crate::machine::{Envelope, MessageAnswer};
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 /// The number of a request at its row owner. Earlier requests have smaller ones.
 pub type Ticket = u64;

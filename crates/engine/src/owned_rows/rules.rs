@@ -15,7 +15,7 @@ use crate::machine::token::id;
 use crate::machine::{
     ExecutionState, Identity, IndexRow, Journaled, Kind, MessageAnswer, STATE_BYTES,
 };
-use crate::time::Timestamp;
+use crate::values::time::Timestamp;
 
 /// The memory of a request that is not done.
 const REQUEST_BYTES: usize = 2 << 10;

@@ -8,9 +8,10 @@ use proto::steadfast::api::v1::{ActionKind, Explanation, Level, Text};
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 
 use super::words::Words;
-use crate::explain::{self, Code, Endpoint, Queue, Surroundings};
-use crate::matching::{ConnectionEnd, Departure, Presence, PresentWorker, Stats};
-use crate::time::Timestamp;
+use crate::explain;
+use crate::explain::{Code, Endpoint, Queue, Surroundings};
+use crate::routing::matching::{ConnectionEnd, Departure, Presence, PresentWorker, Stats};
+use crate::values::time::Timestamp;
 
 fn names(words: &mut Words, name: &str) -> Vec<String> {
     let names = words.text(name).unwrap_or_default();
@@ -131,7 +132,7 @@ pub(crate) fn shown(why: &Explanation) -> String {
         // Stories begin on this day.
         text.replace("1970-01-01 ", "").replace(" UTC", "")
     };
-    let name = |name: &str, prefix| crate::spelling::camel(name, prefix);
+    let name = |name: &str, prefix| crate::values::spelling::camel(name, prefix);
     let condition = name(why.condition().as_str_name(), "CONDITION_");
     let reason = name(why.reason().as_str_name(), "REASON_");
     let mut out = format!("{condition}, {reason}: {}\n", text(&why.sentence));

@@ -82,10 +82,10 @@ impl Words {
         let text = self.text(key)?;
         Some(match text.strip_prefix('-') {
             Some(positive) => {
-                let positive = crate::time::wire(span(positive));
+                let positive = crate::values::time::wire(span(positive));
                 proto::Duration { seconds: -positive.seconds, nanos: -positive.nanos }
             }
-            None => crate::time::wire(span(&text)),
+            None => crate::values::time::wire(span(&text)),
         })
     }
 

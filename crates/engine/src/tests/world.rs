@@ -10,14 +10,14 @@ use bytes::Bytes;
 use prost::Message;
 use uuid::Uuid;
 
-use crate::deployment::Routing;
-use crate::ids::Now;
-use crate::limits::Limits;
 use crate::machine::{
     Effect, Machine, Record, Reply, StartOutcome, StartedRun, Transition, handle, load, snapshot,
 };
-use crate::rejection::Rejection;
-use crate::time::Timestamp;
+use crate::routing::deployment::Routing;
+use crate::values::ids::Now;
+use crate::values::limits::Limits;
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
 use crate::{Env, Namespace};
 
 pub(crate) const START: Timestamp = Timestamp(1_790_000_000_000_000_000);

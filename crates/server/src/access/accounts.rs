@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use prost::Message;
 use proto::steadfast::api::v1::KeyPurpose;
 use uuid::Uuid;

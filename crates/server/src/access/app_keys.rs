@@ -1,7 +1,7 @@
 //! The keys of apps: event keys and signing keys (docs/functions.md#keys). They are API keys with a purpose, and only work on the
 //! paths that look for them.
 
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::steadfast::api::v1::KeyPurpose;
 use ring::digest::{SHA256, digest};
 use uuid::Uuid;

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 use uuid::Uuid;
 
 use super::accounts::{Account, Accounts, Record, StoredGrant};

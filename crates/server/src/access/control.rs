@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 use http::HeaderValue;
 use store::StoreError;
 use uuid::Uuid;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 
 use super::accounts::{Account, StoredGrant};
 use super::changes::{Author, Writes};

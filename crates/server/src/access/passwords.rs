@@ -5,7 +5,7 @@ use std::sync::Arc;
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use tokio::sync::Semaphore;
 
 use super::secret::random_bytes;

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
 use engine::Namespace;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 pub(crate) use proto::steadfast::api::v1::Role;
 use uuid::Uuid;
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use engine::explain::{plain, problem};
-use engine::spelling::camel;
-use engine::time::Timestamp;
+use engine::values::spelling::camel;
+use engine::values::time::Timestamp;
 use jiff::tz::TimeZone;
 use prose::duration::rounded;
 use prose::{cut, size};

@@ -1,6 +1,6 @@
 //! Writes news as text for people and as JSON for programs (docs/alerts.md#the-message).
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use serde_json::{Value, json};
 use ui::Runbook;
 use uuid::Uuid;

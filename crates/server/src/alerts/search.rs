@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Namespace;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::{DescribeClusterResponse, Replication};
 use uuid::Uuid;
 
 use super::alert::{Alert, Source};
-use super::conditions::{self, RecentCalls};
-use crate::cluster_problems::{self, FENCE_COUNTS_FOR};
+use super::conditions;
+use super::conditions::RecentCalls;
+use crate::cluster_problems;
+use crate::cluster_problems::FENCE_COUNTS_FOR;
 use crate::grpc::{Frontend, ProblemKind, unserved_problems};
 use crate::node::{Fault, Node};
 

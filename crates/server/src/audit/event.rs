@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use prost::encoding::{WireType, encode_key, encode_varint, int64};
 use prost::{Message, length_delimiter_len};
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome};

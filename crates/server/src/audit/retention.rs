@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use store::{AuditQuery, SERIES_SPAN_MAX, Store, StoreError};
 
 use crate::clock::Clock;
@@ -58,7 +58,7 @@ async fn delete_some(
 
 #[cfg(test)]
 mod tests {
-    use engine::steady_time::SteadyTime;
+    use engine::values::steady_time::SteadyTime;
     use store::{AuditEntry, MemoryStore};
 
     use super::*;

@@ -12,9 +12,9 @@ mod run;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use engine::batch::{Job, Progress};
 use engine::execution::StartInput;
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
+use engine::workflows::batch::{Job, Progress};
 use prost::Message;
 use store::StoreError;
 use tokio::sync::mpsc;

@@ -8,15 +8,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::Namespace;
-use engine::batch::{
+use engine::execution::{Execution, Kind};
+use engine::values::time::Timestamp;
+use engine::workflows::batch::{
     Call, CalledRun, ChangeKind, Input, Job, Listed, Outcome, Page, Progress, ResetPoint, Target,
     filter, is_about_activities, names_later_run, outcome, replaced, reset_point,
 };
-use engine::execution::{Execution, Kind};
-use engine::time::Timestamp;
-use engine::workflow::successor_run_id;
-use futures_util::StreamExt;
-use futures_util::stream;
+use engine::workflows::workflow::successor_run_id;
+use futures_util::{StreamExt, stream};
 use prost::Message;
 use proto::Request;
 use proto::temporal::api::common::v1::WorkflowExecution;

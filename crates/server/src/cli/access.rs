@@ -23,7 +23,7 @@ pub(super) async fn access(asked: &Access, look: Look) -> Result<String, String>
             dialog.ask(own::ListPrincipalsRequest {}, |all| principals(&all.principals, look)).await
         }
         AccessCommand::CreateKey { name, roles, expires_in, purpose, key_stdin } => {
-            let lifetime = expires_in.map(engine::time::wire);
+            let lifetime = expires_in.map(engine::values::time::wire);
             let purpose = match purpose {
                 None => own::KeyPurpose::Unspecified,
                 Some(Purpose::Events) => own::KeyPurpose::Events,

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use engine::matching::ConnectionEnd;
+use engine::routing::matching::ConnectionEnd;
 use jiff::Timestamp;
 use tokio::sync::Notify;
 use uuid::Uuid;
@@ -250,7 +250,7 @@ impl Drop for Polling<'_> {
 
 #[cfg(test)]
 mod tests {
-    use engine::matching::Departure;
+    use engine::routing::matching::Departure;
     use futures_util::FutureExt as _;
 
     use super::*;

@@ -1,11 +1,11 @@
-//! Worker deployments, in the [registry](crate::registry). The rules are in [`engine::deployment`].
+//! Worker deployments, in the [registry](crate::registry). The rules are in [`engine::routing::deployment`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use engine::deployment::{self, Deployment, Routing, Surroundings, TaskQueue, Version};
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
+use engine::routing::deployment::{self, Deployment, Routing, Surroundings, TaskQueue, Version};
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 use prost::Message as _;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use store::StoreError;

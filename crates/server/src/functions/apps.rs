@@ -4,11 +4,14 @@ use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use engine::functions::{Catalog, Function, LimitRule, Rule, SETTINGS_BYTES_MAX, read_functions};
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
+use engine::events::functions::{
+    Catalog, Function, LimitRule, Rule, SETTINGS_BYTES_MAX, read_functions,
+};
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 use prost::Message as _;
-use proto::steadfast::api::v1::{self as api, App, EventRule};
+use proto::steadfast::api::v1 as api;
+use proto::steadfast::api::v1::{App, EventRule};
 use store::StoreError;
 use uuid::Uuid;
 

@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
+use engine::events::function_run::answer::{Answer, Failure, Outcome};
+use engine::events::function_run::{CALL_TIME_MAX, Input};
 use engine::execution::{AppCall, FunctionCall, FunctionOffer, Reply};
-use engine::function_run::answer::{Answer, Failure, Outcome};
-use engine::function_run::{CALL_TIME_MAX, Input};
 use store::ExecutionKey;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::connect::{self, Expected, Need};
+use super::connect::{Expected, Need};
 use super::outages::Callee;
 use super::over_http::Invocation;
-use super::{Functions, fetch, over_http};
+use super::{Functions, connect, fetch, over_http};
 use crate::access::Secret;
 use crate::outbound_loop::{CallsMax, Executions, Permits, guarded, make_all};
 use crate::peers::Peers;

@@ -59,7 +59,7 @@ impl Drop for UnderWay<'_> {
 impl Drain {
     pub(super) fn new(timeout: Duration) -> Self {
         // An `Instant` cannot be arbitrarily far away, and no call lasts longer.
-        let timeout = timeout.min(engine::function_run::CALL_TIME_MAX);
+        let timeout = timeout.min(engine::events::function_run::CALL_TIME_MAX);
         Self { timeout, state: watch::Sender::default() }
     }
 

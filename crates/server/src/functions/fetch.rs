@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use engine::events::function_run::answer::{Answer, Failure, Outcome, RESULT_MAX};
+use engine::events::functions::json::well_formed;
 use engine::execution::Fetch;
-use engine::function_run::answer::{Answer, Failure, Outcome, RESULT_MAX};
-use engine::functions::json::well_formed;
 use http::header::{ACCEPT, ACCEPT_ENCODING};
 use http::{HeaderValue, Request, StatusCode};
 use http_body_util::Full;

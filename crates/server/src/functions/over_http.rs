@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use engine::events::function_run::answer::{Answer, Failure, Outcome, Response};
 use engine::execution::{AppCall, FunctionOffer};
-use engine::function_run::answer::{Answer, Failure, Outcome, Response};
 use http::header::{ACCEPT_ENCODING, CONTENT_TYPE};
 use http::{Method, Request};
 use proto::steadfast::api::v1::App;
@@ -42,7 +42,7 @@ impl Invocation<'_> {
 
     /// Without it, the SDK exports no spans. All calls of a run are in one trace.
     pub(super) fn trace_parent(&self) -> String {
-        let trace_id = engine::functions::id_bits(self.run_id).unwrap_or(self.token);
+        let trace_id = engine::events::functions::id_bits(self.run_id).unwrap_or(self.token);
         format!("00-{}-{:016x}-01", trace_id.simple(), self.token.as_u64_pair().1)
     }
 

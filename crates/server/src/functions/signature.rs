@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use engine::json_tree;
+use engine::values::json_tree;
 use ring::hmac;
 use serde_json::Value;
 use serde_json::value::RawValue;

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::errordetails::v1::NamespaceInvalidStateFailure;
 use uuid::Uuid;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{Kind, Reset};
-use engine::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
+use engine::workflows::nexus::callback::{CallbackToken, SYSTEM_URL, TOKEN_HEADER};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use proto::Request as _;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Namespace;
-use engine::matching::Rank;
+use engine::routing::matching::Rank;
 use http::HeaderMap;
 use proto::temporal::api::errordetails::v1::{
     ClientVersionNotSupportedFailure, ServerVersionNotSupportedFailure,
@@ -118,7 +118,7 @@ pub(crate) struct Metadata {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Forwarded {
-    /// For a poll: see [`engine::matching::Steal::best_other`].
+    /// For a poll: see [`engine::routing::matching::Steal::best_other`].
     pub(crate) best_other: Option<Rank>,
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::matching::{Rank, Steal};
+use engine::routing::matching::{Rank, Steal};
 use prost::Message;
 use store::Member;
 use tokio::time::{Instant, timeout};

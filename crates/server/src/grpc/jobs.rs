@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::Namespace;
 use engine::execution::Kind;
+use engine::jobs::Class;
 use engine::jobs::api::{Batch, Clients, Events, Operation, Outcome, operation, outcome};
 use engine::jobs::request::OWN_SESSION;
-use engine::jobs::{self, Class};
-use engine::time::Timestamp;
-use proto::steadfast::api::v1::{self as own, JobsResponse};
+use engine::values::time::Timestamp;
+use engine::{Namespace, jobs};
+use proto::steadfast::api::v1 as own;
+use proto::steadfast::api::v1::JobsResponse;
 use tokio::time::sleep;
 
 use super::rule::{ATTEND_AS_WORKER, Access, USE_FAKE_CLOCK};

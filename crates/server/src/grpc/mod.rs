@@ -67,33 +67,22 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::limits::Limits;
+use engine::values::limits::Limits;
+pub(crate) use proto::temporal::api::workflowservice::v1 as api;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-pub(crate) use about::About;
-pub(crate) use admission::In;
-pub(crate) use call::SERVER_VERSION;
-pub(crate) use call::{Call, Caller, Metadata};
-pub(crate) use listener::serve;
-pub(crate) use operation::nexus_operation;
-pub(crate) use proto::temporal::api::workflowservice::v1 as api;
-pub(crate) use quota::Claim;
-pub(crate) use rule::{COMPLETE_NEXUS_OPERATION, CONNECT, DISPATCH_NEXUS_TASK, METRICS, Rule};
-pub(crate) use table::{OPERATOR_SERVICE, STEADFAST_SERVICE, WORKFLOW_SERVICE};
-
 pub(crate) use self::authorization::is_about_role;
 pub(crate) use self::cluster::describe_cluster::DescribeNode;
+use self::explain::latest_problems::LatestProblems;
 pub(crate) use self::explain::problem_search::{ProblemKind, unserved_problems};
 pub(crate) use self::function::apps::keep_in_sync;
 pub(crate) use self::nexus::complete_operation::{Completion, NEXUS_SERVICE};
-pub(crate) use crate::error::WireError;
-
-use self::explain::latest_problems::LatestProblems;
 use crate::access::AccessControl;
 use crate::access::sign_in::SignIn;
 use crate::audit::AuditLog;
+pub(crate) use crate::error::WireError;
 use crate::fair_semaphore::FairSemaphore;
 use crate::namespaces::Namespaces;
 use crate::node::{Fault, Node};
@@ -101,6 +90,14 @@ use crate::time_skipping::TimeSkipping;
 use crate::tls::Tls;
 use crate::traces::Tracer;
 use crate::workers::Workers;
+pub(crate) use about::About;
+pub(crate) use admission::In;
+pub(crate) use call::{Call, Caller, Metadata, SERVER_VERSION};
+pub(crate) use listener::serve;
+pub(crate) use operation::nexus_operation;
+pub(crate) use quota::Claim;
+pub(crate) use rule::{COMPLETE_NEXUS_OPERATION, CONNECT, DISPATCH_NEXUS_TASK, METRICS, Rule};
+pub(crate) use table::{OPERATOR_SERVICE, STEADFAST_SERVICE, WORKFLOW_SERVICE};
 
 /// How many changes of namespaces, endpoints, deployments and similar settings may run at the same time: for each
 /// [`method::Changer`], and in total.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{Execution, Kind};
-use engine::limits::Limits;
+use engine::values::limits::Limits;
 use prost::Message;
 use proto::temporal::api::sdk::v1::UserMetadata;
 use uuid::Uuid;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::limits::Limits;
+use engine::values::limits::Limits;
 use store::{MemoryStore, Store};
 use tokio::sync::watch;
 

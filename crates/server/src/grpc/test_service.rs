@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use engine::time::{Timestamp, duration};
+use engine::values::time::{Timestamp, duration};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use proto::temporal::api::testservice::v1::{

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::limits::Limits;
+use engine::values::limits::Limits;
 use futures_util::{FutureExt, StreamExt};
 use prost::Message;
 use proto::Request;

@@ -2,9 +2,9 @@
 
 use engine::Namespace;
 use engine::execution::job_queue;
-use engine::limits::Limits;
-use engine::search_attributes::{self, SearchAttributeType};
-use engine::{cron, retry};
+use engine::search::search_attributes::{self, SearchAttributeType};
+use engine::values::limits::Limits;
+use engine::values::{cron, retry};
 use prost::Message;
 use proto::temporal::api::common::v1::link::workflow_event::Reference;
 use proto::temporal::api::common::v1::{

@@ -7,7 +7,7 @@
 use axum::http::header::{HOST, ORIGIN};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
-use engine::nexus::callback::is_like;
+use engine::workflows::nexus::callback::is_like;
 
 use crate::hosts::is_loopback;
 

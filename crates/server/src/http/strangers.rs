@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
-use engine::nexus::callback::TOKEN_HEADER;
+use engine::workflows::nexus::callback::TOKEN_HEADER;
 
 use super::{PageOptions, api, functions, pages};
 use crate::access::TokenHolder;

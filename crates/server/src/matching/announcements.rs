@@ -1,13 +1,13 @@
 //! Tells other nodes what waits in the queues of this one, and hears the same from them. The rules are in
-//! [`engine::matching::WorkStealing`].
+//! [`engine::routing::matching::WorkStealing`].
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use engine::deployment::Version;
-use engine::matching::Announcement;
-use engine::time::Timestamp;
+use engine::routing::deployment::Version;
+use engine::routing::matching::Announcement;
+use engine::values::time::Timestamp;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use proto::temporal::api::deployment::v1::WorkerDeploymentVersion;

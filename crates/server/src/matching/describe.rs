@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::deployment::Version;
-use engine::matching::{PRIORITY_DEFAULT, PollerInfo, RateLimitSource, Stats};
+use engine::routing::deployment::Version;
+use engine::routing::matching::{PRIORITY_DEFAULT, PollerInfo, RateLimitSource, Stats};
 use prost::Message;
 use uuid::Uuid;
 

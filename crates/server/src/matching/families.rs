@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use engine::matching::RateLimit;
+use engine::routing::matching::RateLimit;
 use uuid::Uuid;
 
 use super::QueueName;

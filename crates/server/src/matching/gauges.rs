@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 
 use super::{Matching, Survey};
 use crate::metrics::{Exposition, Labels, OTHER, ROWS_MAX, names, queue_labels};

@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use engine::deployment::Version;
-use engine::matching::{ConnectionEnd, Departure, Poller, Presence, PresentWorker, WorkerId};
-use engine::time::Timestamp;
+use engine::routing::deployment::Version;
+use engine::routing::matching::{
+    ConnectionEnd, Departure, Poller, Presence, PresentWorker, WorkerId,
+};
+use engine::values::time::Timestamp;
 use proto::temporal::api::enums::v1::WorkerStatus;
 use proto::temporal::api::worker::v1::WorkerHeartbeat;
 use uuid::Uuid;

@@ -1,6 +1,6 @@
 //! Matching hands ready tasks to waiting pollers. It works in memory, per namespace, task queue and kind.
 //!
-//! The rules are in [`engine::matching`]; this module only does the waiting. It does not call executions: a poll takes
+//! The rules are in [`engine::routing::matching`]; this module only does the waiting. It does not call executions: a poll takes
 //! a reference to a task from here, and then claims the task from its execution. Only the states of slow rate limits
 //! are durable. After a restart, each execution offers its ready tasks again.
 //!
@@ -40,10 +40,12 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use engine::deployment::{Directive, Version};
 use engine::execution::{ActivityTaskOffer, WorkflowTaskOffer};
-use engine::matching::{POLLER_TTL, QUERY_POLLER_WITHIN, RateLimit, STICKY_POLLER_WITHIN, Steal};
-use engine::rejection::Rejection;
+use engine::routing::deployment::{Directive, Version};
+use engine::routing::matching::{
+    POLLER_TTL, QUERY_POLLER_WITHIN, RateLimit, STICKY_POLLER_WITHIN, Steal,
+};
+use engine::values::rejection::Rejection;
 use proto::temporal::api::enums::v1::{TaskQueueType, VersioningBehavior};
 use proto::temporal::api::taskqueue::v1::TaskQueueConfig;
 use store::ExecutionKey;

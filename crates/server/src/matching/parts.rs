@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use engine::deployment::{Directive, Routing, Version};
+use engine::routing::deployment::{Directive, Routing, Version};
 
 use super::{QueueKind, Task};
 

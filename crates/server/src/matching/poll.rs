@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use engine::deployment::Version;
-use engine::matching::Rank;
+use engine::routing::deployment::Version;
+use engine::routing::matching::Rank;
 use proto::temporal::api::common::v1::{WorkerVersionCapabilities, WorkerVersionStamp};
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 use tokio::time::Instant;
@@ -40,6 +40,6 @@ pub(crate) struct Poll {
 /// A poll of another node. It gets a task at once, or none.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RemotePoll {
-    /// See [`engine::matching::Steal::best_other`].
+    /// See [`engine::routing::matching::Steal::best_other`].
     pub best_other: Option<Rank>,
 }

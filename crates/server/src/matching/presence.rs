@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::deployment::Version;
-use engine::matching::{Presence, PresentWorker};
+use engine::routing::deployment::Version;
+use engine::routing::matching::{Presence, PresentWorker};
 use store::ExecutionKey;
 use uuid::Uuid;
 

@@ -5,13 +5,13 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use engine::deployment::Version;
 use engine::execution::Priority;
-use engine::matching::{
+use engine::routing::deployment::Version;
+use engine::routing::matching::{
     Announcement, IDLE_AFTER, Matcher, Poller, Presence, RateLimit, Reserved, Steal, TaskMeta,
     WorkStealing, WorkerId,
 };
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use proto::temporal::api::taskqueue::v1::{PollerScalingDecision, TaskQueueConfig};
 use store::ExecutionKey;

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use engine::deployment::Version;
-use engine::matching::{ConnectionEnd, Departure, Presence, PresentWorker, Stats, WorkerId};
+use engine::routing::deployment::Version;
+use engine::routing::matching::{
+    ConnectionEnd, Departure, Presence, PresentWorker, Stats, WorkerId,
+};
 use prost::Message;
 use proto::temporal::api::common::v1::WorkerVersionCapabilities;
 use proto::temporal::api::deployment::v1::{WorkerDeploymentOptions, WorkerDeploymentVersion};

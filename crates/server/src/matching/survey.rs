@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use engine::deployment::Version;
 use engine::explain::Surroundings;
-use engine::matching::{POLLER_TTL, Presence};
-use engine::time::Timestamp;
+use engine::routing::deployment::Version;
+use engine::routing::matching::{POLLER_TTL, Presence};
+use engine::values::time::Timestamp;
 use prost::Message as _;
 use uuid::Uuid;
 

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Weak};
 
-use engine::deployment::Directive;
-use engine::nexus::answer::Answer;
+use engine::routing::deployment::Directive;
+use engine::workflows::nexus::answer::Answer;
 use proto::temporal::api::nexus::v1::Request;
 use proto::temporal::api::query::v1::{WorkflowQuery, WorkflowQueryResult};
 use store::ExecutionKey;

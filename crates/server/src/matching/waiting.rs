@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, Weak};
 
-use engine::deployment::Directive;
-use engine::matching::Ticket;
+use engine::routing::deployment::Directive;
+use engine::routing::matching::Ticket;
 use uuid::Uuid;
 
 use super::STRIPES;

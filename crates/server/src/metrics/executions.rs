@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine::execution::{
     ActionResult, ActivityNames, AttemptEnd, Observation, WorkflowNames, WorkflowTaskFailure,
 };
-use engine::spelling::camel;
+use engine::values::spelling::camel;
 use proto::temporal::api::enums::v1::{
     CommandType, TimeoutType, WorkflowExecutionStatus as Status, WorkflowTaskFailedCause as Cause,
 };
@@ -14,7 +14,8 @@ use tokio::time::Instant;
 
 use super::exposition::{Exposition, Labels};
 use super::histogram::Histogram;
-use super::names::{self, Metric};
+use super::names;
+use super::names::Metric;
 use super::table::Table;
 
 /// A type loses its series after this time without a run. A weekly job keeps them, so that dashboards see its runs.

@@ -2,7 +2,7 @@
 
 use engine::explain::jobs_wait_since;
 use engine::jobs::api::{Counts, JobState, Queue};
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 
 use super::exposition::{Exposition, Labels};
 use super::names;

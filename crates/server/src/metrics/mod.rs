@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use engine::Namespace;
 use engine::execution::Observation;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use tokio::time::Instant;
 use uuid::Uuid;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 
 use super::exposition::{Exposition, Labels};
 use super::names;

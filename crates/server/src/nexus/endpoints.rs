@@ -1,12 +1,11 @@
-//! Nexus endpoints, in the [registry](crate::registry). The rules for endpoints are in [`engine::nexus::endpoint`].
+//! Nexus endpoints, in the [registry](crate::registry). The rules for endpoints are in [`engine::workflows::nexus::endpoint`].
 
 use std::sync::Arc;
 
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 use prost::{Message, Oneof};
 use proto::temporal::api::common::v1::Payload;
-
 use uuid::Uuid;
 
 use crate::namespaces::ALL;

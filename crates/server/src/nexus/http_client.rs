@@ -8,12 +8,12 @@ use std::time::{Duration, SystemTime};
 use bytes::{Bytes, BytesMut};
 use engine::Namespace;
 use engine::execution::{CallbackAnswer, CallbackCall, NexusAnswer, NexusOutcome};
-use engine::nexus::answer::{ended_badly, refused};
-use engine::nexus::callback::SYSTEM_URL;
-use engine::nexus::failure::{
+use engine::workflows::nexus::answer::{ended_badly, refused};
+use engine::workflows::nexus::callback::SYSTEM_URL;
+use engine::workflows::nexus::failure::{
     OPERATION_ERROR, from_json, from_nexus, handler_failure, is_retryable, to_json,
 };
-use engine::nexus::link;
+use engine::workflows::nexus::link;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::request::Builder;
 use http::{HeaderMap, Method, StatusCode};
@@ -21,12 +21,10 @@ use http_body::Body;
 use http_body_util::{BodyExt as _, Full, Limited};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use proto::temporal::api::common::v1::link::Variant as LinkVariant;
-use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
-use proto::temporal::api::failure::v1::{ApplicationFailureInfo, NexusHandlerFailureInfo};
-use proto::temporal::api::nexus::v1::Request;
+use proto::temporal::api::failure::v1::{ApplicationFailureInfo, Failure, NexusHandlerFailureInfo};
 use proto::temporal::api::nexus::v1::request::Variant;
-use proto::temporal::api::nexus::v1::{CancelOperationRequest, StartOperationRequest};
+use proto::temporal::api::nexus::v1::{CancelOperationRequest, Request, StartOperationRequest};
 use serde_json::Value;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout_at};
@@ -253,7 +251,8 @@ impl Answered {
     }
 
     fn json(&self) -> Option<Value> {
-        let json = wire::is_json(&self.headers).then(|| engine::json_tree::parse(&self.body));
+        let json =
+            wire::is_json(&self.headers).then(|| engine::values::json_tree::parse(&self.body));
         json?.ok()
     }
 
@@ -285,7 +284,7 @@ impl Answered {
     fn operation_failed(&self) -> NexusAnswer {
         let failure = self.json().as_ref().and_then(from_json).unwrap_or_default();
         let own = failure.metadata.get("type").map_or("", String::as_str) == OPERATION_ERROR;
-        let details: Value = engine::json_tree::parse(&failure.details).unwrap_or_default();
+        let details: Value = engine::values::json_tree::parse(&failure.details).unwrap_or_default();
         let state = match details["state"].as_str() {
             Some(state) if own => state.to_owned(),
             _ => self.header("nexus-operation-state").to_owned(),

@@ -2,15 +2,14 @@
 
 use std::sync::OnceLock;
 
+use engine::values::causes;
+use engine::workflows::nexus::failure::{API_FAILURE, HANDLER_ERROR};
 use prost::Message as _;
 use prost_reflect::{DynamicMessage, MessageDescriptor};
-use proto::temporal::api::failure::v1::Failure;
-use proto::temporal::api::nexus::v1::Failure as NexusFailure;
-
-use engine::causes;
-use engine::nexus::failure::{API_FAILURE, HANDLER_ERROR};
 use proto::temporal::api::enums::v1::NexusHandlerErrorRetryBehavior as Behavior;
+use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
+use proto::temporal::api::nexus::v1::Failure as NexusFailure;
 use serde_json::{Value, json};
 
 use crate::descriptors;
@@ -24,7 +23,7 @@ fn descriptor() -> Option<&'static MessageDescriptor> {
 /// Reads a failure from JSON. Unknown fields are ignored.
 pub(crate) fn read_failure(json: &[u8]) -> Option<Failure> {
     let options = prost_reflect::DeserializeOptions::new().deny_unknown_fields(false);
-    let value: Value = engine::json_tree::parse(json).ok()?;
+    let value: Value = engine::values::json_tree::parse(json).ok()?;
     let message = DynamicMessage::deserialize_with_options(descriptor()?.clone(), value, &options);
     causes::decode(message.ok()?.encode_to_vec().into()).ok()
 }
@@ -63,7 +62,7 @@ pub(crate) fn to_nexus(mut failure: Failure) -> NexusFailure {
 
 #[cfg(test)]
 mod tests {
-    use engine::nexus::failure::{from_nexus, handler_failure};
+    use engine::workflows::nexus::failure::{from_nexus, handler_failure};
     use proto::temporal::api::failure::v1::ApplicationFailureInfo;
 
     use super::*;

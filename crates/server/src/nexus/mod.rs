@@ -1,7 +1,7 @@
 //! The part of Nexus that waits and does I/O: the registry of endpoints, requests to workers, and the calls that
 //! executions ask for.
 //!
-//! May depend on `matching`, `shard` and the store. The rules are in [`engine::nexus`] and `engine::workflow`.
+//! May depend on `matching`, `shard` and the store. The rules are in [`engine::workflows::nexus`] and `engine::workflows::workflow`.
 //!
 //! - [`endpoints`]: the registry.
 //! - [`tasks`]: requests that wait for a worker's answer, in memory.
@@ -18,9 +18,10 @@ mod tasks;
 pub(crate) mod wire;
 mod worker_commands;
 
+pub(crate) use engine::workflows::nexus::answer::Answer;
+
 pub(crate) use breaker::Breakers;
 pub(crate) use endpoints::Endpoints;
-pub(crate) use engine::nexus::answer::Answer;
 pub(crate) use http_client::HttpClient;
 pub(crate) use outside_calls::{CallLimits, OutsideCalls};
 pub(crate) use tasks::NexusTasks;

@@ -9,9 +9,9 @@ use engine::execution::{
     CallbackAnswer, CallbackCall, Kind, NexusAnswer, NexusCall, OutsideCall, callback_answered,
     nexus_answered,
 };
-use engine::nexus::answer::{refused, to_cancel, to_start};
-use engine::nexus::callback::TOKEN_HEADER;
-use engine::nexus::failure::handler_failure;
+use engine::workflows::nexus::answer::{refused, to_cancel, to_start};
+use engine::workflows::nexus::callback::TOKEN_HEADER;
+use engine::workflows::nexus::failure::handler_failure;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::nexus::v1::Request;
 use proto::temporal::api::nexus::v1::request::Variant;

@@ -1,7 +1,7 @@
 //! Offers requests to the workers that have Nexus handlers, and waits for their answers.
 
-use engine::nexus::answer::Answer;
-use engine::nexus::failure::handler_failure;
+use engine::workflows::nexus::answer::Answer;
+use engine::workflows::nexus::failure::handler_failure;
 use proto::temporal::api::nexus::v1::Request;
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use prost::Message as _;
 use proto::steadfast::api::v1::{ClusterEvent, ClusterEventKind as Kind};
 use store::{Member, StoreError};

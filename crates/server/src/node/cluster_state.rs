@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::time::{Timestamp, wire};
+use engine::values::time::{Timestamp, wire};
 use proto::steadfast::api::v1::{
     ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
 };

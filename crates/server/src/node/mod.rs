@@ -33,8 +33,8 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::limits::Limits;
-use engine::time::Timestamp;
+use engine::values::limits::Limits;
+use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::Quota;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
 use store::{ExecutionKey, Store, StoreError};

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::execution::token::QueryTaskToken;
-use engine::execution::{self, Kind, Reply, StartActivityTask, WorkflowTask};
-use engine::rejection::Rejection;
-use engine::workflow::input::{Input, StartWorkflowTask};
-use engine::{Namespace, activity};
+use engine::execution::{Kind, Reply, StartActivityTask, WorkflowTask};
+use engine::values::rejection::Rejection;
+use engine::workflows::activity;
+use engine::workflows::workflow::input::{Input, StartWorkflowTask};
+use engine::{Namespace, execution};
 use prost::Message as _;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use proto::temporal::api::taskqueue::v1::PollerScalingDecision;

@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use engine::Namespace;
-use engine::deployment::Directive;
-use engine::execution::Kind;
-use engine::execution::token::{self, QueryTaskToken};
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
-use engine::workflow::input::Input;
-use engine::workflow::query::Direct;
+use engine::execution::token::QueryTaskToken;
+use engine::execution::{Kind, token};
+use engine::routing::deployment::Directive;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::input::Input;
+use engine::workflows::workflow::query::Direct;
 use proto::temporal::api::enums::v1::{QueryResultType, VersioningBehavior};
 use proto::temporal::api::query::v1::{QueryRejected, WorkflowQuery, WorkflowQueryResult};
 use proto::temporal::api::workflowservice::v1::{

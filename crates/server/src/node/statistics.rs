@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::statistics::Running;
+use engine::explain::statistics::Running;
 use store::{Column, Filter, Store, Value};
 use tokio::task::JoinHandle;
 use uuid::Uuid;

@@ -6,14 +6,15 @@ use std::sync::Arc;
 
 use engine::execution::Kind;
 use engine::explain::problem::LostAttempts;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use prost::Message;
 use store::ExecutionKey;
 use uuid::Uuid;
 
 use crate::hash::{HashMap, HashSet};
 use crate::matching::{Matching, Part, QueueKind, Survey};
-use crate::peers::{self, PeerRequest, id_of};
+use crate::peers;
+use crate::peers::{PeerRequest, id_of};
 use crate::shard::RunningAttempts;
 
 /// How many workflows that wait for a worker a list can have. The store starts a list from so few rows at once, however many

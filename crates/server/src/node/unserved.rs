@@ -6,19 +6,19 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use engine::deployment::Version;
 use engine::explain::Surroundings;
 use engine::explain::problem::{Lacks, LostAttempts, UnservedQueue, is_unserved};
-use engine::matching::Presence;
-use engine::search_attributes::{PROBLEM_QUEUE, STUCK};
-use engine::time::Timestamp;
+use engine::routing::deployment::Version;
+use engine::routing::matching::Presence;
+use engine::search::search_attributes::{PROBLEM_QUEUE, STUCK};
+use engine::values::time::Timestamp;
 use store::{Column, Filter, RowValue, VALUES_MAX, Value};
 use uuid::Uuid;
 
-use super::Node;
 use super::stranded::{
-    self, AskStranded, InQueue, LISTED_MAX, Lost, Stranded, UnservedParts, insert_up_to,
+    AskStranded, InQueue, LISTED_MAX, Lost, Stranded, UnservedParts, insert_up_to,
 };
+use super::{Node, stranded};
 use crate::error::WireError;
 use crate::hash::HashSet;
 use crate::matching::{ListedQueue, Matching, Part, QueueKind, Survey};

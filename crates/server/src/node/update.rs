@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use engine::Namespace;
 use engine::execution::UpdateStage;
-use engine::rejection::Rejection;
-use engine::workflow::{StartInput, StartReply, UpdateWorkflow};
+use engine::values::rejection::Rejection;
+use engine::workflows::workflow::{StartInput, StartReply, UpdateWorkflow};
 use proto::temporal::api::enums::v1::UpdateWorkflowExecutionLifecycleStage as Stage;
 use proto::temporal::api::update::v1::{Outcome, outcome};
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;

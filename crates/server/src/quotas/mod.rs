@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::steadfast::api::v1::{Quota, QuotaStatus};
 use store::StoreError;
 use tokio::time::Instant;

@@ -3,24 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::deployment::DrainagePace;
+use engine::routing::deployment::DrainagePace;
 use store::{Store, StoreError};
 use tokio::task::JoinHandle;
 
 use super::{Options, Ports, StartError};
 use crate::access::sign_in::SignIn;
 use crate::access::{AccessControl, AccessOptions, FIRST_ADMIN_AUTHOR, NewAdmin};
-use crate::alerts::{self, AlertOptions};
+use crate::alerts::AlertOptions;
 use crate::audit::{AuditLog, Event, action};
 use crate::background::restarting;
-use crate::batch;
 use crate::clock::{Clock, SystemClock};
 use crate::connections::{Connections, Listener, connections_max};
-use crate::drainage;
 use crate::dynamic_config::Settings;
-use crate::functions::{self, Offers};
-use crate::grpc::{self, Addresses, Frontend};
-use crate::http::{self as http_port, CodecServer, PageOptions, PortKind};
+use crate::functions::Offers;
+use crate::grpc::{Addresses, Frontend};
+use crate::http::{CodecServer, PageOptions, PortKind};
 use crate::moving::notes::admit_server;
 use crate::namespaces::Namespaces;
 use crate::node::{Handed, Node, NodeOptions};
@@ -28,8 +26,9 @@ use crate::outbound_loop::Executions;
 use crate::peers::Peers;
 use crate::registry::Registries;
 use crate::time_skipping::RETENTION_S;
-use crate::tls::{self, TlsPort};
+use crate::tls::TlsPort;
 use crate::web_client::AppTransport;
+use crate::{alerts, batch, drainage, functions, grpc, http as http_port, tls};
 
 pub(super) fn page_options(options: &Options) -> Result<PageOptions, StartError> {
     let codec = options

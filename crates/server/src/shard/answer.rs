@@ -1,7 +1,7 @@
 //! Answers to callers. A shard often knows an answer before the commit that it rests on is durable.
 
 use engine::execution::UpdateStage;
-use engine::workflow::query::Direct;
+use engine::workflows::workflow::query::Direct;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
 use tokio::sync::oneshot;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{AttemptReader, AttemptsCursor, JournalSeen, Kind};
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::steadfast::api::v1::ActivityAttempt;
 use uuid::Uuid;
 

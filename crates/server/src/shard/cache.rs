@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use engine::execution::{Execution, Kind};
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use store::ExecutionKey;
 use uuid::Uuid;
 

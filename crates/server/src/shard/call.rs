@@ -7,9 +7,9 @@ use engine::execution::{
     Input, Message, MessageAnswer, Reply, Reset, RowAnswer, RowRequest, StartInput, StartReply,
     UpdateStage, missing,
 };
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
-use engine::workflow::UpdateWorkflow;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::UpdateWorkflow;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{ExecutionKey, StoreError};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::execution::{Execution, Record, RowAnswer};
-use engine::ids::EventId;
 use engine::owned_rows::Ticket;
-use engine::time::Timestamp;
+use engine::values::ids::EventId;
+use engine::values::time::Timestamp;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{ExecutionKey, FoundRows, NewRecord, StoreFuture};
 use tokio::sync::mpsc;

@@ -3,14 +3,15 @@
 use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use engine::statistics::{Histogram, POINT};
-use engine::time::Timestamp;
+use engine::explain::statistics::{Histogram, POINT};
+use engine::values::time::Timestamp;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::hash_slot::SHARD_COUNT;
 use crate::hash::HashSet;
-use crate::metrics::{self, Exposition, Labels, names};
+use crate::metrics;
+use crate::metrics::{Exposition, Labels, names};
 use crate::sync::{Mutex, lock};
 
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use uuid::Uuid;
 
 #[derive(Debug, Default)]

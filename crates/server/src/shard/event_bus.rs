@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::event_bus::read::{Found, Read};
-use engine::event_bus::{Request, Response};
+use engine::events::event_bus::read::{Found, Read};
+use engine::events::event_bus::{Request, Response};
+use engine::events::functions::BUS_ID;
 use engine::execution::{Kind, RowAnswer, RowRequest};
-use engine::functions::BUS_ID;
 use tokio::sync::oneshot;
 
 use super::CallError;
@@ -43,7 +43,7 @@ impl Shards {
         }
     }
 
-    /// Carries out one of [`engine::event_bus::read`], on any node.
+    /// Carries out one of [`engine::events::event_bus::read`], on any node.
     ///
     /// # Errors
     /// The store is unavailable.

@@ -4,7 +4,7 @@
 //! cut between two events gives two valid messages.
 
 use bytes::{Buf, Bytes};
-use engine::ids::EventId;
+use engine::values::ids::EventId;
 use prost::encoding::{
     DecodeContext, WireType, decode_key, decode_varint, encoded_len_varint, skip_field,
 };
@@ -145,8 +145,11 @@ mod tests {
 
     #[test]
     fn a_record_and_its_events_share_their_bytes() {
-        let record =
-            engine::workflow::Record { history: history(1..40), time: 7, ..Default::default() };
+        let record = engine::workflows::workflow::Record {
+            history: history(1..40),
+            time: 7,
+            ..Default::default()
+        };
         let bytes = record.encode();
         let part = of_record(&bytes, &record.history);
         assert_eq!(part, record.history);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use store::Write;
 
 use super::cell::Cell;

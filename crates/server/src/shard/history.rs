@@ -4,9 +4,9 @@
 
 use bytes::Bytes;
 use engine::execution::{WorkflowTask, history_of};
-use engine::ids::EventId;
-use engine::rejection::Rejection;
-use engine::workflow::Unstored;
+use engine::values::ids::EventId;
+use engine::values::rejection::Rejection;
+use engine::workflows::workflow::Unstored;
 use prost::Message as _;
 use proto::temporal::api::history::v1::{History, HistoryEvent};
 use store::{ExecutionKey, RecordRange, Store};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use engine::execution::{Effect, Input};
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 use store::{ExecutionKey, Loaded};
 use uuid::Uuid;
 

@@ -6,7 +6,7 @@ use engine::Namespace;
 use engine::execution::{Kind, RowAnswer, RowRequest};
 use engine::jobs::api::{Batch, ListPage, Operation, Outcome, Queue, Queues, operation, outcome};
 use engine::jobs::{Class, read};
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::oneshot;
 use uuid::Uuid;

@@ -61,8 +61,8 @@ mod wake_ups;
 
 use bytes::Bytes;
 use engine::execution::Reply;
-use engine::ids::EventId;
-use engine::workflow::StartReply;
+use engine::values::ids::EventId;
+use engine::workflows::workflow::StartReply;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use tokio::time::Instant;
 use uuid::Uuid;

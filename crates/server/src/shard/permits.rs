@@ -1,9 +1,9 @@
-//! Holds offers back until their limit rules allow them. [`engine::permits`] has the rules.
+//! Holds offers back until their limit rules allow them. [`engine::execution::permits`] has the rules.
 
+use engine::events::functions::BUS_ID;
+use engine::execution::permits::{Granted, PermitGrant, PermitRequest};
 use engine::execution::{Effect, Envelope, Kind, Message, MessageAnswer};
-use engine::functions::BUS_ID;
-use engine::permits::{Granted, PermitGrant, PermitRequest};
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use uuid::Uuid;
 
 use super::call::ReplyTo;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use store::{ExecutionKey, Loaded};
 
 pub(super) enum Broken {

@@ -1,6 +1,6 @@
 //! Queries of workflows: the shard finds out where a query must go, and keeps the one that waits for a workflow task.
 
-use engine::workflow::query::Route;
+use engine::workflows::workflow::query::Route;
 use uuid::Uuid;
 
 use super::CallError;

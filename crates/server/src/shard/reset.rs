@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{JournalSeen, Kind, Reset, ResetOutcome};
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use tokio::sync::oneshot;
 use uuid::Uuid;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::Execution;
-use engine::search_attributes::value::Value;
+use engine::search::search_attributes::value::Value;
 use store::{AttributeValue, Row};
 use uuid::Uuid;
 

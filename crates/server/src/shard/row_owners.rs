@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use engine::event_bus::Surroundings;
+use engine::events::event_bus::Surroundings;
 use engine::execution::{
     Effect, JobRequest, Kind, MessageAnswer, RowAnswer, RowRequest, StartInput,
 };

@@ -12,9 +12,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use engine::execution::Execution;
-use engine::limits::Limits;
-use engine::permits::Permits;
-use engine::time::Timestamp;
+use engine::execution::permits::Permits;
+use engine::values::limits::Limits;
+use engine::values::time::Timestamp;
 use store::{ExecutionKey, Store, StoreError, StoreFuture};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, Sleep, sleep_until};

@@ -5,13 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::Namespace;
-use engine::execution::{self, Execution, Input, Kind, StartReply};
-use engine::limits::Limits;
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
-use engine::workflow::query::QueryTask;
-use engine::workflow::{StartInput, State};
+use engine::execution::{Execution, Input, Kind, StartReply};
+use engine::values::limits::Limits;
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::query::QueryTask;
+use engine::workflows::workflow::{StartInput, State};
+use engine::{Namespace, execution};
 use futures_util::future::join_all;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{Column, Filter, Store, StoreError};
@@ -29,13 +29,13 @@ use super::history::{TaskHistoryPlan, View};
 use super::inboxes::{Inbox, Inboxes};
 use super::look::Reader;
 use super::release::{BatchOperationsTo, CallsTo, FunctionOffersTo, LOOSE_MESSAGES_MAX, Outside};
-use super::remote_messages::{self, Answers, Messages};
+use super::remote_messages::{Answers, Messages};
 use super::running_attempts::RunningAttempts;
 use super::shard::{Parts, Shard};
 use super::wake_ups::{Note, WakeUps};
 use super::{
     CallError, HistoryPage, HistoryRequest, NamespaceById, QueryAnswer, Started, Stepped,
-    TaskHistory, When,
+    TaskHistory, When, remote_messages,
 };
 use crate::background::Vital;
 use crate::call_context::CallContext;

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use tokio::time::{Instant, Sleep};
 
 use super::shard::{EXPIRED_MAX, SLEEP_MAX, Shard};

@@ -1,11 +1,11 @@
 //! Starting runs: for clients, and for other executions.
 
-use engine::event_bus;
+use engine::events::event_bus;
 use engine::execution::{
     Input, Message, MessageAnswer, Reply, RowAnswer, RowRequest, StartInput, StartOutcome,
     StartReply, start, start_answer, start_message,
 };
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use uuid::Uuid;
 
 use super::CallError;

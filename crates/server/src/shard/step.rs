@@ -7,9 +7,9 @@ use std::time::Duration;
 use engine::execution::{
     Effect, Input, NewRun, Record, Reply, Transition, WorkflowTask, child_deleted, missing,
 };
-use engine::ids::{EventId, Now};
-use engine::rejection::Rejection;
-use engine::time::Timestamp;
+use engine::values::ids::{EventId, Now};
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 use engine::{Env, Namespace};
 use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{ExecutionKey, Snapshot, Write};
@@ -538,7 +538,7 @@ fn write_of(
 /// Lets tests see what happens when the engine panics.
 #[cfg(test)]
 fn panic_if_asked(input: &Input) {
-    if let Input::Workflow(engine::workflow::Input::Signal(request)) = input {
+    if let Input::Workflow(engine::workflows::workflow::Input::Signal(request)) = input {
         assert!(request.signal_name != "panic", "as asked");
     }
 }

@@ -1,7 +1,7 @@
 //! Times, seeds and task ids, which the engine takes as arguments.
 
-use engine::ids::Now;
-use engine::steady_time::SteadyTime;
+use engine::values::ids::Now;
+use engine::values::steady_time::SteadyTime;
 use siphasher::sip::SipHasher13;
 
 /// Bits of a task id that count the events of one epoch; the bits above are the epoch.

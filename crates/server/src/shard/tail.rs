@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use engine::ids::EventId;
+use engine::values::ids::EventId;
 
 use super::events;
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use store::{ExecutionKey, Wake};
 
 #[derive(Debug)]

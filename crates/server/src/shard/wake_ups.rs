@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use store::{ExecutionKey, Store, StoreError, Wake, WakeCursor};
 use tokio::sync::{Semaphore, mpsc};
 use uuid::Uuid;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use tokio::sync::oneshot;
 
 use super::NotLocked;

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use engine::time::Timestamp;
-use engine::visibility::{self, FilterError, Options, attribute_name, attribute_type};
+use engine::search::visibility::{self, FilterError, Options, attribute_name, attribute_type};
+use engine::values::time::Timestamp;
 use proto::temporal::api::enums::v1::WorkerStatus;
 use proto::temporal::api::worker::v1::WorkerHeartbeat;
 use store::{Column, Comparison, Filter, RowValue, SearchAttributeType, Value};

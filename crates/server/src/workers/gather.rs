@@ -137,7 +137,7 @@ fn merge(mut all: Vec<Heard>, reports: Vec<Heartbeats>) -> Gathered {
 
 #[cfg(test)]
 mod tests {
-    use engine::time::Timestamp;
+    use engine::values::time::Timestamp;
 
     use super::*;
 

@@ -12,7 +12,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use prost::Message;
 use proto::temporal::api::enums::v1::WorkerStatus;
 use proto::temporal::api::worker::v1::WorkerHeartbeat;

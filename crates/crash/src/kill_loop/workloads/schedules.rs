@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::search_attributes::value::parse_datetime;
+use engine::search::search_attributes::value::parse_datetime;
 use proto::temporal::api::common::v1::WorkflowType;
 use proto::temporal::api::enums::v1::ScheduleOverlapPolicy as Overlap;
 use proto::temporal::api::schedule::v1::schedule_action::Action;

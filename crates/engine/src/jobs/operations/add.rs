@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use proto::steadfast::jobs::v1::{Event, Job, JobState, NewJob};
 
-use crate::formats::queue_set::{JobNumber, StoredJob};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Queue, Transaction, job_event};
+use crate::values::formats::queue_set::{JobNumber, StoredJob};
 
 /// What has become of a new job.
 pub(super) enum Added {

@@ -4,9 +4,9 @@ use proto::steadfast::jobs::v1::{
     ChangeData, ChangeDelay, ChangePriority, Event, JobState, Progress, Retry,
 };
 
-use crate::formats::queue_set::ChildChange;
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::transaction::{Decided, Transaction, job_event};
+use crate::values::formats::queue_set::ChildChange;
 
 impl Transaction<'_> {
     pub(super) fn promote(&mut self, id: &str) -> Decided<()> {

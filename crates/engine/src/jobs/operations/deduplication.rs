@@ -2,9 +2,9 @@
 
 use proto::steadfast::jobs::v1::{Deduplication, EndDeduplication, Event, JobState, NewJob};
 
-use crate::formats::queue_set::Holder;
 use crate::jobs::job::OpenJob;
 use crate::jobs::transaction::{Decided, Queue, Transaction, job_event, later};
+use crate::values::formats::queue_set::Holder;
 
 impl Transaction<'_> {
     /// The id of the job that stands for a new one. Without one, the new job now holds its deduplication id.

@@ -5,11 +5,11 @@
 use proto::steadfast::jobs::v1::{Child, ChildState, JobKey, Parent};
 
 use super::flow::minds;
-use crate::formats::queue_set::{ChildChange, ChildNews, Link, note};
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::set_of;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Transaction, decode};
+use crate::values::formats::queue_set::{ChildChange, ChildNews, Link, note};
 
 const STATES: [ChildState; 4] =
     [ChildState::Pending, ChildState::Completed, ChildState::Ignored, ChildState::Failed];

@@ -2,10 +2,10 @@
 
 use proto::steadfast::jobs::v1::{Changed, Event, Events, Publish, Settings};
 
-use crate::formats::queue_set::{EventBatch, EventId};
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Transaction, decode, event};
+use crate::values::formats::queue_set::{EventBatch, EventId};
 
 /// One answer has the events of further commits only while it has fewer.
 const LISTED: usize = 5 * PAGE;

@@ -1,8 +1,8 @@
 //! Removes rows whose time is over, and those of jobs and queues that are gone.
 
-use crate::formats::queue_set::{Expiring, StoredFlow};
 use crate::jobs::keys;
 use crate::jobs::transaction::{Decided, PAGE, Transaction};
+use crate::values::formats::queue_set::{Expiring, StoredFlow};
 
 /// After a restart, callers have so long to send their operations again, however long the server was away.
 const SESSIONS_STAY_MS: i64 = 10 * 60 * 1000;

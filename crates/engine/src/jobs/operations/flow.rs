@@ -6,12 +6,12 @@ use proto::steadfast::jobs::v1::{
     Child, ChildCounts, ChildState, JobKey, JobState, OnFailure, Parent,
 };
 
-use crate::formats::queue_set::{ChildChange, ChildNews, Link};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys::Key;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::set_of;
 use crate::jobs::transaction::{Decided, PAGE, Transaction, decode};
+use crate::values::formats::queue_set::{ChildChange, ChildNews, Link};
 
 impl OpenJob {
     pub(super) fn child_counts(&self) -> ChildCounts {

@@ -8,11 +8,11 @@ use proto::steadfast::jobs::v1::{
 };
 
 use super::change::finished_state;
-use crate::formats::queue_set::{ChildChange, Cursor};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Transaction, event};
+use crate::values::formats::queue_set::{ChildChange, Cursor};
 
 /// Which jobs an operation visits.
 struct Walk<'w> {

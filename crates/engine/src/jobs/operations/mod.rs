@@ -29,7 +29,7 @@ pub(super) use self::scheduler::cron_of;
 pub(super) use self::steps::REMOVAL;
 use super::refusal::Refusal;
 use super::transaction::{Decided, Transaction};
-use crate::formats::queue_set::note;
+use crate::values::formats::queue_set::note;
 
 impl Transaction<'_> {
     /// Carries out the transaction's operation. One without a kind removes what has expired.

@@ -5,11 +5,11 @@
 use proto::steadfast::jobs::v1::{AddFlow, Child, GivenId, JobKey, NewJob, RefusedJob, StageFlow};
 
 use super::add::Added;
-use crate::formats::queue_set::{ChildChange, ChildNews, Step, StepDone, StepKind};
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Stop, Transaction};
 use crate::jobs::{keys, set_of};
+use crate::values::formats::queue_set::{ChildChange, ChildNews, Step, StepDone, StepKind};
 
 impl Transaction<'_> {
     pub(super) fn stage_flow(&mut self, stage: &StageFlow) -> Decided<()> {

@@ -7,11 +7,11 @@ use std::mem::take;
 
 use proto::steadfast::jobs::v1::{ChildState, JobKey, JobState};
 
-use crate::formats::queue_set::{ChildQueue, Family, Member, Step, StepKind};
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Stop, Transaction, decode};
 use crate::jobs::{keys, set_of};
+use crate::values::formats::queue_set::{ChildQueue, Family, Member, Step, StepKind};
 
 impl Step {
     /// A step of the same kind and the same removal, without work.

@@ -6,11 +6,11 @@ use std::ops::Range;
 use bytes::Bytes;
 use proto::steadfast::jobs::v1::{Changed, ChildState, JobKey, JobState, Remove};
 
-use crate::formats::queue_set::{ChildQueue, StepKind, note};
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, decode};
 use crate::jobs::{keys, set_of};
+use crate::values::formats::queue_set::{ChildQueue, StepKind, note};
 
 /// A job by its queue and its number. Its removal may change others, so each is loaded when its turn comes.
 type Member = (Queue, u64);

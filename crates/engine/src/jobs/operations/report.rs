@@ -11,8 +11,8 @@ use proto::temporal::api::common::v1::RetryPolicy;
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Transaction, event, job_event, until};
-use crate::retry;
-use crate::time::wire;
+use crate::values::retry;
+use crate::values::time::wire;
 
 /// A longer error is cut: a worker must always be able to report a failure.
 const ERROR_BYTES: usize = 64 << 10;

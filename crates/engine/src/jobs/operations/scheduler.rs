@@ -5,10 +5,10 @@
 
 use proto::steadfast::jobs::v1::{AdvanceScheduler, JobState, Json, NewJob, Scheduled, Scheduler};
 
-use crate::cron::Cron;
 use crate::jobs::job::OpenJob;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Queue, Transaction, job_event, later, until};
+use crate::values::cron::Cron;
 
 /// How many further times are tried if their jobs exist already.
 const TIMES_TRIED: usize = 32;

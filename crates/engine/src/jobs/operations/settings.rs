@@ -3,9 +3,9 @@
 use prost::Message as _;
 use proto::steadfast::jobs::v1::{Configure, ConfigureGroup, HoldBack};
 
-use crate::formats::queue_set::Window;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Transaction, event, later};
+use crate::values::formats::queue_set::Window;
 
 /// Each commit of the queue writes them.
 const SETTINGS_BYTES: usize = 2 << 10;

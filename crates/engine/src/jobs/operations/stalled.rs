@@ -1,13 +1,14 @@
 //! Locks: workers extend them, and a job whose lock has ended waits for another worker.
 
-use proto::steadfast::jobs::v1::{self as api, EndWait, Extend, JobState, RecoverStalled};
+use proto::steadfast::jobs::v1 as api;
+use proto::steadfast::jobs::v1::{EndWait, Extend, JobState, RecoverStalled};
 
-use crate::formats::queue_set::{LineEntry, Lock};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
 use crate::jobs::transaction::{
     Decided, PAGE, Queue, Transaction, at_latest, decode, job_event, later,
 };
+use crate::values::formats::queue_set::{LineEntry, Lock};
 
 /// The text of BullMQ, which users match on.
 const STALLED_TOO_OFTEN: &str = "job stalled more than allowable limit";

@@ -5,10 +5,10 @@
 
 use proto::steadfast::jobs::v1::{FlowState, GivenId, RefusedJob};
 
-use crate::formats::queue_set::{Step, StepDone, StepKind, StepOrder, StoredFlow, note};
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Transaction};
 use crate::jobs::{keys, set_of};
+use crate::values::formats::queue_set::{Step, StepDone, StepKind, StepOrder, StoredFlow, note};
 
 /// The ids of removals begin so.
 pub(in crate::jobs) const REMOVAL: &str = "removal-";

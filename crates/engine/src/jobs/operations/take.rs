@@ -6,12 +6,12 @@ use prost::Message as _;
 use proto::steadfast::jobs::v1::{Job, JobState, Limits, RateLimit, Take, Taken};
 
 use super::report::End;
-use crate::formats::queue_set::{LineEntry, Lock, Window};
 use crate::jobs::job::{OpenJob, Side};
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Stop, Transaction, at_latest, later, until};
 use crate::machine::JobNewsKind;
+use crate::values::formats::queue_set::{LineEntry, Lock, Window};
 
 const LOCK_MS: u64 = 30_000;
 const STALLED_MAX: u32 = 1;

@@ -9,8 +9,6 @@ use proto::temporal::api::failure::v1::{ApplicationFailureInfo, Failure};
 use serde::Serialize;
 
 use super::report::End;
-use crate::formats::machine;
-use crate::formats::queue_set::OutboxEntry;
 use crate::jobs::job::OpenJob;
 use crate::jobs::keys;
 use crate::jobs::refusal::Refusal;
@@ -19,6 +17,8 @@ use crate::machine::{
     ActionClosed, JobNews, JobNewsKind, Message, MessageAnswer, WorkflowTarget, json_payloads,
     task_queue_of,
 };
+use crate::values::formats::machine;
+use crate::values::formats::queue_set::OutboxEntry;
 
 /// Workers may report their progress for each item, and each heartbeat is a record of the workflow.
 const PROGRESS_EVERY_MS: i64 = 1000;

@@ -6,13 +6,13 @@ use uuid::Uuid;
 
 use super::world::World;
 use crate::jobs::request;
-use crate::limits::Limits;
 use crate::machine::{
     ExecutionState as _, JobNewsKind, JobRequest, Message, MessageAnswer, json_payloads,
 };
 use crate::owned_rows::RowOwner as _;
 use crate::tests::random::Random;
-use crate::time::Timestamp;
+use crate::values::limits::Limits;
+use crate::values::time::Timestamp;
 
 const TAKE: &str = r#"q take {"token": "t"}"#;
 

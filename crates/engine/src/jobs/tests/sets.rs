@@ -4,10 +4,10 @@ use serde_json::Value;
 
 use super::world::World;
 use crate::jobs::{request, set_of};
-use crate::limits::Limits;
 use crate::machine::{Message, MessageAnswer};
 use crate::owned_rows::{RowOwner as _, Ticket};
 use crate::tests::random::Random;
+use crate::values::limits::Limits;
 
 pub(super) const TAGS: [&str; 3] = ["{}", "{a}", "{b}"];
 

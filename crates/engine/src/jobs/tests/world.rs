@@ -7,19 +7,19 @@ use bytes::Bytes;
 use serde_json::Value;
 use uuid::Uuid;
 
-use crate::ids::Now;
 use crate::jobs::api::{Batch, Operation, Outcome};
 use crate::jobs::read::read;
 use crate::jobs::refusal::Refusal;
 use crate::jobs::{Class, State, set_of, validate};
-use crate::limits::Limits;
 use crate::machine::Envelope;
 use crate::owned_rows::driver::Driver;
 use crate::owned_rows::rules::Rules as _;
 use crate::owned_rows::{FoundRows, RowOwner as _, Ticket};
 use crate::tests::random::Random;
 use crate::tests::rows::{Rows, find};
-use crate::time::Timestamp;
+use crate::values::ids::Now;
+use crate::values::limits::Limits;
+use crate::values::time::Timestamp;
 
 struct Commit {
     writes: Vec<(Bytes, Option<Bytes>)>,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 
 use crate::access::secret::Secret;
 use crate::digest::Digest;

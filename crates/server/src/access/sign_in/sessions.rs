@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use prost::Message;
 use store::StoreError;
 

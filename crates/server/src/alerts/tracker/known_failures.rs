@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::alerts::alert::{Alert, Nanoseconds};

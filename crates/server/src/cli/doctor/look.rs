@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use clap::CommandFactory;
-use engine::steady_time::SteadyTime;
-use engine::time::Timestamp;
+use engine::values::steady_time::SteadyTime;
+use engine::values::time::Timestamp;
 use prost::Message;
 use store::{Disk, PostgresError, PostgresExamination, PostgresStore, SqliteStore, StoreError};
 

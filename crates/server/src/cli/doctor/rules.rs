@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::DescribeServerResponse;
 use store::{Durability, PostgresError, PostgresExamination, StoreError, Tables};
 use ui::Runbook;
@@ -27,7 +27,7 @@ const OPEN_FILES_MIN: u64 = 4096;
 
 /// Clocks of one machine differ by less.
 const CLOCK_EXACT: Duration = Duration::from_secs(60);
-/// The server ignores a clock that has jumped further, see `engine::steady_time`.
+/// The server ignores a clock that has jumped further, see `engine::values::steady_time`.
 const CLOCK_ABSURD: Duration = Duration::from_secs(366 * 24 * 3600);
 
 pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
@@ -417,7 +417,7 @@ fn bytes(bytes: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use engine::steady_time::SteadyTime;
+    use engine::values::steady_time::SteadyTime;
     use store::Disk;
 
     use super::*;

@@ -9,7 +9,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::function_run::answer::{Answer, Failure, Outcome, Response};
+use engine::events::function_run::answer::{Answer, Failure, Outcome, Response};
 use prost::Message;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;

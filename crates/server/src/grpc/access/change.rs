@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::Request;
 
 use crate::access::Accounts;

@@ -1,13 +1,13 @@
 //! CreateApiKey. The key of a namespace's admin belongs to that namespace, and is called `key:NAMESPACE/NAME`. So the admins
 //! of two namespaces never see each other's names.
 
-use engine::time::{duration, is_negative};
+use engine::values::time::{duration, is_negative};
 use proto::steadfast::api::v1::{CreateApiKeyRequest, CreateApiKeyResponse, KeyPurpose};
 
 use super::change::{AccountCall, change_accounts};
 use super::grants::{author, created, stored};
-use crate::access::changes::{self, KEY};
-use crate::access::{Role, Secret, Target};
+use crate::access::changes::KEY;
+use crate::access::{Role, Secret, Target, changes};
 use crate::call_context::CallContext;
 use crate::grpc::about::{new_key, one_namespace};
 use crate::grpc::{Call, WireError};

@@ -1,6 +1,6 @@
 //! Converts roles between the API, which names namespaces, and the accounts, which have their ids.
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use proto::steadfast::api::v1 as own;
 
 use crate::access::changes::Author;

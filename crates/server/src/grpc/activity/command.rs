@@ -4,10 +4,11 @@
 
 use std::sync::Arc;
 
-use engine::limits::Limits;
-use engine::retry::timeouts;
-use engine::workflow::Input;
-use engine::{Namespace, activity};
+use engine::Namespace;
+use engine::values::limits::Limits;
+use engine::values::retry::timeouts;
+use engine::workflows::activity;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::{ChangesExecution, HasReason, NamesActivity, NamesWorkflow};
 use uuid::Uuid;

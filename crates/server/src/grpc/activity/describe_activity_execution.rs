@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use engine::activity::{self, Include};
 use engine::execution::{Execution, Kind, records_seen};
+use engine::workflows::activity::{self, Include};
 
 use crate::grpc::standalone::{ACTIVITY, describe};
 use crate::grpc::{Call, WireError, api};

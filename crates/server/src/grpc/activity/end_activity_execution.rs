@@ -1,8 +1,8 @@
 //! TerminateActivityExecution, RequestCancelActivityExecution and DeleteActivityExecution, which first terminates an open
 //! activity.
 
-use engine::activity::Input;
 use engine::execution::{ClientRequest, Kind};
+use engine::workflows::activity::Input;
 
 use super::command::check_end;
 use crate::grpc::standalone::ACTIVITY;

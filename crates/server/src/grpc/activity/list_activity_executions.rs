@@ -1,5 +1,5 @@
 use engine::execution::Kind;
-use engine::time::{Timestamp, wire};
+use engine::values::time::{Timestamp, wire};
 use prost::Message;
 use proto::temporal::api::activity::v1::ActivityExecutionListInfo;
 use proto::temporal::api::common::v1::{ActivityType, SearchAttributes};
@@ -7,7 +7,8 @@ use proto::temporal::api::workflowservice::v1::count_activity_executions_respons
 use store::{ExecutionKey, Row};
 
 use crate::grpc::{Call, WireError, api};
-use crate::visibility::{self, Scoped};
+use crate::visibility;
+use crate::visibility::Scoped;
 
 pub(crate) async fn list(
     Call { frontend, request, namespace, .. }: Call<api::ListActivityExecutionsRequest>,

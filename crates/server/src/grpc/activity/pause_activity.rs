@@ -2,8 +2,8 @@
 //! UnpauseActivityExecution, for one activity of a workflow or a standalone one. Workers get no further attempt of a paused
 //! activity.
 
-use engine::activity::Input as Standalone;
-use engine::workflow::Input;
+use engine::workflows::activity::Input as Standalone;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::workflowservice::v1::pause_activity_request::Activity;
 use proto::temporal::api::workflowservice::v1::unpause_activity_request::Activity as Unpaused;
 

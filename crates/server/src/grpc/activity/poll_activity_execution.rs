@@ -1,7 +1,7 @@
 //! PollActivityExecution: waits for the outcome of a standalone activity.
 
-use engine::activity;
 use engine::execution::{Execution, Kind};
+use engine::workflows::activity;
 
 use crate::grpc::standalone::ACTIVITY;
 use crate::grpc::{Call, WireError, api};

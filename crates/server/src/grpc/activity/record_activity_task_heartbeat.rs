@@ -1,6 +1,6 @@
 use engine::execution::Reply;
 use engine::execution::token::ActivityTaskToken;
-use engine::workflow::Input;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::common::v1::Payloads;
 use uuid::Uuid;
 

@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use engine::execution::token::{self, ActivityTaskToken};
-use engine::execution::{self, ActivityFailed, ActivityTarget, Kind};
-use engine::limits::Limits;
-use engine::workflow::Input;
-use engine::{Namespace, activity};
+use engine::execution::token::ActivityTaskToken;
+use engine::execution::{ActivityFailed, ActivityTarget, Kind, token};
+use engine::values::limits::Limits;
+use engine::workflows::activity;
+use engine::workflows::workflow::Input;
+use engine::{Namespace, execution};
 use prost::Message;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::failure::v1::{Failure, ServerFailureInfo};

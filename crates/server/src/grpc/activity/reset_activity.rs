@@ -1,8 +1,8 @@
 //! ResetActivity, for activities of a workflow by id or type, and ResetActivityExecution, for one activity of a
 //! workflow or a standalone one: the next attempt is the first again.
 
-use engine::activity::Input as Standalone;
-use engine::workflow::Input;
+use engine::workflows::activity::Input as Standalone;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::workflowservice::v1::reset_activity_request::Activity;
 
 use super::command;

@@ -1,5 +1,5 @@
 use engine::execution::token::ActivityTaskToken;
-use engine::workflow::Input;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::common::v1::Payloads;
 
 use super::report::{Activity, is_too_large};

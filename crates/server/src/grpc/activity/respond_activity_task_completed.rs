@@ -1,6 +1,6 @@
 use engine::execution::token::ActivityTaskToken;
-use engine::workflow::Input;
-use engine::workflow::input::ActivityCompleted;
+use engine::workflows::workflow::Input;
+use engine::workflows::workflow::input::ActivityCompleted;
 
 use super::report::{Activity, is_too_large};
 use crate::grpc::{Call, Frontend, WireError, api, validate};

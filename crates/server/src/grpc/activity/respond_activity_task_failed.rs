@@ -1,6 +1,6 @@
 use engine::execution::ActivityFailed;
 use engine::execution::token::ActivityTaskToken;
-use engine::workflow::Input;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 

@@ -1,8 +1,8 @@
 use engine::Namespace;
 use engine::execution::StartInput;
-use engine::limits::Limits;
-use engine::retry;
-use engine::retry::timeouts::{ActivityTimeouts, capped, normalise, to_wire};
+use engine::values::limits::Limits;
+use engine::values::retry;
+use engine::values::retry::timeouts::{ActivityTimeouts, capped, normalise, to_wire};
 use prost::Message;
 use proto::temporal::api::common::v1::Link;
 use proto::temporal::api::common::v1::link::{Activity, Variant};
@@ -89,7 +89,7 @@ fn check(
         if !limits.activity_callbacks_enabled {
             return invalid("completion callbacks are not enabled for this namespace".to_owned());
         }
-        engine::nexus::callback::check(&mut request.completion_callbacks, limits)?;
+        engine::workflows::nexus::callback::check(&mut request.completion_callbacks, limits)?;
     }
     validate::all_links(&request.links, &request.completion_callbacks)?;
     on_conflict(request)

@@ -1,12 +1,12 @@
 //! UpdateActivityOptions, for activities of a workflow by id or type, and UpdateActivityExecutionOptions, for one
 //! activity of a workflow or a standalone one: changes the queue, timeouts, retry policy and priority.
 
-use engine::activity;
 use engine::execution::Reply;
-use engine::limits::Limits;
-use engine::retry::{self, timeouts};
-use engine::spelling;
-use engine::workflow::Input;
+use engine::values::limits::Limits;
+use engine::values::retry::timeouts;
+use engine::values::{retry, spelling};
+use engine::workflows::activity;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::activity::v1::ActivityOptions;
 use proto::temporal::api::common::v1::{Priority, RetryPolicy};
 use proto::temporal::api::workflowservice::v1::update_activity_options_request::Activity;

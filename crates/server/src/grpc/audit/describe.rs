@@ -7,9 +7,9 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use engine::batch;
-use engine::limits::Limits;
-use engine::time::duration;
+use engine::values::limits::Limits;
+use engine::values::time::duration;
+use engine::workflows::batch;
 use proto::Request;
 use proto::steadfast::api::v1 as own;
 use proto::temporal::api::common::v1::WorkflowExecution;

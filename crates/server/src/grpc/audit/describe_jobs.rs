@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use engine::jobs;
 use engine::jobs::api::operation::Kind;
-use engine::limits::Limits;
+use engine::values::limits::Limits;
 use proto::steadfast::api::v1::ChangeJobsRequest;
 
 use super::description::Description;

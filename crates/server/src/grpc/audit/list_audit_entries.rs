@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::{AuditOutcome, ListAuditEntriesRequest, ListAuditEntriesResponse};
 use store::AuditQuery;
 

@@ -1,5 +1,5 @@
-use engine::batch;
 use engine::execution::{Execution, Kind, missing};
+use engine::workflows::batch;
 
 use crate::grpc::{Call, WireError, api};
 

@@ -1,7 +1,7 @@
 //! ListBatchOperations: the newest first.
 
-use engine::batch;
 use engine::execution::Kind;
+use engine::workflows::batch;
 use store::{Column, OrderBy};
 
 use crate::grpc::{Call, WireError, api};

@@ -1,9 +1,9 @@
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::batch::{self, Job, Progress};
 use engine::execution::{Kind, StartInput};
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
+use engine::workflows::batch::{self, Job, Progress};
 use store::{Column, Filter};
 
 use crate::grpc::{Call, Frontend, WireError, api, validate};

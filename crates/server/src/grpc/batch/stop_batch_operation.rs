@@ -1,4 +1,4 @@
-use engine::batch::Input;
+use engine::workflows::batch::Input;
 
 use crate::grpc::{Call, WireError, api};
 

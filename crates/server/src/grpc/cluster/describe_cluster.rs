@@ -1,7 +1,7 @@
 //! DescribeCluster: the nodes, their shards, the standbys of the database, and what is wrong with them. It answers within seconds,
 //! also while nodes or the database do not.
 
-use engine::time::wire;
+use engine::values::time::wire;
 use prost::Message;
 use proto::steadfast::api::v1::{ClusterNode, DescribeClusterRequest, DescribeClusterResponse};
 

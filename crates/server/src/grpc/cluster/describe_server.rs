@@ -1,6 +1,6 @@
 //! DescribeServer: the state of this server, for people. It costs little, so that a page may ask every few seconds.
 
-use engine::time::{Timestamp, wire};
+use engine::values::time::{Timestamp, wire};
 use proto::steadfast::api::v1::{DescribeServerRequest, DescribeServerResponse};
 
 use crate::grpc::{Call, WireError};

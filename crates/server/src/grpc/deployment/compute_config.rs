@@ -1,7 +1,7 @@
 //! UpdateWorkerDeploymentVersionComputeConfig and ValidateWorkerDeploymentVersionComputeConfig. This server has no
 //! compute providers, so there is nothing to configure and nothing to remove.
 
-use engine::deployment::version_not_found;
+use engine::routing::deployment::version_not_found;
 use proto::temporal::api::compute::v1::ComputeConfigScalingGroup;
 
 use super::required;

@@ -1,6 +1,6 @@
 //! CreateWorkerDeployment: creates it before a worker polls for it.
 
-use engine::deployment::check_name;
+use engine::routing::deployment::check_name;
 use uuid::Uuid;
 
 use super::required;

@@ -1,6 +1,6 @@
 //! CreateWorkerDeploymentVersion: creates it before a worker polls for it.
 
-use engine::deployment::Version;
+use engine::routing::deployment::Version;
 
 use super::compute_config::refuse_scaling_groups;
 use super::create_worker_deployment::request_id;

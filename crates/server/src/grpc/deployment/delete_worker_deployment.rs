@@ -1,4 +1,4 @@
-use engine::deployment::check_name;
+use engine::routing::deployment::check_name;
 
 use crate::grpc::{Call, WireError, api};
 

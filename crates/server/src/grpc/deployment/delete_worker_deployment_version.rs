@@ -1,4 +1,4 @@
-use engine::deployment::{DeleteVersion, check_name};
+use engine::routing::deployment::{DeleteVersion, check_name};
 
 use super::{change, named_version};
 use crate::grpc::{Call, WireError, api};

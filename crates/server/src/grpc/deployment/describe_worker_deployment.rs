@@ -1,4 +1,4 @@
-use engine::deployment::{check_name, not_found};
+use engine::routing::deployment::{check_name, not_found};
 
 use crate::grpc::{Call, WireError, api};
 

@@ -1,6 +1,6 @@
 //! DescribeWorkerDeploymentVersion, with the backlogs of its queues if the request asks for them.
 
-use engine::deployment::TaskQueue;
+use engine::routing::deployment::TaskQueue;
 use proto::temporal::api::workflowservice::v1::describe_worker_deployment_version_response::VersionTaskQueue;
 
 use super::{check_version, named_version};

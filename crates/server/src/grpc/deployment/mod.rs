@@ -13,11 +13,11 @@ pub(crate) mod set_worker_deployment_manager;
 pub(crate) mod set_worker_deployment_ramping_version;
 pub(crate) mod update_worker_deployment_version_metadata;
 
-use engine::deployment::{
+use engine::routing::deployment::{
     Deployment, Surroundings, Version, check_build_id, check_name, normalised,
 };
-use engine::rejection::Rejection;
-use engine::workflow::state::versioning::override_target;
+use engine::values::rejection::Rejection;
+use engine::workflows::workflow::state::versioning::override_target;
 use proto::temporal::api::common::v1::{WorkerVersionCapabilities, WorkerVersionStamp};
 use proto::temporal::api::deployment::v1::{WorkerDeploymentOptions, WorkerDeploymentVersion};
 use proto::temporal::api::enums::v1::WorkerVersioningMode;

@@ -1,6 +1,6 @@
 //! SetWorkerDeploymentCurrentVersion: sets the version for new workflows.
 
-use engine::deployment::{SetCurrentVersion, Version, check_build_id, check_name};
+use engine::routing::deployment::{SetCurrentVersion, Version, check_build_id, check_name};
 
 use super::{change, required, version_of};
 use crate::grpc::{Call, WireError, api};

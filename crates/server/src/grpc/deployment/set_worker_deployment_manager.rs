@@ -1,4 +1,4 @@
-use engine::deployment::check_name;
+use engine::routing::deployment::check_name;
 use proto::temporal::api::workflowservice::v1::set_worker_deployment_manager_request::NewManagerIdentity;
 
 use super::change;

@@ -1,6 +1,6 @@
 //! SetWorkerDeploymentRampingVersion: sets the version for a share of the workflows.
 
-use engine::deployment::{
+use engine::routing::deployment::{
     Ramp, SetRampingVersion, UNVERSIONED, Version, check_build_id, check_name,
 };
 

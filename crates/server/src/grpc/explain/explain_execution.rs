@@ -1,11 +1,11 @@
 use std::sync::Arc;
 
-use engine::deployment::Directive;
 use engine::execution::{Execution, Kind, job_queue};
 use engine::explain::{self, Standalone, Surroundings, Workflow};
 use engine::jobs::api::JobKey;
-use engine::time::Timestamp;
-use engine::workflow::State;
+use engine::routing::deployment::Directive;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::State;
 use proto::steadfast::api::v1::{
     Evidence, ExplainExecutionRequest, ExplainExecutionResponse, Explanation, Level, Reason, Span,
     Text, span,
@@ -111,7 +111,9 @@ pub(super) async fn schedule_of(
     asks: bool,
 ) -> Result<Explanation, WireError> {
     let now: Timestamp = around.frontend.node.clock.read().wall();
-    let look = move |state: &Execution| Some(engine::schedule::describe(state.schedule()?, now));
+    let look = move |state: &Execution| {
+        Some(engine::workflows::schedule::describe(state.schedule()?, now))
+    };
     let shards = &around.frontend.node.shards;
     let id = schedule::id(id);
     let described = shards.read_execution(around.namespace, Kind::Schedule, id, None, look).await?;

@@ -8,7 +8,7 @@ use engine::jobs::api::{
     Batch, Counts, Get, JobKey, JobState, List, ListGroups, Nothing, Operation, Queue, outcome,
 };
 use engine::jobs::{set_of, validate};
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
 use prost::Message as _;
 use proto::Request as _;
 use proto::steadfast::api::v1::{Explanation, JobsResponse, Problem, ReadJobsRequest};

@@ -107,7 +107,7 @@ mod tests {
     use std::sync::Arc;
 
     use engine::execution::Kind;
-    use engine::search_attributes::{PROBLEM, PROBLEM_ERROR};
+    use engine::search::search_attributes::{PROBLEM, PROBLEM_ERROR};
     use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
     use store::{AttributeValue, Batch, Bytes, ExecutionKey, NewRecord, Row, Store as _, Write};
     use uuid::Uuid;

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::Kind;
-use engine::explain::Surroundings;
-use engine::explain::problem::{self, Group};
-use engine::schedule::WORKFLOW_ID_PREFIX;
-use engine::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
-use engine::spelling::camel;
-use engine::time::Timestamp;
+use engine::explain::problem::Group;
+use engine::explain::{Surroundings, problem};
+use engine::search::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
+use engine::values::spelling::camel;
+use engine::values::time::Timestamp;
+use engine::workflows::schedule::WORKFLOW_ID_PREFIX;
 use proto::steadfast::api::v1::{Problem, Reason};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
@@ -24,10 +24,11 @@ use super::job_queues::JobProblems;
 use super::surroundings::{Around, Inquiry};
 use crate::grpc::{Caller, Frontend, Metadata, WireError};
 use crate::matching::Survey;
-use crate::node::{self, Node};
+use crate::node::Node;
 use crate::visibility::{
-    self, RECENT_FOR, closed_recently, count_groups, kind_is, open, status_is, stuck, text_is,
+    RECENT_FOR, closed_recently, count_groups, kind_is, open, status_is, stuck, text_is,
 };
+use crate::{node, visibility};
 
 /// If the store refuses to count all errors at once, it counts them for this many workflow types and activities.
 const SPLIT_MAX: usize = 50;

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use engine::Namespace;
-use engine::deployment::{Directive, Version};
-use engine::event_bus::read::{Line, line_of};
-use engine::explain::{self, Code, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow};
-use engine::matching::PresentWorker;
-use engine::permits::Holder;
-use engine::rejection::Rejection;
+use engine::events::event_bus::read::{Line, line_of};
+use engine::execution::permits::Holder;
+use engine::explain::{Code, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow};
+use engine::routing::deployment::{Directive, Version};
+use engine::routing::matching::PresentWorker;
+use engine::values::rejection::Rejection;
+use engine::{Namespace, explain};
 use futures_util::future::BoxFuture;
 use prost::Message as _;
 use proto::steadfast::api::v1::Explanation;
@@ -23,7 +23,8 @@ use proto::temporal::api::workflowservice::v1::QueryWorkflowRequest;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::access::{self, Role};
+use crate::access;
+use crate::access::Role;
 use crate::grpc::{Frontend, Metadata, WireError};
 use crate::matching::{QueueKind, Survey};
 use crate::nexus::endpoints::Target;
@@ -134,7 +135,7 @@ impl Around<'_> {
     /// Reads a workflow of this node.
     pub(super) async fn read(self, id: &str, run_id: Option<Uuid>) -> Result<Workflow, WireError> {
         let now = self.frontend.node.clock.now();
-        let look = move |state: &engine::workflow::State| Workflow::of(state, now);
+        let look = move |state: &engine::workflows::workflow::State| Workflow::of(state, now);
         Ok(self.frontend.node.shards.read(self.namespace, id, run_id, look).await?)
     }
 

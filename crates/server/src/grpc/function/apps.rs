@@ -4,22 +4,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::event_bus::{Request, read};
+use engine::events::event_bus::{Request, read};
+use engine::events::functions::read_functions;
 use engine::execution::Kind;
-use engine::functions::read_functions;
 use prost::Message as _;
 use proto::Request as _;
-use proto::steadfast::api::v1::{self as own, FunctionRunStatus};
+use proto::steadfast::api::v1 as own;
+use proto::steadfast::api::v1::FunctionRunStatus;
 use store::{Column, Filter, Value};
 use tokio::time::sleep;
 
 use super::function_runs::of_endpoints;
 use super::{ask_bus, check_signing_key};
-use crate::functions::{self, Registered, may_have_credentials};
+use crate::functions::{Registered, may_have_credentials};
 use crate::grpc::{Call, Frontend, WireError};
-use crate::offload;
 use crate::visibility::{count_groups, kind_is};
 use crate::web_client::web_address;
+use crate::{functions, offload};
 
 const TEXT_MAX: usize = 2000;
 const SYNC_EVERY: Duration = Duration::from_secs(5);

@@ -1,7 +1,7 @@
 //! CreateCancellation, ListCancellations and DeleteCancellation.
 
-use engine::event_bus::{Request, read};
-use engine::functions::{Expression, Variables, id_bits};
+use engine::events::event_bus::{Request, read};
+use engine::events::functions::{Expression, Variables, id_bits};
 use proto::steadfast::api::v1 as own;
 
 use super::ask_bus;

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use engine::events::function_run::endpoint::EndpointStart;
+use engine::events::function_run::{Input, StreamPart};
 use engine::execution::{Execution, Kind, StartInput};
-use engine::function_run::endpoint::EndpointStart;
-use engine::function_run::{Input, StreamPart};
-use proto::steadfast::api::v1::{self as own, FunctionRunStatus};
+use proto::steadfast::api::v1 as own;
+use proto::steadfast::api::v1::FunctionRunStatus;
 
 use super::check_signing_key;
 use super::function_runs::run_id;

@@ -1,6 +1,6 @@
 //! SetEventRule, DeleteEventRule and ListEventRules.
 
-use engine::functions::Rule;
+use engine::events::functions::Rule;
 use proto::steadfast::api::v1 as own;
 
 use crate::grpc::{Call, WireError};

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::event_bus::{Request, read};
+use engine::events::event_bus::{Request, read};
+use engine::events::functions::event::FirstId;
+use engine::events::functions::{Event, Expression, Variables, event, id_bits};
 use engine::execution::Kind;
-use engine::functions::event::{self, FirstId};
-use engine::functions::{Event, Expression, Variables, id_bits};
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use store::{Column, Filter, VALUES_MAX, Value};

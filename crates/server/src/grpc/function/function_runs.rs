@@ -2,25 +2,27 @@
 
 use std::sync::Arc;
 
-use engine::Namespace;
-use engine::event_bus::{Request, read};
+use engine::events::event_bus::{Request, read};
+use engine::events::function_run::answer::RESULT_MAX;
+use engine::events::function_run::endpoint::SCHEMES;
+use engine::events::function_run::{Input, State};
+use engine::events::functions::id_bits;
+use engine::events::functions::json::well_formed;
 use engine::execution::Kind;
-use engine::explain::{self, Surroundings};
-use engine::function_run::answer::RESULT_MAX;
-use engine::function_run::endpoint::SCHEMES;
-use engine::function_run::{Input, State};
-use engine::functions::id_bits;
-use engine::functions::json::well_formed;
-use engine::time::Timestamp;
+use engine::explain::Surroundings;
+use engine::values::time::Timestamp;
+use engine::{Namespace, explain};
 use prost::Message as _;
 use proto::Request as _;
-use proto::steadfast::api::v1::{self as own, Explanation};
+use proto::steadfast::api::v1 as own;
+use proto::steadfast::api::v1::Explanation;
 use store::{Column, Comparison, ExecutionKey, Filter, Row, Value};
 use uuid::Uuid;
 
 use super::ask_bus;
 use crate::grpc::{Call, Frontend, WireError, validate};
-use crate::visibility::{self, kind_is, text_is};
+use crate::visibility;
+use crate::visibility::{kind_is, text_is};
 
 /// The run id to ask a shard for: none, because an id has only one run. That of a durable endpoint does not follow from its id.
 pub(super) fn run_id(id: &str) -> Result<Option<Uuid>, WireError> {
@@ -168,7 +170,7 @@ pub(crate) async fn signal(
         if request.data_json.is_empty() { "null".into() } else { well_formed(&request.data_json) };
     if request.signal.is_empty()
         || data.len() > RESULT_MAX
-        || engine::json_tree::parse::<serde_json::Value>(data.as_bytes()).is_err()
+        || engine::values::json_tree::parse::<serde_json::Value>(data.as_bytes()).is_err()
     {
         return Err(WireError::invalid(format!(
             "A signal needs a name, and its data must be JSON of at most {RESULT_MAX} bytes and 100,000 objects and lists."

@@ -1,7 +1,7 @@
 //! SetLimitRule, DeleteLimitRule and ListLimitRules.
 
-use engine::event_bus::read;
-use engine::functions::LimitRule;
+use engine::events::event_bus::read;
+use engine::events::functions::LimitRule;
 use proto::steadfast::api::v1 as own;
 
 use crate::grpc::{Call, WireError};

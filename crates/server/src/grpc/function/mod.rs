@@ -12,7 +12,7 @@ pub(super) mod of_sdk;
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::event_bus::{Request, Response};
+use engine::events::event_bus::{Request, Response};
 
 use super::{Frontend, WireError};
 use crate::peers::EVENTS_LEVEL;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use engine::events::function_run::Input;
+use engine::events::function_run::annotations::Annotations;
+use engine::events::function_run::answer::Operation;
 use engine::execution::Kind;
-use engine::function_run::Input;
-use engine::function_run::annotations::Annotations;
-use engine::function_run::answer::Operation;
 use prost::Message as _;
 use proto::steadfast::api::v1 as own;
 use serde::de::IgnoredAny;

@@ -1,11 +1,11 @@
 //! The tokens by which workers name their tasks.
 
 use bytes::Bytes;
-use engine::execution::Kind;
 use engine::execution::token::{
-    self, ActivityTaskToken, NexusTaskToken, QueryTaskToken, WorkflowTaskToken,
+    ActivityTaskToken, NexusTaskToken, QueryTaskToken, WorkflowTaskToken,
 };
-use engine::rejection::Rejection;
+use engine::execution::{Kind, token};
+use engine::values::rejection::Rejection;
 use uuid::Uuid;
 
 use crate::grpc::about::About;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use engine::statistics::shown;
-use engine::time::Timestamp;
+use engine::explain::statistics::shown;
+use engine::values::time::Timestamp;
 use proto::steadfast::api::v1::{GetStatisticsRequest, GetStatisticsResponse};
 
 use crate::grpc::{Call, WireError};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use engine::search_attributes;
+use engine::search::search_attributes;
 use proto::temporal::api::operatorservice::v1::{
     AddSearchAttributesRequest, AddSearchAttributesResponse, ListSearchAttributesRequest,
     ListSearchAttributesResponse, RemoveSearchAttributesRequest, RemoveSearchAttributesResponse,

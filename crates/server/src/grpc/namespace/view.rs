@@ -1,7 +1,7 @@
 //! Namespaces as the API shows them.
 
-use engine::limits::Limits;
-use engine::time::wire;
+use engine::values::limits::Limits;
+use engine::values::time::wire;
 use proto::temporal::api::enums::v1::{ArchivalState, ReplicationState};
 use proto::temporal::api::namespace::v1::{
     BadBinaries, NamespaceConfig, NamespaceInfo, namespace_info,
@@ -119,7 +119,7 @@ pub(crate) fn retention_s(
     frontend: &Frontend,
 ) -> Result<u64, WireError> {
     let refused = || WireError::invalid("A valid retention period is not set on request.");
-    let retention = engine::retry::timeouts::capped(requested).map_err(|_| refused())?;
+    let retention = engine::values::retry::timeouts::capped(requested).map_err(|_| refused())?;
     if retention < RETENTION_MIN {
         return Err(refused());
     }

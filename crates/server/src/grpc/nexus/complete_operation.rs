@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::execution::{NexusCompletion, completed};
-use engine::nexus::callback::CallbackToken;
+use engine::workflows::nexus::callback::CallbackToken;
 use prost::Message;
 use uuid::Uuid;
 

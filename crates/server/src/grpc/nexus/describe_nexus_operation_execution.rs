@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use engine::execution::{Execution, Kind, records_seen};
-use engine::nexus_operation::{self, Include};
+use engine::workflows::nexus_operation::{self, Include};
 
 use crate::grpc::standalone::{OPERATION, describe};
 use crate::grpc::workflow::describe_workflow_execution::{

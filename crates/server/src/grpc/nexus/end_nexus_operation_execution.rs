@@ -2,7 +2,7 @@
 //! terminates an open operation.
 
 use engine::execution::{ClientRequest, Kind};
-use engine::nexus_operation::Input;
+use engine::workflows::nexus_operation::Input;
 
 use super::operation::check_end;
 use crate::grpc::standalone::OPERATION;

@@ -1,7 +1,9 @@
-use engine::nexus::endpoint;
-use engine::time::Timestamp;
-use proto::temporal::api::nexus::v1::endpoint_target::{self, Variant};
-use proto::temporal::api::nexus::v1::{Endpoint as ApiEndpoint, EndpointSpec, EndpointTarget};
+use engine::values::time::Timestamp;
+use engine::workflows::nexus::endpoint;
+use proto::temporal::api::nexus::v1::endpoint_target::Variant;
+use proto::temporal::api::nexus::v1::{
+    Endpoint as ApiEndpoint, EndpointSpec, EndpointTarget, endpoint_target,
+};
 use proto::temporal::api::operatorservice::v1::{
     CreateNexusEndpointRequest, CreateNexusEndpointResponse, DeleteNexusEndpointRequest,
     DeleteNexusEndpointResponse, GetNexusEndpointRequest, GetNexusEndpointResponse,

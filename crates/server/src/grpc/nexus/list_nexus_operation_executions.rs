@@ -1,6 +1,6 @@
 use engine::execution::Kind;
-use engine::nexus_operation::Listed;
-use engine::time::{Timestamp, wire};
+use engine::values::time::{Timestamp, wire};
+use engine::workflows::nexus_operation::Listed;
 use prost::Message;
 use proto::temporal::api::common::v1::SearchAttributes;
 use proto::temporal::api::nexus::v1::NexusOperationExecutionListInfo;
@@ -8,7 +8,8 @@ use proto::temporal::api::workflowservice::v1::count_nexus_operation_executions_
 use store::{ExecutionKey, Row};
 
 use crate::grpc::{Call, WireError, api};
-use crate::visibility::{self, Scoped};
+use crate::visibility;
+use crate::visibility::Scoped;
 
 pub(crate) async fn list(
     Call { frontend, request, namespace, .. }: Call<api::ListNexusOperationExecutionsRequest>,

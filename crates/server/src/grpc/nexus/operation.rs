@@ -1,6 +1,6 @@
 //! Checks of requests that end a standalone Nexus operation.
 
-use engine::limits::Limits;
+use engine::values::limits::Limits;
 use proto::{ChangesExecution, HasReason, NamesNexusOperation};
 use uuid::Uuid;
 

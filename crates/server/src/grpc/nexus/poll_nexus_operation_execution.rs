@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use engine::execution::{Execution, Kind};
-use engine::nexus_operation;
+use engine::workflows::nexus_operation;
 use proto::temporal::api::enums::v1::NexusOperationWaitStage as Stage;
 
 use crate::grpc::standalone::OPERATION;

@@ -1,7 +1,7 @@
 //! RespondNexusTaskCompleted: a worker's answer to a request to a Nexus handler.
 
 use engine::execution::token::{self, NexusTaskToken};
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::temporal::api::nexus::v1::response::Variant;
 use proto::temporal::api::nexus::v1::start_operation_response::Variant as Started;
 use proto::temporal::api::nexus::v1::{Failure, Response};
@@ -62,7 +62,7 @@ fn check(response: &mut Response) -> Result<(), Rejection> {
 /// Checks that failure details are JSON, because they are passed on as JSON.
 pub(crate) fn check_details(failure: Option<&Failure>) -> Result<(), Rejection> {
     let details = failure.map(|failure| &failure.details);
-    let size = details.map_or(Ok(()), |details| engine::json_tree::check(details));
+    let size = details.map_or(Ok(()), |details| engine::values::json_tree::check(details));
     size.map_err(|error| {
         Rejection::invalid(format!("the JSON of the failure details is too large: {error}"))
     })?;

@@ -1,9 +1,9 @@
 use engine::Namespace;
 use engine::execution::StartInput;
-use engine::limits::Limits;
-use engine::nexus::asking::{HEADER_MAX, NAME_MAX, RESERVED_HEADERS};
-use engine::nexus_operation::Start;
-use engine::retry::timeouts::{capped, to_wire};
+use engine::values::limits::Limits;
+use engine::values::retry::timeouts::{capped, to_wire};
+use engine::workflows::nexus::asking::{HEADER_MAX, NAME_MAX, RESERVED_HEADERS};
+use engine::workflows::nexus_operation::Start;
 use prost::Message;
 use proto::temporal::api::enums::v1::{
     NexusOperationIdConflictPolicy, NexusOperationIdReusePolicy,

@@ -1,6 +1,6 @@
 //! ListSavedViews, SaveView and DeleteSavedView.
 
-use engine::saved_view;
+use engine::search::saved_view;
 use proto::steadfast::api::v1 as own;
 
 use crate::error::WireError;

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use engine::execution::StartInput;
-use engine::schedule::state::INITIAL_CONFLICT_TOKEN;
+use engine::workflows::schedule::state::INITIAL_CONFLICT_TOKEN;
 use prost::Message;
 
 use super::patch_schedule;

@@ -1,6 +1,6 @@
 //! DeleteSchedule: the schedule ends, and is still known as closed until the end of the namespace's retention.
 
-use engine::schedule::Input;
+use engine::workflows::schedule::Input;
 
 use crate::grpc::{Call, WireError, api, schedule};
 

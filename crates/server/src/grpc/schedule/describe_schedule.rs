@@ -8,7 +8,7 @@ pub(crate) async fn handle(
     let now = frontend.node.clock.read().wall();
     let look = move |state: &Execution| {
         let state = state.schedule()?;
-        Some(engine::schedule::describe(state, now))
+        Some(engine::workflows::schedule::describe(state, now))
     };
     let id = schedule::id(&request.schedule_id);
     let shards = &frontend.node.shards;

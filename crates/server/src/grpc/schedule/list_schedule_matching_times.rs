@@ -1,6 +1,6 @@
 use engine::execution::{Execution, Kind};
-use engine::schedule::MatchingTimes;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
+use engine::workflows::schedule::MatchingTimes;
 
 use crate::grpc::{Call, WireError, api, schedule};
 

@@ -1,4 +1,4 @@
-use engine::schedule::{self, WORKFLOW_ID_PREFIX};
+use engine::workflows::schedule::{self, WORKFLOW_ID_PREFIX};
 use proto::temporal::api::schedule::v1::ScheduleListEntry;
 use proto::temporal::api::workflowservice::v1::count_schedules_response::AggregationGroup;
 use store::{ExecutionKey, Row};

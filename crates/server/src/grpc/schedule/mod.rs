@@ -11,9 +11,9 @@ pub(crate) mod update_schedule;
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::deployment::validate_override;
-use engine::limits::Limits;
-use engine::schedule::{self, WORKFLOW_ID_PREFIX};
+use engine::routing::deployment::validate_override;
+use engine::values::limits::Limits;
+use engine::workflows::schedule::{self, WORKFLOW_ID_PREFIX};
 use proto::temporal::api::enums::v1::{TaskQueueKind, WorkflowIdReusePolicy as Reuse};
 use proto::temporal::api::schedule::v1::Schedule;
 use proto::temporal::api::schedule::v1::schedule_action::Action;

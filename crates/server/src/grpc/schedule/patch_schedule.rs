@@ -1,5 +1,5 @@
-use engine::limits::Limits;
-use engine::schedule::Input;
+use engine::values::limits::Limits;
+use engine::workflows::schedule::Input;
 use prost::Message;
 use proto::temporal::api::schedule::v1::SchedulePatch;
 

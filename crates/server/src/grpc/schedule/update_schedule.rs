@@ -1,4 +1,4 @@
-use engine::schedule::Input;
+use engine::workflows::schedule::Input;
 use prost::Message;
 
 use crate::grpc::{Call, WireError, api, schedule, validate};

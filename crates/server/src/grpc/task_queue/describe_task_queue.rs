@@ -1,8 +1,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::deployment::Version;
-use engine::matching::Stats;
-use engine::time::{Timestamp, wire};
+use engine::routing::deployment::Version;
+use engine::routing::matching::Stats;
+use engine::values::time::{Timestamp, wire};
 use proto::temporal::api::enums::v1::{
     BuildIdTaskReachability, DescribeTaskQueueMode, RateLimitSource, TaskQueueType,
 };
@@ -207,7 +207,7 @@ fn kind(number: TaskQueueType) -> Option<QueueKind> {
 
 /// The rate limit in effect, and its source.
 fn rate_limit(described: &QueueDescription) -> (f32, RateLimitSource) {
-    use engine::matching::RateLimitSource as Source;
+    use engine::routing::matching::RateLimitSource as Source;
     match described.rate_limit {
         None => (RATE_LIMIT, RateLimitSource::System),
         // The field on the wire has no more digits.
@@ -228,7 +228,7 @@ pub(crate) fn stats(stats: &Stats) -> TaskQueueStats {
 }
 
 fn pollers(described: &QueueDescription) -> Vec<PollerInfo> {
-    let shown = |poller: &engine::matching::PollerInfo| PollerInfo {
+    let shown = |poller: &engine::routing::matching::PollerInfo| PollerInfo {
         last_access_time: Some(Timestamp(poller.last_access_ns).to_proto()),
         identity: poller.identity.clone(),
         rate_per_second: poller.rate_per_second,

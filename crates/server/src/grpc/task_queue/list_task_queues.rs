@@ -2,8 +2,8 @@
 
 use engine::explain::Surroundings;
 use engine::explain::problem::is_unserved;
-use engine::matching::{Presence, PresentWorker};
-use engine::time::{self, Timestamp};
+use engine::routing::matching::{Presence, PresentWorker};
+use engine::values::time::{self, Timestamp};
 use proto::steadfast::api::v1::{
     ListTaskQueuesRequest, ListTaskQueuesResponse, TaskQueue, TaskQueueWorker,
 };

@@ -1,7 +1,7 @@
 //! UpdateTaskQueueConfig: rate limits and fairness weights of one queue.
 
-use engine::limits::Limits;
-use engine::time::Timestamp;
+use engine::values::limits::Limits;
+use engine::values::time::Timestamp;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use proto::temporal::api::taskqueue::v1::{ConfigMetadata, RateLimitConfig, TaskQueueConfig};
 use proto::temporal::api::workflowservice::v1::update_task_queue_config_request::RateLimitUpdate;

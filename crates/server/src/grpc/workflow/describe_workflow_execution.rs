@@ -15,7 +15,7 @@ pub(crate) async fn handle(
         &namespace,
         execution.workflow_id,
         execution.run_id,
-        move |state| engine::workflow::describe(state, now),
+        move |state| engine::workflows::workflow::describe(state, now),
     );
     let mut described = described.await?;
     show_blocked(&frontend, &namespace, &mut described);

@@ -1,7 +1,7 @@
 //! ExecuteMultiOperation: a start and an update in one call (docs/behaviour.md#update-with-start).
 
 use engine::Namespace;
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::temporal::api::errordetails::v1::MultiOperationExecutionFailure;
 use proto::temporal::api::errordetails::v1::multi_operation_execution_failure::OperationStatus;
 use proto::temporal::api::failure::v1::MultiOperationExecutionAborted;
@@ -105,7 +105,7 @@ fn check_start(
     if start.request_eager_execution {
         return Err(WireError::invalid("RequestEagerExecution is not supported."));
     }
-    if !engine::time::duration(start.workflow_start_delay.as_ref()).is_zero() {
+    if !engine::values::time::duration(start.workflow_start_delay.as_ref()).is_zero() {
         return Err(WireError::invalid("WorkflowStartDelay is not supported."));
     }
     Ok(())

@@ -62,7 +62,7 @@ async fn close_event(
     let workflow_id = execution.workflow_id;
     let run_id = from.map(|from| from.run_id).or(execution.run_id);
     // The token of the first answer contains the run, so a wait stays with the run that it began with.
-    let look = |state: &engine::workflow::state::State| {
+    let look = |state: &engine::workflows::workflow::state::State| {
         let core = &state.core;
         (state.run_id, core.close.clone(), core.pause.is_some())
     };

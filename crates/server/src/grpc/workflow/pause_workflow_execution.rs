@@ -1,8 +1,8 @@
 //! PauseWorkflowExecution: the run accepts requests, but gives no tasks to workers. UnpauseWorkflowExecution: the run
 //! continues.
 
-use engine::limits::Limits;
-use engine::workflow::Input;
+use engine::values::limits::Limits;
+use engine::workflows::workflow::Input;
 use proto::{ChangesExecution, HasReason, NamesWorkflow};
 use uuid::Uuid;
 

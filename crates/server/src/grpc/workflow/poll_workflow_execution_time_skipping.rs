@@ -1,8 +1,8 @@
 //! PollWorkflowExecutionTimeSkipping: waits for the end of a run's fast-forward.
 
-use engine::time::Timestamp;
-use engine::workflow::poll_fast_forward;
-use engine::workflow::state::State;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::poll_fast_forward;
+use engine::workflows::workflow::state::State;
 use proto::temporal::api::enums::v1::FastForwardPollingResult as Polled;
 
 use super::time_skipping;

@@ -1,7 +1,7 @@
 //! RequestCancelWorkflowExecution. It has no effect on a closed run, or when a cancellation was requested before.
 
-use engine::workflow::Input;
-use engine::workflow::input::RequestCancel;
+use engine::workflows::workflow::Input;
+use engine::workflows::workflow::input::RequestCancel;
 
 use crate::grpc::{Call, WireError, api, validate};
 

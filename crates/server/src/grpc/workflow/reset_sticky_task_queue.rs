@@ -1,6 +1,6 @@
 //! ResetStickyTaskQueue: the worker no longer has this run cached.
 
-use engine::workflow::Input;
+use engine::workflows::workflow::Input;
 
 use crate::grpc::{Call, WireError, api, validate};
 

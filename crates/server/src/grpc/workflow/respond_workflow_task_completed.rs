@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use engine::Namespace;
-use engine::execution::token::{self, WorkflowTaskToken};
-use engine::execution::{Kind, Reply as EngineReply};
-use engine::workflow::Input;
-use engine::workflow::input::WorkflowTaskCompleted;
+use engine::execution::token::WorkflowTaskToken;
+use engine::execution::{Kind, Reply as EngineReply, token};
+use engine::workflows::workflow::Input;
+use engine::workflows::workflow::input::WorkflowTaskCompleted;
 use prost::Message;
 use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::temporal::api::command::v1::Command;
@@ -16,7 +16,8 @@ use proto::temporal::api::enums::v1::QueryResultType;
 
 use super::task_view;
 use crate::grpc::{About, Call, Frontend, Metadata, WireError, api, validate};
-use crate::wire::{self, Reply};
+use crate::wire;
+use crate::wire::Reply;
 
 /// The number of the response's field for an inline workflow task.
 const WORKFLOW_TASK: u32 = 1;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use engine::execution::token::{self, QueryTaskToken};
-use engine::workflow::Input;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::enums::v1::QueryResultType;
 
 use crate::grpc::method::HeldTask;

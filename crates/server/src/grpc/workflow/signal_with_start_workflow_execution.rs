@@ -1,7 +1,7 @@
 use engine::Namespace;
-use engine::limits::Limits;
-use engine::time::Timestamp;
-use engine::workflow::StartInput;
+use engine::values::limits::Limits;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::StartInput;
 use prost::Message;
 use proto::temporal::api::enums::v1::{EventType, WorkflowIdConflictPolicy};
 use uuid::Uuid;

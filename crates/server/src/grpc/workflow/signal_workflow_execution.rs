@@ -1,5 +1,5 @@
 use engine::Namespace;
-use engine::workflow::Input;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::common::v1::Link;
 use proto::temporal::api::common::v1::link::workflow_event::{Reference, RequestIdReference};
 use proto::temporal::api::common::v1::link::{Variant, WorkflowEvent};

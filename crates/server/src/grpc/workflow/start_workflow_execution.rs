@@ -1,9 +1,10 @@
 use engine::Namespace;
-use engine::limits::Limits;
-use engine::nexus::callback;
-use engine::time::Timestamp;
-use engine::workflow::{StartInput, StartReply};
+use engine::values::limits::Limits;
+use engine::values::time::Timestamp;
+use engine::workflows::nexus::callback;
+use engine::workflows::workflow::{StartInput, StartReply};
 use prost::Message;
+use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::temporal::api::common::v1::Link;
 use proto::temporal::api::common::v1::link::workflow_event::{EventReference, Reference};
 use proto::temporal::api::common::v1::link::{Variant, WorkflowEvent};
@@ -12,10 +13,9 @@ use uuid::Uuid;
 
 use super::signal_workflow_execution::request_link;
 use super::{task_view, time_skipping};
-use proto::steadfast::api::v1::limit_rule::Subject;
-
 use crate::grpc::{Call, WireError, api, deployment, validate};
-use crate::wire::{self, Reply};
+use crate::wire;
+use crate::wire::Reply;
 
 /// The number of the response's field for an eager workflow task.
 const EAGER_WORKFLOW_TASK: u32 = 2;

@@ -1,4 +1,4 @@
-use engine::workflow::Input;
+use engine::workflows::workflow::Input;
 
 use crate::grpc::{Call, WireError, api, validate};
 

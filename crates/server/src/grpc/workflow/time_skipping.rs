@@ -1,8 +1,8 @@
 //! Checks whether a run may skip time, and sets the defaults of such a request. Time skipping is off by default, as in
 //! Temporal's server.
 
-use engine::limits::Limits;
-use engine::time::duration;
+use engine::values::limits::Limits;
+use engine::values::time::duration;
 use proto::temporal::api::common::v1::TimeSkippingConfig;
 
 use crate::error::WireError;

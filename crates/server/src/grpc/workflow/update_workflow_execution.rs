@@ -1,12 +1,11 @@
 //! UpdateWorkflowExecution: sends an update, and waits until it has reached the stage that the caller wants.
 
 use engine::Namespace;
-use engine::limits::Limits;
-use engine::nexus::callback;
-use engine::workflow::UpdateWorkflow;
-use proto::temporal::api::common::v1::Callback;
+use engine::values::limits::Limits;
+use engine::workflows::nexus::callback;
+use engine::workflows::workflow::UpdateWorkflow;
 use proto::temporal::api::common::v1::link::{Variant, Workflow};
-use proto::temporal::api::common::v1::{Link, WorkflowExecution};
+use proto::temporal::api::common::v1::{Callback, Link, WorkflowExecution};
 use proto::temporal::api::enums::v1::{EventType, UpdateWorkflowExecutionLifecycleStage as Stage};
 use proto::temporal::api::update::v1::{Outcome, UpdateRef, outcome};
 use tonic::Code;

@@ -1,8 +1,8 @@
 //! UpdateWorkflowExecutionOptions: changes the worker version and the priority of a run, and how it skips time.
 
 use engine::execution::Reply;
-use engine::limits::Limits;
-use engine::workflow::Input;
+use engine::values::limits::Limits;
+use engine::workflows::workflow::Input;
 use proto::temporal::api::workflow::v1::WorkflowExecutionOptions;
 
 use super::time_skipping;
@@ -52,7 +52,7 @@ pub(crate) async fn handle(
     }
     Ok(api::UpdateWorkflowExecutionOptionsResponse {
         workflow_execution_options: Some(*options),
-        update_time: changed.map(engine::time::Timestamp::to_proto),
+        update_time: changed.map(engine::values::time::Timestamp::to_proto),
     })
 }
 

@@ -30,7 +30,8 @@ pub(super) fn read(
     if text.iter().all(u8::is_ascii_whitespace) {
         return Ok(DynamicMessage::new(message.clone()));
     }
-    engine::json_tree::check(text).map_err(|error| format!("the body is too large: {error}"))?;
+    engine::values::json_tree::check(text)
+        .map_err(|error| format!("the body is too large: {error}"))?;
     // Anything after the message is ignored.
     let mut values = serde_json::Deserializer::from_slice(text).into_iter::<Value>();
     let value = values.next().unwrap_or(Ok(Value::Null));

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
-use engine::json_tree;
-use proto::steadfast::api::v1::{self as own, FunctionRunStatus as Status};
+use engine::values::json_tree;
+use proto::steadfast::api::v1 as own;
+use proto::steadfast::api::v1::FunctionRunStatus as Status;
 use regex_lite::Regex;
 use serde::Deserialize;
 use serde_json::{Value, json};

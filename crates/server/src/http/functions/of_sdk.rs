@@ -3,8 +3,8 @@
 use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::IntoResponse as _;
-use engine::functions::id_bits;
-use engine::functions::json::quoted;
+use engine::events::functions::id_bits;
+use engine::events::functions::json::quoted;
 use proto::steadfast::api::v1 as own;
 use serde::Deserialize;
 use serde_json::json;

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use engine::functions::json::quoted;
+use engine::events::functions::json::quoted;
 use futures_util::StreamExt as _;
 use proto::steadfast::api::v1 as own;
 use serde::de::IgnoredAny;

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use axum::extract::{Path, RawQuery};
 use axum::http::StatusCode;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
+use proto::steadfast::api::v1 as own;
+use proto::steadfast::api::v1::FunctionRunStatus as Status;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
-use proto::steadfast::api::v1::{self as own, FunctionRunStatus as Status};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};

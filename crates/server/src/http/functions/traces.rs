@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use axum::http::{HeaderMap, StatusCode};
-use engine::function_run::annotations::check_span;
-use engine::functions::json::well_formed;
-use engine::time::Timestamp;
+use engine::events::function_run::annotations::check_span;
+use engine::events::functions::json::well_formed;
+use engine::values::time::Timestamp;
 use futures_util::{StreamExt as _, stream};
 use proto::steadfast::api::v1 as own;
 use serde::Deserialize;

@@ -8,9 +8,9 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use engine::execution::{Kind, NexusCompletion, NexusOutcome};
-use engine::nexus::callback::{CallbackToken, TOKEN_HEADER};
-use engine::nexus::failure::{OPERATION_ERROR, from_json, from_nexus, operation_cause};
-use engine::nexus::link;
+use engine::workflows::nexus::callback::{CallbackToken, TOKEN_HEADER};
+use engine::workflows::nexus::failure::{OPERATION_ERROR, from_json, from_nexus, operation_cause};
+use engine::workflows::nexus::link;
 use http::{HeaderMap, Method};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -118,7 +118,7 @@ fn outcome(headers: &HeaderMap, body: Bytes) -> Result<NexusOutcome, Refused> {
                     text(headers, "content-type")
                 )));
             }
-            let json = engine::json_tree::parse(&body).ok();
+            let json = engine::values::json_tree::parse(&body).ok();
             let failure = json.as_ref().and_then(from_json).ok_or_else(|| {
                 Refused::bad_request("failed to decode Failure from request body")
             })?;

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use axum::body::Body;
 use axum::response::Response;
-use engine::nexus::failure::{OPERATION_ERROR, handler_failure, to_json};
+use engine::workflows::nexus::failure::{OPERATION_ERROR, handler_failure, to_json};
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, StatusCode};
 use proto::temporal::api::failure::v1::Failure;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::Namespace;
-use engine::search_attributes::system;
-use engine::time::duration;
+use engine::search::search_attributes::system;
+use engine::values::time::duration;
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::operatorservice::v1::ListSearchAttributesRequest;
 use proto::temporal::api::workflowservice::v1 as api;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::execution::{Execution, Kind, Watcher};
-use engine::search_attributes::{self, SearchAttributeType, Value};
-use engine::time::Timestamp;
-use engine::workflow::import::{self, Foreign, is_with_worker};
+use engine::search::search_attributes::{self, SearchAttributeType, Value};
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::import::{self, Foreign, is_with_worker};
 use futures_util::{StreamExt as _, stream};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::{

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use engine::execution::{Execution, Kind};
-use engine::schedule::import::Foreign;
-use engine::schedule::workflow_id;
-use engine::time::Timestamp;
+use engine::values::time::Timestamp;
+use engine::workflows::schedule::import::Foreign;
+use engine::workflows::schedule::spec::canonicalize;
+use engine::workflows::schedule::workflow_id;
 use proto::temporal::api::workflowservice::v1::{DescribeScheduleRequest, ListSchedulesRequest};
 use uuid::Uuid;
 
@@ -15,7 +16,6 @@ use super::source::{Failure, Source};
 use super::writer::Writer;
 use crate::clock::wall_time;
 use crate::moving::error::MoveError;
-use engine::schedule::spec::canonicalize;
 
 pub(super) async fn take_all(
     source: &Source,

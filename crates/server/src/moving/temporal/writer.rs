@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use engine::deployment::Routing;
 use engine::execution::{Execution, Kind};
-use engine::ids::Now;
-use engine::limits::Limits;
-use engine::steady_time::SteadyTime;
+use engine::routing::deployment::Routing;
+use engine::values::ids::Now;
+use engine::values::limits::Limits;
+use engine::values::steady_time::SteadyTime;
 use engine::{Env, Namespace};
 use prost::Message;
 use store::{ExecutionKey, Loaded, NewRecord, RecordRange, Snapshot, StoreError, Write};
@@ -18,7 +18,8 @@ use uuid::Uuid;
 
 use crate::clock::wall_time;
 use crate::moving::target::Target;
-use crate::shard::{self, Steps, slot_of};
+use crate::shard;
+use crate::shard::{Steps, slot_of};
 
 /// An open execution with more records gets a snapshot.
 const SNAPSHOT_RECORDS: usize = 64;

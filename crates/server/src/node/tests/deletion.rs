@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use engine::execution::Kind;
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use proto::temporal::api::enums::v1::{EventType, ParentClosePolicy};
 use store::{Batch, Check, NewRecord, Store, Write};
 use uuid::Uuid;

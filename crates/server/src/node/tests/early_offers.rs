@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use engine::execution::token;
-use engine::workflow::input::{Input, WorkflowTaskCompleted};
+use engine::workflows::workflow::input::{Input, WorkflowTaskCompleted};
 use store::Store as _;
 
 use super::env::{TestEnv, request, schedule_activity};

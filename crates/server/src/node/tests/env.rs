@@ -7,10 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use engine::Namespace;
 use engine::execution::{ActivityFailed, ActivityTarget, Reply, WorkflowTaskCompletedReply, token};
-use engine::steady_time::SteadyTime;
-use engine::time::Timestamp;
-use engine::workflow::StartInput;
-use engine::workflow::input::{ActivityCompleted, Input, WorkflowTaskCompleted};
+use engine::values::steady_time::SteadyTime;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::StartInput;
+use engine::workflows::workflow::input::{ActivityCompleted, Input, WorkflowTaskCompleted};
 use prost::Message as _;
 use proto::temporal::api::command::v1::command::Attributes;
 use proto::temporal::api::command::v1::{
@@ -441,7 +441,7 @@ pub(super) fn sticky(
     RespondWorkflowTaskCompletedRequest {
         sticky_attributes: Some(StickyExecutionAttributes {
             worker_task_queue: Some(queue(queue_name)),
-            schedule_to_start_timeout: Some(engine::time::wire(timeout)),
+            schedule_to_start_timeout: Some(engine::values::time::wire(timeout)),
         }),
         ..request(commands)
     }
@@ -472,7 +472,7 @@ pub(super) fn schedule_activity_with(id: &str, input: Payloads) -> Command {
             activity_type: Some(ActivityType { name: "charge".to_owned() }),
             task_queue: Some(queue("q")),
             input: Some(input),
-            start_to_close_timeout: Some(engine::time::wire(Duration::from_secs(60))),
+            start_to_close_timeout: Some(engine::values::time::wire(Duration::from_secs(60))),
             ..Default::default()
         }),
     )
@@ -497,7 +497,7 @@ pub(super) fn start_timer(id: &str, after: Duration) -> Command {
         CommandType::StartTimer,
         Attributes::StartTimerCommandAttributes(StartTimerCommandAttributes {
             timer_id: id.to_owned(),
-            start_to_fire_timeout: Some(engine::time::wire(after)),
+            start_to_fire_timeout: Some(engine::values::time::wire(after)),
         }),
     )
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use engine::Namespace;
 use engine::execution::Kind;
-use engine::rejection::Rejection;
-use engine::workflow::StartInput;
+use engine::values::rejection::Rejection;
+use engine::workflows::workflow::StartInput;
 use proto::temporal::api::enums::v1::{EventType, ParentClosePolicy};
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
 use store::Store;

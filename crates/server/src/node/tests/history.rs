@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use engine::rejection::Rejection;
+use engine::values::rejection::Rejection;
 use futures_util::FutureExt as _;
 use proto::temporal::api::enums::v1::EventType;
 use tokio::time::Instant;

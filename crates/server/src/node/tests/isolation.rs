@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use engine::Namespace;
 use engine::execution::Kind;
-use engine::workflow::input::Input;
+use engine::workflows::workflow::input::Input;
 use proto::temporal::api::workflowservice::v1::{
     SignalWorkflowExecutionRequest, TerminateWorkflowExecutionRequest,
 };

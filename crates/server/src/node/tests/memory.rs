@@ -3,8 +3,8 @@
 use std::sync::atomic::Ordering;
 
 use engine::execution::UpdateStage;
-use engine::rejection::Rejection;
-use engine::workflow::{Input, UpdateWorkflow};
+use engine::values::rejection::Rejection;
+use engine::workflows::workflow::{Input, UpdateWorkflow};
 use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::update::v1::{Meta, Request};
 use proto::temporal::api::workflowservice::v1::SignalWorkflowExecutionRequest;

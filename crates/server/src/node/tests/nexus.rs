@@ -6,7 +6,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
-use engine::workflow::{StartInput, describe};
+use engine::workflows::workflow::{StartInput, describe};
 use proto::temporal::api::common::v1::callback::{Nexus, Variant};
 use proto::temporal::api::common::v1::{Callback, WorkflowType};
 use proto::temporal::api::enums::v1::CallbackState;
@@ -66,7 +66,7 @@ async fn described<T>(
     env: &TestEnv,
     look: impl Fn(DescribeWorkflowExecutionResponse) -> Option<T>,
 ) -> T {
-    let now = engine::time::Timestamp(i64::MAX);
+    let now = engine::values::time::Timestamp(i64::MAX);
     let shards = &env.node.shards;
     let read = || shards.read(&env.namespace, "w", None, move |state| describe(state, now));
     let found = tokio::time::timeout(PATIENCE, async {

@@ -3,10 +3,10 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use engine::deployment::{Directive, Version};
 use engine::execution::{Kind, Priority, WorkflowTaskOffer};
-use engine::time::Timestamp;
-use engine::workflow::input::Input;
+use engine::routing::deployment::{Directive, Version};
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::input::Input;
 use futures_util::FutureExt as _;
 use proto::temporal::api::enums::v1::VersioningBehavior;
 use store::ExecutionKey;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::matching::{Departure, Presence};
+use engine::routing::matching::{Departure, Presence};
 use tokio::time::Instant;
 
 use super::env::TestEnv;

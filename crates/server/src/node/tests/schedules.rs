@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine::execution::StartInput;
-use engine::schedule::spec::Spec;
-use engine::time::wire;
+use engine::values::time::wire;
+use engine::workflows::schedule::spec::Spec;
 use proto::temporal::api::common::v1::WorkflowType;
 use proto::temporal::api::enums::v1::ScheduleOverlapPolicy as Overlap;
 use proto::temporal::api::schedule::v1::schedule_action::Action;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::workflow::UpdateWorkflow;
+use engine::workflows::workflow::UpdateWorkflow;
 use proto::temporal::api::enums::v1::{
     EventType, ParentClosePolicy, UpdateWorkflowExecutionLifecycleStage as Stage,
 };

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use engine::activity::{self, Input};
 use engine::execution::{
     ActivityFailed, ActivityTarget, Execution, Kind, StartInput, StartReply, token,
 };
+use engine::workflows::activity::{self, Input};
 use proto::temporal::api::activity::v1::ActivityExecutionOutcome;
 use proto::temporal::api::activity::v1::activity_execution_outcome::Value;
 use proto::temporal::api::common::v1::{ActivityType, RetryPolicy};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::statistics::shown;
-use engine::time::Timestamp;
+use engine::explain::statistics::shown;
+use engine::values::time::Timestamp;
 
 use super::env::{TestEnv, complete_workflow};
 

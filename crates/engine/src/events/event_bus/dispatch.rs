@@ -1,0 +1,178 @@
+//! Passes an event on: to functions, to rules, and to the runs that wait for it. An event may have any number of receivers, so this can take
+//! several transactions.
+
+use std::cell::LazyCell;
+
+use bytes::Bytes;
+use proto::steadfast::api::v1::EventOutcome;
+use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
+use serde_json::Value;
+
+use super::flow::SAME_ID;
+use super::keys::Table;
+use super::transaction::{Decided, PAGE, Transaction, entry};
+use crate::events::functions::event::is_covered;
+use crate::events::functions::{Event, Expression, Function, Rule};
+use crate::machine::{MessageAnswer, WorkflowTarget};
+use crate::values::formats::event_bus::{OutboxEntry, Position};
+
+const FUNCTIONS: u32 = 0;
+const RULES: u32 = 1;
+const FIRST_BUCKET: u32 = 2;
+/// A transaction begins no further receiver after so many uses of rows.
+const USES_MAX: usize = 8 * PAGE;
+
+impl Transaction<'_> {
+    /// Goes on with the oldest event that has not reached all its receivers.
+    pub(super) fn dispatch(&mut self, event: &Event) -> Decided {
+        self.moment = event.time;
+        let parsed = LazyCell::new(|| event.parsed());
+        let (around, uses_max) = (self.around, self.rows.uses + USES_MAX);
+        let mut position = std::mem::take(&mut self.head.position);
+        loop {
+            let is_next = |name: &str| name.as_bytes() > &position.after[..];
+            let served = match position.stage {
+                FUNCTIONS if !event.function_id.is_empty() => {
+                    self.invoke(event, &parsed)?;
+                    None
+                }
+                FUNCTIONS => {
+                    let next = around
+                        .catalog
+                        .triggered_by(&event.name)
+                        .find(|function| is_next(&function.id));
+                    next.map(|function| {
+                        self.offer(function, event, &parsed).map(|()| function.id.clone().into())
+                    })
+                    .transpose()?
+                }
+                RULES => around
+                    .catalog
+                    .rules_for(&event.name)
+                    .find(|rule| is_next(&rule.given.name))
+                    .map(|rule| {
+                        let name = Bytes::from(rule.given.name.clone());
+                        self.offer_to_rule(rule, event, &parsed).map(|()| name)
+                    })
+                    .transpose()?,
+                stage => match event.buckets.get((stage - FIRST_BUCKET) as usize) {
+                    Some(bucket) => self.end_waits(bucket, &position.after, event, &|| &*parsed)?,
+                    None => {
+                        self.head.dispatched = event.time;
+                        return Ok(());
+                    }
+                },
+            };
+            let Some(after) = served else {
+                position = Position { stage: position.stage + 1, after: Bytes::new() };
+                continue;
+            };
+            position.after = after;
+            self.count_bytes(event.json.len());
+            self.rows.uses += 1;
+            if self.rows.uses >= uses_max {
+                self.head.position = position;
+                return Ok(());
+            }
+        }
+    }
+
+    fn invoke(&mut self, event: &Event, parsed: &Value) -> Decided {
+        let around = self.around;
+        let Some(function) = around.catalog.function(&event.function_id) else {
+            let why = "no app has registered this function";
+            self.drop_event(&event.function_id, event, OutcomeKind::Failed, why);
+            return Ok(());
+        };
+        self.trigger(function, event, parsed)
+    }
+
+    /// Triggers a function, if the event matches one of its triggers.
+    fn offer(&mut self, function: &Function, event: &Event, parsed: &Value) -> Decided {
+        let triggers = function.triggers.iter().filter(|(name, _)| is_covered(&event.name, name));
+        let results = self.evaluate(|work| {
+            let mut matches = |test: &Expression| test.matches(parsed, work);
+            Vec::from_iter(triggers.map(|(_, test)| test.as_ref().map_or(Ok(true), &mut matches)))
+        });
+        if results.contains(&Ok(true)) {
+            return self.trigger(function, event, parsed);
+        }
+        if let Some(why) = results.into_iter().find_map(Result::err) {
+            self.drop_event(&function.id, event, OutcomeKind::Failed, &why);
+        }
+        Ok(())
+    }
+
+    /// Applies a rule, unless its condition does not match, or it would start a second workflow for a sender's id.
+    fn offer_to_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) -> Decided {
+        let matches = |test: &Expression| self.evaluate(|work| test.matches(parsed, work));
+        let matches = rule.condition.as_ref().map_or(Ok(true), matches);
+        let (receiver, only_starts) = (["rule", &rule.given.name], rule.given.signal.is_empty());
+        let (kind, detail) = match matches {
+            Ok(false) => return Ok(()),
+            Err(why) => (OutcomeKind::Failed, why),
+            Ok(true) if only_starts && self.has_started_for_id(receiver, event)? => {
+                (OutcomeKind::Skipped, SAME_ID.to_owned())
+            }
+            Ok(true) => match self.apply_rule(rule, event, parsed) {
+                Err(why) => (OutcomeKind::Failed, why),
+                Ok(()) if only_starts => {
+                    self.remember_start_for_id(receiver, event);
+                    return Ok(());
+                }
+                Ok(()) => return Ok(()),
+            },
+        };
+        let rule = rule.given.name.clone();
+        self.note(event.time, &receiver, kind, EventOutcome { rule, detail, ..Default::default() });
+        Ok(())
+    }
+
+    /// # Errors
+    /// Why the rule cannot make a message of this event.
+    fn apply_rule(&mut self, rule: &Rule, event: &Event, parsed: &Value) -> Result<(), String> {
+        // A workflow hands ids of this form on to its next runs, so that they recognise a repeat.
+        let request_id = format!("{}:{}:0", self.now.uuid(), self.head.last_message + 1);
+        let (name, limits) = (&rule.given.name, self.around.limits);
+        let (workflow_id, message) =
+            self.evaluate(|work| rule.message(event, parsed, request_id, limits, work))?;
+        let entry = OutboxEntry {
+            rule: name.clone(),
+            event_time: event.time,
+            ..entry(&workflow_id, message)
+        };
+        let mut outcome = EventOutcome { rule: name.clone(), workflow_id, ..Default::default() };
+        if event.not_before > self.time() {
+            self.post_later(event.not_before, &entry);
+            "at the time of the event".clone_into(&mut outcome.detail);
+        } else {
+            self.post(entry);
+        }
+        self.note(event.time, &["rule", name], OutcomeKind::SentToWorkflow, outcome);
+        Ok(())
+    }
+
+    fn post_later(&mut self, time: i64, entry: &OutboxEntry) {
+        self.head.last_place += 1;
+        let key = Table::Delayed.key().number(self.head.last_place).done();
+        self.set_timer(time, &key);
+        self.put(key, entry);
+    }
+
+    /// Notes if a workflow has refused the message of a rule.
+    pub(super) fn workflow_answered(
+        &mut self,
+        OutboxEntry { to, rule, event_time, .. }: OutboxEntry,
+        answer: &MessageAnswer,
+    ) {
+        if let Some(why) = WorkflowTarget::refusal(answer) {
+            let outcome = EventOutcome {
+                rule: rule.clone(),
+                workflow_id: to,
+                detail: why.to_owned(),
+                ..EventOutcome::default()
+            };
+            self.note(event_time, &["rule", &rule], OutcomeKind::Failed, outcome);
+        }
+    }
+}

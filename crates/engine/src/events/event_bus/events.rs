@@ -1,0 +1,151 @@
+//! Accepts events, and removes them when the retention of their namespace is over.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::keys;
+use super::keys::Table;
+use super::transaction::{Decided, PAGE, Transaction, later};
+use crate::events::functions::Event;
+use crate::owned_rows::key::signed_at;
+use crate::values::formats::event_bus::{EventId, Paths};
+use crate::values::time::Timestamp;
+
+/// How long the bus recognises the id that a sender has chosen.
+const OWN_ID_TIME: Duration = Duration::from_secs(24 * 3600);
+/// Old events are removed so much later than they could be, so that one commit removes many.
+const TRIM_DELAY: Duration = Duration::from_secs(60);
+
+/// The row that says that a receiver has started something for the sender's id of an event. `None` if the event has no such id.
+fn start_row(receiver: [&str; 2], event: &Event) -> Option<Bytes> {
+    let parts = ["own id", receiver[0], receiver[1], &event.name, &event.own_id];
+    (!event.own_id.is_empty()).then(|| Table::Windows.row(keys::digest(&parts)))
+}
+
+impl Transaction<'_> {
+    /// Stores an event, unless it is a repeat. Returns the id under which it is stored.
+    pub(super) fn accept(&mut self, event: Event) -> Decided<String> {
+        let same_request = self.get::<EventId>(&Table::EventIds.row(&event.id));
+        // One read gets this row, too.
+        let _ = self.rows.get(&Table::Paths.row(keys::name_bucket(&event.name)));
+        let own_row = self.own_row(&event)?;
+        let same_content = own_row.as_ref().map(|row| self.get(row)).transpose()?.flatten();
+        if let Some(EventId { id, .. }) = same_content.or(same_request?) {
+            return Ok(id);
+        }
+        let data_digest = event.data_digest.clone();
+        let stored = EventId { data_digest, ..self.store(event)? };
+        if let Some(row) = own_row {
+            self.set_timer(later(stored.time, OWN_ID_TIME), &row);
+            self.put(row, &stored);
+        }
+        Ok(stored.id)
+    }
+
+    /// The row by which the bus recognises a repeat: an event with the same name, sender's id and data.
+    fn own_row(&mut self, event: &Event) -> Decided<Option<Bytes>> {
+        if event.own_id.is_empty() {
+            return Ok(None);
+        }
+        let digest = keys::digest(&[&event.name, &event.own_id, &event.function_id]);
+        let of_first = Table::OwnIds.row(digest);
+        let of_other = Table::OwnIds.key().bytes(&digest).bytes(&event.data_digest).done();
+        let (first, other) = (self.get::<EventId>(&of_first), self.get::<EventId>(&of_other));
+        let has_other_data = |first: EventId| {
+            !first.data_digest.is_empty() && first.data_digest != event.data_digest
+        };
+        // The row of the first event may have expired already.
+        let is_other = first?.is_some_and(has_other_data) || other?.is_some();
+        Ok(Some(if is_other { of_other } else { of_first }))
+    }
+
+    /// Whether an earlier event with the same name and sender's id has started a run or a workflow of this receiver.
+    pub(super) fn has_started_for_id(
+        &mut self,
+        receiver: [&str; 2],
+        event: &Event,
+    ) -> Decided<bool> {
+        let Some(row) = start_row(receiver, event) else { return Ok(false) };
+        Ok(self.rows.get(&row)?.is_some())
+    }
+
+    pub(super) fn remember_start_for_id(&mut self, receiver: [&str; 2], event: &Event) {
+        if let Some(row) = start_row(receiver, event) {
+            self.count_in(row, 0, later(event.time, OWN_ID_TIME));
+        }
+    }
+
+    /// Stores an event that is known to be new.
+    pub(super) fn store(&mut self, mut event: Event) -> Decided<EventId> {
+        let by_name = keys::name_bucket(&event.name);
+        event.time = self.time().max(self.head.last_time + 1);
+        self.head.last_time = event.time;
+        event.buckets = vec![Bytes::copy_from_slice(&by_name)];
+        if let Some(Paths { paths, .. }) = self.get(&Table::Paths.row(by_name))? {
+            let parsed = event.parsed();
+            let bucket = |pointer: &str| {
+                keys::value_bucket(
+                    &event.name,
+                    pointer,
+                    parsed.pointer(pointer).unwrap_or_default(),
+                )
+            };
+            let by_value = Vec::from_iter(
+                paths.iter().map(|path| Bytes::copy_from_slice(&bucket(&path.pointer))),
+            );
+            event.buckets.extend(by_value);
+        }
+        for bucket in &event.buckets {
+            self.rows.set(keys::filed(bucket, event.time), Some(Bytes::new()));
+        }
+        let id = EventId { id: event.id.clone(), time: event.time, ..EventId::default() };
+        self.put(Table::EventIds.row(&event.id), &id);
+        self.put(keys::event(event.time), &event);
+        if !self.head.has_trim_timer {
+            self.trim_after(event.time);
+        }
+        Ok(id)
+    }
+
+    /// When an event may be removed. A removal cannot be undone, so it waits while the clock is in doubt.
+    fn expires(&self, time: i64) -> i64 {
+        self.around.clock.certain_at(Timestamp(time), self.around.retention, Duration::ZERO).0
+    }
+
+    fn trim_after(&mut self, time: i64) {
+        self.head.has_trim_timer = true;
+        self.set_timer(later(self.expires(time), TRIM_DELAY), &Table::Events.row([]));
+    }
+
+    /// Removes some of the oldest events, and sets the timer for the next ones.
+    pub(super) fn trim(&mut self) -> Decided {
+        let now = self.time();
+        // An event can have any number of outcomes, so these go by themselves.
+        let outcomes = self
+            .rows
+            .scan(Table::Outcomes.row([])..keys::outcomes(self.head.kept_from).done(), 4 * PAGE);
+        let (events, outcomes) = (self.rows.scan(Table::Events.key().range(), PAGE)?, outcomes?);
+        let mut has_removed = !outcomes.is_empty();
+        outcomes.into_iter().for_each(|(key, _)| self.remove(key));
+        let mut oldest = None;
+        for (key, _) in events {
+            let time = signed_at(&key, 1);
+            if self.expires(time) > now || time > self.head.dispatched {
+                oldest = Some(time);
+                break;
+            }
+            let event: Event = self.get(&key)?.unwrap_or_default();
+            event.buckets.iter().for_each(|bucket| self.remove(keys::filed(bucket, time)));
+            self.remove(Table::EventIds.row(&event.id));
+            self.remove(key);
+            (self.head.kept_from, has_removed) = (time + 1, true);
+        }
+        match oldest {
+            _ if has_removed => self.set_timer(now, &Table::Events.row([])),
+            Some(time) => self.trim_after(time),
+            None => self.head.has_trim_timer = false,
+        }
+        Ok(())
+    }
+}

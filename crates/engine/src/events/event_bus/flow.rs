@@ -1,0 +1,215 @@
+//! Whether and when an event starts a run: batch, idempotency, rate limit and debounce, in this order (docs/flow-control.md).
+//!
+//! All of them count from the time of the event, not from the present. So a backlog or a restart changes no result.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use prose::cut;
+use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
+use serde_json::Value;
+
+use super::keys;
+use super::keys::Table;
+use super::transaction::{Decided, Transaction, later};
+use crate::events::functions::config::{Batch, Debounce, Rate};
+use crate::events::functions::event::SIZE_MAX;
+use crate::events::functions::{Event, Expression, Function};
+use crate::values::formats::event_bus::{Held, Window};
+
+const IDEMPOTENCY_TIME: Duration = Duration::from_secs(24 * 3600);
+pub(super) const SAME_ID: &str = "an event with the same id has started it within 24 hours";
+
+fn for_key(key: &str) -> String {
+    if key.is_empty() { String::new() } else { format!(" for the key {}", cut(key, 100)) }
+}
+
+impl Transaction<'_> {
+    pub(super) fn trigger(
+        &mut self,
+        function: &Function,
+        event: &Event,
+        parsed: &Value,
+    ) -> Decided {
+        let is_batched = |batch: &&Batch| {
+            let matches = |test: &Expression| self.evaluate(|work| test.matches(parsed, work));
+            batch.condition.as_ref().map_or(Ok(true), matches) == Ok(true)
+        };
+        if let Some(batch) = function.batch.as_ref().filter(is_batched) {
+            return self.batch(function, batch, event, parsed);
+        }
+        if let Some(why) = self.admit(function, event, parsed)? {
+            self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
+        } else if let Some(debounce) = &function.debounce {
+            self.debounce(function, debounce, event, parsed)?;
+        } else if self.start_run(function, vec![event.clone()], parsed)?.is_some() {
+            self.remember_start_for_id(["function", &function.id], event);
+        }
+        Ok(())
+    }
+
+    /// Counts an event against the limits that drop events. Returns why it is dropped, if it is.
+    fn admit(
+        &mut self,
+        function: &Function,
+        event: &Event,
+        parsed: &Value,
+    ) -> Decided<Option<String>> {
+        if self.has_started_for_id(["function", &function.id], event)? {
+            return Ok(Some(SAME_ID.to_owned()));
+        }
+        if function.idempotency.is_some()
+            && let Some(key) = self.key_if_any(&function.idempotency, parsed)
+            && !self.fits_window(["idempotency", &function.id, &key], 1, IDEMPOTENCY_TIME, event)?
+        {
+            let key = for_key(&key);
+            return Ok(Some(format!("idempotency: it has had an event{key} within 24 hours")));
+        }
+        if let Some(Rate { key, limit, period, .. }) = &function.rate_limit
+            && let Some(key) = self.key_if_any(key, parsed)
+            && !self.fits_window(["rate limit", &function.id, &key], *limit, *period, event)?
+        {
+            return Ok(Some(format!("the rate limit is reached{}", for_key(&key))));
+        }
+        Ok(None)
+    }
+
+    /// Counts an event in the window with this name, unless that has `limit` events already.
+    fn fits_window(
+        &mut self,
+        name: [&str; 3],
+        limit: u32,
+        period: Duration,
+        event: &Event,
+    ) -> Decided<bool> {
+        let row = Table::Windows.row(keys::digest(&name));
+        let Window { count } = self.get(&row)?.unwrap_or_default();
+        if count < limit {
+            self.count_in(row, count, later(event.time, period));
+        }
+        Ok(count < limit)
+    }
+
+    /// Counts a run in a window, which begins with its first one.
+    pub(super) fn count_in(&mut self, row: Bytes, count: u32, ends: i64) {
+        if count == 0 {
+            self.set_timer(ends, &row);
+        }
+        self.put(row, &Window { count: count + 1 });
+    }
+
+    fn batch(
+        &mut self,
+        function: &Function,
+        batch: &Batch,
+        event: &Event,
+        parsed: &Value,
+    ) -> Decided {
+        let key = self.key_of(&batch.key, parsed);
+        let row = Table::Held.row(keys::digest(&["batch", &function.id, &key]));
+        let new = Held {
+            function_id: function.id.clone(),
+            due: later(event.time, batch.timeout),
+            is_batch: true,
+            ..Held::default()
+        };
+        let mut held = self.get(&row)?.unwrap_or_else(|| new.clone());
+        // A batch may be as large as one event.
+        if held.count > 0 && held.size as usize + event.json.len() > SIZE_MAX {
+            self.release_held(&row)?;
+            held = new;
+        }
+        if held.count == 0 {
+            self.set_timer(held.due, &row);
+        }
+        self.put(keys::held_event(&row, held.count), event);
+        (held.count, held.size) = (held.count + 1, held.size + event.json.len() as u64);
+        self.put(row.clone(), &held);
+        self.change_counts(&function.id, |counts| counts.batched += 1)?;
+        self.note_function(
+            &function.id,
+            event,
+            OutcomeKind::Held,
+            "",
+            &format!("it waits in a batch{}", for_key(&key)),
+        );
+        if held.count >= batch.size_max { self.release_held(&row) } else { Ok(()) }
+    }
+
+    fn debounce(
+        &mut self,
+        function: &Function,
+        debounce: &Debounce,
+        event: &Event,
+        parsed: &Value,
+    ) -> Decided {
+        let key = self.key_of(&debounce.key, parsed);
+        let row = Table::Held.row(keys::digest(&["debounce", &function.id, &key]));
+        let (held, earlier) =
+            (self.get::<Held>(&row), self.get::<Event>(&keys::held_event(&row, 0)));
+        let deadline = match held?.zip(earlier?) {
+            Some((_, earlier)) if event.millis() < earlier.millis() => {
+                let why = format!("debounce: the event {} has a later ts", earlier.id);
+                self.drop_event(&function.id, event, OutcomeKind::Skipped, &why);
+                return Ok(());
+            }
+            Some((held, earlier)) => {
+                self.clear_timer(held.due, &row);
+                self.drop_event(
+                    &function.id,
+                    &earlier,
+                    OutcomeKind::Skipped,
+                    &format!("debounce: the event {} has replaced it", event.id),
+                );
+                held.deadline
+            }
+            None => {
+                self.change_counts(&function.id, |counts| counts.debounced += 1)?;
+                debounce.timeout.map_or(i64::MAX, |timeout| later(event.time, timeout))
+            }
+        };
+        let due = later(event.time, debounce.period).min(deadline);
+        self.set_timer(due, &row);
+        self.put(keys::held_event(&row, 0), event);
+        self.put(
+            row,
+            &Held { function_id: function.id.clone(), count: 1, due, deadline, ..Held::default() },
+        );
+        self.note_function(
+            &function.id,
+            event,
+            OutcomeKind::Held,
+            "",
+            &format!("it is debounced{}", for_key(&key)),
+        );
+        Ok(())
+    }
+
+    /// Starts the run of a batch or a debounce.
+    pub(super) fn release_held(&mut self, row: &Bytes) -> Decided {
+        let Some(held) = self.get::<Held>(row)? else { return Ok(()) };
+        let keys = Vec::from_iter((0..held.count).map(|index| keys::held_event(row, index)));
+        let events: Vec<Event> = self.get_all(keys.clone())?;
+        keys.into_iter().chain([row.clone()]).for_each(|key| self.remove(key));
+        self.clear_timer(held.due, row);
+        self.change_counts(&held.function_id, |counts| {
+            *(if held.is_batch { &mut counts.batched } else { &mut counts.debounced }) -=
+                i64::from(held.count);
+        })?;
+        let around = self.around;
+        match (around.catalog.function(&held.function_id), events.first().map(Event::parsed)) {
+            (Some(function), Some(parsed)) => self.start_run(function, events, &parsed).map(drop),
+            _ => {
+                events.iter().for_each(|event| {
+                    self.drop_event(
+                        &held.function_id,
+                        event,
+                        OutcomeKind::Failed,
+                        "the app no longer has this function",
+                    )
+                });
+                Ok(())
+            }
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! Gates: permits for calls, and a line of those that wait for one (docs/flow-control.md).
+//!
+//! A claim passes its gates one after the other, and keeps the permits that it has. It belongs to a call of a run, not to a connection or a
+//! node. Only the run gives it back, so no crash loses a permit or gives one out twice.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::keys;
+use super::keys::Table;
+use super::transaction::{Decided, PAGE, Transaction, later};
+use crate::events::functions::Catalog;
+use crate::values::formats::event_bus::gate_use::Limit;
+use crate::values::formats::event_bus::{Claim, Gate, GateUse, Run};
+use crate::values::formats::functions::{Acquire, news};
+
+/// The number of the claim for the first call of a run.
+pub(super) const FIRST_CLAIM: u64 = 1;
+
+/// What a gate demands of a claim now.
+pub(super) enum Demand {
+    /// Fewer holders than this.
+    Permits(u32),
+    /// A pause between two passes. So many pauses may be made up for later.
+    Pace { pause: Duration, burst: u32 },
+}
+
+impl GateUse {
+    /// A limit that no longer exists demands nothing.
+    pub(super) fn demand(&self, function_id: &str, catalog: &Catalog) -> Demand {
+        if let Some(rule) = catalog.limit(&self.rule) {
+            let (permits, burst) = (rule.given.concurrency, rule.given.burst.saturating_sub(1));
+            return match self.has_permits() {
+                true => Demand::Permits(if permits == 0 { u32::MAX } else { permits }),
+                false => Demand::Pace { pause: rule.pause().unwrap_or_default(), burst },
+            };
+        }
+        let function = catalog.function(function_id);
+        match self.limit {
+            Some(Limit::Throttle(_) | Limit::ThrottleCheck(_)) => {
+                match function.and_then(|function| function.throttle.as_ref()) {
+                    Some(rate) => Demand::Pace {
+                        pause: rate.pause(),
+                        burst: (rate.limit - 1).saturating_add(rate.burst),
+                    },
+                    None => Demand::Pace { pause: Duration::ZERO, burst: u32::MAX },
+                }
+            }
+            Some(Limit::Concurrency(index)) => {
+                let limit = function.and_then(|function| function.concurrency.get(index as usize));
+                Demand::Permits(limit.map_or(u32::MAX, |limit| limit.limit))
+            }
+            None => Demand::Permits(u32::MAX),
+        }
+    }
+
+    fn has_permits(&self) -> bool {
+        !matches!(self.limit, Some(Limit::Throttle(_) | Limit::ThrottleCheck(_)))
+    }
+
+    fn is_check(&self) -> bool {
+        matches!(self.limit, Some(Limit::ThrottleCheck(_)))
+    }
+}
+
+impl Claim {
+    pub(super) fn next_gate(&self) -> Option<&GateUse> {
+        self.gates.get(self.passed as usize)
+    }
+
+    pub(super) fn key(&self) -> Bytes {
+        keys::claim(&self.run_id, self.number)
+    }
+
+    /// Whose counts have it while it waits.
+    fn counted_by(&self) -> String {
+        match self.next_gate().filter(|next| !next.rule.is_empty()) {
+            Some(next) => keys::of_rule(&next.rule),
+            None => self.function_id.clone(),
+        }
+    }
+
+    /// Its row among the holders of a gate, if that gate has such rows.
+    fn as_holder(&self, used: &GateUse) -> Option<Bytes> {
+        let row = || Table::Holders.key().bytes(&used.gate).bytes(&self.key()).done();
+        (used.has_permits() && !used.rule.is_empty()).then(row)
+    }
+
+    fn place_in(&self, gate: &[u8]) -> Bytes {
+        Table::Lines.key().bytes(gate).signed(self.rank).number(self.place).done()
+    }
+}
+
+impl Transaction<'_> {
+    /// Makes the claim for the first call of a run that has no journal yet. So runs pass their gates in the order of their events, whichever
+    /// asks first.
+    pub(super) fn reserve(&mut self, run_id: &str, run: &Run) -> Decided {
+        self.claim(run_id, run, Acquire { claim: FIRST_CLAIM, is_first: true, replaces: 0 }, true)
+    }
+
+    pub(super) fn acquire(&mut self, run_id: &str, run: &Run, asked: Acquire) -> Decided {
+        if run.is_canceled {
+            return Ok(());
+        }
+        if asked.replaces > 0
+            && let Some(expired) = self.get::<Claim>(&keys::claim(run_id, asked.replaces))?
+        {
+            // It keeps its permits and its place, and passes the throttle again. Only first calls expire, so that is its last gate.
+            self.remove(expired.key());
+            let passed = expired.passed.saturating_sub(1);
+            return self.walk(Claim { number: asked.claim, passed, ..expired });
+        }
+        let reserved = if asked.is_first {
+            self.get::<Claim>(&keys::claim(run_id, asked.claim))?
+        } else {
+            None
+        };
+        let Some(reserved) = reserved else { return self.claim(run_id, run, asked, false) };
+        if reserved.next_gate().is_none() {
+            self.tell(run_id, news::Kind::Grant(reserved.number));
+        }
+        self.put(reserved.key(), &Claim { is_unasked: false, ..reserved });
+        Ok(())
+    }
+
+    fn claim(&mut self, run_id: &str, run: &Run, asked: Acquire, is_unasked: bool) -> Decided {
+        let Acquire { claim: number, is_first, .. } = asked;
+        self.head.last_place += 1;
+        let gates =
+            Vec::from_iter(run.gates.iter().filter(|gate| is_first || gate.has_permits()).cloned());
+        self.get_all::<Gate>(gates.iter().map(|it| Table::Gates.row(&it.gate)))?;
+        let (run_id, function_id) = (run_id.to_owned(), run.function_id.clone());
+        self.walk(Claim {
+            run_id,
+            number,
+            function_id,
+            gates,
+            passed: 0,
+            rank: run.rank,
+            place: self.head.last_place,
+            is_unasked,
+            ..Claim::default()
+        })
+    }
+
+    /// Takes a claim through its further gates, up to the first at which it must wait.
+    pub(super) fn walk(&mut self, mut claim: Claim) -> Decided {
+        while let Some(next) = claim.next_gate() {
+            let key = Table::Gates.row(&next.gate);
+            let mut gate: Gate = self.get(&key)?.unwrap_or_default();
+            let demand = next.demand(&claim.function_id, &self.around.catalog);
+            let opens = self.opens(&mut gate, &demand);
+            let is_closed = gate.waiting > 0 || opens.is_none_or(|at| at > self.time());
+            if is_closed && next.is_check() && !claim.has_started_over {
+                self.start_over(&mut claim, gate.paced_until)?;
+                continue;
+            }
+            if is_closed {
+                gate.waiting += 1;
+                self.put(claim.place_in(&next.gate), &claim.key());
+                self.change_counts(&claim.counted_by(), |counts| counts.waiting += 1)?;
+                if !next.rule.is_empty() {
+                    self.begin_inquiry(&next.gate)?;
+                }
+                // It may be the first of the line, and have a higher limit than the others.
+                let look_at = [opens, Some(gate.timer).filter(|timer| *timer > 0)]
+                    .into_iter()
+                    .flatten()
+                    .min();
+                self.save_gate(key, gate, look_at);
+                break;
+            }
+            self.pass(&mut claim, &mut gate, &demand);
+            self.save_gate(key, gate, None);
+        }
+        self.grant(&mut claim);
+        if claim.next_gate().is_none() && claim.grant.is_none() && !claim.is_unasked {
+            self.tell(&claim.run_id, news::Kind::Grant(claim.number));
+        }
+        self.put(claim.key(), &claim);
+        Ok(())
+    }
+
+    /// A claim has got its permits late, and too soon after another start. It goes back to the throttle, which then opens no earlier than
+    /// its check. To wait with the permits would stop the runs that have started. The next time, the claim does wait with them, because it
+    /// might otherwise never have a permit and a turn together.
+    fn start_over(&mut self, claim: &mut Claim, paced_until: i64) -> Decided {
+        for used in claim.gates.iter().take(claim.passed as usize) {
+            let key = Table::Gates.row(&used.gate);
+            let mut gate: Gate = self.get(&key)?.unwrap_or_default();
+            if used.has_permits() {
+                gate.held = gate.held.saturating_sub(1);
+                // The next in line may start over, too. A timer keeps each transaction short.
+                let look_at = (gate.waiting > 0).then(|| self.time());
+                self.save_gate(key, gate, look_at);
+            } else {
+                self.put(key, &Gate { paced_until: paced_until.max(gate.paced_until), ..gate });
+            }
+        }
+        (claim.passed, claim.has_started_over) = (0, true);
+        Ok(())
+    }
+
+    /// When a claim may pass. `None` if a holder must leave first.
+    fn opens(&self, gate: &mut Gate, demand: &Demand) -> Option<i64> {
+        match *demand {
+            Demand::Permits(limit) => (gate.held < limit).then(|| self.time()),
+            Demand::Pace { pause, .. } if pause.is_zero() => Some(self.time()),
+            Demand::Pace { pause, burst } => {
+                // The debt from a slower rate does not count.
+                let debt_max = pause.saturating_mul(burst.saturating_add(1));
+                gate.paced_until = gate.paced_until.min(later(self.time(), debt_max));
+                Some((gate.paced_until - later(0, pause.saturating_mul(burst))).max(self.time()))
+            }
+        }
+    }
+
+    fn pass(&mut self, claim: &mut Claim, gate: &mut Gate, demand: &Demand) {
+        /// A timer is always a little late. If each pause began only then, a high rate could not be reached.
+        const LATE_MAX: i64 = 10_000_000;
+        if let Some(holder) = claim.next_gate().and_then(|next| claim.as_holder(next)) {
+            self.rows.set(holder, Some(Bytes::new()));
+        }
+        let follows_timer = gate.waiting > 0 || claim.next_gate().is_some_and(GateUse::is_check);
+        claim.passed += 1;
+        match *demand {
+            Demand::Permits(_) => gate.held += 1,
+            Demand::Pace { pause, .. } => {
+                let late = if follows_timer { LATE_MAX } else { 0 };
+                gate.paced_until = later(gate.paced_until.max(self.time() - late), pause);
+            }
+        }
+    }
+
+    /// `look_at` is when its line may move without a release.
+    pub(super) fn save_gate(&mut self, key: Bytes, mut gate: Gate, look_at: Option<i64>) {
+        let is_pacing = gate.paced_until > self.time();
+        let timer = look_at
+            .or((is_pacing && gate.waiting == 0).then_some(gate.paced_until))
+            .unwrap_or_default();
+        if timer != gate.timer {
+            self.clear_timer(std::mem::replace(&mut gate.timer, timer), &key);
+            self.set_timer(timer, &key);
+        }
+        if gate.held == 0 && gate.waiting == 0 && !is_pacing {
+            self.remove(key)
+        } else {
+            self.put(key, &gate)
+        }
+    }
+
+    /// Lets those in the line of a gate pass that can.
+    pub(super) fn move_line(&mut self, key: &Bytes) -> Decided {
+        let Some(mut gate) = self.get::<Gate>(key)? else { return Ok(()) };
+        let line = Table::Lines.key().bytes(&key[1..]).range();
+        let (mut passed, mut look_at) = (Vec::new(), None);
+        while gate.waiting > 0 {
+            let Some((place, row)) = self.rows.scan(line.clone(), 1)?.pop() else {
+                gate.waiting = 0;
+                break;
+            };
+            let claim_key = <Bytes as prost::Message>::decode(row).unwrap_or_default();
+            let mut claim: Claim = self.get(&claim_key)?.unwrap_or_default();
+            let demand =
+                claim.next_gate().map(|next| next.demand(&claim.function_id, &self.around.catalog));
+            if let Some(demand) = &demand {
+                look_at = self.opens(&mut gate, demand);
+                if look_at.is_none_or(|at| at > self.time()) || passed.len() >= PAGE {
+                    break;
+                }
+                self.change_counts(&claim.counted_by(), |counts| counts.waiting -= 1)?;
+                self.pass(&mut claim, &mut gate, demand);
+                passed.push(claim);
+            }
+            self.remove(place);
+            (gate.waiting, look_at) = (gate.waiting - 1, None);
+        }
+        self.save_gate(key.clone(), gate, look_at);
+        passed.into_iter().try_for_each(|claim| self.walk(claim))
+    }
+
+    /// A claim gives its permits back, or leaves its line.
+    pub(super) fn release(&mut self, key: Bytes) -> Decided {
+        let Some(claim) = self.get::<Claim>(&key)? else { return Ok(()) };
+        self.remove(key);
+        let mut changed = Vec::new();
+        for (index, used) in (0..=claim.passed)
+            .zip(&claim.gates)
+            .filter(|(index, used)| used.has_permits() || *index == claim.passed)
+        {
+            let key = Table::Gates.row(&used.gate);
+            let mut gate: Gate = self.get(&key)?.unwrap_or_default();
+            if index == claim.passed {
+                gate.waiting = gate.waiting.saturating_sub(1);
+                self.remove(claim.place_in(&used.gate));
+                self.change_counts(&claim.counted_by(), |counts| counts.waiting -= 1)?;
+            } else {
+                claim.as_holder(used).into_iter().for_each(|holder| self.remove(holder));
+                gate.held = gate.held.saturating_sub(1);
+            }
+            self.put(key.clone(), &gate);
+            changed.push(key);
+        }
+        // The last gate first: those who wait there have waited longest.
+        changed.iter().rev().try_for_each(|key| self.move_line(key))
+    }
+}

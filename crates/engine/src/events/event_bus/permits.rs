@@ -1,0 +1,155 @@
+//! The claims of workflows and activities (docs/architecture.md#limits-per-key). Their requests may be lost, late or repeated. So the bus frees
+//! a permit only for the ticket of the last claim, or when the holder has answered the last grant with a no.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use prose::cut;
+use uuid::Uuid;
+
+use super::keys;
+use super::keys::Table;
+use super::transaction::{Decided, PAGE, Transaction, entry, later};
+use crate::events::functions::Catalog;
+use crate::machine::{Kind, Message};
+use crate::owned_rows::key::after;
+use crate::owned_rows::outbox::Outbox;
+use crate::values::formats::event_bus::gate_use::Limit;
+use crate::values::formats::event_bus::{Claim, Gate, GateUse, Inquiry};
+use crate::values::formats::permits::{Holder, PermitGrant, PermitRequest, RuleKey};
+
+/// The seconds before each round of an inquiry. The last one repeats.
+const PAUSES: [u64; 4] = [5, 10, 30, 60];
+
+impl Holder {
+    /// What a claim has in the place of a run and a number.
+    fn name(&self) -> (String, u64) {
+        (format!("{}/{}", self.run_id, self.scheduled_event_id), self.attempt.unsigned_abs().into())
+    }
+
+    pub(super) fn claim_key(&self) -> Bytes {
+        let (run, number) = self.name();
+        keys::claim(&run, number)
+    }
+
+    /// The kind and the run that get its grants. Those of a workflow go to its current run.
+    pub(super) fn receiver(&self) -> (Kind, Option<Uuid>) {
+        let kind = if self.is_standalone { Kind::Activity } else { Kind::Workflow };
+        (kind, self.run_id.parse().ok().filter(|_| self.attempt > 0))
+    }
+}
+
+/// All claims pass their gates in the same order, so none can wait for another in a circle. Gates with a key come first, so that a claim
+/// holds no permit of a wide gate while it waits for its key. Rates come last, so that starts keep their distance.
+fn gates(keys: &[RuleKey], catalog: &Catalog) -> Vec<GateUse> {
+    let mut gates = Vec::new();
+    for RuleKey { rule: name, key } in keys {
+        let Some(rule) = catalog.limit(name) else { continue };
+        let limits = [
+            (rule.given.concurrency, Limit::Concurrency(0)),
+            (rule.given.rate, Limit::Throttle(true)),
+        ];
+        for (_, limit) in limits.into_iter().filter(|(count, _)| *count > 0) {
+            let is_rate = matches!(limit, Limit::Throttle(_));
+            let digest =
+                keys::digest(&[if is_rate { "rate" } else { "slots" }, name, rule.key.text(), key]);
+            let gate = Bytes::copy_from_slice(&digest);
+            let used = GateUse { gate, key: cut(key, 200), limit: Some(limit), rule: name.clone() };
+            gates.push(((is_rate, rule.key.is_constant()), used));
+        }
+    }
+    gates.sort_by_key(|(order, _)| *order);
+    gates.into_iter().map(|(_, gate)| gate).collect()
+}
+
+impl Transaction<'_> {
+    pub(super) fn serve_permit(&mut self, request: &PermitRequest) -> Decided {
+        let PermitRequest { holder, ticket, keys, rank } = request;
+        let (key, gates) = (holder.claim_key(), gates(keys, &self.around.catalog));
+        let grant = Some(PermitGrant { holder: holder.clone(), ticket: *ticket });
+        if let Some(mut claim) = self.get::<Claim>(&key)? {
+            let known = claim.grant.as_ref().map_or(0, |grant| grant.ticket);
+            let is_new_claim = !keys.is_empty() && *ticket > known;
+            let ends = if keys.is_empty() {
+                *ticket == known
+            } else {
+                is_new_claim && gates != claim.gates
+            };
+            if !ends {
+                if is_new_claim {
+                    claim.grant = grant;
+                }
+                self.grant_again(claim);
+                return Ok(());
+            }
+            self.release(key)?;
+        }
+        if keys.is_empty() {
+            return Ok(());
+        }
+        self.head.last_place += 1;
+        let ((run_id, number), place) = (holder.name(), self.head.last_place);
+        self.walk(Claim { run_id, number, gates, rank: *rank, place, grant, ..Claim::default() })
+    }
+
+    /// Tells the holder of a claim that has passed all its gates. The caller stores the claim.
+    pub(super) fn grant(&mut self, claim: &mut Claim) {
+        if let Some(grant) = claim.grant.clone().filter(|_| claim.next_gate().is_none()) {
+            let to = grant.holder.id.clone();
+            claim.last_message = self.post(entry(&to, Message::PermitGranted(Box::new(grant))));
+        }
+    }
+
+    fn grant_again(&mut self, mut claim: Claim) {
+        self.grant(&mut claim);
+        self.put(claim.key(), &claim);
+    }
+
+    /// A holder has said no to the grant in the message with this number.
+    pub(super) fn grant_refused(&mut self, seq: u64, holder: &Holder) -> Decided {
+        match self.get::<Claim>(&holder.claim_key())? {
+            Some(claim) if claim.last_message == seq => self.release(claim.key()),
+            _ => Ok(()),
+        }
+    }
+
+    /// A claim has joined the line of a gate. A crash may have lost the end of a holder.
+    pub(super) fn begin_inquiry(&mut self, gate: &[u8]) -> Decided {
+        let key = Table::Inquiries.row(gate);
+        if self.rows.get(&key)?.is_none() {
+            self.plan_round(key, Inquiry::default());
+        }
+        Ok(())
+    }
+
+    fn plan_round(&mut self, key: Bytes, inquiry: Inquiry) {
+        let pause = PAUSES[(inquiry.rounds as usize).min(PAUSES.len() - 1)];
+        self.set_timer(later(self.time(), Duration::from_secs(pause)), &key);
+        self.put(key, &Inquiry { rounds: inquiry.rounds.saturating_add(1), ..inquiry });
+    }
+
+    /// Asks the next holders of a gate, and lets its line notice a changed limit.
+    pub(super) fn inquire(&mut self, key: Bytes) -> Decided {
+        let gate = Table::Gates.row(&key[1..]);
+        self.move_line(&gate)?;
+        let Gate { waiting, .. } = self.get(&gate)?.unwrap_or_default();
+        let Some(inquiry) = self.get::<Inquiry>(&key)?.filter(|_| waiting > 0) else {
+            self.remove(key);
+            return Ok(());
+        };
+        let all = Table::Holders.key().bytes(&key[1..]).range();
+        let mut holders = self.rows.scan(all.start.max(after(&inquiry.after))..all.end, PAGE)?;
+        let claims = holders.iter().map(|(holder, _)| holder.slice(key.len()..));
+        let claims: Vec<Claim> = self.get_all(claims)?;
+        let grants =
+            Vec::from_iter(claims.iter().map(|it| self.rows.get(&Outbox::key(it.last_message))));
+        for (claim, unanswered) in claims.into_iter().zip(grants) {
+            if unanswered?.is_none() {
+                self.grant_again(claim);
+            }
+        }
+        let after = holders.drain(..).nth(PAGE - 1).map(|(last, _)| last).unwrap_or_default();
+        self.plan_round(key, Inquiry { after, ..inquiry });
+        Ok(())
+    }
+}

@@ -1,0 +1,211 @@
+//! What callers and runs ask of a bus. A request has parts, and each part is one transaction.
+
+use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
+use proto::steadfast::api::v1::{Cancellation, FunctionRun};
+use serde_json::value::RawValue;
+
+use super::keys;
+use super::keys::Table;
+use super::transaction::{Decided, Transaction};
+use crate::events::functions::Event;
+use crate::events::functions::event::Written;
+use crate::machine::{Message, MessageAnswer};
+use crate::owned_rows::outbox::Outbox;
+use crate::values::formats::event_bus::{EventId, OutboxEntry, Run, Wait};
+use crate::values::formats::functions::request::Kind;
+use crate::values::formats::functions::{Requests, news};
+use crate::values::formats::permits::PermitRequest;
+
+#[derive(Clone, Debug)]
+pub enum Request {
+    Send(Vec<Event>),
+    /// `data` is JSON.
+    Signal {
+        name: String,
+        data: String,
+    },
+    /// These functions have been registered, and may have crons, or new limits for calls that wait.
+    Registered(Vec<String>),
+    /// Starts a run, whatever would drop or hold back its events, except a singleton.
+    Rerun {
+        function_id: String,
+        events: Vec<Event>,
+    },
+    Cancel(Cancellation),
+    DeleteCancellation(String),
+    OfRun(Requests),
+    Permit(PermitRequest),
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Response {
+    /// Of the events; or of the run that was signalled or started, if any.
+    pub ids: Vec<String>,
+    pub cancellation: Option<Cancellation>,
+}
+
+/// What a part has come to.
+pub(super) enum Progress {
+    Done(Response),
+    /// It is a wait, and must look at the events after this time, too.
+    LookedUpTo(i64),
+}
+
+impl Request {
+    /// Asks for a new run with the events of an earlier one.
+    pub fn rerun(run: FunctionRun) -> Self {
+        let events: Vec<&RawValue> = serde_json::from_str(&run.events_json).unwrap_or_default();
+        let events = run.event_ids.into_iter().zip(events).map(|(id, json)| {
+            let Written { name, .. } = serde_json::from_str(json.get()).unwrap_or_default();
+            Event { id, name, json: json.get().to_owned().into(), ..Event::default() }
+        });
+        Self::Rerun { events: events.collect(), function_id: run.function_id }
+    }
+
+    pub(super) fn part_count(&self) -> usize {
+        match self {
+            Self::Send(events) => events.len(),
+            Self::Registered(functions) => functions.len(),
+            Self::OfRun(of_run) => of_run.requests.len(),
+            _ => 1,
+        }
+    }
+}
+
+impl Transaction<'_> {
+    /// Carries out a part. `since` is how far an earlier try has looked.
+    pub(super) fn serve(
+        &mut self,
+        request: &Request,
+        part: usize,
+        since: i64,
+    ) -> Decided<Progress> {
+        let (around, mut response) = (self.around, Response::default());
+        match request {
+            Request::Send(events) => response.ids.push(self.accept(events[part].clone())?),
+            Request::Signal { name, data } => response.ids.extend(self.signal(name, data)?),
+            Request::Registered(ids) => {
+                self.review_gates_of(&ids[part])?;
+                if let Some(function) = around.catalog.function(&ids[part]) {
+                    self.add_crons(function)?;
+                }
+            }
+            Request::Rerun { function_id, events } => {
+                if let Some((function, first)) =
+                    around.catalog.function(function_id).zip(events.first())
+                {
+                    // The run is new: the events between the first run and this one neither resume nor cancel it.
+                    self.head.last_time = self.time() + 1;
+                    let anew = |event: &Event| Event { time: self.head.last_time, ..event.clone() };
+                    let events = events.iter().map(anew).collect();
+                    response.ids.extend(self.start_run(function, events, &first.parsed())?);
+                    let stored = self.get::<EventId>(&Table::EventIds.row(&first.id))?;
+                    if let Some((EventId { time, .. }, run_id)) = stored.zip(response.ids.first()) {
+                        self.note_run(
+                            &Event { time, ..Event::default() },
+                            function_id,
+                            run_id,
+                            OutcomeKind::Started,
+                        );
+                    }
+                }
+            }
+            Request::Cancel(asked) => {
+                response.cancellation = Some(self.begin_cancellation(asked.clone()))
+            }
+            Request::DeleteCancellation(id) => {
+                let key = Table::Cancellations.row(id);
+                if self.rows.get(&key)?.is_some() {
+                    response.ids.push(id.clone());
+                    self.remove(key);
+                }
+            }
+            Request::Permit(request) => self.serve_permit(request)?,
+            Request::OfRun(requests) => {
+                if let Some(since) = self.serve_run(requests, part, since)? {
+                    return Ok(Progress::LookedUpTo(since));
+                }
+            }
+        }
+        Ok(Progress::Done(response))
+    }
+
+    fn serve_run(
+        &mut self,
+        Requests { run_id, first, requests }: &Requests,
+        part: usize,
+        since: i64,
+    ) -> Decided<Option<i64>> {
+        let (key, number) = (Table::Runs.row(run_id), first + part as u64);
+        if let Some(Kind::Opened(opened)) = &requests[part].kind {
+            return self.adopt_run(run_id, opened).map(|()| None);
+        }
+        // Without its row, the run has sent its last request, so this is a repeat.
+        let Some(mut run) = self.get::<Run>(&key)?.filter(|run| run.applied < number) else {
+            return Ok(None);
+        };
+        match requests[part].kind.clone() {
+            Some(Kind::Wait(mut wait)) => {
+                wait.since = self.since_by_own_clock(&wait).max(since);
+                let cancels = wait.cancels.then(|| wait.step_id.clone());
+                let looked = self.begin_wait(Wait {
+                    run_id: run_id.clone(),
+                    function_id: run.function_id.clone(),
+                    wait,
+                })?;
+                if looked.is_some() {
+                    return Ok(looked);
+                }
+                if let Some(step_id) = cancels {
+                    run.is_canceled |= !self.has_wait(run_id, &step_id)?;
+                }
+            }
+            Some(Kind::EndWait(step_id)) => self.end_wait(run_id, &step_id)?,
+            Some(Kind::Send(event)) => {
+                let (id, function_id, parent) =
+                    (event.id.clone(), event.function_id.clone(), event.parent.clone());
+                if self.accept(event)? != id {
+                    self.fail_invocation(
+                        &function_id,
+                        parent.as_ref(),
+                        "an earlier invocation had the same id",
+                    );
+                }
+            }
+            Some(Kind::Acquire(acquire)) => self.acquire(run_id, &run, acquire)?,
+            Some(Kind::Release(claim)) => self.release(keys::claim(run_id, claim))?,
+            Some(Kind::Answer(answer)) => {
+                self.tell(&answer.run_id, news::Kind::Resume(answer.resume))
+            }
+            Some(Kind::Closed(true)) => {
+                return self.run_closed(run_id, &mut run, true).map(|()| None);
+            }
+            Some(Kind::Closed(false)) => self.run_closed(run_id, &mut run, false)?,
+            Some(Kind::Opened(_)) | None => {}
+        }
+        self.put(key, &Run { applied: number, ..run });
+        Ok(None)
+    }
+
+    /// Removes a message that is answered. Returns false if it must be sent again.
+    pub(super) fn answered(&mut self, seq: u64, answer: &MessageAnswer) -> Decided<bool> {
+        let key = Outbox::key(seq);
+        if !matches!(answer, MessageAnswer::Taken(()) | MessageAnswer::Started(_))
+            && let Some(entry) = self.get::<OutboxEntry>(&key)?
+        {
+            if let Some(Message::PermitGranted(grant)) = &entry.message.kind {
+                self.grant_refused(seq, &grant.holder)?;
+            } else if !entry.rule.is_empty() {
+                self.workflow_answered(entry, answer);
+            } else if let Some(run) = self.get::<Run>(&Table::Runs.row(&entry.to))?
+                && run.start_message != seq
+                && !run.is_closed
+            {
+                // It has overtaken the start of its run.
+                return Ok(false);
+            }
+        }
+        self.remove(key);
+        Ok(true)
+    }
+}

@@ -1,0 +1,248 @@
+//! Starts runs, and forgets them when they have ended. The bus has a row for each run in between.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use prose::cut;
+use proto::steadfast::api::v1::EventOutcome;
+use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
+use serde_json::Value;
+
+use super::gates::FIRST_CLAIM;
+use super::keys;
+use super::keys::Table;
+use super::transaction::{Decided, Transaction, entry, later};
+use crate::events::functions::json::wrapped;
+use crate::events::functions::{Event, Expression, Function, Work, json, new_id};
+use crate::machine::Message;
+use crate::owned_rows::outbox::Outbox;
+use crate::values::formats::event_bus::gate_use::Limit;
+use crate::values::formats::event_bus::{EventId, GateUse, Run};
+use crate::values::formats::functions::{Cancel, CancelOn, Opened, Resume, Start, StepOfRun, news};
+use crate::values::time::Timestamp;
+
+/// A priority moves a run by at most so many seconds.
+const PRIORITY_MAX: f64 = 600.0;
+/// The pause before each run of a long chain. It slows an endless loop down (docs/events.md#chains).
+const CHAIN_PAUSE: Duration = Duration::from_millis(100);
+
+/// The gates that the calls of a run pass, in their order. All runs pass shared gates in the same order, so none can wait for another in a
+/// circle. Narrow gates come first, so that a call holds no permit of a wide one while it waits for its key.
+fn gates(function: &Function, event: &Value, work: &mut Work) -> Vec<GateUse> {
+    let mut key_of =
+        |key: &Option<Expression>| key.as_ref().map(|it| it.key(event, work)).unwrap_or_default();
+    let gate = |parts: [&str; 2], key: String, limit| GateUse {
+        gate: Bytes::copy_from_slice(&keys::digest(&[parts[0], parts[1], &key])),
+        key: cut(&key, 200),
+        limit: Some(limit),
+        rule: String::new(),
+    };
+    let mut permits = Vec::from_iter((0..).zip(&function.concurrency).map(|(index, limit)| {
+        let own = [&*function.id, limit.key.as_ref().map_or("", Expression::text)];
+        let parts = if limit.is_shared { ["", "shared"] } else { own };
+        (
+            (limit.is_shared, limit.key.is_none()),
+            gate(parts, key_of(&limit.key), Limit::Concurrency(index)),
+            limit.limit,
+        )
+    }));
+    permits
+        .sort_by(|one, other| (one.0, &one.1.gate, one.2).cmp(&(other.0, &other.1.gate, other.2)));
+    // With two permits of the same gate, a call could wait for itself.
+    permits.dedup_by(|one, other| one.1.gate == other.1.gate);
+    let throttle_key = function.throttle.as_ref().map(|rate| key_of(&rate.key));
+    let throttle = |name, limit| Some(gate([&function.id, name], throttle_key.clone()?, limit));
+    // Permits may become free together.
+    let check = throttle("\0check", Limit::ThrottleCheck(true)).filter(|_| !permits.is_empty());
+    let permits = permits.into_iter().map(|(_, gate, _)| gate);
+    throttle("\0throttle", Limit::Throttle(true)).into_iter().chain(permits).chain(check).collect()
+}
+
+impl Transaction<'_> {
+    /// Starts a run, unless a singleton prevents that. Returns its id. `parsed` is the first event.
+    pub(super) fn start_run(
+        &mut self,
+        function: &Function,
+        mut events: Vec<Event>,
+        parsed: &Value,
+    ) -> Decided<Option<String>> {
+        let run_id = new_id(self.now);
+        let mut singleton_row = Bytes::new();
+        if let Some(singleton) = &function.singleton
+            && let Some(key) = self.key_if_any(&singleton.key, parsed)
+        {
+            singleton_row = Table::Singletons.row(keys::digest(&[&function.id, &key]));
+            if let Some(other) = self.get::<String>(&singleton_row)? {
+                if !singleton.cancels {
+                    let why = format!("singleton: the run {other} has not ended");
+                    events.iter().for_each(|event| {
+                        self.drop_event(&function.id, event, OutcomeKind::Skipped, &why)
+                    });
+                    return Ok(None);
+                }
+                let reason = format!("the run {run_id} has taken its place as a singleton");
+                self.tell(&other, news::Kind::Cancel(Cancel { reason, ..Cancel::default() }));
+                events.iter().take(1).for_each(|event| {
+                    self.note_run(event, &function.id, &other, OutcomeKind::Canceled)
+                });
+            }
+            self.put(singleton_row.clone(), &run_id);
+        }
+        let detail = if events.len() > 1 {
+            format!("in a batch of {} events", events.len())
+        } else {
+            self.slow_down_chain(&mut events).unwrap_or_default()
+        };
+        for event in &mut events {
+            self.note_function(&function.id, event, OutcomeKind::Started, &run_id, &detail);
+            event.buckets.clear();
+        }
+        let time = events.iter().map(|event| event.time).max().unwrap_or_default();
+        let cancel_on = function.cancel_on.iter().map(|on| CancelOn {
+            event: on.event.clone(),
+            condition: on.condition.clone(),
+            until: on.timeout.map_or(0, |timeout| timeout.from(Timestamp(time)).0),
+        });
+        let nanos = |span: Duration| Timestamp(0).after(span).0;
+        let priority = function
+            .priority
+            .as_ref()
+            .and_then(|priority| self.evaluate(|work| priority.number(parsed, work)))
+            .unwrap_or_default();
+        let due = events.iter().map(|event| event.not_before).min().unwrap_or_default().max(time);
+        let start = Start {
+            run_id: run_id.clone(),
+            function_id: function.id.clone(),
+            app: function.app.clone(),
+            events,
+            attempts_max: function.attempts_max,
+            has_throttle: function.throttle.is_some(),
+            throttle_turn: function.throttle.as_ref().map_or(0, |rate| nanos(rate.period)),
+            has_concurrency_limit: !function.concurrency.is_empty(),
+            start_timeout: nanos(function.start_timeout),
+            finish_timeout: nanos(function.finish_timeout),
+            cancel_on: cancel_on.collect(),
+        };
+        let run = Run {
+            function_id: function.id.clone(),
+            start_message: self.post(entry(&run_id, Message::StartFunctionRun(Box::new(start)))),
+            gates: self.evaluate(|work| gates(function, parsed, work)),
+            rank: due.saturating_sub((priority.clamp(-PRIORITY_MAX, PRIORITY_MAX) * 1e9) as i64),
+            singleton: singleton_row,
+            ..Run::default()
+        };
+        if !run.gates.is_empty() && due <= self.time() {
+            self.reserve(&run_id, &run)?;
+        }
+        self.put(Table::Runs.row(&run_id), &run);
+        Ok(Some(run_id))
+    }
+
+    /// Takes on the run of a durable endpoint, which has started by itself. Its event shows whether this is a repeat.
+    pub(super) fn adopt_run(&mut self, run_id: &str, opened: &Opened) -> Decided {
+        let Opened { function_id, event } = opened;
+        if self.get::<EventId>(&Table::EventIds.row(&event.id))?.is_none() {
+            let stored = Event { time: self.store(event.clone())?.time, ..Event::default() };
+            self.note_run(&stored, function_id, run_id, OutcomeKind::Started);
+            let run = Run { function_id: function_id.clone(), applied: 1, ..Run::default() };
+            self.put(Table::Runs.row(run_id), &run);
+        }
+        Ok(())
+    }
+
+    /// Delays the run of an event to which too many runs in a row have led, and says so.
+    fn slow_down_chain(&self, events: &mut [Event]) -> Option<String> {
+        let max = self.around.limits.event_chain_max;
+        let event = events.first_mut().filter(|event| event.depth > max)?;
+        event.not_before = event.not_before.max(later(self.time(), CHAIN_PAUSE));
+        Some(format!("after a pause, because more than {max} runs in a row have led to this event"))
+    }
+
+    /// The run has closed. If it `is_gone`, it sends nothing more.
+    pub(super) fn run_closed(&mut self, run_id: &str, run: &mut Run, is_gone: bool) -> Decided {
+        let singleton = std::mem::take(&mut run.singleton);
+        if !singleton.is_empty()
+            && self.get::<String>(&singleton)?.is_some_and(|holder| holder == run_id)
+        {
+            self.remove(singleton);
+        }
+        run.is_closed = true;
+        if is_gone {
+            if !run.gates.is_empty() {
+                // It may have ended before it asked for this one.
+                self.release(keys::claim(run_id, FIRST_CLAIM))?;
+            }
+            self.remove(Table::Runs.row(run_id));
+            // If its answer was lost, the message could start the run again after the run's deletion.
+            self.remove(Outbox::key(run.start_message));
+        }
+        Ok(())
+    }
+
+    /// An event starts no run of a function. A step that has invoked it must not wait for ever.
+    pub(super) fn drop_event(
+        &mut self,
+        function_id: &str,
+        event: &Event,
+        kind: OutcomeKind,
+        why: &str,
+    ) {
+        self.note_function(function_id, event, kind, "", why);
+        self.fail_invocation(function_id, event.parent.as_ref(), why);
+    }
+
+    pub(super) fn fail_invocation(
+        &mut self,
+        function_id: &str,
+        parent: Option<&StepOfRun>,
+        why: &str,
+    ) {
+        if let Some(parent) = parent {
+            let error =
+                json::error("InvokeError", &format!("{function_id} was not started: {why}"));
+            let result = wrapped("error", error.as_bytes()).into();
+            self.tell(
+                &parent.run_id,
+                news::Kind::Resume(Resume {
+                    step_id: parent.step_id.clone(),
+                    result,
+                    has_failed: true,
+                    ..Resume::default()
+                }),
+            );
+        }
+    }
+
+    pub(super) fn note_function(
+        &mut self,
+        function_id: &str,
+        event: &Event,
+        kind: OutcomeKind,
+        run_id: &str,
+        detail: &str,
+    ) {
+        let outcome = EventOutcome {
+            function_id: function_id.to_owned(),
+            run_id: run_id.to_owned(),
+            detail: detail.to_owned(),
+            ..EventOutcome::default()
+        };
+        self.note(event.time, &["function", function_id], kind, outcome);
+    }
+
+    /// Notes what an event has done to one run.
+    pub(super) fn note_run(
+        &mut self,
+        event: &Event,
+        function_id: &str,
+        run_id: &str,
+        kind: OutcomeKind,
+    ) {
+        let outcome = EventOutcome {
+            function_id: function_id.to_owned(),
+            run_id: run_id.to_owned(),
+            ..EventOutcome::default()
+        };
+        self.note(event.time, &["run", run_id], kind, outcome);
+    }
+}

@@ -1,0 +1,343 @@
+//! An event bus in memory. The shard gives it requests, and lets it advance. It then says which rows to write and to read, and which
+//! requests are done.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use prost::Message as _;
+use uuid::Uuid;
+
+use super::agenda::Next;
+use super::request::{Progress, Request, Response};
+use super::transaction::{Decided, PAGE, Surroundings, Transaction};
+use crate::Env;
+use crate::events::functions::BUS_ID;
+use crate::machine::{Envelope, Kind, Message, StartOutcome};
+use crate::owned_rows::cache::Missing;
+use crate::owned_rows::driver::{Driver, Receipt};
+use crate::owned_rows::rules::Rules;
+use crate::owned_rows::{Advanced, Ticket};
+use crate::values::formats::event_bus::{Change, OutboxEntry};
+use crate::values::ids::Now;
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
+
+/// In one round, requests get so many uses of rows, and the agenda as many. Together they take about a millisecond.
+const ROUND_USES: usize = if cfg!(test) { 32 } else { 500 };
+/// A transaction that has missed rows so often keeps them in the cache. They may be more than the cache holds otherwise.
+const MISSES_MAX: u32 = 4;
+
+type Answer = Result<Response, Rejection>;
+
+#[derive(Clone, Debug)]
+pub struct State {
+    pub(super) driver: Driver,
+    /// In the order of their turns.
+    pub(super) tasks: VecDeque<Task>,
+    pub(super) agenda: Agenda,
+    /// For the removal of answered messages.
+    answers_wait: ReadWait,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Task {
+    ticket: Ticket,
+    request: Request,
+    /// How many of its parts are done, and how far the next one has looked.
+    done: usize,
+    since: i64,
+    response: Response,
+    wait: ReadWait,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Agenda {
+    /// It may have something to do.
+    Open(ReadWait),
+    /// It has nothing to do until this time, or until a request.
+    Idle(Option<Timestamp>),
+}
+
+/// How a piece of work waits for rows.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ReadWait {
+    /// It goes on when so many reads have ended.
+    until: u64,
+    /// How often in a row it has missed rows.
+    misses: u32,
+}
+
+/// Why a transaction was undone.
+enum Undone {
+    Missing,
+    /// The panic hook has logged it.
+    Panicked,
+}
+
+struct Round<'r> {
+    now: &'r mut Now,
+    around: &'r Surroundings<'r>,
+    advanced: Advanced<Answer>,
+}
+
+/// Creates a bus. The caller derives its run id from its namespace, so that readers need not look it up.
+pub(crate) fn start(run_id: Uuid, now: &Now, env: Env<'_>) -> StartOutcome<State> {
+    let created = Change { namespace_id: Bytes::copy_from_slice(env.namespace.id.as_bytes()) };
+    let state = State::with(Driver::new(BUS_ID.into(), run_id, env.namespace.id, now.time));
+    StartOutcome::opened(state, created, now.time, |_| Vec::new())
+}
+
+impl State {
+    pub(crate) fn submit(&mut self, request: Request) -> Ticket {
+        let ticket = self.driver.next_ticket();
+        let (response, wait) = Default::default();
+        self.tasks.push_back(Task { ticket, request, done: 0, since: 0, response, wait });
+        ticket
+    }
+
+    fn missed(&self, wait: ReadWait) -> ReadWait {
+        ReadWait { until: self.driver.next_read(), misses: wait.misses + 1 }
+    }
+
+    fn is_over(&self, wait: ReadWait) -> bool {
+        self.driver.has_read(wait.until)
+    }
+
+    fn open_agenda(&mut self) {
+        if let Agenda::Idle(_) = self.agenda {
+            self.agenda = Agenda::Open(ReadWait::default());
+        }
+    }
+
+    /// Works for about a millisecond. `commits` are the last durable one, and the one that gets the writes.
+    pub(crate) fn advance(
+        &mut self,
+        now: &mut Now,
+        commits: (u64, u64),
+        around: &Surroundings<'_>,
+    ) -> Advanced<Answer> {
+        self.driver.rows.set_durable(commits.0);
+        let round = &mut Round { now, around, advanced: Advanced::default() };
+        if self.driver.can_advance_outbox() {
+            self.remove_answered(round);
+        }
+        self.driver.rows.uses = 0;
+        for _ in 0..self.tasks.len() {
+            if self.driver.rows.uses >= ROUND_USES {
+                break;
+            }
+            let Some(task) = self.tasks.pop_front() else { break };
+            if let Some(task) = self.run_task(task, round) {
+                self.tasks.push_back(task);
+            }
+        }
+        self.driver.rows.uses = 0;
+        self.follow_agenda(round);
+        round.advanced.messages = self.driver.messages(round.now.time, envelope);
+        let of_agenda = if let Agenda::Open(wait) = self.agenda { Some(wait) } else { None };
+        if self
+            .tasks
+            .iter()
+            .map(|task| task.wait)
+            .chain(of_agenda)
+            .chain([self.answers_wait])
+            .all(|wait| wait.misses < MISSES_MAX)
+        {
+            self.driver.rows.evict_if_full();
+        }
+        self.driver.end_round(commits.1, std::mem::take(&mut round.advanced))
+    }
+
+    fn remove_answered(&mut self, round: &mut Round<'_>) {
+        let before = std::mem::take(&mut self.answers_wait);
+        for (seq, answer) in self.driver.take_answers() {
+            let receipt =
+                match self.transact(round, |transaction| transaction.answered(seq, &answer)) {
+                    Ok(true) => Receipt::Removed,
+                    Ok(false) | Err(Undone::Panicked) => Receipt::Failed,
+                    Err(Undone::Missing) => {
+                        self.answers_wait = self.missed(before);
+                        Receipt::Missing
+                    }
+                };
+            self.driver.handled((seq, answer), receipt, round.now.time);
+        }
+    }
+
+    /// Returns the task unless it is done.
+    fn run_task(&mut self, mut task: Task, round: &mut Round<'_>) -> Option<Task> {
+        if self.driver.is_deleting {
+            let refusal =
+                Rejection::FailedPrecondition("The namespace is being deleted.".to_owned());
+            round.advanced.answers.push((task.ticket, Err(refusal)));
+            return None;
+        }
+        while task.done < task.request.part_count() {
+            if self.driver.rows.uses >= ROUND_USES || !self.is_over(task.wait) {
+                return Some(task);
+            }
+            match self.transact(round, |transaction| {
+                transaction.serve(&task.request, task.done, task.since)
+            }) {
+                Ok(Progress::LookedUpTo(since)) => task.since = since,
+                Ok(Progress::Done(Response { ids, cancellation })) => {
+                    task.response.ids.extend(ids);
+                    task.response.cancellation = cancellation;
+                    // For each part, because the shard takes the audit entry only in a round that writes.
+                    round.advanced.writers.push(task.ticket);
+                    (task.done, task.since) = (task.done + 1, 0);
+                }
+                Err(Undone::Missing) => {
+                    let further = (task.done + 1..task.request.part_count()).take(2 * PAGE);
+                    further.for_each(|part| {
+                        self.rehearse(round, |transaction| {
+                            transaction.serve(&task.request, part, 0).map(drop)
+                        })
+                    });
+                    return Some(Task { wait: self.missed(task.wait), ..task });
+                }
+                Err(Undone::Panicked) => {
+                    round.advanced.answers.push((
+                        task.ticket,
+                        Err(Rejection::Internal("the event bus has failed".to_owned())),
+                    ));
+                    return None;
+                }
+            }
+            task.wait = ReadWait::default();
+            self.open_agenda();
+        }
+        round.advanced.answers.push((task.ticket, Ok(task.response)));
+        None
+    }
+
+    fn follow_agenda(&mut self, round: &mut Round<'_>) {
+        while let Agenda::Open(wait) = self.agenda
+            && self.is_over(wait)
+            && self.driver.rows.uses < ROUND_USES
+        {
+            self.agenda = match self.do_next(round) {
+                Ok(Next::Nothing(until)) => Agenda::Idle(until.map(Timestamp)),
+                Ok(_) | Err(Undone::Panicked) => Agenda::Open(ReadWait::default()),
+                Err(Undone::Missing) => Agenda::Open(self.missed(wait)),
+            };
+        }
+    }
+
+    fn do_next(&mut self, round: &mut Round<'_>) -> Result<Next, Undone> {
+        if self.driver.is_deleting {
+            let has_removed = self.transact(round, |transaction| transaction.remove_some())?;
+            self.driver.close_time = (!has_removed).then_some(round.now.time);
+            return Ok(if has_removed { Next::Timer(Bytes::new()) } else { Next::Nothing(None) });
+        }
+        let next = self.transact(round, |transaction| transaction.next())?;
+        match self.transact(round, |transaction| transaction.carry_out(&next)) {
+            Err(Undone::Panicked) => self.transact(round, |transaction| {
+                transaction.skip(&next);
+                Ok(())
+            })?,
+            Err(Undone::Missing) => {
+                self.rehearse(round, |transaction| transaction.look_ahead(&next));
+                return Err(Undone::Missing);
+            }
+            Ok(()) => {}
+        }
+        Ok(next)
+    }
+
+    /// Runs a transaction, and keeps its changes if it succeeds.
+    fn transact<T>(
+        &mut self,
+        round: &mut Round<'_>,
+        act: impl FnOnce(&mut Transaction<'_>) -> Decided<T>,
+    ) -> Result<T, Undone> {
+        let attempt = self.driver.attempt(|rows| {
+            let mut transaction = Transaction::begin(rows, round.now, round.around)?;
+            let result = act(&mut transaction)?;
+            Ok((result, transaction.finish()))
+        });
+        let (result, finished) =
+            attempt.map_err(|stop| stop.map_or(Undone::Panicked, |Missing| Undone::Missing))?;
+        self.driver.rows.keep();
+        self.driver.outbox.has_more |= finished.has_posted;
+        Ok(result)
+    }
+
+    /// Runs a transaction and undoes it, so that the next read also gets its rows.
+    fn rehearse(
+        &mut self,
+        round: &mut Round<'_>,
+        act: impl FnOnce(&mut Transaction<'_>) -> Decided,
+    ) {
+        if self.driver.rows.uses < 2 * ROUND_USES {
+            let _ = self.transact(round, |transaction| act(transaction).and(Err::<(), _>(Missing)));
+        }
+    }
+}
+
+fn envelope((namespace_id, _): (Uuid, &str), seq: u64, row: Bytes) -> Option<Envelope> {
+    let OutboxEntry { to, message, rule, .. } = OutboxEntry::decode(row).ok()?;
+    let message = message.kind?;
+    let (kind, run_id) = match &message {
+        Message::PermitGranted(grant) => grant.holder.receiver(),
+        _ if rule.is_empty() => (Kind::FunctionRun, None),
+        _ => (Kind::Workflow, None),
+    };
+    Some(Envelope { seq, namespace_id, kind, id: to, run_id, message })
+}
+
+impl Rules for State {
+    const KIND: Kind = Kind::EventBus;
+    type Created = Change;
+
+    fn with(driver: Driver) -> Self {
+        let agenda = Agenda::Idle(Some(Timestamp::MIN));
+        Self { driver, tasks: VecDeque::new(), agenda, answers_wait: ReadWait::default() }
+    }
+
+    fn namespace_of(created: &Change) -> &Bytes {
+        &created.namespace_id
+    }
+
+    fn driver(&self) -> &Driver {
+        &self.driver
+    }
+
+    fn driver_mut(&mut self) -> &mut Driver {
+        &mut self.driver
+    }
+
+    fn has_work(&self) -> bool {
+        !self.tasks.is_empty() || matches!(self.agenda, Agenda::Open(_))
+    }
+
+    fn can_work(&self) -> bool {
+        self.tasks.iter().any(|task| self.is_over(task.wait))
+            || matches!(self.agenda, Agenda::Open(wait) if self.is_over(wait))
+    }
+
+    /// A bus counts once, and its outbox counts already.
+    fn work_count(&self) -> usize {
+        usize::from(self.has_work() && self.driver.outbox.is_empty())
+    }
+
+    fn request_count(&self) -> usize {
+        self.tasks.len()
+    }
+
+    fn partly_done(&self) -> Vec<Ticket> {
+        self.tasks.iter().filter(|task| task.done > 0).map(|task| task.ticket).collect()
+    }
+
+    fn deadline(&self) -> Option<Timestamp> {
+        if let Agenda::Idle(until) = self.agenda { until } else { None }
+    }
+
+    fn load_at(&self) -> Option<Timestamp> {
+        if let Agenda::Idle(until) = self.agenda { until } else { Some(Timestamp::MIN) }
+    }
+
+    fn time_has_come(&mut self, _now: Timestamp) {
+        self.open_agenda();
+    }
+}

@@ -1,0 +1,94 @@
+//! docs/events.md#sending
+
+use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed};
+use serde_json::{Value, json};
+
+use super::world::{DAY, World, story};
+use crate::events::event_bus::Request;
+use crate::events::functions::event::{self, FirstId};
+use crate::values::time::Timestamp;
+
+fn order(n: u32) -> Value {
+    json!({"name": "order", "id": "order-7", "data": {"n": n}})
+}
+
+fn on_order(id: &str, option: &str, value: Value) -> Value {
+    json!({"id": id, "triggers": [{"event": "order"}], "program": [{"id": id}], option: value})
+}
+
+fn read(json: &str) -> Result<usize, String> {
+    let events = event::read(json, "", FirstId::new("", Timestamp(0), 1), Timestamp(0));
+    events.map(|events| events.len()).map_err(|rejection| rejection.to_string())
+}
+
+#[test]
+fn an_id_with_other_data_only_keeps_a_function_from_a_second_run() {
+    let wait = json!({"id": "w", "op": "WaitForEvent", "name": "order", "opts": {"if": "async.data.n == 2"}});
+    let nap = json!({"id": "nap", "op": "Sleep", "name": "1h"});
+    let functions = json!([
+        on_order("plain", "name", json!("plain")),
+        on_order("second", "triggers", json!([{"event": "order", "expression": "event.data.n == 2"}])),
+        on_order("debounced", "debounce", json!({"period": "10s"})),
+        on_order("batched", "batchEvents", json!({"maxSize": 9, "timeout": "10s"})),
+        {"id": "waits", "program": [wait]},
+        {"id": "naps", "program": [nap], "cancel": [{"event": "order", "if": "async.data.n == 2"}]},
+    ]);
+    story(&functions, |world| {
+        world.send_all(&json!([{"name": "waits"}, {"name": "naps"}]));
+        // The last two are repeats.
+        [1, 2, 1, 2].into_iter().for_each(|n| world.send_all(&order(n)));
+        world.until(3 * DAY);
+        world.has_run(&[
+            "plain(1) at 0",
+            "second(2) at 0",
+            "debounced(2) at 10",
+            "batched(1 2) at 10",
+        ]);
+        assert_eq!([world.statuses("waits"), world.statuses("naps")], [[Completed], [Canceled]]);
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_repeat_gets_the_id_of_its_first_event_whatever_the_order_of_its_fields() {
+    let mut world = World::new(&json!([]), 0);
+    let mut send = |number, data: &str| {
+        let json = format!(r#"{{"name": "order", "id": "7", "data": {data}}}"#);
+        let first = FirstId::new("", Timestamp(0), number);
+        world.ask(Request::Send(event::read(&json, "", first, Timestamp(0)).unwrap())).ids
+    };
+    let first = send(1, r#"{"a": 1, "b": 2}"#);
+    assert_eq!(send(2, r#"{"b":2,"a":1}"#), first);
+    assert_ne!(send(3, r#"{"a": 1, "b": 3}"#), first);
+}
+
+#[test]
+fn an_id_that_is_stored_without_its_data_makes_all_its_events_repeats() {
+    let mut world = World::new(&on_order("f", "name", json!("f")), 0);
+    let mut events = world.events(&order(1));
+    events[0].data_digest.clear();
+    let first = world.ask(Request::Send(events)).ids;
+    let events = world.events(&order(2));
+    assert_eq!(world.ask(Request::Send(events)).ids, first);
+}
+
+#[test]
+fn an_error_names_the_field() {
+    for (field, value, words) in [
+        ("ts", json!(1_796_083_200_000_000_u64), "milliseconds"),
+        ("ts", json!(1.8e18), "milliseconds"),
+        ("ts", json!("2026-12-01"), "`ts`"),
+        ("id", json!(7), "`id`"),
+        ("name", json!(7), "`name`"),
+    ] {
+        let mut event = order(1);
+        event[field] = value;
+        let why = read(&event.to_string()).unwrap_err();
+        assert!(why.contains(words), "{why}");
+    }
+}
+
+#[test]
+fn a_byte_order_mark_and_a_ts_in_seconds_do_no_harm() {
+    assert_eq!(read("\u{feff}[{\"name\": \"a\", \"ts\": 1796083200}]\r\n"), Ok(1));
+}

@@ -1,0 +1,467 @@
+//! A bus, its runs and an app, with a store and a clock around them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use proto::steadfast::api::v1 as api;
+use proto::steadfast::api::v1::{FunctionRun, FunctionRunStatus};
+use serde_json::{Value, json};
+use uuid::Uuid;
+
+use super::app::react;
+use crate::events::event_bus::keys::{TIMER_ROW_AT, Table};
+use crate::events::event_bus::read::{Found, Search};
+use crate::events::event_bus::{Request, Response, State, Surroundings};
+use crate::events::function_run::answer::Answer;
+use crate::events::function_run::endpoint::EndpointStart;
+use crate::events::function_run::{self, Input};
+use crate::events::functions::event::FirstId;
+use crate::events::functions::{BUS_ID, Catalog, Event, LimitRule, event, id_bits, read_functions};
+use crate::machine::{
+    Effect, Envelope, ExecutionState as _, FunctionCall, Journaled as _, Message, MessageAnswer,
+    Reply, handle, load,
+};
+use crate::owned_rows::RowOwner as _;
+use crate::owned_rows::driver::Driver;
+use crate::owned_rows::rules::Rules as _;
+use crate::tests::random::Random;
+use crate::tests::rows::{Rows, find};
+use crate::tests::world::TestEnv;
+use crate::values::ids::Now;
+use crate::values::rejection::Rejection;
+use crate::values::steady_time::SteadyTime;
+use crate::values::time::Timestamp;
+
+/// Midnight before Thursday, 1 January 2026, in UTC.
+const BEGIN: Timestamp = Timestamp(1_767_225_600_000_000_000);
+pub(super) const DAY: u64 = 86_400;
+
+struct Run {
+    state: function_run::State,
+    records: Vec<Bytes>,
+}
+
+enum Pending {
+    /// From the run with this id, or from the bus.
+    Deliver(Option<String>, Envelope),
+    Claim(String, String),
+}
+
+pub(super) struct Call {
+    pub(super) run_id: String,
+    pub(super) token: Uuid,
+    pub(super) body: Value,
+    ends: Timestamp,
+    answer: Answer,
+}
+
+pub(super) struct World {
+    env: TestEnv,
+    catalog: Arc<Catalog>,
+    programs: BTreeMap<String, Value>,
+    time: Timestamp,
+    bus_behind: Duration,
+    bus: State,
+    stored: Rows,
+    pub(super) commits: u64,
+    runs: BTreeMap<String, Run>,
+    work: Vec<Pending>,
+    responses: BTreeMap<u64, Response>,
+    pub(super) calls: Vec<Call>,
+    /// The ids of the workflows that want their permits. The log gets `id(ticket) at seconds` for the first grant of each ticket.
+    pub(super) holders: BTreeSet<String>,
+    /// While the app is down: the calls that wait for it.
+    outage: Option<Vec<Pending>>,
+    pub(super) random: Random,
+    /// With it, messages come twice and out of order, and whatever is at rest leaves memory.
+    is_stormy: bool,
+    /// Each step whose code has run, as `step(n) at seconds`. `n` is of the run's events.
+    pub(super) log: Vec<String>,
+    /// The most rows that the bus has read since a test has reset this.
+    pub(super) rows_read: usize,
+}
+
+/// Tells a story in a calm world, and in stormy ones. Each function is as an SDK registers it, with its `program` for the
+/// [app](super::app). By default, its id is its trigger, and its program is one step `a`.
+pub(super) fn story(functions: &Value, tell: impl Fn(&mut World)) {
+    for seed in 0..8 {
+        println!("seed {seed}");
+        let mut world = World::new(functions, seed);
+        tell(&mut world);
+    }
+}
+
+fn new_bus() -> State {
+    State::with(Driver::new(BUS_ID.into(), Uuid::nil(), Uuid::from_u128(1), BEGIN))
+}
+
+impl World {
+    pub(super) fn new(functions: &Value, seed: u64) -> Self {
+        let mut world = Self {
+            env: TestEnv::default(),
+            catalog: Arc::default(),
+            programs: BTreeMap::new(),
+            time: BEGIN,
+            bus_behind: Duration::ZERO,
+            bus: new_bus(),
+            stored: Rows::new(),
+            commits: 0,
+            runs: BTreeMap::new(),
+            work: Vec::new(),
+            responses: BTreeMap::new(),
+            calls: Vec::new(),
+            holders: BTreeSet::new(),
+            outage: None,
+            random: Random(seed),
+            is_stormy: seed > 0,
+            log: Vec::new(),
+            rows_read: 0,
+        };
+        world.register(functions);
+        world
+    }
+
+    pub(super) fn register(&mut self, functions: &Value) {
+        let mut functions = functions.as_array().cloned().unwrap_or(vec![functions.clone()]);
+        for function in &mut functions {
+            let mut whole = json!({
+                "triggers": [{"event": function["id"]}],
+                "steps": {"step": {"runtime": {"url": "http://app"}}},
+                "program": [{"id": "a"}],
+            });
+            whole.as_object_mut().unwrap().append(function.as_object_mut().unwrap());
+            self.programs.insert(whole["id"].as_str().unwrap().into(), whole["program"].clone());
+            *function = whole;
+        }
+        let functions = read_functions("app", &Value::from(functions).to_string()).unwrap();
+        self.catalog = Arc::new(self.catalog.with_functions(functions));
+        self.ask(Request::Registered(self.programs.keys().cloned().collect()));
+    }
+
+    pub(super) fn set_limits(&mut self, rules: impl IntoIterator<Item = api::LimitRule>) {
+        let rules = rules.into_iter().map(|rule| Arc::new(LimitRule::new(rule).unwrap()));
+        self.catalog = Arc::new(self.catalog.with_limits(rules));
+    }
+
+    fn now(&mut self) -> Now {
+        let seed = self.random.below(usize::MAX) as u64;
+        Now {
+            time: self.time,
+            ahead: Duration::ZERO,
+            set_back_to: Timestamp::MIN,
+            seed,
+            task_id: 0,
+        }
+    }
+
+    pub(super) fn ask(&mut self, request: Request) -> Response {
+        let ticket = self.bus.submit(request);
+        self.settle();
+        self.responses.remove(&ticket).unwrap()
+    }
+
+    pub(super) fn events(&mut self, events: &Value) -> Vec<Event> {
+        let first = FirstId::new("", self.time, u128::from(self.now().seed) << 8);
+        event::read(&events.to_string(), "", first, self.time).unwrap()
+    }
+
+    pub(super) fn send_all(&mut self, events: &Value) {
+        let events = self.events(events);
+        self.ask(Request::Send(events));
+    }
+
+    /// The event has `n`, and `key` if that is not empty.
+    pub(super) fn send(&mut self, name: &str, n: u32, key: &str) {
+        let data = if key.is_empty() { json!({"n": n}) } else { json!({"n": n, "key": key}) };
+        self.send_all(&json!({"name": name, "data": data}));
+    }
+
+    /// So many seconds after the story's beginning, in milliseconds since the epoch.
+    pub(super) fn millis_at(seconds: u64) -> i64 {
+        BEGIN.after(Duration::from_secs(seconds)).millis()
+    }
+
+    /// Lets everything happen up to so many seconds after the story's beginning.
+    pub(super) fn until(&mut self, seconds: u64) {
+        // Events of the same moment get times that are nanoseconds apart.
+        let end = BEGIN.after(Duration::from_secs(seconds) + Duration::from_micros(100));
+        while self.time < end {
+            let runs = self.runs.values().filter_map(|run| run.state.next_deadline());
+            let ends = self.calls.iter().map(|call| call.ends);
+            let next = runs.chain(ends).chain(self.bus.next_deadline()).fold(end, Ord::min);
+            self.time = next.max(Timestamp(self.time.0 + 1));
+            self.bus.wake(self.time);
+            self.settle();
+        }
+    }
+
+    /// As if a node whose clock is behind did the next work.
+    pub(super) fn set_clock_back(&mut self, seconds: u64) {
+        self.time = self.time.before(Duration::from_secs(seconds));
+    }
+
+    /// From now on, the clock of the runs' node is ahead of that of the bus.
+    pub(super) fn set_bus_behind(&mut self, seconds: u64) {
+        self.bus_behind = Duration::from_secs(seconds);
+    }
+
+    /// The server loses all that is not durable, and is down until then.
+    pub(super) fn crash_until(&mut self, seconds: u64) {
+        self.time = self.time.max(BEGIN.after(Duration::from_secs(seconds)));
+        self.work.clear();
+        self.calls.clear();
+        self.bus = new_bus();
+        self.bus.wake(self.time);
+        Vec::from_iter(self.runs.keys().cloned()).iter().for_each(|id| self.reload(id));
+        self.settle();
+    }
+
+    pub(super) fn app_is_down_while(&mut self, happens: impl FnOnce(&mut Self)) {
+        self.outage = Some(Vec::new());
+        happens(self);
+        self.work.extend(self.outage.take().unwrap());
+        self.settle();
+    }
+
+    fn reload(&mut self, id: &str) {
+        let run = self.runs.get_mut(id).unwrap();
+        let loaded = load(id.into(), id_bits(id).unwrap(), None, run.records.clone()).unwrap();
+        assert!(run.state.same_durable(&loaded));
+        run.state = loaded;
+        let effects = run.state.ready(self.time);
+        self.carry_out(id, effects);
+    }
+
+    fn seconds(&self) -> f64 {
+        self.time.since(BEGIN).as_secs_f64().round()
+    }
+
+    fn settle(&mut self) {
+        for _ in 0..100_000 {
+            if !self.step() {
+                return;
+            }
+        }
+        panic!("the world does not come to rest");
+    }
+
+    /// Does one thing. Returns false if there is nothing to do.
+    fn step(&mut self) -> bool {
+        let time = self.time;
+        let is_due = |run: &&Run| run.state.next_deadline().is_some_and(|at| at <= time);
+        if self.bus.can_advance(self.commits) {
+            self.advance_bus();
+        } else if !self.work.is_empty() {
+            let index = if self.is_stormy { self.random.below(self.work.len()) } else { 0 };
+            match self.work.remove(index) {
+                Pending::Deliver(from, envelope) => self.deliver(from, envelope),
+                Pending::Claim(run_id, step_id) => self.call(run_id, step_id),
+            }
+        } else if let Some(index) = self.calls.iter().position(|call| call.ends <= time) {
+            let Call { run_id, token, answer, .. } = self.calls.remove(index);
+            self.give(&run_id, Input::Answered(token, Box::new(answer))).unwrap();
+        } else if let Some(run) = self.runs.values().find(is_due) {
+            self.give(&Arc::clone(run.state.id()), Input::Deadline).unwrap();
+        } else {
+            return false;
+        }
+        true
+    }
+
+    fn advance_bus(&mut self) {
+        let (mut now, env) = (self.now(), self.env.env());
+        now.time = now.time.before(self.bus_behind);
+        let around = Surroundings {
+            catalog: Arc::clone(&self.catalog),
+            limits: env.limits,
+            retention: env.namespace.retention,
+            clock: SteadyTime::of(self.time),
+        };
+        let advanced = self.bus.advance(&mut now, (self.commits, self.commits + 1), &around);
+        if let Some(queries) = advanced.reads {
+            let found = Vec::from_iter(queries.iter().map(|query| find(&self.stored, query)));
+            self.rows_read += found.iter().flatten().flatten().count();
+            self.bus.rows_read(found);
+        }
+        self.commits += u64::from(!advanced.writes.is_empty());
+        for (key, row) in advanced.writes {
+            match row {
+                Some(row) => self.stored.insert(key, row),
+                None => self.stored.remove(&key),
+            };
+        }
+        self.responses
+            .extend(advanced.answers.into_iter().map(|(ticket, it)| (ticket, it.unwrap())));
+        self.work.extend(advanced.messages.into_iter().map(|it| Pending::Deliver(None, it)));
+    }
+
+    fn deliver(&mut self, from: Option<String>, envelope: Envelope) {
+        if self.is_stormy && self.random.percent(20) {
+            self.work.push(Pending::Deliver(from.clone(), envelope.clone()));
+        }
+        let Envelope { seq, id, message, .. } = envelope;
+        let answer = match message {
+            Message::ToEventBus(requests) => {
+                let ticket = self.bus.submit(Request::OfRun(*requests));
+                while self.responses.remove(&ticket).is_none() {
+                    self.advance_bus();
+                }
+                self.give(&from.unwrap(), Input::MessageAnswered(seq)).unwrap();
+                return;
+            }
+            Message::StartFunctionRun(start) => {
+                let (current, mut now) = (self.runs.get(&id).and(id_bits(&id)), self.now());
+                let started = function_run::start(current, *start, &mut now, self.env.env());
+                if let Some(new) = started.unwrap().new_run {
+                    self.runs
+                        .insert(id.clone(), Run { state: new.state, records: vec![new.record] });
+                    self.carry_out(&id, new.effects);
+                }
+                MessageAnswer::Started(id)
+            }
+            Message::ToFunctionRun(_) if !self.runs.contains_key(&id) => {
+                // The bus sends it again after a pause, which the stories have no time for.
+                self.work.push(Pending::Deliver(None, Envelope { seq, id, message, ..envelope }));
+                return;
+            }
+            Message::ToFunctionRun(news) => {
+                self.give(&id, Input::News(news)).unwrap();
+                MessageAnswer::Taken(())
+            }
+            Message::PermitGranted(grant) if self.holders.contains(&id) => {
+                let entry = format!("{id}({}) at {}", grant.ticket, self.seconds());
+                self.log.extend(
+                    (!self
+                        .log
+                        .iter()
+                        .any(|old| old.starts_with(&format!("{id}({})", grant.ticket))))
+                    .then_some(entry),
+                );
+                MessageAnswer::Taken(())
+            }
+            Message::PermitGranted(_) => MessageAnswer::NotFound(()),
+            other => panic!("{other:?}"),
+        };
+        self.bus.message_answered(seq, answer);
+    }
+
+    fn call(&mut self, run_id: String, step_id: String) {
+        if let Some(waiting) = &mut self.outage {
+            return waiting.push(Pending::Claim(run_id, step_id));
+        }
+        let token = self.now().run_id();
+        let Ok(Reply::FunctionCall(call)) = self.give(&run_id, Input::Claim(step_id, token)) else {
+            return;
+        };
+        let FunctionCall::App(call) = *call else { panic!("{call:?}") };
+        let body: Value = serde_json::from_slice(&call.body).unwrap();
+        let reaction = react(&self.programs[body["ctx"]["fn_id"].as_str().unwrap()], &body);
+        if let Some(step) = reaction.ran {
+            let events = body["events"].as_array().unwrap().iter();
+            let numbers = Vec::from_iter(
+                events.filter_map(|event| Some(event["data"].get("n")?.to_string())),
+            );
+            self.log.push(format!("{step}({}) at {}", numbers.join(" "), self.seconds()));
+        }
+        let ends = self.time.after(Duration::from_secs(reaction.seconds));
+        self.calls.push(Call { run_id, token, body, ends, answer: reaction.answer });
+    }
+
+    pub(super) fn start_endpoint(&mut self, start: EndpointStart) {
+        let (id, mut now) = (start.run_id().to_owned(), self.now());
+        let current = self.runs.get(&id).and(id_bits(&id));
+        let started = function_run::start_endpoint(current, start, &mut now, self.env.env());
+        if let Some(new) = started.unwrap().new_run {
+            self.runs.insert(id.clone(), Run { state: new.state, records: vec![new.record] });
+            self.carry_out(&id, new.effects);
+        }
+    }
+
+    pub(super) fn state(&self, id: &str) -> &function_run::State {
+        &self.runs[id].state
+    }
+
+    pub(super) fn give(&mut self, id: &str, input: Input) -> Result<Reply, Rejection> {
+        let mut now = self.now();
+        let run = self.runs.get_mut(id).unwrap();
+        let row = run.state.row(self.env.env().namespace);
+        let done = handle(&mut run.state, input, &mut now, self.env.env())?;
+        assert!(
+            done.row_changed
+                || row.attributes == run.state.row(self.env.env().namespace).attributes
+        );
+        run.records.extend(done.record);
+        let is_at_rest = !run.state.is_volatile();
+        self.carry_out(id, done.effects);
+        if self.is_stormy && is_at_rest && self.random.percent(20) {
+            self.reload(id);
+        }
+        if self.is_stormy && !self.bus.is_volatile() && self.random.percent(20) {
+            self.bus = new_bus();
+            self.bus.wake(self.time);
+        }
+        Ok(done.reply)
+    }
+
+    fn carry_out(&mut self, id: &str, effects: Vec<Effect>) {
+        self.work.extend(effects.into_iter().map(|effect| match effect {
+            Effect::Send(envelope) => Pending::Deliver(Some(id.to_owned()), envelope),
+            Effect::OfferFunctionCall(offer) => Pending::Claim(id.to_owned(), offer.step_id),
+            other => panic!("{other:?}"),
+        }));
+    }
+
+    pub(super) fn search(&self, search: &Search) -> (Vec<Event>, Option<Timestamp>) {
+        let mut results = Vec::new();
+        loop {
+            match search.page(&mut Found::new(&results)) {
+                Ok(page) => return page,
+                Err(query) => results.push(find(&self.stored, &query)),
+            }
+        }
+    }
+
+    /// The runs of a function, by the `n` of their first event.
+    pub(super) fn runs(&self, function_id: &str) -> Vec<FunctionRun> {
+        let mut runs = Vec::from_iter(self.runs.values().map(|run| run.state.describe()));
+        runs.retain(|run| run.function_id == function_id);
+        runs.sort_by_key(|run| parse(&run.events_json)[0]["data"]["n"].as_u64());
+        runs
+    }
+
+    pub(super) fn statuses(&self, function_id: &str) -> Vec<FunctionRunStatus> {
+        self.runs(function_id).iter().map(FunctionRun::status).collect()
+    }
+
+    /// What the first run of a function has returned: the results of its steps.
+    pub(super) fn output(&self, function_id: &str) -> Value {
+        parse(&self.runs(function_id)[0].output_json)
+    }
+
+    /// Compares the log. Steps of the same moment may have any order.
+    #[track_caller]
+    pub(super) fn has_run(&self, expected: &[&str]) {
+        let (mut log, mut expected) = (self.log.clone(), expected.to_vec());
+        log.sort();
+        expected.sort_unstable();
+        assert_eq!(log, expected);
+    }
+
+    /// Whether the bus has forgotten everything. The paths of an event's name may stay.
+    #[track_caller]
+    pub(super) fn is_clean(&self) {
+        let may_stay = |key: &[u8]| Table::Head.has(key) || Table::Paths.has(key);
+        let rows = self
+            .stored
+            .keys()
+            .map(|key| if Table::Timers.has(key) { &key[TIMER_ROW_AT..] } else { key });
+        let left = Vec::from_iter(rows.filter(|key| !may_stay(key)));
+        assert!(left.is_empty(), "{left:?}");
+    }
+}
+
+fn parse(json: &str) -> Value {
+    serde_json::from_str(json).unwrap_or_default()
+}

@@ -1,0 +1,293 @@
+//! Runs that wait for an event or a signal (docs/events.md#event-or-wait-first).
+//!
+//! Waits and events meet in *buckets*. If a condition has a term such as `async.data.id == 7`, its wait is in the bucket of the name, that
+//! path and that value. Each event is filed by its name, and by each path that waits for its name have used. So neither side looks at
+//! those of the other that cannot match. The condition itself decides.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message as _;
+use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
+use serde_json::Value;
+
+use super::keys;
+use super::keys::{Digest, Table};
+use super::transaction::{Decided, PAGE, Transaction, later};
+use crate::events::functions::json::{quoted, wrapped};
+use crate::events::functions::{Event, Expression, Known, Variables, Work, json};
+use crate::owned_rows::key::{after, signed_at};
+use crate::values::formats::event_bus::{Path, Paths, Wait as StoredWait};
+use crate::values::formats::functions::{Cancel, Resume, Wait, news};
+
+/// An event is filed by at most so many paths. Waits with further ones are in the bucket of the name.
+const PATHS_MAX: usize = 8;
+/// Paths are kept for so much longer than their last wait, so that few waits must write them.
+const PATHS_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+/// To compile and evaluate a condition takes as long as so many uses of rows.
+const CONDITION_USES: usize = 4;
+/// A transaction evaluates no further condition of a wait after so many uses of rows.
+const WAIT_USES_MAX: usize = 16 * PAGE;
+
+/// The condition of a wait, with what it reads of the run's event.
+struct Condition(Option<(Expression, Known)>);
+
+impl Condition {
+    fn of(wait: &Wait) -> Self {
+        // The run has checked it.
+        let expression =
+            Expression::optional(&wait.condition, Variables::EventAndAsync).ok().flatten();
+        Self(expression.map(|expression| {
+            (expression, serde_json::from_slice(&wait.known).unwrap_or_default())
+        }))
+    }
+
+    fn accepts<V: std::borrow::Borrow<Value>>(
+        &self,
+        event: impl FnOnce() -> V,
+        work: &mut Work,
+    ) -> bool {
+        self.0
+            .as_ref()
+            .is_none_or(|(expression, known)| expression.accepts(known, event().borrow(), work))
+    }
+}
+
+fn until(wait: &Wait) -> i64 {
+    if wait.until == 0 { i64::MAX } else { wait.until }
+}
+
+fn own_key(run_id: &str, step_id: &str) -> Bytes {
+    Table::WaitsOfRuns.key().text(run_id).text(step_id).done()
+}
+
+impl Transaction<'_> {
+    /// If a wait seems to begin in the future, the clock of its node is ahead by at least that much. No event may reach a run twice.
+    pub(super) fn since_by_own_clock(&self, wait: &Wait) -> i64 {
+        let ahead = (wait.begin_time - self.time()).max(0);
+        (wait.since - ahead).max(wait.last_event.min(wait.since))
+    }
+
+    /// Ends a wait with the first matching event since its `since`, or stores it. If there are many events to look at, it returns the
+    /// `since` for the next try.
+    pub(super) fn begin_wait(&mut self, mut stored: StoredWait) -> Decided<Option<i64>> {
+        if stored.wait.is_for_signal {
+            return self.wait_for_signal(&stored).map(|()| None);
+        }
+        let (wait, condition) = (&stored.wait, Condition::of(&stored.wait));
+        self.rows.uses += CONDITION_USES;
+        let (bucket, filed_since) = self.bucket_of(wait, &condition)?;
+        let last = until(wait).min(self.head.last_time);
+        // Earlier events are only filed by their name.
+        let (searched, to) = if wait.since < filed_since {
+            (keys::name_bucket(&wait.name), filed_since.min(last))
+        } else {
+            (bucket, last)
+        };
+        let filed = self
+            .rows
+            .scan(keys::filed(&searched, wait.since + 1)..keys::filed(&searched, to + 1), PAGE)?;
+        let times =
+            Vec::from_iter(filed.iter().map(|(key, _)| signed_at(key, keys::FILED_TIME_AT)));
+        let events: Vec<Event> = self.get_all(times.iter().copied().map(keys::event))?;
+        let uses_max = self.rows.uses + WAIT_USES_MAX;
+        for event in &events {
+            self.moment = event.time;
+            if !wait.own_events.iter().any(|prefix| event.id.starts_with(prefix))
+                && self.evaluate(|work| condition.accepts(|| event.parsed(), work))
+            {
+                self.satisfy(&stored, event);
+                return Ok(None);
+            }
+            if self.rows.uses >= uses_max {
+                return Ok(Some(event.time));
+            }
+        }
+        match times.last() {
+            Some(seen) if times.len() == PAGE => return Ok(Some(*seen)),
+            _ if to < last => return Ok(Some(to)),
+            _ => {}
+        }
+        // The dispatch of the events that it has seen may be still to come. All later ones count, also if the clock of the run's node is ahead.
+        stored.wait.since = self.head.last_time;
+        stored.wait.own_events.clear();
+        self.store_wait(
+            Table::Waits
+                .key()
+                .bytes(&bucket)
+                .text(&stored.run_id)
+                .text(&stored.wait.step_id)
+                .done(),
+            &stored,
+        );
+        Ok(None)
+    }
+
+    /// The bucket of a wait, and the time after which events are filed in it.
+    fn bucket_of(&mut self, wait: &Wait, condition: &Condition) -> Decided<(Digest, i64)> {
+        let by_name = keys::name_bucket(&wait.name);
+        let Some((pointer, value)) = condition
+            .0
+            .as_ref()
+            .and_then(|(expression, known)| self.evaluate(|work| expression.equality(known, work)))
+        else {
+            return Ok((by_name, 0));
+        };
+        let key = Table::Paths.row(by_name);
+        let stored: Paths = self.get(&key)?.unwrap_or_default();
+        let mut paths = stored.clone();
+        let since = match paths.paths.iter().find(|path| path.pointer == pointer) {
+            Some(path) => path.since,
+            None if paths.paths.len() >= PATHS_MAX => return Ok((by_name, 0)),
+            None => {
+                paths.paths.push(Path { pointer: pointer.to_owned(), since: self.head.last_time });
+                self.head.last_time
+            }
+        };
+        let needed = until(wait).max(self.time());
+        if paths.until < needed {
+            self.clear_timer(paths.until, &key);
+            paths.until = later(needed, PATHS_KEPT);
+            self.set_timer(paths.until, &key);
+        }
+        if paths != stored {
+            self.put(key, &paths);
+        }
+        Ok((keys::value_bucket(&wait.name, pointer, &value), since))
+    }
+
+    fn store_wait(&mut self, key: Bytes, stored: &StoredWait) {
+        self.set_timer(stored.wait.until, &key);
+        self.put(own_key(&stored.run_id, &stored.wait.step_id), &key);
+        self.put(key, stored);
+    }
+
+    fn remove_wait(&mut self, key: Bytes, stored: &StoredWait) {
+        self.clear_timer(stored.wait.until, &key);
+        self.remove(own_key(&stored.run_id, &stored.wait.step_id));
+        self.remove(key);
+    }
+
+    /// Offers an event to some of the waits in a bucket. Returns the key of the last of them, or `None` if none comes after `served`.
+    pub(super) fn end_waits<'v>(
+        &mut self,
+        bucket: &[u8],
+        served: &Bytes,
+        event: &Event,
+        parsed: &dyn Fn() -> &'v Value,
+    ) -> Decided<Option<Bytes>> {
+        let all = Table::Waits.key().bytes(bucket).range();
+        let found = self.rows.scan(all.start.max(after(served))..all.end, PAGE)?;
+        let (mut last, uses_max) = (None, self.rows.uses + WAIT_USES_MAX);
+        for (key, row) in found {
+            if self.rows.uses >= uses_max {
+                break;
+            }
+            self.rows.uses += CONDITION_USES;
+            if let Ok(stored) = StoredWait::decode(row)
+                && (stored.wait.since + 1..=until(&stored.wait)).contains(&event.time)
+                && self.evaluate(|work| Condition::of(&stored.wait).accepts(parsed, work))
+            {
+                self.remove_wait(key.clone(), &stored);
+                self.satisfy(&stored, event);
+            }
+            last = Some(key);
+        }
+        Ok(last)
+    }
+
+    fn satisfy(&mut self, StoredWait { run_id, function_id, wait }: &StoredWait, event: &Event) {
+        let (news, kind) = if wait.cancels {
+            let reason = format!("the event {} {} has matched its cancelOn", event.name, event.id);
+            (news::Kind::Cancel(Cancel { reason, ..Cancel::default() }), OutcomeKind::Canceled)
+        } else {
+            let resume = Resume {
+                step_id: wait.step_id.clone(),
+                result: event.json.clone(),
+                has_failed: false,
+                source_id: event.id.clone(),
+                time: event.time,
+            };
+            (news::Kind::Resume(resume), OutcomeKind::Resumed)
+        };
+        self.tell(run_id, news);
+        self.note_run(event, function_id, run_id, kind);
+    }
+
+    fn resume_with(&mut self, stored: &StoredWait, result: Bytes, has_failed: bool, time: i64) {
+        let resume = Resume {
+            step_id: stored.wait.step_id.clone(),
+            result,
+            has_failed,
+            time,
+            ..Resume::default()
+        };
+        self.tell(&stored.run_id, news::Kind::Resume(resume));
+    }
+
+    /// The time of a wait is over, and all events until then are dispatched.
+    pub(super) fn time_out(&mut self, key: &Bytes) -> Decided {
+        if let Some(stored) = self.get::<StoredWait>(key)? {
+            self.remove_wait(key.clone(), &stored);
+            if !stored.wait.cancels {
+                self.resume_with(&stored, Bytes::from_static(b"null"), false, stored.wait.until);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_wait(&mut self, run_id: &str, step_id: &str) -> Decided<bool> {
+        Ok(self.rows.get(&own_key(run_id, step_id))?.is_some())
+    }
+
+    /// The run no longer wants a wait.
+    pub(super) fn end_wait(&mut self, run_id: &str, step_id: &str) -> Decided {
+        if let Some(key) = self.get::<Bytes>(&own_key(run_id, step_id))?
+            && let Some(stored) = self.get(&key)?
+        {
+            self.remove_wait(key, &stored);
+        }
+        Ok(())
+    }
+
+    fn wait_for_signal(&mut self, stored: &StoredWait) -> Decided {
+        let key = Table::Signals.row(keys::digest(&[&stored.wait.name]));
+        if let Some(other) = self.get::<StoredWait>(&key)? {
+            if !stored.wait.replaces {
+                let error = json::error(
+                    "SignalConflict",
+                    &format!("The run {} already waits for this signal.", other.run_id),
+                );
+                self.resume_with(stored, wrapped("error", error.as_bytes()).into(), true, 0);
+                return Ok(());
+            }
+            // No signal can reach the other run any more, but it still times out.
+            self.remove_wait(key.clone(), &other);
+            self.store_wait(
+                Table::Signals.row(keys::digest(&[&other.run_id, &other.wait.step_id])),
+                &other,
+            );
+        }
+        self.store_wait(key, stored);
+        Ok(())
+    }
+
+    /// Resumes the run that waits for a signal, and returns its id. `data` is JSON.
+    pub(super) fn signal(&mut self, name: &str, data: &str) -> Decided<Option<String>> {
+        let key = Table::Signals.row(keys::digest(&[name]));
+        let now = self.time();
+        let Some(stored) =
+            self.get::<StoredWait>(&key)?.filter(|stored| until(&stored.wait) >= now)
+        else {
+            return Ok(None);
+        };
+        self.remove_wait(key, &stored);
+        self.resume_with(
+            &stored,
+            format!(r#"{{"data":{{"signal":{},"data":{data}}}}}"#, quoted(name)).into(),
+            false,
+            0,
+        );
+        Ok(Some(stored.run_id))
+    }
+}

@@ -1,0 +1,313 @@
+//! What an app attaches to a run: metadata, of which scores are one kind, and spans (docs/defer-and-scores.md). None of it changes what
+//! the run does, so none of it can fail the run.
+
+use std::collections::BTreeMap;
+
+use prose::cut;
+use proto::steadfast::api::v1::FunctionSpan;
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Number, Value};
+
+use super::prices;
+use super::state::{ChangeKind, Step, size_of_entry};
+use crate::events::functions::json::{quoted, well_formed};
+use crate::values::formats::function_run::{FunctionStep, Metadata, MetadataChanged};
+use crate::values::rejection::Rejection;
+
+/// The limits in bytes: for one update or span, for all updates of a run, and for all its spans.
+pub const ENTRY_MAX: u64 = 64 << 10;
+const METADATA_MAX: u64 = if cfg!(test) { 128 << 10 } else { 4 << 20 };
+const SPANS_MAX: u64 = 8 << 20;
+/// The limit for a kind, the name of a score, and the id of a span or of its step.
+const NAME_MAX: usize = 128;
+const WARNINGS_MAX: usize = 20;
+
+const SCORE: &str = "inngest.score";
+const AI: &str = "inngest.ai";
+const EXPERIMENT: &str = "inngest.experiment";
+
+/// JSON by name.
+type Values = BTreeMap<String, String>;
+
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Verb {
+    #[default]
+    Merge,
+    Set,
+    Delete,
+    Add,
+}
+
+/// A change of the values of one kind.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Update {
+    kind: String,
+    #[serde(default)]
+    op: Verb,
+    #[serde(deserialize_with = "values")]
+    values: Values,
+    /// In an operation, "run" attaches it to the run in place of the step.
+    #[serde(default)]
+    scope: String,
+}
+
+fn values<'d, D: serde::Deserializer<'d>>(from: D) -> Result<Values, D::Error> {
+    let raw = Option::<BTreeMap<String, Box<RawValue>>>::deserialize(from)?;
+    Ok(raw.into_iter().flatten().map(|(name, value)| (name, value.get().to_owned())).collect())
+}
+
+/// What a caller adds to a run.
+#[derive(Clone, Debug, Default)]
+pub struct Annotations {
+    /// Has only the ids of the step and the span.
+    target: Metadata,
+    updates: Vec<Update>,
+    spans: Vec<FunctionSpan>,
+}
+
+#[derive(Default, Deserialize)]
+struct Target {
+    /// As in the code.
+    step_id: Option<String>,
+    /// Counts the steps that have this id, from 0.
+    step_index: Option<u32>,
+    span_id: Option<String>,
+}
+
+impl Annotations {
+    /// `metadata_json` is the body that the SDK sends, or empty.
+    ///
+    /// # Errors
+    /// In words.
+    pub fn read(metadata_json: &str, spans: Vec<FunctionSpan>) -> Result<Self, String> {
+        #[derive(Default, Deserialize)]
+        struct Body {
+            #[serde(default)]
+            target: Target,
+            metadata: Vec<Update>,
+        }
+        if metadata_json.len() as u64 > METADATA_MAX {
+            return Err(metadata_is_full());
+        }
+        let Body { target, metadata: updates } = match metadata_json {
+            "" => Body::default(),
+            json => serde_json::from_str(&well_formed(json))
+                .map_err(|error| format!("the metadata cannot be read: {error}"))?,
+        };
+        let step_id = target.step_id.map(|id| hashed(&id, target.step_index.unwrap_or_default()));
+        let span_id = target.span_id.unwrap_or_default();
+        if !is_id(&span_id) {
+            return Err(format!("{:?} is not the id of a span", cut(&span_id, 100)));
+        }
+        updates.iter().try_for_each(Update::check)?;
+        spans.iter().try_for_each(check_span)?;
+        let target =
+            Metadata { step_id: step_id.unwrap_or_default(), span_id, ..Metadata::default() };
+        Ok(Self { target, updates, spans })
+    }
+}
+
+/// The id under which the SDK reports a step.
+fn hashed(id: &str, index: u32) -> String {
+    let indexed = if index == 0 { id.to_owned() } else { format!("{id}:{index}") };
+    let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, indexed.as_bytes());
+    hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn is_id(text: &str) -> bool {
+    text.len() <= NAME_MAX && text.bytes().all(|byte| byte.is_ascii_graphic())
+}
+
+/// # Errors
+/// Why no run can take this span.
+pub fn check_span(span: &FunctionSpan) -> Result<(), String> {
+    if span.id.is_empty() || ![&span.id, &span.parent_id, &span.step_id].iter().all(|id| is_id(id))
+    {
+        return Err(format!("a span needs an id of at most {NAME_MAX} letters and digits"));
+    }
+    if size_of_entry(span) > ENTRY_MAX {
+        return Err(format!("a span may have {ENTRY_MAX} bytes"));
+    }
+    let attributes = Some(&*span.attributes_json).filter(|json| !json.is_empty()).unwrap_or("{}");
+    serde_json::from_str::<BTreeMap<String, &RawValue>>(attributes)
+        .map(drop)
+        .map_err(|error| format!("the attributes of a span cannot be read: {error}"))
+}
+
+/// Reads the metadata of an operation. `variant` is that of the experiment in which the step runs.
+pub(super) fn read_of_step(
+    json: Option<&RawValue>,
+    variant: Option<Update>,
+) -> Result<Vec<Update>, String> {
+    let Some(json) = json.map(RawValue::get) else { return Ok(Vec::from_iter(variant)) };
+    if json.len() as u64 > METADATA_MAX {
+        return Err(metadata_is_full());
+    }
+    let updates: Vec<Update> =
+        serde_json::from_str(json).map_err(|error| format!("it cannot be read: {error}"))?;
+    Ok(variant.into_iter().chain(updates).collect())
+}
+
+fn metadata_is_full() -> String {
+    format!("all updates of a run's metadata may have {METADATA_MAX} bytes together")
+}
+
+impl Update {
+    pub(super) fn of_variant(name: &str, variant: Option<&str>, strategy: Option<&str>) -> Self {
+        let given = [("name", Some(name)), ("variant", variant), ("selection_strategy", strategy)];
+        let values =
+            given.into_iter().filter_map(|(name, it)| Some((name.to_owned(), quoted(it?))));
+        Self {
+            kind: EXPERIMENT.to_owned(),
+            op: Verb::Merge,
+            values: values.collect(),
+            scope: String::new(),
+        }
+    }
+
+    fn check(&self) -> Result<(), String> {
+        if !(1..=NAME_MAX).contains(&self.kind.len()) {
+            return Err(format!("metadata needs a kind of at most {NAME_MAX} bytes"));
+        }
+        let size = self.values.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+        if size as u64 > ENTRY_MAX {
+            return Err(format!(
+                "an update of metadata has {size} bytes, and may have {ENTRY_MAX}"
+            ));
+        }
+        let is_score = |(name, json): (&String, &String)| {
+            let score: Value = serde_json::from_str(json).unwrap_or_default();
+            name.len() <= NAME_MAX && matches!(score["value"], Value::Bool(_) | Value::Number(_))
+        };
+        if self.kind == SCORE
+            && !matches!(self.op, Verb::Delete)
+            && !self.values.iter().all(is_score)
+        {
+            return Err(format!(
+                r#"a score needs a name of at most {NAME_MAX} bytes, and a number or a boolean as in {{"value": 1}}"#
+            ));
+        }
+        Ok(())
+    }
+
+    /// What it changes of the `old` values. `None` if nothing.
+    fn difference(mut self, target: &Metadata, old: &Values) -> Option<MetadataChanged> {
+        if self.kind == AI {
+            add_cost(&mut self.values);
+        }
+        let mut removed = Vec::new();
+        match self.op {
+            Verb::Merge => {}
+            Verb::Set => {
+                removed.extend(old.keys().filter(|name| !self.values.contains_key(*name)).cloned())
+            }
+            Verb::Delete => {
+                removed.extend(
+                    std::mem::take(&mut self.values)
+                        .into_keys()
+                        .filter(|name| old.contains_key(name)),
+                );
+            }
+            Verb::Add => {
+                self.values.iter_mut().for_each(|(name, value)| add_to(value, old.get(name)))
+            }
+        }
+        self.values.retain(|name, value| old.get(name) != Some(&*value));
+        let set = Metadata { kind: self.kind, values: self.values, ..target.clone() };
+        (!set.values.is_empty() || !removed.is_empty()).then_some(MetadataChanged { set, removed })
+    }
+}
+
+/// An old value that is no number is replaced. A new one that is no number changes nothing.
+fn add_to(value: &mut String, old: Option<&String>) {
+    if let Some(old) = old.and_then(|old| old.parse::<f64>().ok()) {
+        let sum = old + value.parse::<f64>().unwrap_or_default();
+        *value = if sum.is_finite() { sum.to_string() } else { "null".to_owned() };
+    }
+}
+
+/// A cost that the app has reported stays.
+fn add_cost(values: &mut Values) {
+    let text = |name| serde_json::from_str::<String>(values.get(name)?).ok();
+    let tokens = |name| values.get(name).and_then(|count: &String| count.parse::<f64>().ok());
+    let (input, output) = (tokens("input_tokens"), tokens("output_tokens"));
+    let model = text("response_model").or_else(|| text("request_model"));
+    let cost = model.filter(|_| input.or(output).is_some()).and_then(|model| {
+        prices::estimate(&model, input.unwrap_or_default(), output.unwrap_or_default())
+    });
+    if let Some(cost) = cost.and_then(Number::from_f64) {
+        values.entry("estimated_cost".to_owned()).or_insert_with(|| cost.to_string());
+    }
+}
+
+/// Takes all of it or nothing, also after the end of the run.
+///
+/// # Errors
+/// The run has no room for it.
+pub(super) fn add(step: &mut Step<'_>, given: Annotations) -> Result<(), Rejection> {
+    let Annotations { target, updates, mut spans } = given;
+    let stored = &step.state.stored;
+    spans.retain(|span| !stored.spans.contains_key(&span.id));
+    if stored.spans_size + spans.iter().map(size_of_entry).sum::<u64>() > SPANS_MAX {
+        let why = format!("the spans of a run may have {SPANS_MAX} bytes together");
+        return Err(Rejection::InvalidArgument(why));
+    }
+    if !has_room(step, &target, &updates) {
+        return Err(Rejection::InvalidArgument(metadata_is_full()));
+    }
+    spans.into_iter().for_each(|span| step.change(ChangeKind::Span(Box::new(span))));
+    updates.into_iter().for_each(|update| apply(step, &target, update));
+    Ok(())
+}
+
+fn has_room(step: &Step<'_>, target: &Metadata, updates: &[Update]) -> bool {
+    let size = |update: &Update| {
+        let values = update.values.iter().map(|(name, value)| name.len() + value.len());
+        size_of_entry(target) + (update.kind.len() + values.sum::<usize>()) as u64
+    };
+    updates.is_empty()
+        || step.state.stored.metadata_size + updates.iter().map(size).sum::<u64>() <= METADATA_MAX
+}
+
+fn apply(step: &mut Step<'_>, target: &Metadata, update: Update) {
+    let target = Metadata { kind: update.kind.clone(), time: step.time().0, ..target.clone() };
+    let (old, none) = (step.state.stored.metadata.get(&target.key()), Values::new());
+    if let Some(changed) = update.difference(&target, old.map_or(&none, |old| &old.values)) {
+        step.change(ChangeKind::MetadataChanged(Box::new(changed)));
+    }
+}
+
+/// Takes what has come with an operation. The app cannot be told if something is wrong with it, so the run gets a warning.
+pub(super) fn attach_to_step(
+    step: &mut Step<'_>,
+    of: &FunctionStep,
+    updates: Result<Vec<Update>, String>,
+) {
+    let lost = |why: String| format!("Metadata of the step {} is not stored: {why}.", of.name);
+    let updates = match updates {
+        Ok(updates) => updates,
+        Err(why) => return warn(step, lost(why)),
+    };
+    for update in updates {
+        let step_id = if update.scope == "run" { String::new() } else { of.id.clone() };
+        let target = Metadata { step_id, ..Metadata::default() };
+        match update.check() {
+            Ok(()) if has_room(step, &target, std::slice::from_ref(&update)) => {
+                apply(step, &target, update)
+            }
+            Ok(()) => warn(step, format!("Some metadata is not stored: {}.", metadata_is_full())),
+            Err(why) => warn(step, lost(why)),
+        }
+    }
+}
+
+/// Notes for people that something which the app has reported is lost.
+pub(super) fn warn(step: &mut Step<'_>, warning: String) {
+    let (warning, known) = (cut(&warning, 1000), &step.state.stored.warnings);
+    if known.len() < WARNINGS_MAX && !known.contains(&warning) {
+        step.change(ChangeKind::Warning(warning));
+    }
+}

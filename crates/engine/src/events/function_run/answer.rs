@@ -1,0 +1,473 @@
+//! What an app answers to a call, and the operations in it. The server reads all of this before the shard gets it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prose::cut;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
+
+use super::annotations;
+use super::annotations::Update;
+use crate::events::functions::event::NAME_MAX;
+use crate::events::functions::json::{self, well_formed};
+use crate::events::functions::when::When;
+use crate::values::formats::function_run::Fetch;
+
+/// The limit for the result of one step or run, in bytes.
+pub const RESULT_MAX: usize = 4 << 20;
+/// The most operations in an answer: more than a run may have steps. In memory, each needs some hundred bytes.
+const OPERATIONS_MAX: usize = 20_000;
+/// The SHA-1 of "complete". The SDK gives this id to the end of the function, if other operations go with it.
+const END_ID: &str = "0737c22d3bfae812339732d14d8c7dbd6dc4e09c";
+
+#[derive(Clone, Debug)]
+pub struct Answer {
+    pub outcome: Outcome,
+    /// Of the protocol, if the app has named one.
+    pub version: Option<i32>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Outcome {
+    /// The function has returned this JSON.
+    Returned(Bytes),
+    /// The failure has no error. It says how to treat one among the operations.
+    Operations(Vec<Operation>, Failure),
+    /// The result of a request that the server has made for a step.
+    Fetched(Bytes),
+    Failed(Failure),
+    /// The call has certainly not reached the app, for this reason.
+    Unreachable(String),
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Failure {
+    /// JSON.
+    pub(super) error: Bytes,
+    /// Whether a retry is of no use.
+    pub(super) is_final: bool,
+    pub(super) retry_after: Option<When>,
+    /// The name of the step that has failed, if it is known.
+    pub(super) step: String,
+}
+
+impl Failure {
+    /// One that the server has found, and that a retry may get over.
+    pub fn of_server(message: &str) -> Self {
+        Self { error: json::error("ServerError", message).into(), ..Self::default() }
+    }
+
+    #[must_use]
+    pub fn without_retry(self) -> Self {
+        Self { is_final: true, ..self }
+    }
+
+    /// Takes the value of the header `Retry-After`: seconds, or a date.
+    #[must_use]
+    pub fn retry_after(self, header: &str) -> Self {
+        let seconds =
+            header.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        let date = || {
+            let date = header
+                .parse()
+                .or_else(|_| jiff::fmt::rfc2822::parse(header).map(|date| date.timestamp()));
+            date.ok().map(|date: jiff::Timestamp| {
+                When::At(crate::values::time::Timestamp::from_millis(date.as_millisecond()))
+            })
+        };
+        Self { retry_after: seconds.map(When::After).or_else(date), ..self }
+    }
+}
+
+impl From<Outcome> for Answer {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, version: None }
+    }
+}
+
+impl From<Failure> for Answer {
+    fn from(failure: Failure) -> Self {
+        Outcome::Failed(failure).into()
+    }
+}
+
+/// A response that has come from an SDK, over HTTP or Connect.
+pub struct Response {
+    /// 200: the function has returned. 206: operations. Any other is a failure.
+    pub status: u16,
+    pub no_retry: bool,
+    pub retry_after: String,
+    pub version: Option<i32>,
+    pub body: Bytes,
+}
+
+impl Response {
+    pub fn read(self) -> Answer {
+        let failure = Failure { is_final: self.no_retry, ..Failure::default() }
+            .retry_after(&self.retry_after);
+        let text = String::from_utf8_lossy(&self.body);
+        let text = well_formed(text.trim());
+        let text = if text.is_empty() { "null" } else { &text };
+        let is_json = || serde_json::from_str::<IgnoredAny>(text).is_ok();
+        let outcome = match self.status {
+            206 => match Operation::read_all(text) {
+                Ok(operations) => Outcome::Operations(operations, failure),
+                Err(why) => Outcome::Failed(Failure::of_server(&why)),
+            },
+            _ if text.len() > RESULT_MAX => {
+                Outcome::Failed(Failure::of_server(&too_large(text.len())).without_retry())
+            }
+            200 if is_json() => Outcome::Returned(Bytes::copy_from_slice(text.as_bytes())),
+            400.. if text.starts_with('{') && is_json() => Outcome::Failed(Failure {
+                error: Bytes::copy_from_slice(text.as_bytes()),
+                ..failure
+            }),
+            status => {
+                let message = format!("the app has answered {status}: {}", cut(text, 500));
+                Outcome::Failed(Failure { error: Failure::of_server(&message).error, ..failure })
+            }
+        };
+        Answer { outcome, version: self.version }
+    }
+}
+
+fn too_large(size: usize) -> String {
+    format!("the result has {size} bytes, and may have {RESULT_MAX}")
+}
+
+#[derive(Clone, Debug)]
+pub struct Operation {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) races: bool,
+    pub(super) kind: OperationKind,
+    /// What the step's code has attached, or why that cannot be read.
+    pub(super) metadata: Result<Vec<Update>, String>,
+    /// Whether the app goes on by itself after it has reported this in a checkpoint.
+    pub(super) goes_on: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum OperationKind {
+    /// A step has run, with this result.
+    Ran(Bytes),
+    /// A step has failed, or the server cannot carry it out.
+    Failed {
+        error: Bytes,
+        is_final: bool,
+    },
+    Planned,
+    Sleep(When),
+    WaitForEvent {
+        event: String,
+        condition: String,
+        timeout: Option<When>,
+    },
+    WaitForSignal {
+        signal: String,
+        replaces: bool,
+        timeout: Option<When>,
+    },
+    /// The payload is an event without a name.
+    Invoke {
+        function_id: String,
+        payload: String,
+        timeout: Option<When>,
+    },
+    Fetch(Box<Fetch>),
+    /// The function has returned: its result, or why the server cannot take that.
+    Complete(Result<Bytes, String>),
+    /// The function itself has failed.
+    Threw {
+        error: Bytes,
+        is_final: bool,
+    },
+    /// With its options as JSON.
+    Defer(String),
+    /// With its options as JSON.
+    AbortDefer(String),
+    /// The app wants another call.
+    Discover,
+    /// It needs no action.
+    Nothing,
+    /// With the error for the run.
+    Unknown(String),
+}
+
+/// The SDKs send many more fields.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Written<'j> {
+    #[serde(default)]
+    id: String,
+    op: String,
+    name: Option<String>,
+    display_name: Option<String>,
+    #[serde(borrow)]
+    opts: Option<&'j RawValue>,
+    #[serde(borrow)]
+    data: Option<&'j RawValue>,
+    #[serde(borrow)]
+    error: Option<&'j RawValue>,
+    #[serde(borrow)]
+    metadata: Option<&'j RawValue>,
+}
+
+#[derive(Default, Deserialize)]
+struct Options<'j> {
+    #[serde(rename = "parallelMode")]
+    parallel_mode: Option<String>,
+    duration: Option<String>,
+    event: Option<String>,
+    r#if: Option<String>,
+    timeout: Option<String>,
+    signal: Option<String>,
+    conflict: Option<String>,
+    function_id: Option<String>,
+    #[serde(borrow)]
+    payload: Option<&'j RawValue>,
+    method: Option<String>,
+    url: Option<String>,
+    headers: Option<BTreeMap<String, String>>,
+    #[serde(borrow)]
+    body: Option<&'j RawValue>,
+    auth_key: Option<String>,
+    format: Option<String>,
+    #[serde(rename = "experimentName")]
+    experiment: Option<String>,
+    variant: Option<String>,
+    #[serde(rename = "selectionStrategy")]
+    strategy: Option<String>,
+}
+
+impl Operation {
+    /// Reads a list of operations, or one.
+    ///
+    /// # Errors
+    /// In words.
+    pub fn read_all(json: &str) -> Result<Vec<Self>, String> {
+        let json = well_formed(json);
+        let unreadable = |error| format!("the app's operations cannot be read: {error}");
+        let is_list = json.trim_start().starts_with('[');
+        // Count first: a list of `IgnoredAny` takes no memory. A short text cannot have too many.
+        if is_list
+            && json.len() > OPERATIONS_MAX
+            && serde_json::from_str::<Vec<IgnoredAny>>(&json).map_err(unreadable)?.len()
+                > OPERATIONS_MAX
+        {
+            return Err(format!("the app has reported more than {OPERATIONS_MAX} operations"));
+        }
+        let written: Result<Vec<Written<'_>>, _> = match is_list {
+            true => serde_json::from_str(&json),
+            false => serde_json::from_str(&json).map(|one| vec![one]),
+        };
+        let written = written.map_err(unreadable)?;
+        let mut all = written.into_iter().map(Self::read).collect::<Result<Vec<_>, _>>()?;
+        // Nothing counts after the end of a run, but the SDK reports a `defer` after the operation that it goes with.
+        all.sort_by_key(|operation| match operation.kind {
+            OperationKind::Defer(_) | OperationKind::AbortDefer(_) => 0,
+            OperationKind::Complete(_) | OperationKind::Threw { .. } => 2,
+            _ => 1,
+        });
+        Ok(all)
+    }
+
+    fn read(written: Written<'_>) -> Result<Self, String> {
+        let options = written
+            .opts
+            .map(|options| serde_json::from_str::<Options<'_>>(options.get()))
+            .transpose();
+        let races = options
+            .iter()
+            .flatten()
+            .any(|options| options.parallel_mode.as_deref() == Some("race"));
+        let options = options
+            .map(Option::unwrap_or_default)
+            .map_err(|error| format!("its options cannot be read: {error}"));
+        let variant = options.as_ref().ok().and_then(|options| {
+            let (variant, strategy) = (options.variant.as_deref(), options.strategy.as_deref());
+            Some(Update::of_variant(options.experiment.as_deref()?, variant, strategy))
+        });
+        let metadata = annotations::read_of_step(written.metadata, variant);
+        let goes_on = written.error.is_none()
+            && ["Step", "StepRun", "DeferAdd", "DeferAbort", "None"].contains(&&*written.op);
+        let kind = kind_of(&written, options).unwrap_or_else(|why| OperationKind::Failed {
+            error: json::error("InvalidStep", &why).into(),
+            is_final: true,
+        });
+        let is_step = !matches!(
+            kind,
+            OperationKind::Complete(_)
+                | OperationKind::Discover
+                | OperationKind::Nothing
+                | OperationKind::Unknown(_)
+        );
+        let Written { id, display_name, name, .. } = written;
+        // An id is a hash. It goes into the query of a URL as it is.
+        let is_plain =
+            id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte));
+        if is_step
+            && (!is_plain || !(1..=NAME_MAX).contains(&id.len()) || id == super::state::DISCOVERY)
+        {
+            return Err(format!("the app has reported a step with the id {:?}", cut(&id, 100)));
+        }
+        let name = cut(display_name.or(name).as_ref().unwrap_or(&id), 200);
+        let metadata = if is_step { metadata } else { Ok(Vec::new()) };
+        Ok(Self { id, name, races, kind, metadata, goes_on })
+    }
+
+    /// Whether it counts in the checkpoint of a call. The app reports all others again in its answer.
+    pub(super) fn is_for_checkpoint(&self) -> bool {
+        matches!(
+            self.kind,
+            OperationKind::Ran(_)
+                | OperationKind::Failed { is_final: true, .. }
+                | OperationKind::Defer(_)
+                | OperationKind::AbortDefer(_)
+                | OperationKind::Unknown(_)
+        )
+    }
+
+    /// The error with which it fails its run, if the server does not know it.
+    pub fn unknown(&self) -> Option<&str> {
+        if let OperationKind::Unknown(why) = &self.kind { Some(why) } else { None }
+    }
+}
+
+fn kind_of(
+    written: &Written<'_>,
+    options: Result<Options<'_>, String>,
+) -> Result<OperationKind, String> {
+    let value = |json: Option<&RawValue>| match json.map_or("null", RawValue::get) {
+        json if json.len() > RESULT_MAX => Err(too_large(json.len())),
+        json => Ok(Bytes::copy_from_slice(json.as_bytes())),
+    };
+    let error = || {
+        if written.error.is_some() {
+            value(written.error)
+        } else {
+            Ok(json::error("Error", "the step has failed").into())
+        }
+    };
+    let timeout = |options: &Options<'_>| options.timeout.as_deref().map(When::parse).transpose();
+    let name = |given: Option<String>| {
+        let name = given
+            .or_else(|| written.name.clone())
+            .filter(|name| (1..=NAME_MAX).contains(&name.len()));
+        name.ok_or_else(|| format!("it needs a name of at most {NAME_MAX} bytes"))
+    };
+    let raw_options = || written.opts.map_or("{}", RawValue::get).to_owned();
+    // A step of the user that is called "complete" has a name.
+    let is_end = written.id == END_ID && written.name.is_none() && written.display_name.is_none();
+    Ok(match written.op.as_str() {
+        op @ ("StepError" | "StepFailed") if is_end => OperationKind::Threw {
+            error: error().unwrap_or_else(|why| Failure::of_server(&why).error),
+            is_final: op == "StepFailed",
+        },
+        "Step" | "StepRun" if written.error.is_none() => OperationKind::Ran(value(written.data)?),
+        "Step" | "StepRun" | "StepError" => {
+            OperationKind::Failed { error: error()?, is_final: false }
+        }
+        "StepFailed" => OperationKind::Failed { error: error()?, is_final: true },
+        "StepPlanned" => OperationKind::Planned,
+        "Sleep" => OperationKind::Sleep(When::parse(
+            options?.duration.as_ref().or(written.name.as_ref()).map_or("", String::as_str),
+        )?),
+        "WaitForEvent" => {
+            let options = options?;
+            OperationKind::WaitForEvent {
+                timeout: timeout(&options)?,
+                event: name(options.event)?,
+                condition: options.r#if.unwrap_or_default(),
+            }
+        }
+        "WaitForSignal" => {
+            let options = options?;
+            let replaces = options.conflict.as_deref() == Some("replace");
+            OperationKind::WaitForSignal {
+                timeout: timeout(&options)?,
+                signal: name(options.signal)?,
+                replaces,
+            }
+        }
+        "InvokeFunction" => {
+            let options = options?;
+            let payload = options.payload.map_or("{}", RawValue::get).to_owned();
+            OperationKind::Invoke {
+                timeout: timeout(&options)?,
+                function_id: name(options.function_id)?,
+                payload,
+            }
+        }
+        "Gateway" => OperationKind::Fetch(Box::new(fetch(options?)?)),
+        "AIGateway" => OperationKind::Fetch(Box::new(inference(options?)?)),
+        "RunComplete" | "SyncRunComplete" => OperationKind::Complete(value(written.data)),
+        "DiscoveryRequest" => OperationKind::Discover,
+        "DeferAdd" => OperationKind::Defer(raw_options()),
+        "DeferAbort" => OperationKind::AbortDefer(raw_options()),
+        "None" | "StepNotFound" => OperationKind::Nothing,
+        op => OperationKind::Unknown(format!(
+            "the app has reported the operation {:?}, which this server does not know; its SDK may be newer than the server",
+            cut(op, 100)
+        )),
+    })
+}
+
+fn fetch(options: Options<'_>) -> Result<Fetch, String> {
+    let body = options.body.map(|body| serde_json::from_str::<String>(body.get())).transpose();
+    Ok(Fetch {
+        method: options.method.unwrap_or_else(|| "GET".to_owned()),
+        url: options.url.ok_or("it needs a URL")?,
+        headers: options.headers.unwrap_or_default(),
+        body: body.map_err(|_| "the body of a request must be a text")?.unwrap_or_default().into(),
+        is_inference: false,
+    })
+}
+
+/// A request to a model. Its format says where the key goes.
+fn inference(options: Options<'_>) -> Result<Fetch, String> {
+    let key = options.auth_key.unwrap_or_default();
+    let (header, value) = match options.format.as_deref() {
+        Some("anthropic") => ("x-api-key", key),
+        Some("gemini") => ("x-goog-api-key", key),
+        Some("azure-openai") => ("api-key", key),
+        _ => ("authorization", format!("Bearer {key}")),
+    };
+    let mut headers = BTreeMap::from([
+        (header.to_owned(), value),
+        ("content-type".to_owned(), "application/json".to_owned()),
+    ]);
+    headers.extend(
+        options
+            .headers
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| (name.to_ascii_lowercase(), value)),
+    );
+    let body = Bytes::copy_from_slice(options.body.map_or("{}", RawValue::get).as_bytes());
+    Ok(Fetch {
+        method: "POST".to_owned(),
+        url: options.url.ok_or("it needs a URL")?,
+        headers,
+        body,
+        is_inference: true,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_small_operations_cannot_fill_the_memory() {
+        let list = |count| format!("[{}]", vec![r#"{"op":""}"#; count].join(","));
+        assert_eq!(Operation::read_all(&list(OPERATIONS_MAX)).unwrap().len(), OPERATIONS_MAX);
+        assert!(Operation::read_all(&list(OPERATIONS_MAX + 1)).is_err());
+        // The count finds the missing end, before the wrong first operation is read.
+        let unfinished = list(OPERATIONS_MAX + 1).replace('[', "[0,").replace(']', "");
+        assert!(Operation::read_all(&unfinished).unwrap_err().contains("EOF"));
+    }
+}

@@ -1,0 +1,368 @@
+//! The calls of a run: permits, offers, fences and retries (docs/functions.md#calls).
+
+use std::time::Duration;
+
+use prose::cut;
+use proto::steadfast::api::v1::FunctionRunStatus;
+use uuid::Uuid;
+
+use super::answer::{Answer, Failure, Operation, Outcome};
+use super::state::{CallPhase, ChangeKind, DISCOVERY, Running, Step};
+use super::{close, request, steps};
+use crate::events::functions::json::{error_text, wrapped};
+use crate::machine::{Effect, ExecutionState as _, FunctionCall, FunctionOffer};
+use crate::values::formats::function_run::Call;
+use crate::values::formats::functions::request::Kind as Request;
+use crate::values::formats::functions::{Acquire, Start};
+use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
+
+/// How long the server waits for the app.
+pub const CALL_TIME_MAX: Duration = Duration::from_secs(2 * 3600);
+/// If the run has heard nothing by then, the server has lost the call.
+pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(CALL_TIME_MAX.as_secs() + 60);
+/// The seconds before each retry. The last one repeats.
+const PAUSES: [u64; 10] = [1, 5, 30, 120, 300, 600, 1200, 2400, 3600, 7200];
+/// The longest pause that the app can ask for.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
+/// The grant of a throttle lasts for its period, but at least so long. A slow commit must not use it up.
+const GRANT_TIME_MIN: Duration = Duration::from_secs(2);
+const FAILURE_CHARS_MAX: usize = 1000;
+
+fn stale() -> Rejection {
+    Rejection::FailedPrecondition(
+        "The call is stale: the run has ended, or the server has made the call again.".to_owned(),
+    )
+}
+
+/// Moves each call on as far as it can go.
+pub(super) fn advance(step: &mut Step<'_>) {
+    let (now, is_open) = (step.time(), step.state.is_open());
+    let moves = |call: &&Call| match step.state.phase(call) {
+        CallPhase::Running(since) => since.after(ANSWER_TIME_MAX) <= now,
+        CallPhase::Due(at) => at <= now || !is_open,
+        CallPhase::Permit | CallPhase::Offered => !is_open,
+    };
+    for call in Vec::from_iter(step.state.stored.calls.values().filter(moves).cloned()) {
+        let was_running = step.state.running.remove(&call.step_id).is_some();
+        if !step.state.stored.calls.contains_key(&call.step_id) {
+            continue;
+        } else if !step.state.is_open() {
+            end(step, &call);
+        } else if was_running {
+            fail(step, call, Failure::of_server("the app has not answered in time"));
+        } else {
+            offer(step, call);
+        }
+    }
+}
+
+/// The first call of a run with `cancelOn` needs one, too. The bus gives none if an event has already canceled the run.
+fn needs_grant(start: &Start, is_first: bool) -> bool {
+    start.has_concurrency_limit || is_first && (start.has_throttle || !start.cancel_on.is_empty())
+}
+
+fn offer(step: &mut Step<'_>, call: Call) {
+    let (start, last_claim) = (step.state.start(), step.state.stored.last_claim);
+    let is_fetch = step.state.open_step(&call.step_id).is_some_and(|step| step.fetch.is_some());
+    let is_first = last_claim == 0;
+    if call.claim == 0 && !is_fetch && needs_grant(start, is_first) {
+        return acquire(step, call, is_first);
+    }
+    let offer = FunctionOffer {
+        function_id: start.function_id.clone(),
+        app: start.app.clone(),
+        step_id: call.step_id.clone(),
+        is_fetch,
+    };
+    step.state.offered.insert(call.step_id);
+    step.effect(Effect::OfferFunctionCall(Box::new(offer)));
+}
+
+/// Asks the bus for a grant. The new claim replaces the one that the call has.
+fn acquire(step: &mut Step<'_>, call: Call, is_first: bool) {
+    let claim = step.state.stored.last_claim + 1;
+    step.change(Request::Acquire(Acquire { claim, is_first, replaces: call.claim }));
+    step.change(ChangeKind::Call(Call { claim, is_granted: false, ..call }));
+}
+
+pub(super) fn granted(step: &mut Step<'_>, claim: u64) {
+    let waiting =
+        step.state.stored.calls.values().find(|call| call.claim == claim && !call.is_granted);
+    if let Some(call) = waiting.cloned() {
+        let turn = step.state.start().throttle_turn;
+        let is_first = call.attempt == 0 && step.state.stored.started == 0;
+        let grant_expires = match turn > 0 && is_first {
+            true => step.time().0.saturating_add(turn).max(step.time().after(GRANT_TIME_MIN).0),
+            false => 0,
+        };
+        // What has happened while it stood in line is no reply to its step.
+        let due = step.time().0;
+        step.change(ChangeKind::Call(Call { is_granted: true, grant_expires, due, ..call }));
+    }
+}
+
+/// Takes a call for its app. Returns `None` if the run's turn at the throttle has expired: the run then waits for a new turn, so that
+/// the runs do not start together when their app comes back.
+///
+/// # Errors
+/// The call is not ready, or another claim has it.
+pub(super) fn claim(
+    step: &mut Step<'_>,
+    step_id: &str,
+    token: Uuid,
+) -> Result<Option<FunctionCall>, Rejection> {
+    let state = &*step.state;
+    let is_late = state.timeout().is_some_and(|at| at <= step.time());
+    let call = state
+        .stored
+        .calls
+        .get(step_id)
+        .filter(|_| state.is_open() && !is_late)
+        .ok_or_else(stale)?;
+    let has_permits = call.is_granted || !needs_grant(state.start(), state.stored.last_claim == 0);
+    let is_ready = match state.phase(call) {
+        CallPhase::Offered => true,
+        CallPhase::Running(_) => {
+            state.running.get(step_id).is_some_and(|running| running.token == token)
+        }
+        // The run has left memory since its offer. In any other case, it offers the call again.
+        CallPhase::Due(at) => at <= step.time() && has_permits,
+        CallPhase::Permit => false,
+    };
+    if !is_ready {
+        return Err(stale());
+    }
+    if (1..step.time().0).contains(&call.grant_expires) && state.started().is_none() {
+        let call = call.clone();
+        step.state.offered.remove(step_id);
+        acquire(step, call, true);
+        return Ok(None);
+    }
+    let made = request::make(state, call, token, step.time());
+    // Otherwise the first answer records the start, and the call need not wait for a commit.
+    if state.stored.started == 0
+        && state.start().start_timeout.max(state.start().finish_timeout) > 0
+    {
+        step.change(ChangeKind::Started(step.time().0));
+    }
+    step.state.offered.remove(step_id);
+    let running = Running { token, began: step.time(), has_checkpoint: false, is_outdated: false };
+    step.state.running.insert(step_id.to_owned(), running);
+    Ok(Some(made))
+}
+
+fn with_token(step: &Step<'_>, token: Uuid) -> Result<(Call, Running), Rejection> {
+    let (id, running) =
+        step.state.running.iter().find(|(_, running)| running.token == token).ok_or_else(stale)?;
+    Ok((step.state.stored.calls.get(id).ok_or_else(stale)?.clone(), running.clone()))
+}
+
+fn record_start(step: &mut Step<'_>, running: &Running) {
+    if step.state.stored.started == 0 {
+        step.change(ChangeKind::Started(running.began.0));
+    }
+}
+
+/// # Errors
+/// The call is stale.
+pub(super) fn checkpoint(
+    step: &mut Step<'_>,
+    token: Uuid,
+    operations: Vec<Operation>,
+) -> Result<(), Rejection> {
+    let (mut call, running) = with_token(step, token)?;
+    if !step.state.is_open() {
+        return Err(stale());
+    }
+    record_start(step, &running);
+    let had_failed = !call.failure.is_empty();
+    let results = operations.into_iter().filter(Operation::is_for_checkpoint).collect();
+    if !steps::carry_out(step, &mut call, running.began, results, &Failure::default())
+        .ended
+        .is_empty()
+    {
+        step.state
+            .running
+            .entry(call.step_id.clone())
+            .and_modify(|running| running.has_checkpoint = true);
+        if had_failed {
+            step.change(ChangeKind::Call(call));
+        }
+    }
+    // The call would go on with further steps.
+    close::if_timed_out(step);
+    Ok(())
+}
+
+/// # Errors
+/// The call is stale.
+pub(super) fn answered(
+    step: &mut Step<'_>,
+    token: Uuid,
+    Answer { outcome, version }: Answer,
+) -> Result<(), Rejection> {
+    let (mut call, running) = with_token(step, token)?;
+    step.state.running.remove(&call.step_id);
+    if !step.state.is_open() {
+        return Ok(());
+    }
+    if let Outcome::Unreachable(why) = outcome {
+        // The app has not got the call, so this was no attempt. The server paces its tries.
+        if step.state.stored.started == running.began.0 {
+            // Its claim has recorded a start that did not happen.
+            step.change(ChangeKind::Started(0));
+        }
+        if call.unreachable_since == 0 {
+            step.change(ChangeKind::Call(Call {
+                unreachable_since: step.time().0,
+                failure: cut(&why, FAILURE_CHARS_MAX),
+                ..call
+            }));
+        }
+        return Ok(());
+    }
+    record_start(step, &running);
+    if let (None, Some(version)) = (step.state.stored.version, version) {
+        step.change(ChangeKind::Version(version));
+    }
+    match outcome {
+        Outcome::Returned(output) => close::close(step, FunctionRunStatus::Completed, output),
+        Outcome::Failed(failure) => fail(step, call, failure),
+        Outcome::Fetched(response) => {
+            steps::end_by_call(step, &call, wrapped("data", &response).into(), false);
+            end(step, &call);
+            steps::go_on_after(step, &[call.step_id]);
+        }
+        Outcome::Operations(operations, failure) => {
+            let done = steps::carry_out(step, &mut call, running.began, operations, &failure);
+            if step.state.is_open() {
+                after_operations(step, call, &running, done);
+            }
+        }
+        Outcome::Unreachable(_) => {}
+    }
+    Ok(())
+}
+
+/// Takes a checkpoint of a durable endpoint that still runs in the request of its client. At an operation that needs the server, the app
+/// answers its client, and the server takes over.
+///
+/// # Errors
+/// The run has ended, or the app was silent for so long that the server has taken over.
+pub(super) fn inline_checkpoint(
+    step: &mut Step<'_>,
+    operations: Vec<Operation>,
+) -> Result<(), Rejection> {
+    // The app can only repeat its last checkpoint.
+    if step.state.stored.has_request_ended {
+        return Ok(());
+    }
+    let (now, state) = (step.time(), &*step.state);
+    let is_inline = |call: &&Call| {
+        call.is_inline && matches!(state.phase(call), CallPhase::Due(at) if at > now)
+    };
+    let call = state.stored.calls.get(DISCOVERY).filter(is_inline).filter(|_| state.is_open());
+    // Its `due` is not when the app began to work.
+    let mut call = Call { due: 0, ..call.ok_or_else(stale)?.clone() };
+    let (began, goes_on) =
+        (Timestamp(state.stored.started), operations.iter().all(|operation| operation.goes_on));
+    let done = steps::carry_out(step, &mut call, began, operations, &Failure::default());
+    if goes_on {
+        step.change(ChangeKind::Call(inline(now)));
+        return Ok(());
+    }
+    step.change(ChangeKind::RequestEnded(true));
+    if step.state.is_open() {
+        let running =
+            Running { token: Uuid::nil(), began, has_checkpoint: true, is_outdated: false };
+        after_operations(step, call, &running, done);
+    }
+    Ok(())
+}
+
+/// The call that goes on with a durable endpoint if its app reports nothing more after `now`.
+pub(super) fn inline(now: Timestamp) -> Call {
+    let due = now.after(CALL_TIME_MAX).0;
+    Call { step_id: DISCOVERY.to_owned(), due, is_inline: true, ..Call::default() }
+}
+
+fn after_operations(step: &mut Step<'_>, call: Call, running: &Running, mut done: steps::Done) {
+    let is_discovery = call.step_id == DISCOVERY;
+    let has_moved =
+        done.has_begun || !done.ended.is_empty() || running.has_checkpoint || running.is_outdated;
+    let is_idle = step.state.open_steps().next().is_none();
+    let failure = match done.failure.take() {
+        None if step.state.open_step(&call.step_id).is_some() => {
+            Some(Failure::of_server("the app has not run the step; its code may have changed"))
+        }
+        None if is_discovery && is_idle && !has_moved => {
+            Some(Failure::of_server("the app has reported no new step, and no result"))
+        }
+        failure => failure,
+    };
+    if let Some(failure) = failure {
+        return fail(step, call, failure);
+    }
+    end(step, &call);
+    // Its step may have ended with a checkpoint.
+    done.ended.extend((!is_discovery).then_some(call.step_id));
+    if is_idle || running.is_outdated || done.wants_discovery && has_moved {
+        steps::discover(step);
+    } else {
+        steps::go_on_after(step, &done.ended);
+    }
+}
+
+/// An attempt has failed. Retries the call, or gives up.
+fn fail(step: &mut Step<'_>, call: Call, failure: Failure) {
+    let has_step = call.step_id != DISCOVERY;
+    let is_last = failure.is_final || call.attempt + 1 >= step.state.start().attempts_max;
+    if has_step && (is_last || step.state.open_step(&call.step_id).is_none()) {
+        steps::end_by_call(step, &call, wrapped("error", &failure.error).into(), true);
+        end(step, &call);
+        return steps::go_on_after(step, &[call.step_id]);
+    }
+    if is_last {
+        return close::close(step, FunctionRunStatus::Failed, failure.error);
+    }
+    let due = retry_time(step, call.attempt, &failure).0;
+    release(step, &call);
+    step.change(ChangeKind::Call(Call {
+        step_id: call.step_id,
+        attempt: call.attempt + 1,
+        due,
+        failure: cut(&error_text(&failure.error), FAILURE_CHARS_MAX),
+        failed_step: failure.step,
+        ..Call::default()
+    }));
+}
+
+fn retry_time(step: &mut Step<'_>, attempt: u32, failure: &Failure) -> Timestamp {
+    let now = step.time();
+    if let Some(asked) = failure.retry_after {
+        return asked
+            .from(now)
+            .clamp(now.after(Duration::from_secs(PAUSES[0])), now.after(RETRY_AFTER_MAX));
+    }
+    let grown = Duration::from_secs(PAUSES[(attempt as usize).min(PAUSES.len() - 1)]);
+    // Runs that have failed together should not all come back together.
+    let jittered = grown.mul_f64(1.0 + step.now.fraction() / 10.0);
+    now.after(step.env.limits.function_retry_interval.unwrap_or(jittered))
+}
+
+fn release(step: &mut Step<'_>, call: &Call) {
+    if call.claim > 0 {
+        step.change(Request::Release(call.claim));
+    }
+}
+
+fn end(step: &mut Step<'_>, call: &Call) {
+    release(step, call);
+    step.state.offered.remove(&call.step_id);
+    step.change(ChangeKind::CallEnded(call.step_id.clone()));
+    // A call that is under way when its run closes keeps its permits until now, because the app still works on it.
+    if !step.state.is_open() && step.state.stored.calls.is_empty() {
+        step.change(Request::Closed(true));
+    }
+}

@@ -1,0 +1,132 @@
+//! The end of a run, and who hears of it (docs/events.md#events-of-the-server).
+
+use bytes::Bytes;
+use proto::steadfast::api::v1::FunctionRunStatus as Status;
+use proto::steadfast::api::v1::function_step::Kind as StepKind;
+
+use super::defer;
+use super::request::{depth, events_json};
+use super::state::{ChangeKind, Step};
+use crate::events::functions::event::{CANCELLED, FAILED, FINISHED};
+use crate::events::functions::json::{self, quoted, wrapped};
+use crate::machine::ExecutionState as _;
+use crate::values::formats::function_run::Closed;
+use crate::values::formats::functions::request::Kind as Request;
+use crate::values::formats::functions::{Answer, Event, Resume};
+
+/// In the event of an end, a larger list of events or a larger result is left out.
+const PART_MAX: usize = 512 << 10;
+
+/// The id of the wait for an event in `cancelOn`. No step has such an id.
+pub(super) fn cancel_id(index: usize) -> String {
+    format!("\0cancel {index}")
+}
+
+pub(super) fn cancel(step: &mut Step<'_>, reason: &str) {
+    close(
+        step,
+        Status::Canceled,
+        json::error("FunctionCancelled", &format!("The run was canceled: {reason}")).into(),
+    );
+}
+
+/// Closes the run, unless it is closed. `output` is the result or the error.
+pub(super) fn close(step: &mut Step<'_>, status: Status, output: Bytes) {
+    if !step.state.is_open() {
+        return;
+    }
+    let waits = step
+        .state
+        .open_steps()
+        .filter(|step| matches!(step.kind(), StepKind::WaitForEvent | StepKind::WaitForSignal));
+    let waits = waits
+        .map(|step| step.id.clone())
+        .chain((0..step.state.start().cancel_on.len()).map(cancel_id));
+    Vec::from_iter(waits).into_iter().for_each(|id| step.change(Request::EndWait(id)));
+    step.change(ChangeKind::Closed(Closed {
+        status: status.into(),
+        output: output.clone(),
+        time: step.time().0,
+    }));
+    step.change(Request::Closed(false));
+    answer_parents(step, status, &output);
+    announce(step, status, &output);
+    defer::send_all(step);
+    // Otherwise the end of the last call sends the last request.
+    if step.state.stored.calls.is_empty() {
+        step.change(Request::Closed(true));
+    }
+}
+
+fn answer_parents(step: &mut Step<'_>, status: Status, output: &[u8]) {
+    let has_failed = status != Status::Completed;
+    for parent in
+        Vec::from_iter(step.state.start().events.iter().filter_map(|event| event.parent.clone()))
+    {
+        let result = wrapped(if has_failed { "error" } else { "data" }, output).into();
+        let resume = Resume {
+            step_id: parent.step_id,
+            result,
+            has_failed,
+            source_id: step.state.id.to_string(),
+            time: 0,
+        };
+        step.change(Request::Answer(Answer { run_id: parent.run_id, resume }));
+    }
+}
+
+pub(super) fn if_timed_out(step: &mut Step<'_>) {
+    if step.state.is_open() && step.state.timeout().is_some_and(|at| at <= step.time()) {
+        let what = if step.state.stored.started == 0 { "start" } else { "finish" };
+        cancel(step, &format!("it has reached its timeout to {what}"));
+    }
+}
+
+fn announce(step: &mut Step<'_>, status: Status, output: &[u8]) {
+    let state = &*step.state;
+    // A handler for all failures or cancels would otherwise get its own.
+    let Some(first) = state
+        .start()
+        .events
+        .first()
+        .filter(|event| ![FAILED, FINISHED].contains(&event.name.as_str()))
+        .filter(|event| status != Status::Canceled || event.name != CANCELLED)
+    else {
+        return;
+    };
+    let (field, word, second) = match status {
+        Status::Failed => ("error", "Failed", Some(FAILED)),
+        Status::Canceled => ("error", "Cancelled", Some(CANCELLED)),
+        _ => ("result", "Completed", None),
+    };
+    let output = match output.len() > PART_MAX {
+        true if second.is_some() => {
+            json::error("Error", "The error is too large for an event. The run has it.")
+                .into_bytes()
+        }
+        true => b"null".to_vec(),
+        false => output.to_vec(),
+    };
+    let events = Some(events_json(state))
+        .filter(|all| all.len() <= PART_MAX)
+        .unwrap_or_else(|| json::list([]));
+    let ids = format!(
+        r#"{{"function_id":{},"run_id":"{}","_inngest":{{"status":"{word}"}},"{field}":"#,
+        quoted(&state.start().function_id),
+        state.id
+    );
+    // A failure has its error in both fields.
+    let output = if status == Status::Failed {
+        [&output[..], &output].join(&br#","result":"#[..])
+    } else {
+        output
+    };
+    let data =
+        [ids.as_bytes(), &output, br#","event":"#, &first.json, br#","events":"#, &events, b"}"]
+            .concat();
+    let (time, depth) = (step.time(), depth(state, step.time()));
+    for name in second.into_iter().chain([FINISHED]) {
+        let event = Event { depth, ..Event::internal(name, &data, time, step.now) };
+        step.change(Request::Send(event));
+    }
+}

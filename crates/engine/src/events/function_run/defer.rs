@@ -1,0 +1,135 @@
+//! Functions that a run defers. Each gets an event when the run has ended, however it has ended (docs/defer-and-scores.md#defer).
+
+use prose::cut;
+use proto::steadfast::api::v1::DeferredFunction;
+use serde::Deserialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+
+use super::annotations::warn;
+use super::request::depth;
+use super::state::{ChangeKind, State, Step};
+use crate::events::functions::event::{NAME_MAX, Written};
+use crate::events::functions::new_id;
+use crate::values::formats::function_run::Deferred;
+use crate::values::formats::functions::Event;
+use crate::values::formats::functions::request::Kind as Request;
+
+const EVENT_NAME: &str = "inngest/deferred.schedule";
+/// The limits for what one run defers: the number, and the bytes of the events together.
+const COUNT_MAX: usize = if cfg!(test) { 5 } else { 1000 };
+const SIZE_MAX: usize = 16 << 20;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Options<'j> {
+    fn_slug: String,
+    #[serde(borrow)]
+    input: Option<&'j RawValue>,
+    #[serde(borrow)]
+    meta: Option<&'j RawValue>,
+    target_hashed_id: String,
+}
+
+fn find<'s>(state: &'s State, id: &str) -> Option<&'s Deferred> {
+    state.stored.deferred.iter().find(|known| known.shown.id == id)
+}
+
+/// Returns whether it is new. One that is not valid is recorded with the reason, and does not fail the run.
+pub(super) fn add(step: &mut Step<'_>, id: String, name: String, options: &str) -> bool {
+    if find(step.state, &id).is_some() {
+        return false;
+    }
+    let mut shown = DeferredFunction { id, name, ..DeferredFunction::default() };
+    let event = serde_json::from_str(options)
+        .map_err(|error| format!("its options cannot be read: {error}"))
+        .and_then(|options: Options<'_>| {
+            shown.function_id = cut(&options.fn_slug, NAME_MAX);
+            written_event(step.state, &options)
+        })
+        .and_then(|written| stamped(step, &written).map(|_| written));
+    let event = event.unwrap_or_else(|why| {
+        shown.refusal = cut(&why, 500);
+        String::new()
+    });
+    record(step, Deferred { shown, event })
+}
+
+/// Returns whether anything has changed.
+pub(super) fn abort(step: &mut Step<'_>, name: String, options: &str) -> bool {
+    let Options { target_hashed_id: id, fn_slug, .. } =
+        serde_json::from_str(options).unwrap_or_default();
+    let shown = match find(step.state, &id) {
+        Some(known) if known.event.is_empty() => return false,
+        Some(known) => known.shown.clone(),
+        None if !(1..=NAME_MAX).contains(&id.len()) => {
+            warn(step, format!("The abort of {name} does not say what it aborts."));
+            return false;
+        }
+        // The SDK does not report what it has aborted at once, but may do so in a later call.
+        None => {
+            let function_id = cut(&fn_slug, NAME_MAX);
+            DeferredFunction { id, name, function_id, ..DeferredFunction::default() }
+        }
+    };
+    let shown = DeferredFunction { is_aborted: true, ..shown };
+    record(step, Deferred { shown, event: String::new() })
+}
+
+fn record(step: &mut Step<'_>, deferred: Deferred) -> bool {
+    let has_room = step.state.stored.deferred.len() < COUNT_MAX
+        || find(step.state, &deferred.shown.id).is_some();
+    if has_room {
+        step.change(ChangeKind::Deferred(Box::new(deferred)));
+    } else {
+        warn(step, format!("A run may defer {COUNT_MAX} functions. The others do not start."));
+    }
+    has_room
+}
+
+/// The SDK expects the parent in the field `_inngest` of the data.
+fn written_event(state: &State, options: &Options<'_>) -> Result<String, String> {
+    if !(1..=NAME_MAX).contains(&options.fn_slug.len()) {
+        return Err(format!("it needs a function with an id of at most {NAME_MAX} bytes"));
+    }
+    let fields = options.input.map_or("{}", RawValue::get).strip_suffix('}');
+    let fields = fields.ok_or("its data must be an object")?;
+    let comma = if fields.trim_end() == "{" { "" } else { "," };
+    let parent = json!({
+        "fn_slug": options.fn_slug,
+        "parent_fn_slug": state.start().function_id,
+        "parent_run_id": &*state.id,
+    });
+    let meta = options.meta.map_or("null", RawValue::get);
+    let event = format!(
+        r#"{{"name":"{EVENT_NAME}","meta":{meta},"data":{fields}{comma}"_inngest":{parent}}}}}"#
+    );
+    let size = state.stored.deferred.iter().map(|known| known.event.len()).sum::<usize>();
+    if size + event.len() > SIZE_MAX {
+        return Err(format!("what a run defers may have {SIZE_MAX} bytes together"));
+    }
+    Ok(event)
+}
+
+/// The event with a new id and the present time.
+fn stamped(step: &mut Step<'_>, written: &str) -> Result<Event, String> {
+    let written: Written<'_> = serde_json::from_str(written).map_err(|error| error.to_string())?;
+    written.into_event(new_id(step.now), step.time())
+}
+
+/// The run has ended. The events name their function, so the bus notes it if no app has that.
+pub(super) fn send_all(step: &mut Step<'_>) {
+    let due = step.state.stored.deferred.iter().filter(|deferred| !deferred.event.is_empty());
+    for Deferred { mut shown, event } in Vec::from_iter(due.cloned()) {
+        match stamped(step, &event) {
+            Ok(event) => {
+                shown.event_id.clone_from(&event.id);
+                let (function_id, depth) =
+                    (shown.function_id.clone(), depth(step.state, step.time()));
+                step.change(Request::Send(Event { function_id, depth, ..event }));
+            }
+            Err(why) => shown.refusal = why,
+        }
+        step.change(ChangeKind::Deferred(Box::new(Deferred { shown, event: String::new() })));
+    }
+}

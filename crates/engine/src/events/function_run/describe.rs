@@ -1,0 +1,83 @@
+//! A run as the API shows it.
+
+use proto::steadfast::api::v1 as api;
+
+use super::request::events_json;
+use super::state::State;
+use crate::events::functions::json::quoted;
+use crate::machine::{ExecutionState as _, Machine as _};
+use crate::values::formats::function_run::{FunctionStep, Metadata};
+use crate::values::time::Timestamp;
+
+fn time(nanos: i64) -> Option<proto::Timestamp> {
+    (nanos > 0).then(|| Timestamp(nanos).to_proto())
+}
+
+fn text(json: &[u8]) -> String {
+    String::from_utf8_lossy(json).into_owned()
+}
+
+fn describe_metadata(metadata: &Metadata) -> api::FunctionMetadata {
+    let values = metadata.values.iter().map(|(name, value)| format!("{}:{value}", quoted(name)));
+    api::FunctionMetadata {
+        step_id: metadata.step_id.clone(),
+        span_id: metadata.span_id.clone(),
+        kind: metadata.kind.clone(),
+        values_json: format!("{{{}}}", Vec::from_iter(values).join(",")),
+        update_time: time(metadata.time),
+    }
+}
+
+impl State {
+    pub fn describe(&self) -> api::FunctionRun {
+        let mut steps = Vec::from_iter(self.stored.steps.values());
+        steps.sort_unstable_by_key(|step| step.number);
+        let mut spans = Vec::from_iter(self.stored.spans.values().cloned());
+        spans.sort_by_key(|span| span.start_time.map(|time| (time.seconds, time.nanos)));
+        api::FunctionRun {
+            id: self.id.to_string(),
+            function_id: self.start().function_id.clone(),
+            app: self.start().app.clone(),
+            status: self.shown_status(),
+            create_time: time(self.stored.created.time),
+            close_time: self.close_time().map(Timestamp::to_proto),
+            start_time: self.started().map(Timestamp::to_proto),
+            event_ids: self.start().events.iter().map(|event| event.id.clone()).collect(),
+            output_json: self
+                .stored
+                .closed
+                .as_ref()
+                .map(|closed| text(&closed.output))
+                .unwrap_or_default(),
+            steps: steps.into_iter().map(|step| self.describe_step(step)).collect(),
+            events_json: text(&events_json(self)),
+            deferred: self.stored.deferred.iter().map(|it| it.shown.clone()).collect(),
+            metadata: self.stored.metadata.values().map(describe_metadata).collect(),
+            spans,
+            warnings: self.stored.warnings.clone(),
+            is_endpoint: self.stored.created.endpoint.is_some(),
+        }
+    }
+
+    fn describe_step(&self, step: &FunctionStep) -> api::FunctionStep {
+        let ended = step.ended.clone().unwrap_or_default();
+        api::FunctionStep {
+            id: step.id.clone(),
+            name: step.name.clone(),
+            kind: step.kind,
+            target: step.target.clone(),
+            condition: step.condition.clone(),
+            begin_time: time(step.begin_time),
+            end_time: time(ended.time),
+            due_time: time(step.due),
+            result_json: text(&ended.result),
+            has_failed: ended.has_failed,
+            failed_attempts: self
+                .stored
+                .calls
+                .get(&step.id)
+                .map_or(ended.failed_attempts, |call| call.attempt),
+            source_id: ended.source_id,
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Reads the first checkpoint of a durable endpoint (docs/durable-endpoints.md). It has the request of the client, from which the run
+//! gets its name, its event, and the address of its calls.
+
+use std::time::Duration;
+
+use prose::cut;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use ulid::Ulid;
+
+use super::answer::Operation;
+use crate::events::functions::event::{NAME_MAX, Written};
+use crate::events::functions::json::well_formed;
+use crate::events::functions::new_id;
+use crate::values::formats::function_run::Endpoint;
+use crate::values::formats::functions::{Event, Start};
+use crate::values::ids::Now;
+use crate::values::time::Timestamp;
+
+const EVENT_NAME: &str = "inngest/http.request";
+/// How the name of an endpoint's app begins.
+pub const SCHEMES: [&str; 2] = ["http://", "https://"];
+const RETRIES_DEFAULT: u32 = 4;
+/// The app's clock says when the request began. The server believes it up to this age.
+const AGE_MAX: Duration = Duration::from_secs(15 * 60);
+
+#[derive(Clone, Debug)]
+pub struct EndpointStart {
+    /// Without its event.
+    pub(super) start: Start,
+    pub(super) endpoint: Endpoint,
+    pub(super) version: Option<i32>,
+    pub(super) operations: Vec<Operation>,
+    began: Timestamp,
+    /// As the SDK has written it.
+    event: String,
+}
+
+#[derive(Deserialize)]
+struct Checkpoint<'j> {
+    #[serde(borrow)]
+    event: &'j RawValue,
+    #[serde(borrow)]
+    steps: Option<&'j RawValue>,
+    request_version: Option<i32>,
+    retries: Option<u32>,
+}
+
+#[derive(Deserialize)]
+struct RequestEvent {
+    data: Request,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Request {
+    domain: String,
+    method: String,
+    path: String,
+    query_params: String,
+    content_type: String,
+    body: Option<String>,
+    r#fn: String,
+}
+
+impl EndpointStart {
+    /// # Errors
+    /// In words.
+    pub fn read(run_id: String, json: &str, signing_key: String) -> Result<Self, String> {
+        let id = Ulid::from_string(&run_id).map_err(|_| "the run id is no ULID")?;
+        let unreadable = |error| format!("the checkpoint cannot be read: {error}");
+        let json = well_formed(json);
+        let checkpoint: Checkpoint<'_> = serde_json::from_str(&json).map_err(unreadable)?;
+        let RequestEvent { data: request } =
+            serde_json::from_str(checkpoint.event.get()).map_err(unreadable)?;
+        let Request { domain, method, path, query_params: query, .. } = request;
+        let is_origin = domain.len() <= NAME_MAX && SCHEMES.iter().any(|it| domain.starts_with(it));
+        if !is_origin || method.is_empty() || !path.starts_with('/') {
+            return Err(
+                "its event needs the method, the origin and the path of a request".to_owned()
+            );
+        }
+        let name = if request.r#fn.is_empty() { format!("{method} {path}") } else { request.r#fn };
+        let mark = if query.is_empty() { "" } else { "?" };
+        Ok(Self {
+            endpoint: Endpoint {
+                url: format!("{domain}{path}{mark}{query}"),
+                method,
+                content_type: request.content_type,
+                body: request.body.unwrap_or_default().into(),
+                signing_key,
+            },
+            start: Start {
+                run_id,
+                function_id: cut(&name, 200),
+                app: domain,
+                attempts_max: checkpoint.retries.unwrap_or(RETRIES_DEFAULT).saturating_add(1),
+                ..Start::default()
+            },
+            version: checkpoint.request_version,
+            operations: Operation::read_all(checkpoint.steps.map_or("[]", RawValue::get))?,
+            began: Timestamp::from_millis(id.timestamp_ms().cast_signed()),
+            event: checkpoint.event.get().to_owned(),
+        })
+    }
+
+    pub fn run_id(&self) -> &str {
+        &self.start.run_id
+    }
+
+    pub fn function_id(&self) -> &str {
+        &self.start.function_id
+    }
+
+    pub fn app(&self) -> &str {
+        &self.start.app
+    }
+
+    pub fn url(&self) -> &str {
+        &self.endpoint.url
+    }
+
+    pub fn operations(&self) -> &[Operation] {
+        &self.operations
+    }
+
+    /// The event of the run. Its time is that of the request.
+    pub(super) fn event(&self, now: &mut Now) -> Result<Event, String> {
+        let is_likely = self.began <= now.time && now.time.since(self.began) <= AGE_MAX;
+        let time = if is_likely { self.began } else { now.time };
+        let event = serde_json::from_str(&self.event).map_err(|error| error.to_string()).and_then(
+            |mut written: Written<'_>| {
+                EVENT_NAME.clone_into(&mut written.name);
+                written.into_event(new_id(now), time)
+            },
+        );
+        let event =
+            event.map_err(|why| format!("the request cannot be stored as an event: {why}"))?;
+        Ok(Event { time: time.0, not_before: 0, ..event })
+    }
+}

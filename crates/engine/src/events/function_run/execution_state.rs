@@ -1,0 +1,190 @@
+//! A function run as the shard sees it.
+
+use prost::Message as _;
+use proto::steadfast::api::v1::function_step::Kind as StepKind;
+use proto::steadfast::api::v1::{FunctionRunStatus, Reason};
+
+use super::calls::ANSWER_TIME_MAX;
+use super::state::{CallPhase, State};
+use crate::Namespace;
+use crate::events::functions::BUS_ID;
+use crate::events::functions::json::error_text;
+use crate::machine::token::id;
+use crate::machine::{
+    Effect, Envelope, ExecutionState, Identity, IndexRow, Kind, Machine as _, Message, STATE_BYTES,
+};
+use crate::search::search_attributes::{PROBLEM, PROBLEM_ERROR, Value};
+use crate::values::formats::function_run::FunctionStep;
+use crate::values::formats::functions::Requests;
+use crate::values::spelling::camel;
+use crate::values::time::Timestamp;
+
+/// A message to the bus ends with the request that reaches this number, or this size in bytes.
+const MESSAGE_MAX: (usize, usize) = (256, 1 << 20);
+/// The memory of a step besides its texts.
+const STEP_BYTES: usize = 512;
+
+impl FunctionStep {
+    /// When the run itself ends the step. The bus ends waits for events and signals, because only it knows what came in time.
+    pub(super) fn deadline(&self) -> Option<Timestamp> {
+        (self.due > 0 && matches!(self.kind(), StepKind::Sleep | StepKind::Invoke))
+            .then_some(Timestamp(self.due))
+    }
+}
+
+impl State {
+    /// The next message to the bus, unless one is on its way.
+    pub(super) fn send(&mut self) -> Option<Effect> {
+        if self.sent.is_some() || self.stored.outbox.is_empty() {
+            return None;
+        }
+        let mut size = 0;
+        let requests = self.stored.outbox.iter().take(MESSAGE_MAX.0).take_while(|request| {
+            let has_room = size < MESSAGE_MAX.1;
+            size += request.encoded_len();
+            has_room
+        });
+        let last = self.stored.answered + requests.count() as u64;
+        self.sent = Some(last);
+        self.message(last).map(Effect::Send)
+    }
+
+    /// Whether one of its calls has not reached the app.
+    pub(super) fn waits_for_app(&self) -> bool {
+        self.is_open() && self.stored.calls.values().any(|call| call.unreachable_since > 0)
+    }
+
+    /// The search attributes by which the overview and the alerts find its problem.
+    fn problem(&self) -> Vec<(String, Value)> {
+        let keyword = |name: &str, text| (name.to_owned(), Value::Keyword(text));
+        let reason = |reason: Reason| keyword(PROBLEM, camel(reason.as_str_name(), "REASON_"));
+        match &self.stored.closed {
+            Some(closed) if closed.status() == FunctionRunStatus::Failed => {
+                let error = prose::cut(
+                    &prose::fingerprint(&error_text(&closed.output)),
+                    sdks::failure::GROUP_CHARS_MAX,
+                );
+                vec![reason(Reason::Failed), keyword(PROBLEM_ERROR, error)]
+            }
+            _ => Vec::from_iter(self.waits_for_app().then(|| reason(Reason::AppUnreachable))),
+        }
+    }
+
+    /// `of_call` gives the time for each call.
+    fn earliest(
+        &self,
+        of_call: impl Fn(CallPhase, Timestamp) -> Option<Timestamp>,
+    ) -> Option<Timestamp> {
+        let calls = self
+            .stored
+            .calls
+            .values()
+            .filter_map(|call| of_call(self.phase(call), Timestamp(call.due)));
+        match self.is_open() {
+            true => calls
+                .chain(self.open_steps().filter_map(FunctionStep::deadline))
+                .chain(self.timeout().filter(|_| self.running.is_empty()))
+                .min(),
+            false => calls.min(),
+        }
+    }
+}
+
+impl ExecutionState for State {
+    fn identity(&self) -> Identity<'_> {
+        let namespace_id = id(&self.stored.created.namespace_id);
+        Identity { kind: Kind::FunctionRun, id: &self.id, run_id: self.run_id, namespace_id }
+    }
+
+    fn seq(&self) -> u64 {
+        self.stored.seq
+    }
+
+    fn close_time(&self) -> Option<Timestamp> {
+        self.stored.closed.as_ref().map(|closed| Timestamp(closed.time))
+    }
+
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.earliest(|phase, _| match phase {
+            CallPhase::Due(at) => Some(at),
+            CallPhase::Running(since) => Some(since.after(ANSWER_TIME_MAX)),
+            CallPhase::Permit | CallPhase::Offered => None,
+        })
+    }
+
+    fn wake_at(&self) -> Option<Timestamp> {
+        if !self.stored.outbox.is_empty() {
+            return Some(Timestamp::MIN);
+        }
+        self.earliest(|phase, due| (phase != CallPhase::Permit).then_some(due))
+    }
+
+    fn at_work(&self, _now: Timestamp) -> usize {
+        self.offered.len() + self.running.len() + usize::from(!self.stored.outbox.is_empty())
+    }
+
+    /// Calls need no effect here: their deadline has passed.
+    fn ready(&mut self, _now: Timestamp) -> Vec<Effect> {
+        Vec::from_iter(self.send())
+    }
+
+    fn message(&self, seq: u64) -> Option<Envelope> {
+        let count = usize::try_from(seq.checked_sub(self.stored.answered)?)
+            .ok()
+            .filter(|count| *count > 0)?;
+        let requests = self.stored.outbox.get(..count)?.to_vec();
+        let requests =
+            Requests { run_id: self.id.to_string(), first: self.stored.answered + 1, requests };
+        Some(Envelope {
+            seq,
+            namespace_id: self.namespace_id(),
+            kind: Kind::EventBus,
+            id: BUS_ID.to_owned(),
+            run_id: None,
+            message: Message::ToEventBus(Box::new(requests)),
+        })
+    }
+
+    fn row(&self, _namespace: &Namespace) -> IndexRow {
+        let start_time = Timestamp(self.stored.created.time);
+        IndexRow {
+            status: self.shown_status(),
+            workflow_type: self.start().function_id.as_str().into(),
+            task_queue: self.start().app.as_str().into(),
+            start_time,
+            execution_time: start_time,
+            close_time: self.close_time(),
+            root: (self.id.to_string(), self.run_id.to_string()),
+            attributes: self.problem(),
+            ..IndexRow::default()
+        }
+    }
+
+    fn weight(&self) -> usize {
+        let events = self.start().events.iter().map(|event| event.json.len()).sum::<usize>();
+        let output = self.stored.closed.as_ref().map_or(0, |closed| closed.output.len());
+        let stored = &self.stored;
+        let deferred = stored.deferred.iter().map(|it| it.event.len() + STEP_BYTES).sum::<usize>();
+        STATE_BYTES
+            + events
+            + stored.created.endpoint.as_ref().map_or(0, |endpoint| endpoint.body.len())
+            + deferred
+            + (stored.metadata_size + stored.spans_size + stored.stream_size) as usize
+            + output
+            + self.stored.size as usize
+            + self.stored.steps.len() * STEP_BYTES
+    }
+
+    /// A closed run with a call must still give its permits back.
+    fn has_messages(&self) -> bool {
+        !self.stored.outbox.is_empty() || !self.is_open() && !self.stored.calls.is_empty()
+    }
+
+    fn is_deleting(&self) -> bool {
+        self.stored.is_deleting
+    }
+
+    fn is_volatile(&self) -> bool {
+        !self.running.is_empty()
+    }
+}

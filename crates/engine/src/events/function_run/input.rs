@@ -1,0 +1,120 @@
+//! The inputs of a function run, and what follows each of them.
+
+use proto::steadfast::api::v1::FunctionRunStatus;
+use uuid::Uuid;
+
+use super::annotations::Annotations;
+use super::answer::{Answer, Operation};
+use super::state::{ChangeKind, State, Step};
+use super::{annotations, calls, close, steps, stream};
+use crate::events::functions::{Expression, Variables, Work};
+use crate::machine::{ExecutionState as _, Machine, MessageAnswer, Reply};
+use crate::values::formats::function_run::StreamPart;
+use crate::values::formats::functions::{Cancel, Event, News, news};
+use crate::values::rejection::Rejection;
+
+#[derive(Clone, Debug)]
+pub enum Input {
+    /// The server begins the call for this step. It chooses a random token, and may repeat the input with the same one.
+    Claim(String, Uuid),
+    /// The call with this token has ended.
+    Answered(Uuid, Box<Answer>),
+    /// The app reports steps during the call with this token.
+    Checkpoint(Uuid, Vec<Operation>),
+    /// The app reports steps of a durable endpoint during the request of its client.
+    InlineCheckpoint(Vec<Operation>),
+    Annotate(Box<Annotations>),
+    Stream(StreamPart),
+    /// With the reason.
+    Cancel(String),
+    News(Box<News>),
+    /// The bus has carried out the requests up to this one.
+    MessageAnswered(u64),
+    Deadline,
+    Delete,
+}
+
+impl Machine for State {
+    type Input = Input;
+    type Budget = ();
+
+    fn shown_status(&self) -> i32 {
+        self.stored
+            .closed
+            .as_ref()
+            .map_or(FunctionRunStatus::Running.into(), |closed| closed.status)
+    }
+
+    fn take(step: &mut Step<'_>, input: Input) -> Result<Reply, Rejection> {
+        let (mut reply, waited_for_app) = (Reply::Done, step.state.waits_for_app());
+        match input {
+            Input::Claim(id, token) => {
+                if let Some(call) = calls::claim(step, &id, token)? {
+                    reply = Reply::FunctionCall(Box::new(call));
+                }
+            }
+            Input::Answered(token, answer) => calls::answered(step, token, *answer)?,
+            Input::Checkpoint(token, operations) => calls::checkpoint(step, token, operations)?,
+            Input::InlineCheckpoint(operations) => calls::inline_checkpoint(step, operations)?,
+            Input::Annotate(given) => annotations::add(step, *given)?,
+            Input::Stream(part) => stream::append(step, part)?,
+            Input::Cancel(_) if !step.state.is_open() => {
+                return Err(Rejection::FailedPrecondition("The run has ended.".to_owned()));
+            }
+            Input::Cancel(reason) => close::cancel(step, &reason),
+            Input::News(news) => {
+                hear(step, *news);
+                reply = Reply::MessageAnswer(MessageAnswer::Taken(()));
+            }
+            Input::MessageAnswered(last) if step.state.message(last).is_some() => {
+                step.state.sent.take_if(|sent| *sent <= last);
+                step.change(ChangeKind::Answered(last));
+            }
+            Input::MessageAnswered(_) | Input::Deadline => {}
+            Input::Delete => {
+                // A deletion does not wait for the app.
+                step.state.running.clear();
+                close::cancel(step, "it was deleted");
+                step.change(ChangeKind::Deleting(true));
+            }
+        }
+        settle(step);
+        step.row_changed |= step.state.waits_for_app() != waited_for_app;
+        Ok(reply)
+    }
+}
+
+fn hear(step: &mut Step<'_>, news: News) {
+    if !step.state.is_open() {
+        return;
+    }
+    match news.kind {
+        Some(news::Kind::Resume(resume)) => steps::resume(step, resume),
+        Some(news::Kind::Grant(claim)) => calls::granted(step, claim),
+        Some(news::Kind::Cancel(Cancel { reason, condition })) => {
+            let event = || step.state.start().events.first().map(Event::parsed).unwrap_or_default();
+            let applies = Expression::optional(&condition, Variables::Event).and_then(|test| {
+                test.map_or(Ok(true), |test| test.matches(&event(), &mut Work::at(step.time())))
+            });
+            if applies == Ok(true) {
+                close::cancel(step, &reason);
+            }
+        }
+        None => {}
+    }
+}
+
+/// Does what has become due or possible.
+pub(super) fn settle(step: &mut Step<'_>) {
+    // A call that began in time may still bring the result.
+    if step.state.running.is_empty() {
+        close::if_timed_out(step);
+    }
+    if step.state.is_open() {
+        steps::end_due(step);
+    }
+    calls::advance(step);
+    if let Some(message) = step.state.send() {
+        step.effect(message);
+    }
+}

@@ -1,0 +1,127 @@
+//! The start of a run, by a message of the event bus or by a request to a durable endpoint.
+
+use bytes::Bytes;
+use proto::steadfast::api::v1::FunctionRunStatus as Status;
+use uuid::Uuid;
+
+use super::answer::Failure;
+use super::calls;
+use super::close::{cancel_id, close};
+use super::endpoint::EndpointStart;
+use super::input::settle;
+use super::state::{ChangeKind, DISCOVERY, State, Step};
+use super::steps::OwnEvent;
+use crate::Env;
+use crate::events::functions::id_bits;
+use crate::machine::{OpenedRun, StartOutcome, StartedRun};
+use crate::values::formats::function_run::{Call, Created, Stored};
+use crate::values::formats::functions::{CancelOn, Opened, Start, Wait, request};
+use crate::values::ids::Now;
+use crate::values::rejection::Rejection;
+
+/// `current` is the run with this id, if the message is a repeat.
+///
+/// # Errors
+/// The id is no ULID.
+pub(crate) fn start(
+    current: Option<Uuid>,
+    start: Start,
+    now: &mut Now,
+    env: Env<'_>,
+) -> Result<StartOutcome<State>, Rejection> {
+    if let Some(run_id) = current {
+        return Ok(StartOutcome::found(run_id));
+    }
+    let run_id = id_bits(&start.run_id)
+        .ok_or_else(|| Rejection::InvalidArgument("the run id is no ULID".to_owned()))?;
+    let mut state = State::of(start.run_id.as_str().into(), run_id, Stored::default());
+    let mut step = Step::begin(&mut state, now, env);
+    let (time, cancel_on) = (step.time().0, start.cancel_on.clone());
+    let due = start.not_before().max(time);
+    let namespace_id = Bytes::copy_from_slice(env.namespace.id.as_bytes());
+    step.change(ChangeKind::Created(Box::new(Created {
+        namespace_id,
+        start,
+        time,
+        endpoint: None,
+    })));
+    match wait_for_cancellations(&mut step, cancel_on) {
+        Ok(()) => {
+            let first = Call { step_id: DISCOVERY.to_owned(), due, ..Call::default() };
+            step.change(ChangeKind::Call(first));
+        }
+        // Without its `cancelOn`, the run could do what the user wants to prevent.
+        Err(why) => close(&mut step, Status::Failed, Failure::of_server(&why).error),
+    }
+    settle(&mut step);
+    let (record, effects) = step.into_record();
+    Ok(StartOutcome {
+        current: None,
+        new_run: Some(OpenedRun { state, record, effects }),
+        reply: StartedRun { run_id, started: true },
+    })
+}
+
+/// `current` is the run with this id, if the app repeats its first checkpoint.
+///
+/// # Errors
+/// The request is not valid as an event.
+pub(crate) fn start_endpoint(
+    current: Option<Uuid>,
+    asked: EndpointStart,
+    now: &mut Now,
+    env: Env<'_>,
+) -> Result<StartOutcome<State>, Rejection> {
+    if let Some(run_id) = current {
+        return Ok(StartOutcome::found(run_id));
+    }
+    let event = asked.event(now).map_err(Rejection::InvalidArgument)?;
+    let EndpointStart { start, endpoint, version, operations, .. } = asked;
+    // Run ids are unique across namespaces, so the app must not choose this one.
+    let run_id = now.run_id();
+    let mut state = State::of(start.run_id.as_str().into(), run_id, Stored::default());
+    let mut step = Step::begin(&mut state, now, env);
+    let (time, function_id) = (event.time, start.function_id.clone());
+    step.change(ChangeKind::Created(Box::new(Created {
+        namespace_id: Bytes::copy_from_slice(env.namespace.id.as_bytes()),
+        start: Start { events: vec![event.clone()], ..start },
+        time,
+        endpoint: Some(Box::new(endpoint)),
+    })));
+    step.change(ChangeKind::Started(time));
+    version.into_iter().for_each(|version| step.change(ChangeKind::Version(version)));
+    step.change(request::Kind::Opened(Box::new(Opened { function_id, event })));
+    step.change(ChangeKind::Call(calls::inline(step.time())));
+    calls::inline_checkpoint(&mut step, operations)?;
+    settle(&mut step);
+    let (record, effects) = step.into_record();
+    Ok(StartOutcome {
+        current: None,
+        new_run: Some(OpenedRun { state, record, effects }),
+        reply: StartedRun { run_id, started: true },
+    })
+}
+
+/// # Errors
+/// Why a condition cannot be kept with this run's event. Nothing is recorded.
+fn wait_for_cancellations(step: &mut Step<'_>, cancel_on: Vec<CancelOn>) -> Result<(), String> {
+    let mut own_event = OwnEvent::default();
+    let known = cancel_on.iter().map(|on| {
+        let known = own_event.known(step.state, &on.condition);
+        known.map_err(|why| format!("cancelOn cannot wait for {}: {why}", on.event))
+    });
+    let known = known.collect::<Result<Vec<_>, _>>()?;
+    for (index, (on, known)) in cancel_on.into_iter().zip(known).enumerate() {
+        step.change(request::Kind::Wait(Wait {
+            step_id: cancel_id(index),
+            name: on.event,
+            condition: on.condition,
+            known,
+            since: step.state.stored.last_end,
+            until: on.until,
+            cancels: true,
+            ..Wait::default()
+        }));
+    }
+    Ok(())
+}

@@ -1,0 +1,235 @@
+//! The state of a function run: the fold of its journal, and the calls that are under way.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use prost::{EncodeError, Message as _};
+use uuid::Uuid;
+
+use crate::machine::Journaled;
+pub(super) use crate::values::formats::function_run::change::Kind as ChangeKind;
+use crate::values::formats::function_run::{
+    Call, Change, FunctionStep, Metadata, MetadataChanged, StepEnded, Stored,
+};
+use crate::values::formats::functions::{Request, Start, request};
+use crate::values::time::Timestamp;
+
+/// The step id of the call that finds out what comes next.
+pub(crate) const DISCOVERY: &str = "step";
+
+/// What each change of metadata, each span and each part of a stream counts besides its bytes.
+const ENTRY_BYTES: u64 = 64;
+
+pub(super) type Step<'a> = crate::machine::Step<'a, State>;
+
+#[derive(Clone, Debug)]
+pub struct State {
+    pub(super) id: Arc<str>,
+    pub(super) run_id: Uuid,
+    pub(crate) stored: Stored,
+    /// The calls that the server has heard of, by step id.
+    pub(super) offered: BTreeSet<String>,
+    /// The calls that the server makes now, by step id. After a crash, all of them are made again.
+    pub(super) running: BTreeMap<String, Running>,
+    /// The last request of the message that is on its way to the bus.
+    pub(super) sent: Option<u64>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Running {
+    /// Fences the call: results with another token are stale.
+    pub(super) token: Uuid,
+    pub(super) began: Timestamp,
+    pub(super) has_checkpoint: bool,
+    /// A step has ended that this call does not know of.
+    pub(super) is_outdated: bool,
+}
+
+/// What a call waits for.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum CallPhase {
+    Due(Timestamp),
+    Permit,
+    /// The server makes it when it has room, and when the app can be reached.
+    Offered,
+    /// Since this time.
+    Running(Timestamp),
+}
+
+impl State {
+    pub(crate) fn start(&self) -> &Start {
+        &self.stored.created.start
+    }
+
+    /// The steps that have begun and not ended.
+    pub(crate) fn open_steps(&self) -> impl Iterator<Item = &FunctionStep> {
+        let count = self.stored.steps.len().saturating_sub(self.stored.ended_count as usize);
+        self.stored.steps.values().filter(|step| step.ended.is_none()).take(count)
+    }
+
+    pub(super) fn open_step(&self, id: &str) -> Option<&FunctionStep> {
+        self.stored.steps.get(id).filter(|step| step.ended.is_none())
+    }
+
+    pub(crate) fn phase(&self, call: &Call) -> CallPhase {
+        match self.running.get(&call.step_id) {
+            Some(running) => CallPhase::Running(running.began),
+            None if call.claim > 0 && !call.is_granted => CallPhase::Permit,
+            None if self.offered.contains(&call.step_id) => CallPhase::Offered,
+            None => CallPhase::Due(Timestamp(call.due)),
+        }
+    }
+
+    /// When the first call began.
+    pub(crate) fn started(&self) -> Option<Timestamp> {
+        let recorded = Some(Timestamp(self.stored.started)).filter(|time| time.0 > 0);
+        recorded.or_else(|| self.running.values().map(|running| running.began).min())
+    }
+
+    /// When the run is canceled because it takes too long to start, or to finish.
+    pub(crate) fn timeout(&self) -> Option<Timestamp> {
+        let Stored { created, started, .. } = &self.stored;
+        let (from, span) = match started {
+            0 => (created.time.max(self.start().not_before()), created.start.start_timeout),
+            _ => (*started, created.start.finish_timeout),
+        };
+        (span > 0).then(|| Timestamp(from.saturating_add(span)))
+    }
+}
+
+impl Start {
+    /// Events of the future delay their run. In a batch, they do not.
+    pub(super) fn not_before(&self) -> i64 {
+        self.events.iter().map(|event| event.not_before).min().unwrap_or_default()
+    }
+}
+
+/// What an entry counts against the limit of its kind.
+pub(super) fn size_of_entry(entry: &impl prost::Message) -> u64 {
+    entry.encoded_len() as u64 + ENTRY_BYTES
+}
+
+impl Metadata {
+    /// Its key in the state. Ids have no spaces.
+    pub(super) fn key(&self) -> String {
+        format!("{} {} {}", self.step_id, self.span_id, self.kind)
+    }
+}
+
+impl Stored {
+    fn change_metadata(&mut self, changed: MetadataChanged) {
+        self.metadata_size += size_of_entry(&changed);
+        let MetadataChanged { set, removed } = changed;
+        let entry = self.metadata.entry(set.key()).or_default();
+        let mut values = std::mem::take(&mut entry.values);
+        removed.iter().for_each(|name| drop(values.remove(name)));
+        values.extend(set.values);
+        *entry = Metadata { values, ..set };
+    }
+}
+
+impl From<ChangeKind> for Change {
+    fn from(kind: ChangeKind) -> Self {
+        Self { kind: Some(kind) }
+    }
+}
+
+impl From<request::Kind> for Change {
+    fn from(kind: request::Kind) -> Self {
+        ChangeKind::Requested(Box::new(Request { kind: Some(kind) })).into()
+    }
+}
+
+impl Journaled for State {
+    type Change = Change;
+    const SNAPSHOT_VERSION: u8 = 1;
+
+    fn create(id: Arc<str>, run_id: Uuid, first: &Change, _time: Timestamp) -> Option<Self> {
+        matches!(first.kind, Some(ChangeKind::Created(_)))
+            .then(|| Self::of(id, run_id, Stored::default()))
+    }
+
+    fn apply(&mut self, change: &Change, _time: Timestamp) {
+        let stored = &mut self.stored;
+        let Some(kind) = change.kind.clone() else { return };
+        match kind {
+            ChangeKind::Created(created) => {
+                stored.last_end =
+                    created.start.events.iter().map(|event| event.time).max().unwrap_or_default();
+                stored.created = *created;
+            }
+            ChangeKind::Started(time) => stored.started = time,
+            ChangeKind::Version(version) => stored.version = Some(version),
+            ChangeKind::StepBegun(step) => {
+                stored.size += step.encoded_len() as u64;
+                let number = stored.steps.len() as u32;
+                stored.steps.insert(step.id.clone(), FunctionStep { number, ..*step });
+            }
+            ChangeKind::StepEnded(ended) => {
+                let Some(step) = stored.steps.get_mut(&ended.id) else { return };
+                stored.size += ended.result.len() as u64;
+                stored.last_end = stored.last_end.max(ended.time);
+                stored.waits_since = ended.waits_since;
+                step.ended = Some(StepEnded { order: stored.ended_count, ..ended });
+                // Its headers may have a key.
+                step.fetch = None;
+                stored.ended_count += 1;
+            }
+            ChangeKind::Call(call) => {
+                stored.last_claim = stored.last_claim.max(call.claim);
+                stored.calls.insert(call.step_id.clone(), call);
+            }
+            ChangeKind::CallEnded(id) => drop(stored.calls.remove(&id)),
+            ChangeKind::Requested(request) => stored.outbox.push(*request),
+            ChangeKind::Answered(last) => {
+                let count =
+                    usize::try_from(last.saturating_sub(stored.answered)).unwrap_or(usize::MAX);
+                stored.outbox.drain(..count.min(stored.outbox.len()));
+                stored.answered = last;
+            }
+            ChangeKind::Closed(closed) => stored.closed = Some(closed),
+            ChangeKind::Deleting(is_deleting) => stored.is_deleting = is_deleting,
+            ChangeKind::Deferred(new) => {
+                match stored.deferred.iter_mut().find(|known| known.shown.id == new.shown.id) {
+                    Some(known) => *known = *new,
+                    None => stored.deferred.push(*new),
+                }
+            }
+            ChangeKind::MetadataChanged(changed) => stored.change_metadata(*changed),
+            ChangeKind::Span(span) => {
+                stored.spans_size += size_of_entry(&*span);
+                stored.spans.insert(span.id.clone(), *span);
+            }
+            ChangeKind::Warning(warning) => stored.warnings.push(warning),
+            ChangeKind::RequestEnded(has_ended) => stored.has_request_ended = has_ended,
+            ChangeKind::Streamed(part) => {
+                stored.stream_size += size_of_entry(&part);
+                stored.stream_writers.insert(part.writer, part.number);
+                stored.stream.push(part.text);
+            }
+        }
+    }
+
+    fn count(&mut self, _bytes: usize) {
+        self.stored.seq += 1;
+    }
+
+    fn same_durable(&self, other: &Self) -> bool {
+        self.stored == other.stored
+    }
+
+    fn write_snapshot(&self, bytes: &mut BytesMut) -> Result<(), EncodeError> {
+        self.stored.encode(bytes)
+    }
+
+    fn read_snapshot(id: Arc<str>, run_id: Uuid, bytes: Bytes) -> Option<Self> {
+        Some(Self::of(id, run_id, Stored::decode(bytes).ok()?))
+    }
+}
+
+impl State {
+    pub(super) fn of(id: Arc<str>, run_id: Uuid, stored: Stored) -> Self {
+        Self { id, run_id, stored, offered: BTreeSet::new(), running: BTreeMap::new(), sent: None }
+    }
+}

@@ -1,0 +1,460 @@
+//! A function as an SDK registers it (docs/flow-control.md). All of it is checked when the app registers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::steadfast::api::v1 as api;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::event::{INVOKED, NAME_MAX};
+use super::expression::{Expression, Variables};
+use super::when::{When, span};
+use crate::values::cron::Cron;
+use crate::values::rejection::Rejection;
+
+/// For the functions of all apps of a namespace: their JSON and their [extra bytes](Function::extra_bytes).
+pub const SETTINGS_BYTES_MAX: usize = 8 << 20;
+const FUNCTIONS_MAX: usize = 2000;
+/// The limit for triggers, and for events that cancel.
+const TRIGGERS_MAX: usize = 50;
+const CONCURRENCY_LIMITS_MAX: usize = 2;
+const BATCH_MAX: u32 = 1000;
+const RETRIES_DEFAULT: u32 = 4;
+const RETRIES_MAX: u32 = 1000;
+
+#[derive(Debug)]
+pub struct Function {
+    pub id: String,
+    pub app: String,
+    name: String,
+    /// Empty if the app's workers connect to the server.
+    pub url: String,
+    pub(crate) attempts_max: u32,
+    /// The names of events, and what these must match.
+    pub(crate) triggers: Vec<(String, Option<Expression>)>,
+    pub(crate) crons: Vec<CronTrigger>,
+    pub(crate) cancel_on: Vec<CancelOn>,
+    pub(crate) idempotency: Option<Expression>,
+    pub(crate) rate_limit: Option<Rate>,
+    pub(crate) debounce: Option<Debounce>,
+    pub(crate) batch: Option<Batch>,
+    pub(crate) singleton: Option<Singleton>,
+    pub(crate) throttle: Option<Rate>,
+    pub(crate) concurrency: Vec<Concurrency>,
+    pub(crate) priority: Option<Expression>,
+    pub(crate) start_timeout: Duration,
+    pub(crate) finish_timeout: Duration,
+}
+
+#[derive(Debug)]
+pub(crate) struct CronTrigger {
+    pub(crate) text: String,
+    pub(crate) cron: Cron,
+    pub(crate) jitter: Duration,
+}
+
+#[derive(Debug)]
+pub(crate) struct CancelOn {
+    pub(crate) event: String,
+    pub(crate) condition: String,
+    pub(crate) timeout: Option<When>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Rate {
+    pub(crate) key: Option<Expression>,
+    /// At least 1.
+    pub(crate) limit: u32,
+    pub(crate) period: Duration,
+    /// For a throttle: how many runs may start at once in addition to `limit`.
+    pub(crate) burst: u32,
+}
+
+impl Rate {
+    /// The time between two runs that come at an even pace.
+    pub(crate) fn pause(&self) -> Duration {
+        self.period / self.limit
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Debounce {
+    pub(crate) key: Option<Expression>,
+    pub(crate) period: Duration,
+    pub(crate) timeout: Option<Duration>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Batch {
+    pub(crate) key: Option<Expression>,
+    /// An event that does not match gets a run of its own.
+    pub(crate) condition: Option<Expression>,
+    pub(crate) size_max: u32,
+    pub(crate) timeout: Duration,
+}
+
+#[derive(Debug)]
+pub(crate) struct Singleton {
+    pub(crate) key: Option<Expression>,
+    /// Whether a new run cancels the old one. If not, it is skipped.
+    pub(crate) cancels: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Concurrency {
+    pub(crate) key: Option<Expression>,
+    /// At least 1.
+    pub(crate) limit: u32,
+    /// Whether all functions of the namespace count together, as far as their keys have the same value.
+    pub(crate) is_shared: bool,
+}
+
+/// The SDKs send fields that the server does not know, and `null` for those that are not set.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Registered {
+    id: String,
+    name: Option<String>,
+    triggers: Option<Vec<Options>>,
+    steps: BTreeMap<String, Step>,
+    cancel: Option<Vec<Options>>,
+    idempotency: Option<String>,
+    rate_limit: Option<Options>,
+    debounce: Option<Options>,
+    batch_events: Option<Options>,
+    singleton: Option<Options>,
+    throttle: Option<Options>,
+    /// A number, an object, or a list of objects.
+    concurrency: Option<Value>,
+    priority: Option<Options>,
+    timeouts: Option<Options>,
+}
+
+#[derive(Deserialize)]
+struct Step {
+    runtime: Runtime,
+    retries: Option<Options>,
+}
+
+#[derive(Deserialize)]
+struct Runtime {
+    url: String,
+}
+
+/// The fields of all the small objects in a function. Each has a few of them.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Options {
+    event: Option<String>,
+    expression: Option<String>,
+    cron: Option<String>,
+    jitter: Option<String>,
+    r#if: Option<String>,
+    key: Option<String>,
+    run: Option<String>,
+    limit: Option<u32>,
+    burst: Option<u32>,
+    max_size: Option<u32>,
+    attempts: Option<u32>,
+    period: Option<String>,
+    timeout: Option<String>,
+    start: Option<String>,
+    finish: Option<String>,
+    mode: Option<String>,
+    scope: Option<String>,
+}
+
+/// Reads the functions of an app.
+///
+/// # Errors
+/// INVALID_ARGUMENT with the function and the option that is wrong.
+pub fn read_functions(app: &str, json: &str) -> Result<Vec<Arc<Function>>, Rejection> {
+    let invalid = Rejection::InvalidArgument;
+    let all: Vec<Registered> = crate::values::json_tree::parse(json.as_bytes())
+        .map_err(|error| invalid(format!("the functions cannot be read: {error}")))?;
+    if all.len() > FUNCTIONS_MAX {
+        return Err(invalid(format!("an app may have {FUNCTIONS_MAX} functions")));
+    }
+    let (mut ids, mut bytes) = (BTreeSet::new(), 0);
+    let functions = all.into_iter().map(|registered| {
+        let id = prose::cut(&registered.id, NAME_MAX);
+        let function = match ids.insert(id.clone()) {
+            true => Function::new(app, registered),
+            false => Err("another function has the same id".to_owned()),
+        };
+        bytes += function.as_ref().map_or(0, Function::extra_bytes);
+        if bytes > SETTINGS_BYTES_MAX {
+            return Err(invalid(
+                "the functions have too many triggers, or too long expressions".to_owned(),
+            ));
+        }
+        function.map(Arc::new).map_err(|why| invalid(format!("function {id}: {why}")))
+    });
+    functions.collect()
+}
+
+fn expression(text: Option<&String>) -> Result<Option<Expression>, String> {
+    Expression::optional(text.map_or("", String::as_str), Variables::Event)
+}
+
+fn optional_span(text: Option<&String>) -> Result<Option<Duration>, String> {
+    Ok(text.map(|text| span(text)).transpose()?.filter(|span| !span.is_zero()))
+}
+
+/// Reads an option, and names it in the error.
+fn option<T, U>(
+    name: &str,
+    given: Option<T>,
+    read: impl FnOnce(T) -> Result<U, String>,
+) -> Result<Option<U>, String> {
+    given.map(read).transpose().map_err(|why| format!("{name}: {why}"))
+}
+
+impl Function {
+    fn new(app: &str, mut it: Registered) -> Result<Self, String> {
+        if !(1..=NAME_MAX).contains(&it.id.len()) {
+            return Err(format!("it needs an id of at most {NAME_MAX} bytes"));
+        }
+        let Step { runtime, retries } = it.steps.pop_first().ok_or("it has no step")?.1;
+        let retries = retries.and_then(|retries| retries.attempts).unwrap_or(RETRIES_DEFAULT);
+        let (triggers, cancels) = (it.triggers.unwrap_or_default(), it.cancel.unwrap_or_default());
+        if triggers.len().max(cancels.len()) > TRIGGERS_MAX {
+            return Err(format!(
+                "it may have {TRIGGERS_MAX} triggers, and as many events in cancelOn"
+            ));
+        }
+        let (crons, events): (Vec<_>, Vec<_>) =
+            triggers.iter().partition(|trigger| trigger.cron.is_some());
+        let event_trigger = |trigger: &Options| {
+            Ok((trigger.event_name()?, expression(trigger.expression.as_ref())?))
+        };
+        let timeouts = it.timeouts.unwrap_or_default();
+        let timeout = |text: &Option<String>| {
+            option("timeouts", text.as_deref(), span).map(Option::unwrap_or_default)
+        };
+        let mut function = Self {
+            app: app.to_owned(),
+            name: it.name.unwrap_or_else(|| it.id.clone()),
+            id: it.id,
+            // The type of the runtime does not tell: for a failure handler, the SDKs say "http" even with Connect.
+            url: if runtime.url.starts_with("ws") { String::new() } else { runtime.url },
+            attempts_max: retries.min(RETRIES_MAX) + 1,
+            triggers: option("triggers", Some(events), |all| {
+                all.into_iter().map(event_trigger).collect()
+            })?
+            .unwrap_or_default(),
+            crons: option("triggers", Some(crons), |all| {
+                all.into_iter().map(Options::cron).collect()
+            })?
+            .unwrap_or_default(),
+            cancel_on: option("cancelOn", Some(cancels), |all| {
+                all.iter().map(Options::cancel_on).collect()
+            })?
+            .unwrap_or_default(),
+            idempotency: option("idempotency", it.idempotency, |text| expression(Some(&text)))?
+                .flatten(),
+            rate_limit: option("rateLimit", it.rate_limit, Options::rate)?,
+            debounce: option("debounce", it.debounce, Options::debounce)?,
+            batch: option("batchEvents", it.batch_events, Options::batch)?,
+            singleton: option("singleton", it.singleton, Options::singleton)?,
+            throttle: option("throttle", it.throttle, Options::rate)?,
+            concurrency: option("concurrency", it.concurrency, concurrency)?.unwrap_or_default(),
+            priority: option("priority", it.priority, |priority| {
+                expression(priority.run.as_ref())
+            })?
+            .flatten(),
+            start_timeout: timeout(&timeouts.start)?,
+            finish_timeout: timeout(&timeouts.finish)?,
+        };
+        if function.batch.is_some() && function.debounce.is_some() {
+            return Err("it can have either batchEvents or debounce".to_owned());
+        }
+        // The SDKs say that `idempotency` overrides it.
+        function.rate_limit.take_if(|_| function.idempotency.is_some());
+        Ok(function)
+    }
+
+    /// How many bytes it counts in addition to its JSON. A compiled expression is much larger than its text, and the catalog has a copy of
+    /// the function's id for each trigger.
+    pub fn extra_bytes(&self) -> usize {
+        const PER_BYTE_OF_EXPRESSION: usize = 16;
+        let rates = self.rate_limit.iter().chain(&self.throttle).map(|rate| &rate.key);
+        let expressions = (self.triggers.iter().map(|(_, condition)| condition))
+            .chain([&self.idempotency, &self.priority])
+            .chain(rates)
+            .chain(self.debounce.iter().map(|debounce| &debounce.key))
+            .chain(self.batch.iter().flat_map(|batch| [&batch.key, &batch.condition]))
+            .chain(self.singleton.iter().map(|singleton| &singleton.key))
+            .chain(self.concurrency.iter().map(|limit| &limit.key));
+        let texts: usize = expressions.flatten().map(|expression| expression.text().len()).sum();
+        PER_BYTE_OF_EXPRESSION * texts + self.triggers.len() * self.id.len()
+    }
+
+    pub fn has_crons(&self) -> bool {
+        !self.crons.is_empty()
+    }
+
+    /// What it does, in words. The counts are empty.
+    pub fn describe(&self) -> api::Function {
+        let condition =
+            |text: &str| if text.is_empty() { String::new() } else { format!(" if {text}") };
+        let per = |key: &Option<Expression>| {
+            key.as_ref().map_or_else(String::new, |key| format!(" per {}", key.text()))
+        };
+        let words = |span: Duration| {
+            format!("{:#}", jiff::SignedDuration::try_from(span).unwrap_or_default())
+        };
+        let rate = |name, rate: &Rate| {
+            format!("{name}: {} in {}{}", rate.limit, words(rate.period), per(&rate.key))
+        };
+        let events = self.triggers.iter().filter(|(name, _)| name != INVOKED);
+        let triggers = events
+            .map(|(name, test)| {
+                format!("{name}{}", condition(test.as_ref().map_or("", Expression::text)))
+            })
+            .chain(self.crons.iter().map(|trigger| format!("cron {}", trigger.text)))
+            .chain(
+                self.cancel_on
+                    .iter()
+                    .map(|it| format!("canceled by {}{}", it.event, condition(&it.condition))),
+            );
+        let timeout = |name, span: Duration| {
+            (!span.is_zero()).then(|| format!("{name} timeout: {}", words(span)))
+        };
+        let concurrency = self.concurrency.iter().map(|it| {
+            format!(
+                "concurrency: {}{}{}",
+                it.limit,
+                per(&it.key),
+                if it.is_shared { ", shared" } else { "" }
+            )
+        });
+        let others = [
+            self.throttle.as_ref().map(|it| rate("throttle", it)),
+            self.rate_limit.as_ref().map(|it| rate("rate limit", it)),
+            self.debounce
+                .as_ref()
+                .map(|it| format!("debounce: {}{}", words(it.period), per(&it.key))),
+            self.batch.as_ref().map(|it| {
+                format!("batch: {} events or {}{}", it.size_max, words(it.timeout), per(&it.key))
+            }),
+            self.singleton.as_ref().map(|it| {
+                format!("singleton: {}{}", if it.cancels { "cancel" } else { "skip" }, per(&it.key))
+            }),
+            self.idempotency.as_ref().map(|key| format!("idempotency: {}", key.text())),
+            self.priority.as_ref().map(|run| format!("priority: {}", run.text())),
+            timeout("start", self.start_timeout),
+            timeout("finish", self.finish_timeout),
+        ];
+        api::Function {
+            id: self.id.clone(),
+            name: self.name.clone(),
+            app: self.app.clone(),
+            triggers: triggers.collect(),
+            flow_control: concurrency.chain(others.into_iter().flatten()).collect(),
+            ..api::Function::default()
+        }
+    }
+}
+
+fn concurrency(given: Value) -> Result<Vec<Concurrency>, String> {
+    let all = match given {
+        Value::Array(all) => all,
+        Value::Number(limit) => vec![serde_json::json!({ "limit": limit })],
+        one => vec![one],
+    };
+    if all.len() > CONCURRENCY_LIMITS_MAX {
+        return Err(format!("a function may have {CONCURRENCY_LIMITS_MAX} limits"));
+    }
+    let mut limits = Vec::new();
+    for one in all {
+        let Options { key, limit, scope, .. } =
+            serde_json::from_value(one).map_err(|error| error.to_string())?;
+        let is_shared = match scope.as_deref() {
+            None | Some("fn" | "") => false,
+            Some("env" | "account") => true,
+            Some(other) => return Err(format!("the scope {other:?} is not fn, env or account")),
+        };
+        let key = expression(key.as_ref())?;
+        // For the SDKs, 0 is no limit.
+        limits.extend(limit.filter(|limit| *limit > 0).map(|limit| Concurrency {
+            key,
+            limit,
+            is_shared,
+        }));
+    }
+    Ok(limits)
+}
+
+impl Options {
+    fn event_name(&self) -> Result<String, String> {
+        let name = self.event.clone().filter(|name| (1..=NAME_MAX).contains(&name.len()));
+        name.ok_or_else(|| format!("an event needs a name of at most {NAME_MAX} bytes"))
+    }
+
+    fn period(&self) -> Result<Duration, String> {
+        Ok(optional_span(self.period.as_ref())?.ok_or("it needs a period")?)
+    }
+
+    fn cron(&self) -> Result<CronTrigger, String> {
+        let text = self.cron.clone().unwrap_or_default();
+        // People switch a schedule off with a date that never comes.
+        let cron = Cron::parse(&text).map_err(|_| {
+            format!("{text:?} is no cron expression, such as \"TZ=Europe/Paris 0 9 * * 1\"")
+        })?;
+        Ok(CronTrigger {
+            text,
+            cron,
+            jitter: optional_span(self.jitter.as_ref())?.unwrap_or_default(),
+        })
+    }
+
+    fn cancel_on(&self) -> Result<CancelOn, String> {
+        let condition = self.r#if.clone().unwrap_or_default();
+        Expression::optional(&condition, Variables::EventAndAsync)?;
+        let timeout =
+            self.timeout.as_deref().filter(|text| !text.is_empty()).map(When::parse).transpose()?;
+        Ok(CancelOn { event: self.event_name()?, condition, timeout })
+    }
+
+    fn rate(self) -> Result<Rate, String> {
+        let limit =
+            self.limit.filter(|limit| *limit > 0).ok_or("it needs a limit of at least 1")?;
+        Ok(Rate {
+            key: expression(self.key.as_ref())?,
+            limit,
+            period: self.period()?,
+            burst: self.burst.unwrap_or_default(),
+        })
+    }
+
+    fn debounce(self) -> Result<Debounce, String> {
+        Ok(Debounce {
+            key: expression(self.key.as_ref())?,
+            period: self.period()?,
+            timeout: optional_span(self.timeout.as_ref())?,
+        })
+    }
+
+    fn batch(self) -> Result<Batch, String> {
+        const TIMEOUT_DEFAULT: Duration = Duration::from_secs(60);
+        let size_max = self.max_size.filter(|size| (1..=BATCH_MAX).contains(size));
+        Ok(Batch {
+            key: expression(self.key.as_ref())?,
+            condition: expression(self.r#if.as_ref())?,
+            size_max: size_max.ok_or_else(|| format!("maxSize must be from 1 to {BATCH_MAX}"))?,
+            timeout: optional_span(self.timeout.as_ref())?.unwrap_or(TIMEOUT_DEFAULT),
+        })
+    }
+
+    fn singleton(self) -> Result<Singleton, String> {
+        let cancels = match self.mode.as_deref() {
+            None | Some("skip") => false,
+            Some("cancel") => true,
+            Some(other) => return Err(format!("the mode {other:?} is not skip or cancel")),
+        };
+        Ok(Singleton { key: expression(self.key.as_ref())?, cancels })
+    }
+}

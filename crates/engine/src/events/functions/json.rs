@@ -1,0 +1,69 @@
+//! JSON as text. Data of users stays as they wrote it, so that large numbers and the order of keys survive.
+
+use std::borrow::Cow;
+
+use serde_json::{Value, json};
+
+pub fn quoted(text: &str) -> String {
+    Value::from(text).to_string()
+}
+
+/// An error as the SDKs write one.
+pub(crate) fn error(name: &str, message: &str) -> String {
+    json!({ "name": name, "message": message }).to_string()
+}
+
+/// "Name: message" of such an error. Other JSON is returned as it is.
+pub fn error_text(error: &[u8]) -> String {
+    let parsed: Value = crate::values::json_tree::parse(error).unwrap_or_default();
+    let message = ["message", "error"].into_iter().find_map(|field| parsed[field].as_str());
+    match (parsed["name"].as_str(), message.or(parsed.as_str())) {
+        (Some(name), Some(message)) => format!("{name}: {message}"),
+        (None, Some(message)) => message.to_owned(),
+        (_, None) => String::from_utf8_lossy(error).into_owned(),
+    }
+}
+
+/// An object with one field.
+pub(crate) fn wrapped(field: &str, value: &[u8]) -> Vec<u8> {
+    [b"{\"", field.as_bytes(), b"\":", value, b"}"].concat()
+}
+
+pub(crate) fn list<'j>(items: impl IntoIterator<Item = &'j [u8]>) -> Vec<u8> {
+    [b"[", &Vec::from_iter(items).join(&b',')[..], b"]"].concat()
+}
+
+/// Replaces each half of a surrogate pair that stands alone by U+FFFD. JavaScript writes one when a program cuts a text inside an
+/// emoji. It is no character, so such JSON could be neither searched nor signed.
+pub fn well_formed(json: &str) -> Cow<'_, str> {
+    let unit = |at: usize| u16::from_str_radix(json.get(at..at + 6)?.strip_prefix("\\u")?, 16).ok();
+    let (mut result, mut next) = (Cow::Borrowed(json), 0);
+    for (at, _) in json.match_indices('\\') {
+        if at < next {
+            continue;
+        }
+        next = at + 2;
+        match (unit(at), unit(at + 6)) {
+            (Some(0xD800..=0xDBFF), Some(0xDC00..=0xDFFF)) => next = at + 12,
+            (Some(0xD800..=0xDFFF), _) => result.to_mut().replace_range(at + 2..at + 6, "fffd"),
+            _ => {}
+        }
+    }
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_lone_surrogates_are_replaced() {
+        for (given, expected) in [
+            (r#""a\ud83d""#, r#""a\ufffd""#),
+            (r#""\ude00\ud83d\ud83d\ude00""#, r#""\ufffd\ufffd\ud83d\ude00""#),
+            (r#""\\ud83d \u00e9 é\"#, r#""\\ud83d \u00e9 é\"#),
+        ] {
+            assert_eq!(well_formed(given), expected);
+        }
+    }
+}

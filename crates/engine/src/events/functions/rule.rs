@@ -1,0 +1,105 @@
+//! A rule by which events start or signal workflows (docs/events.md#workflows).
+
+use proto::steadfast::api::v1::EventRule;
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::Event;
+use super::event::{NAME_MAX, Written};
+use super::expression::{Expression, Variables};
+use crate::events::functions::Work;
+use crate::machine::{Message, WorkflowTarget, json_payloads};
+use crate::values::limits::Limits;
+use crate::values::rejection::Rejection;
+
+#[derive(Debug)]
+pub struct Rule {
+    pub(crate) given: EventRule,
+    pub(crate) condition: Option<Expression>,
+    workflow_id: Option<Expression>,
+    input: Option<Expression>,
+}
+
+impl Rule {
+    /// # Errors
+    /// INVALID_ARGUMENT with the field that is wrong.
+    pub fn new(given: EventRule) -> Result<Self, Rejection> {
+        let EventRule { name, event, workflow_type, task_queue, signal, .. } = &given;
+        let mistake = if name.is_empty() || event.is_empty() {
+            Some("a rule needs a name and an event")
+        } else if [name, event, workflow_type, task_queue, signal]
+            .iter()
+            .any(|text| text.len() > NAME_MAX)
+        {
+            Some("a name is too long")
+        } else if workflow_type.is_empty() != task_queue.is_empty() {
+            Some("to start a workflow, a rule needs both its type and its task queue")
+        } else if workflow_type.is_empty() && signal.is_empty() {
+            Some("a rule needs a workflow type, a signal, or both")
+        } else if !signal.is_empty() && given.workflow_id.trim().is_empty() {
+            Some("to signal a workflow, a rule needs an expression for its id")
+        } else if task_queue.starts_with("/_sys/") || proto::job_queue(task_queue).is_some() {
+            Some("no workflow can run on this task queue")
+        } else {
+            None
+        };
+        if let Some(mistake) = mistake {
+            return Err(Rejection::InvalidArgument(mistake.to_owned()));
+        }
+        let expression = |field: &str, text: &str| {
+            Expression::optional(text, Variables::Event)
+                .map_err(|why| Rejection::InvalidArgument(format!("{field}: {why}")))
+        };
+        Ok(Self {
+            condition: expression("condition", &given.condition)?,
+            workflow_id: expression("workflow id", &given.workflow_id)?,
+            input: expression("input", &given.input)?,
+            given,
+        })
+    }
+
+    /// The id of the workflow that gets an event, and the message to it.
+    ///
+    /// # Errors
+    /// In words.
+    pub(crate) fn message(
+        &self,
+        event: &Event,
+        parsed: &Value,
+        request_id: String,
+        limits: &Limits,
+        work: &mut Work,
+    ) -> Result<(String, Message), String> {
+        let EventRule { name, workflow_type, task_queue, signal, .. } = &self.given;
+        let workflow_id = self.workflow_id.as_ref().map_or_else(
+            || format!("{name}-{}", event.id),
+            |expression| expression.id(parsed, work),
+        );
+        if !(1..=limits.id_length_max).contains(&workflow_id.len()) {
+            return Err(
+                "the expression for the workflow id gives none, or one that is too long".to_owned()
+            );
+        }
+        let input = match &self.input {
+            Some(input) => input.value(parsed, work)?.to_string(),
+            None => {
+                let written: Written<'_> = serde_json::from_slice(&event.json).unwrap_or_default();
+                written.data.map_or("{}", RawValue::get).to_owned()
+            }
+        };
+        if input.len() > limits.blob_size_error {
+            return Err(format!("the input has more than {} bytes", limits.blob_size_error));
+        }
+        let set = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
+        let target = WorkflowTarget {
+            workflow_id: workflow_id.clone(),
+            workflow_type: set(workflow_type),
+            task_queue: set(task_queue),
+            signal: set(signal),
+        };
+        Ok((
+            workflow_id,
+            target.message(json_payloads(input), format!("event rule {name}"), request_id),
+        ))
+    }
+}

@@ -1,0 +1,42 @@
+//! Spans and times as the SDKs write them: `1h30m`, `2w`, or a date with its offset.
+
+use std::time::Duration;
+
+use crate::values::cron::duration::parse_with_weeks;
+use crate::values::time::{DURATION_MAX, Timestamp};
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum When {
+    After(Duration),
+    At(Timestamp),
+}
+
+/// A span that is not negative. JavaScript writes an empty text for zero.
+///
+/// # Errors
+/// In words.
+pub(crate) fn span(text: &str) -> Result<Duration, String> {
+    let nanos = if text.is_empty() { Some(0) } else { parse_with_weeks(text) };
+    let nanos = nanos.and_then(|nanos| u64::try_from(nanos).ok());
+    let nanos = nanos.ok_or_else(|| format!("{text:?} is no span of time, such as 1h30m"))?;
+    Ok(Duration::from_nanos(nanos).min(DURATION_MAX))
+}
+
+impl When {
+    /// # Errors
+    /// In words.
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        match text.parse::<jiff::Timestamp>() {
+            Ok(date) => Ok(Self::At(Timestamp::from_millis(date.as_millisecond()))),
+            Err(_) => span(text).map(Self::After),
+        }
+    }
+
+    /// Never before `now`.
+    pub(crate) fn from(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::After(span) => now.after(span),
+            Self::At(date) => date.max(now),
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! The machines behind Temporal's API.
+//!
+//! - [`workflow`]: the largest one. [`activity`], [`nexus_operation`]: an activity or an operation without a workflow.
+//! - [`schedule`]: when to start which workflow. [`batch`]: one operation on many executions.
+//! - [`nexus`]: endpoints, callbacks, and the protocol's failures and links.
+//!
+//! May use `machine` and all below it.
+
+pub mod activity;
+pub mod batch;
+pub mod nexus;
+pub mod nexus_operation;
+pub mod schedule;
+pub mod workflow;

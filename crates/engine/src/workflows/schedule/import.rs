@@ -1,0 +1,130 @@
+//! Makes a schedule from what the API of a Temporal server shows of it (docs/moving.md#from-temporal).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use proto::temporal::api::common::v1::WorkflowExecution;
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
+use proto::temporal::api::schedule::v1::ScheduleActionResult;
+use proto::temporal::api::workflowservice::v1::DescribeScheduleResponse;
+use uuid::Uuid;
+
+use super::record::{ChangeKind, Created, Imported};
+use super::state::{RECENT_MAX, Recent, Running, State};
+use super::step::Step;
+use crate::Env;
+use crate::machine::{Reply, Watcher};
+use crate::values::ids::Now;
+use crate::values::time::Timestamp;
+
+/// The other server may take an action this long after its time.
+const LATE_MAX: Duration = Duration::from_secs(5);
+
+/// A schedule on another server.
+#[derive(Debug)]
+pub struct Foreign {
+    schedule_id: String,
+    run_id: Uuid,
+    description: DescribeScheduleResponse,
+    imported: Imported,
+}
+
+impl Foreign {
+    /// The other server gave `description` at the time `read_at`. Its spec is canonical. `run_id` is a new one.
+    pub fn new(
+        schedule_id: String,
+        run_id: Uuid,
+        mut description: DescribeScheduleResponse,
+        read_at: Timestamp,
+    ) -> Self {
+        let info = description.info.take().unwrap_or_default();
+        let time =
+            |wire: Option<proto::Timestamp>| wire.map_or(0, |time| Timestamp::from_proto(&time).0);
+        let (create_time, update_time) = (time(info.create_time), time(info.update_time));
+        let shown = &info.recent_actions[info.recent_actions.len().saturating_sub(RECENT_MAX)..];
+        // Running actions that are no longer recent get the first numbers.
+        let recent: Vec<Recent> = (info.running_workflows.len() as u64 + 1..)
+            .zip(shown)
+            .map(|(number, result)| Recent { number, result: result.clone() })
+            .collect();
+        let running = (1..).zip(&info.running_workflows).map(|(number, execution)| {
+            let same =
+                recent.iter().rfind(|recent| workflow_id(&recent.result) == execution.workflow_id);
+            let number = same.map_or(number, |recent| recent.number);
+            Running { number, execution: execution.clone(), cancelled: false, terminated: false }
+        });
+        let taken = shown.iter().map(|action| time(action.schedule_time));
+        let imported = Imported {
+            create_time,
+            update_time,
+            processed_to: taken
+                .chain([create_time, update_time])
+                .fold(read_at.before(LATE_MAX).0, i64::max),
+            action_count: info.action_count,
+            missed_catchup_window: info.missed_catchup_window,
+            overlap_skipped: info.overlap_skipped,
+            buffer_dropped: info.buffer_dropped,
+            running: running.collect(),
+            recent,
+        };
+        Self { schedule_id, run_id, description, imported }
+    }
+
+    /// The ids of the workflows whose ends the schedule waits for. The caller imports each with its watcher, or calls
+    /// [`Self::ended`].
+    pub fn awaited(&self) -> Vec<(String, Watcher)> {
+        let Imported { running, recent, .. } = &self.imported;
+        let recent =
+            recent.iter().filter(|recent| recent.result.start_workflow_status() == Status::Running);
+        let recent = recent.map(|recent| (recent.number, workflow_id(&recent.result)));
+        let running =
+            running.iter().map(|running| (running.number, &*running.execution.workflow_id));
+        let all: std::collections::BTreeMap<_, _> = running.chain(recent).collect();
+        let watcher = |number| Watcher {
+            id: super::workflow_id(&self.schedule_id),
+            run_id: Bytes::copy_from_slice(self.run_id.as_bytes()),
+            number,
+        };
+        all.into_iter().map(|(number, id)| (id.to_owned(), watcher(number))).collect()
+    }
+
+    /// The workflow of this watcher will not report: it has closed, or does not exist.
+    pub fn ended(&mut self, watcher: &Watcher, status: Status) {
+        self.imported.running.retain(|running| running.number != watcher.number);
+        for recent in
+            self.imported.recent.iter_mut().filter(|recent| recent.number == watcher.number)
+        {
+            recent.result.set_start_workflow_status(status);
+        }
+    }
+
+    /// Returns the schedule's state and its only record. It takes the actions that are due when the server loads it.
+    pub fn import(self, now: &mut Now, env: Env<'_>) -> (State, Bytes) {
+        let id: Arc<str> = super::workflow_id(&self.schedule_id).into();
+        let created = Created {
+            namespace_id: Bytes::copy_from_slice(env.namespace.id.as_bytes()),
+            run_id: Bytes::copy_from_slice(self.run_id.as_bytes()),
+            request_id: self.run_id.to_string(),
+            namespace: env.namespace.name.to_string(),
+            schedule: self.description.schedule,
+            memo: self.description.memo,
+            search_attributes: self.description.search_attributes,
+            schedule_id: self.schedule_id,
+        };
+        let mut state = State::created(id, &created);
+        let mut step = Step::begin(&mut state, now, env);
+        step.change(ChangeKind::Created(Box::new(created)));
+        step.change(ChangeKind::Imported(Box::new(self.imported)));
+        step.finish(0);
+        let record = step.done(Reply::Done).record.unwrap_or_default();
+        (state, record)
+    }
+}
+
+fn workflow_id(action: &ScheduleActionResult) -> &str {
+    action
+        .start_workflow_result
+        .as_ref()
+        .map_or("", |WorkflowExecution { workflow_id, .. }| workflow_id)
+}

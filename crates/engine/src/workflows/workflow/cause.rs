@@ -1,0 +1,114 @@
+//! What is wrong with a workflow, as search attributes: equal problems have equal values, so that people can filter, count
+//! and group them.
+
+use proto::steadfast::api::v1::Reason;
+use proto::temporal::api::failure::v1::failure::FailureInfo;
+use proto::temporal::api::history::v1::history_event::Attributes;
+use sdks::{failure, said};
+
+use super::State;
+use super::state::Problem;
+use crate::machine::STUCK_AFTER;
+use crate::search::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, Value};
+use crate::values::spelling::camel;
+
+/// Why a workflow is stuck or has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Cause {
+    pub(crate) reason: Reason,
+    pub(crate) activity: String,
+    pub(crate) error: String,
+}
+
+impl Cause {
+    fn new(reason: Reason, activity: &str, error: Option<String>) -> Self {
+        Self { reason, activity: activity.to_owned(), error: error.unwrap_or_default() }
+    }
+
+    /// Nothing, for most workflows: then this costs a few comparisons.
+    pub(crate) fn of(state: &State) -> Option<Self> {
+        if !state.is_open() { Self::of_closed(state) } else { Self::of_open(state) }
+    }
+
+    fn of_open(state: &State) -> Option<Self> {
+        let core = &state.core;
+        if let (Some(task), Some(problem)) = (&core.workflow_task, &core.workflow_task_problem) {
+            let reason = task_problem(problem);
+            if problem.failures(task.attempt) >= STUCK_AFTER || !helps_to_wait(reason) {
+                let error = problem.failure.as_deref().map(failure::group_of_code);
+                return Some(Self::new(reason, "", error));
+            }
+        }
+        if let Some(worst) = state.activities.stuck().max_by_key(|activity| activity.attempt) {
+            let error = worst.last_failure.as_deref().map(failure::group);
+            return Some(Self::new(Reason::ActivityFails, worst.type_name(), error));
+        }
+        let failure = state.nexus_operations.stuck().next()?.start.last_failure.as_deref()?;
+        Some(Self::new(Reason::NexusOperationFails, "", Some(failure::group(failure))))
+    }
+
+    fn of_closed(state: &State) -> Option<Self> {
+        match state.core.close.as_ref()?.attributes.as_ref()? {
+            Attributes::WorkflowExecutionFailedEventAttributes(a) => {
+                let failure = a.failure.as_ref()?;
+                let activity =
+                    match failure::step(failure).and_then(|step| step.failure_info.as_ref()) {
+                        Some(FailureInfo::ActivityFailureInfo(info)) => info.activity_type.clone(),
+                        _ => None,
+                    };
+                let activity = activity.unwrap_or_default().name;
+                Some(Self::new(Reason::Failed, &activity, Some(failure::group(failure))))
+            }
+            Attributes::WorkflowExecutionTimedOutEventAttributes(_) => {
+                let activities = state.activities.iter().map(|(_, activity)| activity);
+                let mut activities =
+                    activities.filter(|it| !sdks::session::is_internal_activity(it.type_name()));
+                let running = activities.find(|activity| activity.started.is_some());
+                let activity = running.map_or("", |activity| activity.type_name());
+                Some(Self::new(Reason::TimedOut, activity, None))
+            }
+            _ => None,
+        }
+    }
+
+    /// The value of [`PROBLEM`].
+    pub(crate) fn problem(&self) -> String {
+        camel(self.reason.as_str_name(), "REASON_")
+    }
+
+    /// The search attributes that have a value.
+    pub(crate) fn attributes(self) -> impl Iterator<Item = (&'static str, Value)> {
+        let all = [
+            (PROBLEM, self.problem()),
+            (PROBLEM_ACTIVITY, self.activity),
+            (PROBLEM_ERROR, self.error),
+        ];
+        let all = all.into_iter().filter(|(_, text)| !text.is_empty());
+        all.map(|(name, text)| (name, Value::Keyword(text)))
+    }
+}
+
+/// The rule for a workflow task that does not complete.
+pub(crate) fn task_problem(problem: &Problem) -> Reason {
+    let Some(failure) = &problem.failure else {
+        return match problem.category {
+            Problem::TIMED_OUT => Reason::WorkflowCodeTimesOut,
+            _ => Reason::WorkflowCodeFails,
+        };
+    };
+    let message = &failure::origin(failure).message;
+    if problem.cause.ends_with("NonDeterministicError") || said::is_mismatch(message) {
+        Reason::Nondeterminism
+    } else if said::is_unknown_workflow(message) {
+        Reason::UnknownWorkflowType
+    } else if said::is_blocked(message) {
+        Reason::WorkflowCodeTimesOut
+    } else {
+        Reason::WorkflowCodeFails
+    }
+}
+
+/// Whether another attempt on the same workers may end differently.
+pub(crate) fn helps_to_wait(reason: Reason) -> bool {
+    !matches!(reason, Reason::UnknownWorkflowType | Reason::Nondeterminism)
+}

@@ -1,0 +1,143 @@
+//! A run, as the shard sees any execution.
+
+use proto::temporal::api::history::v1::HistoryEvent;
+
+use super::outbox;
+use super::state::State;
+use crate::Namespace;
+use crate::machine::{Effect, Envelope, ExecutionState, Identity, IndexRow, Kind};
+use crate::values::ids::EventId;
+use crate::values::time::Timestamp;
+
+/// Memory of a state with nothing pending: what was measured of a small workflow, structures and what they
+/// point to.
+const STATE_BYTES: usize = 6 << 10;
+/// What one pending thing weighs besides its payloads.
+const PENDING_BYTES: usize = 512;
+
+impl ExecutionState for State {
+    fn identity(&self) -> Identity<'_> {
+        let Self { workflow_id: ref id, run_id, namespace_id, .. } = *self;
+        Identity { kind: Kind::Workflow, id, run_id, namespace_id }
+    }
+
+    fn seq(&self) -> u64 {
+        self.core.seq
+    }
+
+    fn close_time(&self) -> Option<Timestamp> {
+        self.close_time().map(|at| self.clock_time(at))
+    }
+
+    fn is_open(&self) -> bool {
+        self.is_open()
+    }
+
+    fn next_deadline(&self) -> Option<Timestamp> {
+        self.next_deadline()
+    }
+
+    fn wake_at(&self) -> Option<Timestamp> {
+        self.wake_at()
+    }
+
+    fn at_work(&self, now: Timestamp) -> usize {
+        self.at_work(now)
+    }
+
+    fn ready(&mut self, now: Timestamp) -> Vec<Effect> {
+        super::ready(self, now)
+    }
+
+    fn message(&self, seq: u64) -> Option<Envelope> {
+        outbox::message(self, seq, self.outbox.get(&seq)?)
+    }
+
+    fn server_came_back(&mut self, at: Timestamp) {
+        super::server_came_back(self, at);
+    }
+
+    fn row(&self, namespace: &Namespace) -> IndexRow {
+        super::row(self, namespace)
+    }
+
+    fn weight(&self) -> usize {
+        weight(self)
+    }
+
+    fn size_waiting(&self) -> usize {
+        self.size_waiting()
+    }
+
+    fn next_event_id(&self) -> EventId {
+        self.core.next_event_id
+    }
+
+    fn last_visible_event_id(&self) -> EventId {
+        let stored = self.last_event_id();
+        match self.started_workflow_task() {
+            Some((task, started)) if !task.is_unwritten() => started.event_id.max(stored),
+            _ => stored,
+        }
+    }
+
+    fn has_messages(&self) -> bool {
+        !self.outbox.is_empty()
+    }
+
+    fn is_deleting(&self) -> bool {
+        self.core.deleting
+    }
+
+    /// A workflow task that a worker has, a sticky queue's timeout, a request to a Nexus handler, a callback. Updates that
+    /// are not accepted may be lost once nobody waits for them, with the workflow task that exists for them alone: callers
+    /// send them again.
+    fn is_volatile(&self) -> bool {
+        let task = self.core.workflow_task.as_ref();
+        self.volatile.failures.offer_again_at.is_some()
+            || task.is_some_and(|task| task.started.is_some() || task.sticky_offered.is_some())
+            || self.nexus_operations.any_ready()
+            || self.callbacks.any_ready()
+    }
+
+    fn has_offers(&self) -> bool {
+        self.is_open()
+            && (self.core.workflow_task.is_some()
+                || self.activities.iter().any(|(_, activity)| activity.offered))
+    }
+
+    fn awaits_nexus_answer(&self, id: EventId) -> bool {
+        let operation = self.nexus_operations.get(&id);
+        operation.is_some_and(|operation| operation.is_under_way())
+    }
+}
+
+/// Payloads of pending things are about as large as the events that brought them.
+fn weight(state: &State) -> usize {
+    let pending = state.activities.len() * 2
+        + state.jobs.len()
+        + state.timers.len()
+        + state.children.len()
+        + state.external_signals.len()
+        + state.external_cancels.len()
+        + state.nexus_operations.len() * 2
+        + state.callbacks.len()
+        + state.outbox.len()
+        + state.request_ids.len()
+        + state.updates.len();
+    let admitted: usize = state.volatile.admitted.iter().map(|u| u.size).sum();
+    // An id, and a number or another id.
+    let taken_updates = state.core.start.taken_updates.len();
+    let completed_updates = (state.completed_updates.len() + taken_updates) * 128;
+    let events = state.last_event_id().max(1);
+    let event_bytes = usize::try_from(state.core.history_size / events).unwrap_or(0);
+    let close = state.core.close.as_ref().map_or(0, |_| size_of::<HistoryEvent>());
+    STATE_BYTES
+        + close
+        + (pending + 1) * (PENDING_BYTES + event_bytes)
+        + state.size_beside_history()
+        + state.buffered.len() * size_of::<HistoryEvent>()
+        + admitted
+        + completed_updates
+        + state.workflow_id.len()
+}

@@ -1,0 +1,20 @@
+//! What one step writes to the journal: history events, and the small changes that leave no event.
+//!
+//! The format is protobuf, so that a newer server reads what an older one wrote. The events of a record are one encoded
+//! `History` message. Its bytes are served as they are; those of several records are concatenated.
+
+use bytes::Bytes;
+use prost::Message;
+
+pub use crate::values::formats::workflow::change::Kind as ChangeKind;
+pub use crate::values::formats::workflow::{
+    ActivityHeartbeat, ActivityOptionsUpdated, ActivityPaused, ActivityReset, ActivityRetried,
+    ActivityStarted, ActivityUnpaused, Change, Created, LateChildStarted, Record, ResetFrom,
+    Sticky, TakenRequest, TakenUpdate, UpdateRefused, VersionTransition, WorkflowTaskAttempt,
+};
+
+impl Record {
+    pub fn encode(&self) -> Bytes {
+        self.encode_to_vec().into()
+    }
+}

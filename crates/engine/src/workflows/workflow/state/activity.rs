@@ -1,0 +1,256 @@
+//! A pending activity: scheduled, started, or waiting for its next attempt.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use prost::Message;
+use proto::temporal::api::activity::v1::ActivityOptions;
+use proto::temporal::api::common::v1::{Payloads, RetryPolicy};
+use proto::temporal::api::failure::v1::Failure;
+use proto::temporal::api::history::v1::ActivityTaskScheduledEventAttributes;
+
+use crate::machine::STUCK_AFTER;
+use crate::values::downtime::{put_off, silent_too_long};
+use crate::values::ids::EventId;
+use crate::values::time::{Timestamp, duration};
+
+/// An activity between its scheduled and its close event.
+#[derive(Clone, Debug)]
+pub struct Activity {
+    /// The attributes of ACTIVITY_TASK_SCHEDULED: type, input, queue.
+    pub scheduled: Arc<ActivityTaskScheduledEventAttributes>,
+    /// When the event was recorded.
+    pub first_scheduled_time: Timestamp,
+    /// The timeouts as normalised (docs/behaviour.md#activity-timeouts); zero is none.
+    pub timeouts: Timeouts,
+    /// From 1.
+    pub attempt: i32,
+    /// When the current attempt is or was ready.
+    pub scheduled_time: Timestamp,
+    /// Set while a worker has the current attempt.
+    pub started: Option<AttemptStarted>,
+    /// The last heartbeat's time and details. The details survive retries.
+    pub heartbeat_time: Option<Timestamp>,
+    pub heartbeat_details: Option<Arc<Payloads>>,
+    pub last_failure: Option<Arc<Failure>>,
+    /// The worker that had the previous attempt.
+    pub last_identity: Arc<str>,
+    pub last_ended_time: Option<Timestamp>,
+    /// The ACTIVITY_TASK_CANCEL_REQUESTED event, 0 if none.
+    pub cancel_requested_event_id: EventId,
+    /// Its close is buffered: nothing more can happen to it.
+    pub closing: bool,
+    /// An operator has paused it: no further attempt is handed out, and no timeout counts.
+    pub pause: Option<Arc<Pause>>,
+    /// The whole run is paused: no further attempt is handed out.
+    pub held: bool,
+    /// An operator has reset it while a worker had this attempt. The worker is told.
+    pub reset: bool,
+    /// The reset also forgets its progress, when this attempt ends.
+    pub reset_heartbeat: bool,
+    /// Raised whenever earlier offers become invalid.
+    pub stamp: i32,
+    /// The options that it was scheduled with, once an operator has changed them.
+    pub original_options: Option<Arc<ActivityOptions>>,
+    /// A ready attempt was offered to matching. In memory only.
+    pub offered: bool,
+    /// When the server came back, if this activity was loaded after a restart. In memory only.
+    pub server_back: Timestamp,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Pause {
+    pub time: Timestamp,
+    pub identity: Arc<str>,
+    pub reason: Arc<str>,
+    /// The request's id, by which a repeated request is recognised.
+    pub request_id: Arc<str>,
+}
+
+/// An attempt with a worker.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AttemptStarted {
+    pub time: Timestamp,
+    pub identity: Arc<str>,
+    pub request_id: Arc<str>,
+    /// The task queue on which the worker takes worker commands. Empty if it gets none.
+    pub control_queue: Box<str>,
+}
+
+/// An activity's timeouts; zero is none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Timeouts {
+    /// Over all attempts, from the first schedule.
+    pub schedule_to_close: Duration,
+    /// Of one attempt, from its schedule.
+    pub schedule_to_start: Duration,
+    /// Of one attempt, from its start.
+    pub start_to_close: Duration,
+    /// Between heartbeats.
+    pub heartbeat: Duration,
+}
+
+impl Timeouts {
+    pub(crate) fn of(scheduled: &ActivityTaskScheduledEventAttributes) -> Self {
+        Self {
+            schedule_to_close: duration(scheduled.schedule_to_close_timeout.as_ref()),
+            schedule_to_start: duration(scheduled.schedule_to_start_timeout.as_ref()),
+            start_to_close: duration(scheduled.start_to_close_timeout.as_ref()),
+            heartbeat: duration(scheduled.heartbeat_timeout.as_ref()),
+        }
+    }
+}
+
+impl PartialEq for Activity {
+    fn eq(&self, other: &Self) -> bool {
+        // Everything that is not in memory only.
+        self.scheduled == other.scheduled
+            && self.first_scheduled_time == other.first_scheduled_time
+            && self.timeouts == other.timeouts
+            && self.attempt == other.attempt
+            && self.scheduled_time == other.scheduled_time
+            && self.started == other.started
+            && self.heartbeat_time == other.heartbeat_time
+            && self.heartbeat_details == other.heartbeat_details
+            && self.last_failure == other.last_failure
+            && self.last_identity == other.last_identity
+            && self.last_ended_time == other.last_ended_time
+            && self.cancel_requested_event_id == other.cancel_requested_event_id
+            && self.closing == other.closing
+            && self.pause == other.pause
+            && self.held == other.held
+            && self.reset == other.reset
+            && self.reset_heartbeat == other.reset_heartbeat
+            && self.stamp == other.stamp
+            && self.original_options == other.original_options
+    }
+}
+
+impl Activity {
+    /// The server gives every activity a retry policy.
+    pub fn retry_policy(&self) -> Option<&RetryPolicy> {
+        self.scheduled.retry_policy.as_ref()
+    }
+
+    /// Whether an attempt may be offered once it is ready.
+    pub(crate) fn may_start(&self) -> bool {
+        self.started.is_none() && !self.closing && self.pause.is_none() && !self.held
+    }
+
+    /// Whether it waits for its next attempt.
+    pub(crate) fn backs_off(&self) -> bool {
+        self.attempt > 1 && self.may_start()
+    }
+
+    pub fn task_queue(&self) -> &str {
+        let queue = self.scheduled.task_queue.as_ref();
+        queue.map_or("", |queue| &queue.name)
+    }
+
+    pub fn type_name(&self) -> &str {
+        let kind = self.scheduled.activity_type.as_ref();
+        kind.map_or("", |kind| &kind.name)
+    }
+
+    pub fn options(&self) -> ActivityOptions {
+        let scheduled = &self.scheduled;
+        ActivityOptions {
+            task_queue: scheduled.task_queue.clone(),
+            schedule_to_close_timeout: scheduled.schedule_to_close_timeout,
+            schedule_to_start_timeout: scheduled.schedule_to_start_timeout,
+            start_to_close_timeout: scheduled.start_to_close_timeout,
+            heartbeat_timeout: scheduled.heartbeat_timeout,
+            retry_policy: scheduled.retry_policy.clone(),
+            priority: scheduled.priority.clone(),
+            ..ActivityOptions::default()
+        }
+    }
+
+    pub(crate) fn set_options(&mut self, options: &ActivityOptions) {
+        let scheduled = Arc::make_mut(&mut self.scheduled);
+        scheduled.task_queue.clone_from(&options.task_queue);
+        scheduled.schedule_to_close_timeout = options.schedule_to_close_timeout;
+        scheduled.schedule_to_start_timeout = options.schedule_to_start_timeout;
+        scheduled.start_to_close_timeout = options.start_to_close_timeout;
+        scheduled.heartbeat_timeout = options.heartbeat_timeout;
+        scheduled.retry_policy.clone_from(&options.retry_policy);
+        scheduled.priority.clone_from(&options.priority);
+        self.timeouts = Timeouts::of(scheduled);
+    }
+
+    /// When schedule-to-close ends.
+    pub fn expires_at(&self) -> Option<Timestamp> {
+        deadline(self.first_scheduled_time, self.timeouts.schedule_to_close)
+    }
+
+    /// When the current attempt has waited too long for a worker. Not armed during a retry's back-off.
+    pub(crate) fn schedule_to_start_at(&self) -> Option<Timestamp> {
+        deadline(self.scheduled_time, self.timeouts.schedule_to_start)
+    }
+
+    /// When the activity as a whole times out: at the end of schedule-to-close, or later if its worker could not
+    /// report.
+    pub(crate) fn ends_at(&self) -> Option<Timestamp> {
+        let expires = self.expires_at()?;
+        let Some(started) = &self.started else {
+            return Some(expires);
+        };
+        Some(put_off(expires, started.time, self.server_back))
+    }
+
+    /// When the current attempt has run too long.
+    pub(crate) fn start_to_close_at(&self) -> Option<Timestamp> {
+        let started = self.started.as_ref()?.time;
+        let end = deadline(started, self.timeouts.start_to_close)?;
+        Some(put_off(end, started, self.server_back))
+    }
+
+    /// When the current attempt has been silent too long, from its start or its last heartbeat, whichever is later.
+    pub(crate) fn heartbeat_at(&self) -> Option<Timestamp> {
+        let started = self.started.as_ref()?.time;
+        let heard = started.max(self.heartbeat_time.unwrap_or(started));
+        let timeout = self.timeouts.heartbeat;
+        (!timeout.is_zero()).then(|| silent_too_long(heard, timeout, self.server_back))
+    }
+}
+
+fn deadline(from: Timestamp, timeout: Duration) -> Option<Timestamp> {
+    (timeout > Duration::ZERO).then(|| from.after(timeout))
+}
+
+impl super::table::Entry for Activity {
+    fn due(&self) -> Option<Timestamp> {
+        // A paused activity has no timeouts (docs/behaviour.md#timed-out-activities).
+        if self.closing || self.pause.is_some() {
+            return None;
+        }
+        let dispatch = (self.may_start() && !self.offered).then_some(self.scheduled_time);
+        let waiting = self.started.is_none().then(|| self.schedule_to_start_at()).flatten();
+        [dispatch, waiting, self.start_to_close_at(), self.heartbeat_at(), self.ends_at()]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    fn ready(&self) -> bool {
+        if self.started.is_none() && !self.may_start() {
+            return false;
+        }
+        // Any pending attempt counts, also a started one. Most attempts are short. To load a run once too often costs
+        // one read; to record each start and end would cost two writes.
+        !self.closing
+    }
+
+    fn stuck(&self) -> bool {
+        self.attempt > STUCK_AFTER && !self.closing
+    }
+
+    fn size(&self) -> usize {
+        let details = self.heartbeat_details.as_deref();
+        let failure = self.last_failure.as_deref();
+        let pause = self.pause.as_ref();
+        details.map_or(0, Message::encoded_len)
+            + failure.map_or(0, Message::encoded_len)
+            + pause.map_or(0, |pause| pause.reason.len() + pause.identity.len())
+    }
+}

@@ -1,0 +1,586 @@
+//! A run's mutable state: a fold of its journal. One file per pending thing; `apply.rs` is the fold.
+
+pub mod activity;
+pub(crate) mod apply;
+mod apply_change;
+mod apply_nexus;
+mod apply_operator;
+pub mod callback;
+pub mod child;
+mod create;
+pub mod external;
+pub mod job;
+pub mod journal;
+pub(crate) mod marks;
+pub mod nexus_operation;
+pub mod outbox;
+mod problem;
+pub mod table;
+pub mod time_skipping;
+pub mod timer;
+pub mod update;
+pub mod versioning;
+pub(crate) mod worker_builds;
+pub mod workflow_task;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::temporal::api::common::v1::{Memo, Priority, SearchAttributes};
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
+use proto::temporal::api::history::v1::history_event::Attributes;
+use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEventAttributes};
+use proto::temporal::api::sdk::v1::UserMetadata;
+use uuid::Uuid;
+
+use crate::machine::{Message, NexusCompletion, Origin, Watcher};
+use crate::routing::matching::{Reserved, WorkerId};
+use crate::values::earlier_starts::EarlierStart;
+pub use crate::values::formats::workflow::PauseRequest;
+use crate::values::ids::EventId;
+use crate::values::retry::doubled;
+use crate::values::time::Timestamp;
+use crate::workflows::workflow::record::{ResetFrom, TakenUpdate};
+use activity::{Activity, Pause};
+use callback::Callback;
+use child::Child;
+use external::{ExternalCancel, ExternalSignal};
+use nexus_operation::NexusOperation;
+use outbox::OutboxEntry;
+pub use problem::Problem;
+use table::Table;
+use time_skipping::TimeSkipping;
+use timer::UserTimer;
+use update::{AdmittedUpdate, CompletedUpdate, PendingUpdate};
+use workflow_task::{PendingWorkflowTask, Sticky};
+
+/// How long a child waits for its parent before it asks. A start that came late, or twice, may have opened a child that
+/// its parent does not want.
+const ASK_PARENT_AFTER: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Debug)]
+pub struct State {
+    pub workflow_id: Arc<str>,
+    pub run_id: Uuid,
+    pub namespace_id: Uuid,
+    /// Everything small of which there is only one.
+    pub core: Core,
+    /// Pending activities by scheduled event.
+    pub activities: Table<EventId, Activity>,
+    /// Scheduled event of each pending activity by the workflow's own id for it.
+    pub activity_ids: Table<Arc<str>, ScheduledActivity>,
+    /// The jobs that pending activities wait for, by scheduled event.
+    pub jobs: Table<EventId, job::RequestedJob>,
+    /// Pending timers by the workflow's own id.
+    pub timers: Table<Arc<str>, UserTimer>,
+    /// Pending children by initiated event.
+    pub children: Table<EventId, Child>,
+    /// Pending signals to other workflows by initiated event.
+    pub external_signals: Table<EventId, ExternalSignal>,
+    /// Pending cancel requests to other workflows by initiated event.
+    pub external_cancels: Table<EventId, ExternalCancel>,
+    /// Pending Nexus operations by scheduled event.
+    pub nexus_operations: Table<EventId, NexusOperation>,
+    /// Completion callbacks, in the order in which they came.
+    pub callbacks: Table<u64, Callback>,
+    /// Messages not yet answered, by number.
+    pub outbox: Table<u64, OutboxEntry>,
+    /// The ids of requests that this run accepted, and the latest that earlier runs accepted, with what each caused.
+    pub request_ids: Table<Arc<str>, RequestIdSeen>,
+    /// Events that wait for the started workflow task to end, in the order in which they came.
+    pub buffered: Table<u64, BufferedEvent>,
+    /// Updates that are in history and have no outcome yet, by the caller's id.
+    pub updates: Table<Arc<str>, PendingUpdate>,
+    /// Updates that have an outcome, by the caller's id.
+    pub completed_updates: Table<Arc<str>, CompletedUpdate>,
+    /// What is known in memory only, and may be lost in a crash.
+    pub volatile: Volatile,
+}
+
+/// The scheduled event of an activity id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ScheduledActivity(pub EventId);
+
+impl table::Entry for ScheduledActivity {
+    fn due(&self) -> Option<Timestamp> {
+        None
+    }
+    fn ready(&self) -> bool {
+        false
+    }
+}
+
+/// An event without an id yet.
+#[derive(Clone, Debug, PartialEq)]
+pub struct BufferedEvent(pub Arc<HistoryEvent>);
+
+impl table::Entry for BufferedEvent {
+    fn due(&self) -> Option<Timestamp> {
+        None
+    }
+    fn ready(&self) -> bool {
+        false
+    }
+}
+
+/// The last event that a request id caused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RequestIdSeen {
+    /// Its type, as on the wire.
+    pub event_type: i32,
+    /// Its id; 0 while it is buffered. Negative when an earlier run accepted the request: -1 is the latest of those.
+    pub event_id: EventId,
+    /// A signal with this id was accepted, even if it was not the last request: callers may use one id for several
+    /// requests.
+    pub signaled: bool,
+    /// A start with this id attached itself to the run.
+    pub attached: bool,
+}
+
+impl table::Entry for RequestIdSeen {
+    fn due(&self) -> Option<Timestamp> {
+        None
+    }
+    fn ready(&self) -> bool {
+        false
+    }
+}
+
+/// The small parts of which there is only one. A step clones them when it begins, so everything large is shared.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Core {
+    /// Event 1 and what goes with it.
+    pub start: Arc<Start>,
+    pub status: WorkflowExecutionStatus,
+    /// The close event, once there is one.
+    pub close: Option<Arc<HistoryEvent>>,
+    /// The id that the next event gets.
+    pub next_event_id: EventId,
+    /// Bytes of all events.
+    pub history_size: i64,
+    /// The latest time of any event.
+    pub last_event_time: Timestamp,
+    /// Records in the journal.
+    pub seq: u64,
+    /// The workflow task that is scheduled or started.
+    pub workflow_task: Option<PendingWorkflowTask>,
+    /// Why the last workflow task that did not complete failed.
+    pub workflow_task_problem: Option<Problem>,
+    /// Attempt of the next workflow task: above 1 after failures.
+    pub workflow_task_attempt: i32,
+    /// Started event of the last completed workflow task; 0 before the first.
+    pub previous_started_event_id: EventId,
+    /// Completed event of the last completed workflow task; 0 before the first.
+    pub last_completed_event_id: EventId,
+    pub sticky: Option<Arc<Sticky>>,
+    pub memo: Arc<Memo>,
+    pub search_attributes: Arc<SearchAttributes>,
+    /// A cancel request was recorded or waits in the buffer.
+    pub cancel_requested: bool,
+    /// Signals received, without those that are buffered.
+    pub signal_count: i64,
+    /// Bytes of the events that wait for the started workflow task to end.
+    pub buffered_size: usize,
+    /// How many of these are signals.
+    pub buffered_signals: i64,
+    /// Why there is no first workflow task yet.
+    pub first_task: FirstTask,
+    /// When a child that waits for its parent last heard from it or asked it. At first, when the child started.
+    pub parent_asked_at: Timestamp,
+    /// When the run times out, if ever.
+    pub run_deadline: Option<Timestamp>,
+    /// When the chain times out, if ever.
+    pub execution_deadline: Option<Timestamp>,
+    /// The next message's number.
+    pub outbox_seq: u64,
+    /// The worker version of the last completed workflow task, as on the wire.
+    pub worker_version: Option<Arc<proto::temporal::api::common::v1::WorkerVersionStamp>>,
+    /// The builds that workers have named, the first one first. `None` while there is only one.
+    pub builds: Option<Arc<Vec<String>>>,
+    /// The priority of this run's own tasks.
+    pub priority: Option<Arc<Priority>>,
+    /// The run that a reset opened in place of this one.
+    pub reset_run_id: Option<Uuid>,
+    /// The request of that reset.
+    pub reset_request_id: Option<Arc<str>>,
+    /// The run was closed to make room for a reset.
+    pub ended_by_reset: bool,
+    /// The run will be deleted once every execution that must know of its close has been told.
+    pub deleting: bool,
+    /// Since when, by whom and why the run is paused.
+    pub pause: Option<Arc<Pause>>,
+    /// The latest requests that paused something or ended a pause. A repeated request must not undo what came after it.
+    pub pause_requests: Option<Arc<Vec<PauseRequest>>>,
+    /// How many buffered events pause the run or end a pause. They have taken effect already.
+    pub buffered_pauses: u32,
+    /// Pending activities that an operator has paused.
+    pub paused_activities: usize,
+    /// The binary checksums and build ids that completed a first task, each with its event.
+    pub reset_points: Arc<Vec<proto::temporal::api::workflow::v1::ResetPointInfo>>,
+    /// The run's version. `None` for a run that was never versioned.
+    pub versioning: Option<Arc<versioning::Versioning>>,
+    /// How far the run's own time is ahead. `None` for a run that never had time skipping.
+    pub time_skipping: Option<Arc<TimeSkipping>>,
+}
+
+impl TaskFailures {
+    /// The pause after the second failure.
+    const PAUSE_MIN: Duration = Duration::from_millis(100);
+    const PAUSE_MAX: Duration = Duration::from_secs(600);
+
+    /// When any worker may have the next task.
+    pub(crate) fn rest_until(&self) -> Timestamp {
+        let Some(doublings) = self.count.checked_sub(2) else {
+            return self.started_time;
+        };
+        let pause = doubled(Self::PAUSE_MIN, doublings, Self::PAUSE_MAX);
+        self.started_time.after(pause)
+    }
+
+    /// Restores the failures from the pending task after a restart. The task knows when the last attempt ended, but not when
+    /// it was started. So the pause is longer by the time that the attempt took.
+    pub(crate) fn before(task: &PendingWorkflowTask) -> Self {
+        Self {
+            count: u32::try_from(task.attempt - 1).unwrap_or(0),
+            started_time: task.scheduled_time,
+            worker: task.failed_with,
+            offer_again_at: None,
+        }
+    }
+
+    /// The worker for which the next task is reserved. `None`: any worker may have it. The task is offered again after
+    /// the pause.
+    pub(crate) fn reserve_next(&mut self, now: Timestamp) -> Option<Reserved> {
+        let until = self.rest_until();
+        self.offer_again_at = (until > now).then_some(until);
+        self.offer_again_at.map(|_| Reserved { worker: self.worker, newcomers: true })
+    }
+
+    /// Since when a task has waited for a worker, without the pause.
+    pub(crate) fn ready_since(&self, task: &PendingWorkflowTask, now: Timestamp) -> Timestamp {
+        task.scheduled_time.max(self.rest_until().min(now))
+    }
+}
+
+/// Why the first workflow task is not scheduled, if it is not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FirstTask {
+    /// It was scheduled.
+    Scheduled,
+    /// It waits for a start delay, a cron time or a retry interval to pass.
+    Delayed(Timestamp),
+    /// It waits until the parent has recorded this child's start (docs/behaviour.md#first-workflow-task).
+    AwaitsParent,
+}
+
+/// Event 1, and what belongs to it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Start {
+    /// When the run was created.
+    pub time: Timestamp,
+    /// The time of event 1: an earlier one, when the run was opened by a reset.
+    pub original_time: Timestamp,
+    /// The origin of its first events, when a reset opened it.
+    pub reset: Option<ResetFrom>,
+    /// The attributes of event 1.
+    pub attributes: WorkflowExecutionStartedEventAttributes,
+    /// From event 1.
+    pub user_metadata: Option<UserMetadata>,
+    pub request_id: Arc<str>,
+    pub workflow_type: Arc<str>,
+    pub task_queue: Arc<str>,
+    /// The default for this run's workflow tasks.
+    pub workflow_task_timeout: Duration,
+    /// Zero is none.
+    pub run_timeout: Duration,
+    /// Zero is none.
+    pub execution_timeout: Duration,
+    pub namespace: Arc<str>,
+    /// The schedule that is told how the chain ends, if any.
+    pub watcher: Option<Watcher>,
+    /// The last updates that earlier runs of the chain completed, the latest first.
+    pub taken_updates: Vec<TakenUpdate>,
+    /// The last starts of the workflow id before the one that began this chain, the latest first.
+    pub earlier_starts: Vec<EarlierStart>,
+    /// How the cron's next run begins, if it begins differently from this one.
+    pub cron_start: Option<Box<WorkflowExecutionStartedEventAttributes>>,
+}
+
+/// Known in memory only.
+#[derive(Clone, Debug, Default)]
+pub struct Volatile {
+    /// A close command failed because of buffered events, and its retry must win: while that retry is
+    /// started, signals are refused (docs/behaviour.md#signals).
+    pub close_contended: bool,
+    /// Updates that wait to be accepted or rejected, in the order in which they came.
+    pub admitted: Vec<AdmittedUpdate>,
+    /// The workflow tasks that failed since the last completed one.
+    pub failures: TaskFailures,
+}
+
+/// Workflow tasks that failed or timed out in a row.
+///
+/// The next task follows after a pause, which doubles from the second failure on. The time that the attempt took is
+/// part of the pause, so a task that times out is followed at once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TaskFailures {
+    pub count: u32,
+    /// When the last of them was started.
+    pub started_time: Timestamp,
+    /// The worker that had the last of them.
+    pub worker: WorkerId,
+    /// When the pending task is offered again, to more workers than before.
+    pub offer_again_at: Option<Timestamp>,
+}
+
+impl State {
+    /// Whether the run can still change.
+    pub fn is_open(&self) -> bool {
+        matches!(
+            self.core.status,
+            WorkflowExecutionStatus::Running | WorkflowExecutionStatus::Paused
+        )
+    }
+
+    /// Whether an operator has paused the run. A paused run accepts requests, but gives no tasks to workers.
+    pub(crate) fn is_paused(&self) -> bool {
+        self.core.status == WorkflowExecutionStatus::Paused
+    }
+
+    /// The types of its paused activities, each once.
+    pub(crate) fn paused_activity_types(&self) -> BTreeSet<&str> {
+        let paused = self.activities.iter().filter(|(_, a)| a.pause.is_some());
+        paused.map(|(_, activity)| activity.type_name()).collect()
+    }
+
+    /// The started workflow task, if one is with a worker.
+    pub(crate) fn started_workflow_task(
+        &self,
+    ) -> Option<(&PendingWorkflowTask, &workflow_task::TaskStarted)> {
+        let task = self.core.workflow_task.as_ref()?;
+        Some((task, task.started.as_ref()?))
+    }
+
+    /// When this run must be processed next: the earliest of all its timers and timeouts
+    /// (docs/architecture.md#tasks-and-messages). `None` when only a request or a message can change it.
+    pub fn next_deadline(&self) -> Option<Timestamp> {
+        let callback = self.callbacks.first_due().map(|(at, _)| at);
+        if !self.is_open() {
+            return callback.map(|at| self.clock_time(at));
+        }
+        let core = &self.core;
+        let delayed = match core.first_task {
+            FirstTask::Delayed(_) if self.is_paused() => None,
+            FirstTask::Delayed(at) => Some(at),
+            FirstTask::Scheduled => None,
+            FirstTask::AwaitsParent => self.ask_parent_at(),
+        };
+        [
+            core.run_deadline,
+            core.execution_deadline,
+            delayed,
+            core.workflow_task.as_ref().and_then(PendingWorkflowTask::due),
+            self.activities.first_due().map(|(at, _)| at),
+            self.timers.first_due().map(|(at, _)| at),
+            self.nexus_operations.first_due().map(|(at, _)| at),
+            self.volatile.failures.offer_again_at,
+            core.time_skipping.as_ref().and_then(|own| own.pending_fast_forward()),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+        .map(|at| self.clock_time(at))
+    }
+
+    /// When a child that still waits for its parent asks it. `None` once it has asked. Before its first workflow task,
+    /// its outbox holds nothing else.
+    pub(crate) fn ask_parent_at(&self) -> Option<Timestamp> {
+        (self.core.first_task == FirstTask::AwaitsParent && self.outbox.is_empty())
+            .then(|| self.core.parent_asked_at.after(ASK_PARENT_AFTER))
+    }
+
+    /// When a restarted server must load this run: at once if something waits for a worker or for delivery, else at the
+    /// next deadline.
+    pub fn wake_at(&self) -> Option<Timestamp> {
+        let stored = |task: &PendingWorkflowTask| !task.speculative;
+        let task_ready = self.is_open() && self.core.workflow_task.as_ref().is_some_and(stored);
+        let activity_ready = self.is_open() && self.activities.any_ready();
+        let asked =
+            (self.is_open() && self.nexus_operations.any_ready()) || self.callbacks.any_ready();
+        if task_ready || activity_ready || asked || self.outbox.any_ready() {
+            return Some(Timestamp::MIN);
+        }
+        self.next_deadline()
+    }
+
+    /// How many others work for this run, or should: workers, Nexus handlers, and receivers of its messages.
+    pub fn at_work(&self, now: Timestamp) -> usize {
+        let now = self.own_time(now);
+        let is_waiting = |activity: &Activity| {
+            activity.started.is_none()
+                && (activity.held || activity.pause.is_some() || activity.scheduled_time > now)
+        };
+        let with_worker = |task: &PendingWorkflowTask| task.started.is_some() || !self.is_paused();
+        let outside =
+            usize::from(!self.outbox.is_empty()) + usize::from(self.callbacks.any_ready());
+        if !self.is_open() {
+            return outside;
+        }
+        let activities = self.activities.iter();
+        outside
+            + usize::from(self.core.workflow_task.as_ref().is_some_and(with_worker))
+            + usize::from(self.nexus_operations.any_ready())
+            + activities.filter(|(_, activity)| !activity.closing && !is_waiting(activity)).count()
+    }
+
+    pub fn priority(&self) -> Option<&Priority> {
+        self.core.priority.as_deref()
+    }
+
+    pub fn first_execution_run_id(&self) -> &str {
+        &self.core.start.attributes.first_execution_run_id
+    }
+
+    pub(crate) fn buffered_events(&self) -> impl Iterator<Item = &HistoryEvent> {
+        self.buffered.iter().map(|(_, event)| &*event.0)
+    }
+
+    /// Bytes that the run holds outside its history: progress, failures and buffered events.
+    pub(crate) fn size_beside_history(&self) -> usize {
+        self.activities.size()
+            + self.nexus_operations.size()
+            + self.callbacks.size()
+            + self.core.buffered_size
+    }
+
+    /// Bytes that wait in memory for a worker: updates that are not accepted, and events behind a started workflow task.
+    pub(crate) fn size_waiting(&self) -> usize {
+        let admitted: usize = self.volatile.admitted.iter().map(|u| u.size).sum();
+        let is_started = self.started_workflow_task().is_some();
+        admitted + if is_started { self.core.buffered_size } else { 0 }
+    }
+
+    pub fn close_time(&self) -> Option<Timestamp> {
+        let event = self.core.close.as_ref()?;
+        event.event_time.as_ref().map(Timestamp::from_proto)
+    }
+
+    /// When the first workflow task may run: the start plus the delay.
+    pub fn execution_time(&self) -> Timestamp {
+        if self.core.start.reset.is_some() {
+            return self.core.start.time;
+        }
+        let backoff = self.core.start.attributes.first_workflow_task_backoff.as_ref();
+        self.core.start.time.after(crate::values::time::duration(backoff))
+    }
+
+    /// The run that recorded an event: this one, or an earlier one whose events a reset has copied.
+    pub(crate) fn origin_of(&self, event_id: EventId) -> String {
+        let origin = Origin::of(self.origins(), event_id);
+        origin.map_or_else(|| self.run_id.to_string(), str::to_owned)
+    }
+
+    /// The origins of its first events, if a reset opened it.
+    pub(crate) fn origins(&self) -> &[Origin] {
+        let reset = self.core.start.reset.as_ref();
+        reset.map_or(&[][..], |reset| &reset.origins)
+    }
+
+    /// Whether this request has opened the run: by a reset, or by the original start.
+    pub(crate) fn was_opened_by(&self, request_id: &str) -> bool {
+        let start = &self.core.start;
+        let reset = start.reset.as_ref();
+        *start.request_id == *request_id
+            || reset.is_some_and(|reset| reset.request_id == request_id)
+    }
+
+    /// The run that a reset by this request has opened in place of this one.
+    pub(crate) fn was_reset_by(&self, request_id: &str) -> Option<Uuid> {
+        let known = self.core.reset_request_id.as_deref() == Some(request_id);
+        self.core.reset_run_id.filter(|_| known)
+    }
+
+    /// The run that must get a message instead of this one, if any.
+    pub fn forwards(&self, message: &Message) -> Option<Uuid> {
+        match message {
+            // A reset has put another run in place of the parent.
+            Message::ChildAwaits(_) if !self.is_open() => self.core.reset_run_id,
+            Message::ParentAwaits(first) => {
+                if self.first_execution_run_id() != first {
+                    // The workflow id now belongs to another chain.
+                    return Uuid::parse_str(first).ok().filter(|first| *first != self.run_id);
+                }
+                let successor = || Uuid::parse_str(self.successor_run_id()?).ok();
+                self.core.reset_run_id.or_else(successor)
+            }
+            Message::NexusOperationCompleted(completion) => self.forwards_result(completion),
+            _ => None,
+        }
+    }
+
+    /// The run that must get the result of a Nexus operation instead of this one, if any. The caller may have continued
+    /// as new: its operations stay with the run that scheduled them, which keeps the results for a reset.
+    pub fn forwards_result(&self, completion: &NexusCompletion) -> Option<Uuid> {
+        let request_id = completion.request_id.as_str();
+        let operation = self.nexus_operations.get(&completion.scheduled_event_id);
+        let is_known = operation.is_some_and(|o| o.scheduled.request_id == request_id)
+            || self.request_ids.contains(request_id);
+        let caller = Uuid::parse_str(&completion.caller_run_id).ok();
+        caller.filter(|caller| !is_known && *caller != self.run_id)
+    }
+
+    /// The id of the last stored event.
+    pub fn last_event_id(&self) -> EventId {
+        self.core.next_event_id - 1
+    }
+
+    /// The run id of the successor, from the close event, if the chain continues.
+    pub fn successor_run_id(&self) -> Option<&str> {
+        successor_run_id(self.core.close.as_ref()?)
+    }
+
+    /// Equality of everything durable: what a fold of the journal must reproduce
+    /// (docs/architecture.md#state-and-history).
+    pub fn same_durable(&self, other: &Self) -> bool {
+        let forget = |state: &Self| {
+            let mut core = state.core.clone();
+            core.workflow_task.take_if(|task| task.speculative);
+            if let Some(task) = &mut core.workflow_task {
+                task.started = None;
+                task.sticky_offered = None;
+            }
+            core
+        };
+        self.workflow_id == other.workflow_id
+            && self.run_id == other.run_id
+            && self.namespace_id == other.namespace_id
+            && forget(self) == forget(other)
+            && self.activities == other.activities
+            && self.activity_ids == other.activity_ids
+            && self.timers == other.timers
+            && self.children == other.children
+            && self.external_signals == other.external_signals
+            && self.external_cancels == other.external_cancels
+            && self.nexus_operations == other.nexus_operations
+            && self.callbacks == other.callbacks
+            && self.jobs == other.jobs
+            && self.outbox == other.outbox
+            && self.request_ids == other.request_ids
+            && self.buffered_events().eq(other.buffered_events())
+            && self.updates == other.updates
+            && self.completed_updates == other.completed_updates
+    }
+}
+
+/// The run that follows the run with this close event, if the chain continues.
+pub fn successor_run_id(close: &HistoryEvent) -> Option<&str> {
+    let id = match close.attributes.as_ref()? {
+        Attributes::WorkflowExecutionCompletedEventAttributes(a) => &a.new_execution_run_id,
+        Attributes::WorkflowExecutionFailedEventAttributes(a) => &a.new_execution_run_id,
+        Attributes::WorkflowExecutionTimedOutEventAttributes(a) => &a.new_execution_run_id,
+        Attributes::WorkflowExecutionContinuedAsNewEventAttributes(a) => &a.new_execution_run_id,
+        _ => return None,
+    };
+    (!id.is_empty()).then_some(id)
+}

@@ -1,0 +1,67 @@
+//! `why`: the explanation of a run in a story, with surroundings from the words.
+
+use super::script::{Played, Script};
+use crate::explain;
+use crate::explain::Workflow;
+use crate::tests::why::{around, queue, shown};
+use crate::tests::words::Words;
+
+impl Script {
+    /// `why wf=W activity=A`, and the words of [`crate::tests::why`].
+    pub(super) fn why(&mut self, words: &mut Words) -> Played {
+        let run = self.target(words)?;
+        let (state, now) = (&self.world.runs[run].state, self.world.now);
+        let activity = words.text("activity");
+        let workflow = match &activity {
+            Some(id) => Workflow::of_activity(state, id, now).ok_or("no such activity")?,
+            None => Workflow::of(state, now),
+        };
+        let mut around = around(words, self.world.now);
+        let queue = queue(words, self.world.now);
+        around.queues = workflow.queues().into_iter().map(|name| (name, queue.clone())).collect();
+        if activity.is_some() {
+            return Ok(shown(&explain::activity(&workflow, &around)));
+        }
+        around.recent = explain::Recent::read(&self.world.runs[run].audit.history);
+        for (initiated, id) in workflow.awaited("default") {
+            let Some(child) = self.world.current(id) else { continue };
+            let child = Workflow::of(&self.world.runs[child].state, self.world.now);
+            around.children.insert(initiated, explain::workflow(&child, &around));
+        }
+        Ok(shown(&explain::workflow(&workflow, &around)))
+    }
+}
+
+/// The rules look at some activities of a workflow, but people can ask about each of them.
+#[test]
+fn one_of_many_activities_is_explained() {
+    let mut script = Script::new();
+    script.quiet = true;
+    let mut play = |line: &str| script.play(line).map_err(|fault| fault.to_string());
+    let ids = 0..=explain::LOOKED_AT_MAX;
+    let commands: Vec<_> = ids.clone().map(|id| format!("ScheduleActivity id=a{id}")).collect();
+    play("start").unwrap();
+    play(&format!("worker completes commands=({})", commands.join(", "))).unwrap();
+    for id in ids {
+        let why = play(&format!("why activity=a{id}")).unwrap();
+        assert!(why.contains("is about to run on a worker"), "a{id}: {why}");
+    }
+    assert!(play("why activity=other").is_err());
+    play("activity starts id=a0").unwrap();
+    let why = play("why").unwrap();
+    assert!(why.contains("At least 49 others wait for a free worker."), "{why}");
+}
+
+#[test]
+fn long_texts_from_outside_are_cut() {
+    let long = "x".repeat(100_000);
+    for line in ["terminate reason=", "pause reason=", "worker fails failure="] {
+        let mut script = Script::new();
+        script.quiet = true;
+        let mut play = |line: &str| script.play(line).map_err(|fault| fault.to_string()).unwrap();
+        play("start");
+        play(&format!("{line}{long}"));
+        let why = play("why");
+        assert!(why.contains("xx…") && why.len() < 2000, "{line}: {} bytes", why.len());
+    }
+}
