@@ -214,7 +214,7 @@ OTHER_INNGEST_PATHS = {"/v0/connect", "/v1/realtime/connect", "/v1/realtime/sse"
 
 
 def test_every_path_for_inngest_with_every_role(secured):
-    router = (Path(__file__).parents[2] / "crates/server/src/http/functions/mod.rs").read_text()
+    router = (Path(__file__).parents[2] / "crates/http/src/functions/mod.rs").read_text()
     untried = set(re.findall(r'\.route\("(.*?)"', router)) - {path for _, path, _, _ in INNGEST_ROUTES}
     assert untried == OTHER_INNGEST_PATHS
     world, wrong = World(secured), []

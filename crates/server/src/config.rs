@@ -45,8 +45,8 @@ pub(crate) use self::remote::{Remote, Security};
 use self::tls::TlsFlags;
 pub(crate) use self::tools::{AlertsCommand, Doctor, Tool, Why};
 use self::traces::TraceFlags;
-use crate::access::SignInOptions;
 use crate::server::{AccessOptions, CodecOptions};
+use ::access::SignInOptions;
 
 /// A durable-execution server that speaks Temporal's API.
 #[derive(Debug, Parser)]

@@ -6,13 +6,11 @@ use std::time::Duration;
 
 use engine::routing::deployment::{DrainagePace, Version};
 use engine::values::time::Timestamp;
+use node::deployments::Deployments;
+use node::shard::CallError;
+use node::{Node, visibility};
 use tokio::sync::watch;
 use uuid::Uuid;
-
-use crate::deployments::Deployments;
-use crate::node::Node;
-use crate::shard::CallError;
-use crate::visibility;
 
 /// The pause after a check that failed because the store was unavailable.
 const TRY_AGAIN_AFTER: Duration = Duration::from_secs(5);

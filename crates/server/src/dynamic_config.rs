@@ -5,11 +5,10 @@ use std::time::Duration;
 use engine::routing::deployment::DrainagePace;
 use engine::values::cron::duration;
 use engine::values::limits::{AllowedAddress, Limits};
+use node::POLL_HOLD_MAX;
+use node::outbound::functions::DRAIN_TIMEOUT;
 use proto::steadfast::api::v1::Quota;
 use serde_json::Value;
-
-use crate::functions::DRAIN_TIMEOUT;
-use crate::node::POLL_HOLD_MAX;
 
 /// Test suites and test environments of SDKs always switch these on. In this server they are always on.
 const ALWAYS_ON: [&str; 23] = [

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, Write};
 use std::sync::{Arc, Condvar, PoisonError};
 use std::time::Duration;
 
-use crate::sync::{Mutex, lock};
+use base::sync::{Mutex, lock};
 
 /// The most bytes that may wait to be written. Messages above this limit are lost.
 const WAITING_MAX: usize = 8 << 20;

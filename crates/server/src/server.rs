@@ -4,14 +4,29 @@
 mod start;
 
 use std::collections::BTreeMap;
-use std::io;
-use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{io, mem};
 
+use access::OpenError;
+pub use access::{
+    AccessOptions, ClaimNames, FirstAdmin, JwtOptions, NewAdmin, OidcOptions, SessionOptions,
+    SignInOptions,
+};
+use api::{Caller, Frontend, FrontendParts, Metadata, batch_driver};
+use base::clock::SystemClock;
+pub use base::secret::Secret;
 use bytes::Bytes;
 use http::HeaderMap;
+use net::tls::{self, Tls};
+pub use net::tls::{TlsError, TlsOptions, TlsPort};
+pub use net::web_client::AppTransport;
+use node::CACHE_BYTES_MAX;
+pub use node::peers::{PeerHandler, Transport, TransportError};
+use node::time_skipping::TimeSkipping;
 use store::{Store, StoreError};
+pub use telemetry::traces::TraceOptions;
+use telemetry::traces::{Exporter, Tracer};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -20,24 +35,10 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use self::start::{Background, Stored};
-use crate::access::OpenError;
-pub use crate::access::{AccessOptions, ClaimNames, FirstAdmin, JwtOptions, NewAdmin, Secret};
-pub use crate::access::{OidcOptions, SessionOptions, SignInOptions};
 pub use crate::alerts::AlertOptions;
-use crate::batch;
-use crate::clock::SystemClock;
 use crate::cluster::Cluster;
 pub use crate::cluster::ClusterOptions;
 use crate::dynamic_config::Settings;
-use crate::grpc::{Caller, Frontend, FrontendParts, Metadata};
-use crate::node::CACHE_BYTES_MAX;
-pub use crate::peers::{PeerHandler, Transport, TransportError};
-use crate::time_skipping::TimeSkipping;
-use crate::tls::{self, Tls};
-pub use crate::tls::{TlsError, TlsOptions, TlsPort};
-pub use crate::traces::TraceOptions;
-use crate::traces::{Exporter, Tracer};
-pub use crate::web_client::AppTransport;
 
 /// How to run a server.
 pub struct Options {
@@ -209,7 +210,7 @@ impl Server {
         background.keep_fresh(&frontend, options.settings.drainage);
         background.call_apps(&frontend, handed.function_offers, mem::take(&mut options.app_urls));
         let alert_leader = background.send_alerts(&frontend, options.alerts.take());
-        batch::serve(&frontend, handed.batch_operations);
+        batch_driver::serve(&frontend, handed.batch_operations);
         let cluster = match frontend.node.peers.clone() {
             Some(peers) => Some(Cluster::join(&frontend, peers, alert_leader).await),
             None => None,
@@ -356,6 +357,8 @@ impl Api {
 mod tests {
     use std::sync::atomic::Ordering;
 
+    use node::registry::namespaces::SYSTEM_ID;
+    use node::time_skipping::RETENTION_S;
     use proto::Request;
     use proto::temporal::api::common::v1::WorkflowType;
     use proto::temporal::api::namespace::v1::NamespaceConfig;
@@ -364,14 +367,11 @@ mod tests {
         RegisterNamespaceRequest, StartWorkflowExecutionRequest, UpdateNamespaceRequest,
     };
     use store::MemoryStore;
+    use test_stores::{FaultyStore, Folder};
     use tokio::time::Instant;
     use tonic::Code;
 
     use super::*;
-    use crate::namespaces::SYSTEM_ID;
-    use crate::node::tests::faulty_store::FaultyStore;
-    use crate::test_folder::Folder;
-    use crate::time_skipping::RETENTION_S;
 
     async fn start_workflow(server: &Server) -> Result<Bytes, Status> {
         let request = StartWorkflowExecutionRequest {

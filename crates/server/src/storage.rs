@@ -6,17 +6,17 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::clock::wall_time;
 use engine::values::time::Timestamp;
+use node::peers::{AUTH, Contact, Endpoint};
 use store::{
     BoxFuture, Durability, Ended, Joining, Member, Membership, MemoryStore, PostgresAddress,
     PostgresError, PostgresStore, SqliteStore, Store, StoreError,
 };
 use tokio::net::{TcpListener, UdpSocket};
 
-use crate::clock::wall_time;
 use crate::cluster::ClusterOptions;
 use crate::config::{ClusterFlags, Dev};
-use crate::peers::{AUTH, Contact, Endpoint};
 
 pub(crate) struct Storage {
     pub(crate) store: Arc<dyn Store>,

@@ -153,7 +153,7 @@ mod server {
     named! { Ports }
     fields! { Ports: grpc, http, ui, metrics }
     named! {
-        StartError: Debug, Error, From<steadfast::store::StoreError>, From<std::io::Error>,
+        StartError: Debug, Error, From<store::StoreError>, From<std::io::Error>,
         From<TlsError>
     }
     variants! { StartError: Store(0), Port(0), Content(0), Codec(0), Tls(0), Access(0) }

@@ -2,11 +2,10 @@
 
 use std::fmt::Write as _;
 
+use api::ProblemKind;
 use engine::values::time::Timestamp;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
-
-use crate::grpc::ProblemKind;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Alert {

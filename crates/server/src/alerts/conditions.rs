@@ -3,10 +3,13 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use api::ProblemKind;
 use engine::explain::{plain, problem};
 use engine::values::spelling::camel;
 use engine::values::time::Timestamp;
 use jiff::tz::TimeZone;
+use net::tls::{CertificateKind, Validity};
+use node::cluster::problems;
 use prose::duration::rounded;
 use prose::{cut, size};
 use proto::steadfast::api::v1::{ClusterProblem, Level, Problem, Reason, Text, span};
@@ -14,9 +17,6 @@ use store::Disk;
 use ui::{Runbook, segment};
 
 use super::alert::{Alert, Severity, Source, fingerprint};
-use crate::cluster_problems;
-use crate::grpc::ProblemKind;
-use crate::tls::{CertificateKind, Validity};
 
 const DISK_ALMOST_FULL: &str = "DiskAlmostFull";
 const SERVER_ERRORS: &str = "ServerErrors";
@@ -37,7 +37,7 @@ pub(crate) fn reasons() -> Vec<String> {
     let of_store = ProblemKind::ALL.into_iter().flat_map(reasons_of);
     let of_server = [DISK_ALMOST_FULL, SERVER_ERRORS, CERTIFICATE_EXPIRES].map(str::to_owned);
     let fault = name(Reason::ServerRefusesWrites);
-    let of_server = of_server.into_iter().chain(cluster_problems::REASONS.map(str::to_owned));
+    let of_server = of_server.into_iter().chain(problems::REASONS.map(str::to_owned));
     of_store.chain(of_queues.map(name)).chain([fault]).chain(of_server).collect()
 }
 

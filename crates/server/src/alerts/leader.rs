@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use node::Node;
+use node::peers::{Kind, LEADER_SHARD, Links, PeerRequest, Peers, id_of};
 use prost::Message;
 use store::View;
 use tokio::sync::watch;
@@ -12,8 +14,6 @@ use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use super::alert::Alert;
-use crate::node::Node;
-use crate::peers::{Kind, LEADER_SHARD, Links, PeerRequest, Peers, id_of};
 
 /// How long a node waits for the one before it to store its note, and how often it asks.
 const RELIEF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_millis(50));
@@ -162,11 +162,11 @@ impl WritesElsewhere {
 
 #[cfg(test)]
 mod tests {
+    use node::peers::Link;
     use store::Member;
     use tokio::time::Instant;
 
     use super::*;
-    use crate::peers::Link;
 
     #[test]
     fn a_node_only_stands_in_if_it_cannot_take_the_shard() {

@@ -20,6 +20,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::Frontend;
+use base::clock::{Clock as _, SystemClock};
+use base::sync::{Mutex, lock};
 use futures_util::future::join_all;
 use store::StoreError;
 use tokio::sync::{Notify, watch};
@@ -36,9 +39,6 @@ pub(crate) use self::search::Thresholds;
 use self::search::{InNamespaces, InServer};
 pub(crate) use self::tracker::Timing;
 use self::tracker::{News, Tracker};
-use crate::clock::{Clock as _, SystemClock};
-use crate::grpc::Frontend;
-use crate::sync::{Mutex, lock};
 
 /// The note in the store that has the tracker.
 const NOTE: &str = "alerts";

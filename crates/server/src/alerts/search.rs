@@ -4,18 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::{Frontend, ProblemKind, unserved_problems};
 use engine::Namespace;
 use engine::values::time::Timestamp;
+use node::cluster::problems::{self, FENCE_COUNTS_FOR};
+use node::{Fault, Node};
 use proto::steadfast::api::v1::{DescribeClusterResponse, Replication};
 use uuid::Uuid;
 
 use super::alert::{Alert, Source};
 use super::conditions;
 use super::conditions::RecentCalls;
-use crate::cluster_problems;
-use crate::cluster_problems::FENCE_COUNTS_FOR;
-use crate::grpc::{Frontend, ProblemKind, unserved_problems};
-use crate::node::{Fault, Node};
 
 /// How many groups of workflows of each kind, schedules and task queues the search examines in a namespace.
 const GROUPS_MAX: usize = 100;
@@ -260,7 +259,7 @@ impl InServer {
     /// What this node sees of the others, and of the standbys. A fence lasts at least for `window`, or its alert would not fire.
     async fn in_cluster(&mut self, node: &Node, is_idle: bool, window: Duration) -> Vec<Alert> {
         let was_sound =
-            self.replication.as_ref().is_none_or(|it| cluster_problems::of_standbys(it).is_empty());
+            self.replication.as_ref().is_none_or(|it| problems::of_standbys(it).is_empty());
         if !is_idle || !was_sound || self.must_ask_again {
             let told = node.replication().await.map(|told| self.replication = told);
             self.must_ask_again = told.is_err();
@@ -277,16 +276,18 @@ impl InServer {
 mod tests {
     use std::sync::atomic::Ordering::SeqCst;
 
+    use api::test_env::env_without_drivers;
+    use api::{Caller, Metadata, WORKFLOW_SERVICE};
+    use base::sync::lock;
     use prost::Message as _;
     use proto::temporal::api::common::v1::WorkflowType;
     use proto::temporal::api::taskqueue::v1::TaskQueue;
+    use proto::temporal::api::workflowservice::v1::{
+        RegisterNamespaceRequest, StartWorkflowExecutionRequest,
+    };
+    use test_stores::FaultyStore;
 
     use super::*;
-    use crate::grpc::api::{RegisterNamespaceRequest, StartWorkflowExecutionRequest};
-    use crate::grpc::test_env::env_without_drivers;
-    use crate::grpc::{Caller, Metadata, WORKFLOW_SERVICE};
-    use crate::node::tests::faulty_store::FaultyStore;
-    use crate::sync::lock;
 
     const HOUR: Duration = Duration::from_secs(3600);
     const THRESHOLDS: Thresholds = Thresholds { backlog_age: HOUR, disk_free_percent: 10 };

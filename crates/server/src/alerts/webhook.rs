@@ -7,10 +7,10 @@ use base64::engine::general_purpose::STANDARD;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{Request, Uri};
 use http_body_util::Full;
+use net::web_client::{WebClient, web_address};
 use ring::hmac;
 
 use super::message::Message;
-use crate::web_client::{WebClient, web_address};
 
 /// How long a receiver may take to answer.
 const PATIENCE: Duration = Duration::from_secs(10);

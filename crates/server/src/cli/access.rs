@@ -2,6 +2,9 @@
 
 use std::io::{Write, stderr, stdin};
 
+use access::changes::{KEY, USER};
+use access::role_name;
+use base::secret::Secret;
 use jiff::tz::TimeZone;
 use prost::Name;
 use proto::steadfast::api::v1 as own;
@@ -9,8 +12,6 @@ use proto::steadfast::api::v1 as own;
 use super::connect::Server;
 use super::page::{Look, printable};
 use super::print::{json, table};
-use crate::access::changes::{KEY, USER};
-use crate::access::{Secret, role_name};
 use crate::config::TextOrJson;
 use crate::config::access_command::{Access, AccessCommand, Purpose, RoleOf};
 

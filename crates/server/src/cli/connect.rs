@@ -4,6 +4,9 @@ use std::error::Error;
 use std::io;
 use std::path::Path;
 
+use access::ALL;
+use api::is_about_role;
+use base::secret::Secret;
 use client::tls::{Identity, Tls, Trust};
 use client::{ApiKey, Client, ConnectOptions};
 use proto::temporal::api::errordetails::v1::PermissionDeniedFailure;
@@ -11,9 +14,7 @@ use rustls::{AlertDescription, CertificateError};
 use tonic::{Code, Status};
 
 use super::page::printable;
-use crate::access::{ALL, Secret};
 use crate::config::{Remote, Security};
-use crate::grpc::is_about_role;
 
 /// A server that a command calls. Each error is one line for people.
 pub(super) struct Server<'a> {

@@ -24,7 +24,7 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 
 use crate::config::{AlertsCommand, Command, CommandLine, Tool, explain};
-use crate::dev;
+use crate::run;
 
 /// Does what the command line says, and returns the exit code of the process.
 pub fn main() -> ExitCode {
@@ -40,7 +40,7 @@ pub fn main() -> ExitCode {
     let tool = match line.command {
         Command::Serve(serve) => {
             let (dev, test) = serve.settings();
-            return dev::serve_until_stopped(dev, test.as_ref(), &line.from_file);
+            return run::serve_until_stopped(dev, test.as_ref(), &line.from_file);
         }
         Command::Tool(tool) => tool,
     };

@@ -5,14 +5,14 @@ use std::io::{IsTerminal as _, Write as _, stderr, stdin, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use prose::counted;
 use store::Check;
+use transfer::temporal::{Report, Source};
+use transfer::{MoveError, Place, backup, temporal};
 
 use super::connect::{connect_with_hint, failure};
 use super::page::printable;
 use crate::config::moving::{Backup, Export, Import, Moving, Restore, StoreFlags};
-use crate::moving::temporal::{self, Report, Source};
-use crate::moving::{self, MoveError, Place, backup};
-use prose::counted;
 
 /// The whole output, and the exit code.
 pub(super) async fn moving(command: &Moving) -> Result<(String, ExitCode), String> {
@@ -31,7 +31,7 @@ async fn export(asked: &Export) -> Result<String, MoveError> {
     if file.is_none() && stdout().is_terminal() {
         return Err(refused("name a file for the export, or pipe it into `steadfast import`"));
     }
-    let counts = moving::export::export(&place, file, asked.live, asked.overwrite).await?;
+    let counts = transfer::export::export(&place, file, asked.live, asked.overwrite).await?;
     match file {
         Some(file) => Ok(format!("Exported {place} to {}:\n{counts}", file.display())),
         // The import at the other end of the pipe may still fail, and a report from here would read like its success.
@@ -61,7 +61,7 @@ async fn import(asked: &Import) -> Result<(String, ExitCode), MoveError> {
     } else if file.is_none() && stdin().is_terminal() {
         return Err(refused("name the file of an export, pipe one in, or pass --from-temporal"));
     } else {
-        format!("Imported into {place}:\n{}", moving::import::import(&place, file).await?)
+        format!("Imported into {place}:\n{}", transfer::import::import(&place, file).await?)
     };
     Ok((text, ExitCode::SUCCESS))
 }

@@ -1,10 +1,10 @@
 //! Writes the answers of a server as tables for people, and as JSON for scripts.
 
+use base::descriptors;
 use prost::Name;
 use prost_reflect::DynamicMessage;
 
 use super::page::{Look, printable};
-use crate::descriptors;
 
 /// A message as the HTTP API has it.
 pub(super) fn json<M: Name>(message: &M) -> Result<String, String> {

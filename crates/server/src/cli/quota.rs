@@ -1,5 +1,6 @@
 //! `steadfast quota`: shows and changes quotas.
 
+use access::ALL;
 use proto::steadfast::api::v1::{
     ListQuotasRequest, ListQuotasResponse, Quota, QuotaStatus, SetQuotaRequest,
 };
@@ -7,7 +8,6 @@ use proto::steadfast::api::v1::{
 use super::connect::Server;
 use super::page::Look;
 use super::print::{json, table};
-use crate::access::ALL;
 use crate::config::TextOrJson;
 use crate::config::quota_command::{QuotaArguments, QuotaCommand, Whose};
 

@@ -2,13 +2,13 @@
 
 use std::net::SocketAddr;
 
+use access::ALL;
+use base::hosts::is_loopback;
 use client::Client;
 use proto::steadfast::api::v1::{DescribeCallerRequest, DescribeServerRequest, Role};
 
 use super::temporal::Target;
-use crate::access::ALL;
 use crate::config::Remote;
-use crate::hosts::is_loopback;
 
 /// The address of the web UI without a path, if this machine can most likely open it.
 pub(super) async fn origin(client: &Client, remote: &Remote) -> Option<String> {

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::grpc::Frontend;
-use crate::peers::{Looked, Peers};
-use crate::{deployments, task_queues};
+use api::Frontend;
+use node::deployments;
+use node::peers::{Looked, Peers};
+use node::registry::task_queues;
 
 /// Reads the view and the registry now, for a peer that has changed them.
 pub(super) async fn look(frontend: &Frontend, peers: &Peers) -> Looked {

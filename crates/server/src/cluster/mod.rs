@@ -1,4 +1,4 @@
-//! What a node does because it is one of several (docs/cluster.md). [`crate::peers`] is how it reaches the others.
+//! What a node does because it is one of several (docs/cluster.md). [`node::peers`] is how it reaches the others.
 //!
 //! - [`plan`]: decides whom to fence and which shards move. [`ownership`]: carries that out.
 //! - [`pings`]: finds out which peers answer.
@@ -16,17 +16,17 @@ mod trouble;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::Frontend;
+use base::background::restarting;
 use futures_util::FutureExt as _;
+use node::Node;
+use node::peers::{Peers, Transport};
 use proto::steadfast::api::v1::ClusterEventKind;
 use store::Membership;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use crate::alerts::AlertLeader;
-use crate::background::restarting;
-use crate::grpc::Frontend;
-use crate::node::Node;
-use crate::peers::{Peers, Transport};
 
 /// How long a node that stops tries to hand its shards over, after its calls to apps have ended. Others take the rest when it has left.
 const HAND_OVER_TIME: Duration = Duration::from_secs(3);

@@ -5,15 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use node::Node;
+use node::peers::{Link, Peers};
+use node::shard::SHARD_COUNT;
 use proto::steadfast::api::v1::ClusterEventKind;
 use store::{Member, StoreError};
 use tokio::time::{Instant, sleep, sleep_until};
 use uuid::Uuid;
 
-use super::plan::{self, Move};
-use crate::node::Node;
-use crate::peers::{Link, Peers};
-use crate::shard::SHARD_COUNT;
+use super::plan;
+use super::plan::Move;
 
 /// How many shards move at a time, unless the node leaves. Their callers wait meanwhile.
 const MOVES_MAX: usize = 8;

@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use node::peers::{Break, Peers, TransportError};
 use tokio::time::{Instant, sleep_until, timeout};
 use uuid::Uuid;
-
-use crate::peers::{Break, Peers, TransportError};
 
 const PING_EVERY: Duration = Duration::from_millis(500);
 /// A peer that takes longer counts as silent. That alone has no effect on its shards.

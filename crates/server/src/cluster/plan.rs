@@ -4,12 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use node::peers::{Link, Links};
+use node::shard::SHARD_COUNT;
 use store::{Member, View};
 use tokio::time::Instant;
 use uuid::Uuid;
-
-use crate::peers::{Link, Links};
-use crate::shard::SHARD_COUNT;
 
 /// A peer that answers pings but cannot commit gets this much time. The database may only be slow.
 const LATE_MAX: Duration = Duration::from_secs(2);
@@ -102,8 +101,9 @@ fn weight(view: &View, id: Uuid) -> (usize, Uuid) {
 
 #[cfg(test)]
 mod tests {
+    use node::peers::Break;
+
     use super::*;
-    use crate::peers::Break;
 
     const SECOND: Duration = Duration::from_secs(1);
 

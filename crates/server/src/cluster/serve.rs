@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use access::AskLastUses;
+use api::{DescribeNode, Frontend};
 use bytes::Bytes;
+use node::outbound::functions::connect::ForwardedCall;
+use node::peers::{Kind, Look, PeerHandler, Peers, Received, Status, refusal};
 use tokio::time::Instant;
 
 use super::follow;
-use crate::access::AskLastUses;
 use crate::alerts::{AlertLeader, AskReport, AskWritten, Written};
-use crate::functions::connect::ForwardedCall;
-use crate::grpc::{DescribeNode, Frontend};
-use crate::peers::{Kind, Look, PeerHandler, Peers, Received, Status, refusal};
 
 pub(super) fn handler(
     frontend: &Arc<Frontend>,

@@ -6,9 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use node::peers::Peers;
 use tokio::time::{Instant, sleep};
-
-use crate::peers::Peers;
 
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// So many checks in a row must fail. A short restart of the database is no reason to move clients.

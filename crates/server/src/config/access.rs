@@ -3,13 +3,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use access::{AccessOptions, ClaimNames, FirstAdmin, JwtOptions, NewAdmin, check_new_password};
+use base::secret::Secret;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
 use super::sign_in::SignInFlags;
-use crate::access::{
-    AccessOptions, ClaimNames, FirstAdmin, JwtOptions, NewAdmin, Secret, check_new_password,
-};
 
 /// In characters. A key that the operator chooses must be as hard to guess as one that the server makes.
 const KEY_LENGTH_MIN: usize = 20;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use access::parse_role;
 use clap::{Args, Subcommand};
 use proto::steadfast::api::v1::Grant;
 
 use super::span::parse_span;
 use super::{Remote, TextOrJson};
-use crate::access::parse_role;
 
 const ROLE: &str = "NAMESPACE:ROLE";
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use base::hosts::is_loopback;
+use base::secret::Secret;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, value_parser};
 use http::uri::Authority;
@@ -9,9 +11,7 @@ use lettre::message::Mailbox;
 
 use super::secret;
 use super::span::parse_span;
-use crate::access::Secret;
 use crate::alerts::{AlertOptions, Mailer, Receiver, SmtpSecurity, Thresholds, Timing, reasons};
-use crate::hosts::is_loopback;
 
 pub(super) const HEADING: &str = "Alerts";
 

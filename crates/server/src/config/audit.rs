@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use access::{ANONYMOUS, FIRST_ADMIN_AUTHOR, NEXUS_HANDLER};
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use telemetry::audit::{VARIOUS, action};
 
 use super::Remote;
 use super::span::parse_span;
-use crate::access::{ANONYMOUS, FIRST_ADMIN_AUTHOR, NEXUS_HANDLER};
-use crate::audit::{VARIOUS, action};
 
 /// How long the audit log keeps its entries by default.
 const RETENTION: &str = "400d";

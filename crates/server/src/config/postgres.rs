@@ -1,9 +1,8 @@
 //! The flag that names a PostgreSQL database.
 
+use base::secret::Secret;
 use clap::Args;
 use store::PostgresAddress;
-
-use crate::access::Secret;
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct PostgresFlag {

@@ -1,10 +1,10 @@
 //! The arguments of `steadfast quota`.
 
+use access::normal_name;
 use clap::builder::{NonEmptyStringValueParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 
 use super::{Remote, TextOrJson};
-use crate::access::normal_name;
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct QuotaArguments {

@@ -3,10 +3,9 @@
 
 use std::path::PathBuf;
 
+use base::secret::Secret;
 use clap::Args;
 use clap::builder::BoolishValueParser;
-
-use crate::access::Secret;
 
 const HEADING: &str = "Connection";
 
@@ -124,7 +123,7 @@ impl Remote {
     }
 
     pub(crate) fn is_loopback(&self) -> bool {
-        crate::hosts::is_loopback(&self.host())
+        base::hosts::is_loopback(&self.host())
     }
 }
 

@@ -1,8 +1,7 @@
 //! Reads a secret from the command line.
 
+use base::secret::Secret;
 use clap::builder::{NonEmptyStringValueParser, TypedValueParser};
-
-use crate::access::Secret;
 
 /// Checks nothing else: the message about a wrong value would repeat it.
 pub(super) fn parser() -> impl TypedValueParser<Value = Secret> {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
+use base::digest::Digest;
+use node::peers::AUTH;
+
 use super::Dev;
-use crate::digest::Digest;
-use crate::peers::AUTH;
 
 impl Dev {
     /// A digest of each such setting, by the name that the operator knows. Only those of the same version can be compared.

@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use access::{ClaimNames, OidcOptions, SessionOptions, SignInOptions};
+use base::secret::Secret;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
 use super::span::parse_span;
-use crate::access::{ClaimNames, OidcOptions, Secret, SessionOptions, SignInOptions};
 
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Sign-in to the web UI")]

@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::tls::{TlsOptions, TlsPort};
+use net::tls::{TlsOptions, TlsPort};
 
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "TLS")]

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::secret::Secret;
 use clap::Args;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
+use net::web_client::web_address;
 use percent_encoding::percent_decode_str;
+use telemetry::traces::{Collector, Protocol, Sampler, TraceOptions};
 
 use super::secret;
-use crate::access::Secret;
-use crate::traces::{Collector, Protocol, Sampler, TraceOptions};
-use crate::web_client::web_address;
 
 const GRPC_PORT: u16 = 4317;
 const HTTP_PORT: u16 = 4318;

@@ -3,32 +3,32 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::sign_in::SignIn;
+use access::{AccessControl, AccessOptions, FIRST_ADMIN_AUTHOR, NewAdmin};
+use api::{Addresses, Frontend, batch_driver};
+use base::background::restarting;
+use base::clock::{Clock, SystemClock};
 use engine::routing::deployment::DrainagePace;
+use http_port::{CodecServer, PageOptions, PortKind};
+use net::connections::{Connections, Listener, connections_max};
+use net::tls::{self, TlsPort};
+use net::web_client::AppTransport;
+use node::outbound::calls::Executions;
+use node::outbound::functions::{self, Offers};
+use node::peers::Peers;
+use node::registry::Registries;
+use node::registry::namespaces::Namespaces;
+use node::time_skipping::RETENTION_S;
+use node::{Handed, Node, NodeOptions};
 use store::{Store, StoreError};
+use telemetry::audit::{AuditLog, Event, action};
 use tokio::task::JoinHandle;
+use transfer::notes::admit_server;
 
 use super::{Options, Ports, StartError};
-use crate::access::sign_in::SignIn;
-use crate::access::{AccessControl, AccessOptions, FIRST_ADMIN_AUTHOR, NewAdmin};
 use crate::alerts::AlertOptions;
-use crate::audit::{AuditLog, Event, action};
-use crate::background::restarting;
-use crate::clock::{Clock, SystemClock};
-use crate::connections::{Connections, Listener, connections_max};
 use crate::dynamic_config::Settings;
-use crate::functions::Offers;
-use crate::grpc::{Addresses, Frontend};
-use crate::http::{CodecServer, PageOptions, PortKind};
-use crate::moving::notes::admit_server;
-use crate::namespaces::Namespaces;
-use crate::node::{Handed, Node, NodeOptions};
-use crate::outbound_loop::Executions;
-use crate::peers::Peers;
-use crate::registry::Registries;
-use crate::time_skipping::RETENTION_S;
-use crate::tls::TlsPort;
-use crate::web_client::AppTransport;
-use crate::{alerts, batch, drainage, functions, grpc, http as http_port, tls};
+use crate::{alerts, drainage};
 
 pub(super) fn page_options(options: &Options) -> Result<PageOptions, StartError> {
     let codec = options
@@ -184,7 +184,7 @@ impl Background {
         for url in urls {
             let frontend = frontend.clone();
             self.0.push(restarting("sync an app", move || {
-                grpc::keep_in_sync(frontend.clone(), url.clone())
+                api::keep_in_sync(frontend.clone(), url.clone())
             }));
         }
     }
@@ -214,7 +214,7 @@ pub(super) async fn finish(
     frontend: &Arc<Frontend>,
     access: Option<&AccessOptions>,
 ) -> Result<Option<NewAdmin>, StartError> {
-    batch::take_over(frontend).await?;
+    batch_driver::take_over(frontend).await?;
     // This comes last: the secrets would be lost if the start failed afterwards.
     let Some(access) = access else { return Ok(None) };
     let event = Event {
@@ -261,7 +261,7 @@ pub(super) fn listen(
         tasks.push(vital.spawn("the task that serves HTTP", serve));
     }
     let listener = Listener::new(ports.grpc, TlsPort::Grpc, tls);
-    let serve = grpc::serve(listener, frontend.clone(), connections, frontend.stopping.clone());
+    let serve = api::serve(listener, frontend.clone(), connections, frontend.stopping.clone());
     tasks.push(vital.spawn("the task that serves gRPC", serve));
     tasks
 }

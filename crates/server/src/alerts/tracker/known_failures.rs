@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine::values::time::Timestamp;
+use node::visibility::RECENT_FOR;
 use serde::{Deserialize, Serialize};
 
 use crate::alerts::alert::{Alert, Nanoseconds};
-use crate::visibility::RECENT_FOR;
 
 /// An error that stays away for this long is new again.
 const KEPT_FOR: Duration = Duration::from_secs(35 * 24 * 3600);

@@ -11,12 +11,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine::values::time::Timestamp;
+use node::visibility::RECENT_FOR;
 use serde::{Deserialize, Serialize};
 
 use self::known_failures::KnownFailures;
 use super::alert::{Alert, Nanoseconds, Severity};
 use super::conditions;
-use crate::visibility::RECENT_FOR;
 
 /// How many causes of one namespace and reason have an alert of their own. One more alert stands for the rest.
 const OPEN_MAX: usize = 20;

@@ -1,6 +1,7 @@
+use api::ProblemKind;
+
 use super::*;
 use crate::alerts::alert::Source;
-use crate::grpc::ProblemKind;
 
 const MINUTE: Duration = Duration::from_secs(60);
 const TIMING: Timing =

@@ -4,18 +4,18 @@ use std::io::{ErrorKind, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use base::clock::{Clock, SystemClock};
 use clap::CommandFactory;
 use engine::values::steady_time::SteadyTime;
 use engine::values::time::Timestamp;
+use net::tls::{CertificateKind, Tls, TlsError, Validity};
 use prost::Message;
 use store::{Disk, PostgresError, PostgresExamination, PostgresStore, SqliteStore, StoreError};
 
 use super::ask::{Answers, ask};
-use crate::clock::{Clock, SystemClock};
 use crate::config::{CommandLine, Dev, Doctor};
 use crate::dynamic_config::{SettingError, Settings};
 use crate::storage::compare_clocks;
-use crate::tls::{CertificateKind, Tls, TlsError, Validity};
 
 /// Reading a larger file takes some time.
 const LARGE: u64 = 1 << 30;

@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use engine::values::time::Timestamp;
+use net::tls::{CertificateKind, Validity};
 use proto::steadfast::api::v1::DescribeServerResponse;
 use store::{Durability, PostgresError, PostgresExamination, StoreError, Tables};
 use ui::Runbook;
@@ -12,7 +13,6 @@ use super::Finding;
 use super::ask::Answers;
 use super::look::{DataFile, Database, Facts, Port, State};
 use crate::dynamic_config::SettingError;
-use crate::tls::{CertificateKind, Validity};
 
 const MB: u64 = 1_000_000;
 const GB: u64 = 1_000_000_000;

@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::ffi::OsString;
 
+use base::secret::Secret;
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use serde_json::Value;
@@ -10,7 +11,6 @@ use toml::Spanned;
 use toml::de::{DeInteger, DeString, DeTable, DeValue};
 
 use super::key::{Key, Type};
-use crate::access::Secret;
 
 /// One value of a flag. An array or a table makes several.
 #[derive(Debug)]

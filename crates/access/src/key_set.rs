@@ -1,0 +1,293 @@
+//! The public keys that may sign tokens: JSON Web Key Sets from addresses or files.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
+use base::hosts::is_protected;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use http::Uri;
+use http::header::LOCATION;
+use http_body_util::Full;
+use jsonwebtoken::jwk::{Jwk, PublicKeyUse};
+use jsonwebtoken::{AlgorithmFamily, DecodingKey};
+use net::web_client::WebClient;
+use serde::Deserialize;
+use tokio::time::{Instant, timeout};
+
+const SIZE_MAX: usize = 1 << 20;
+const READ_TIME: Duration = Duration::from_secs(5);
+const REDIRECTS_MAX: usize = 5;
+/// A token with an unknown key makes the server read its sources, but not more often than this.
+const READ_PAUSE: Duration = Duration::from_secs(1);
+
+/// The keys of several sources.
+pub(crate) struct KeySet {
+    sources: Vec<Source>,
+    web: WebClient,
+    /// Called when a provider has withdrawn keys.
+    on_withdrawal: Box<dyn Fn() + Send + Sync>,
+}
+
+/// A key that may sign tokens, as long as its provider lists it.
+#[derive(Debug)]
+pub(crate) struct Signer {
+    jwk: Jwk,
+    is_withdrawn: AtomicBool,
+}
+
+impl Signer {
+    pub(crate) fn is_withdrawn(&self) -> bool {
+        self.is_withdrawn.load(Ordering::Acquire)
+    }
+
+    /// `None` if the server cannot use this kind of key.
+    pub(crate) fn key(&self) -> Option<DecodingKey> {
+        DecodingKey::from_jwk(&self.jwk).ok()
+    }
+
+    /// The field `algorithm` holds the key itself. A provider may change the others, such as the certificate.
+    fn has_same_key(&self, jwk: &Jwk) -> bool {
+        self.jwk.common.key_id == jwk.common.key_id && self.jwk.algorithm == jwk.algorithm
+    }
+}
+
+struct Source {
+    /// A URL or a path.
+    address: String,
+    /// `None` until the server has read the source once.
+    keys: ArcSwapOption<Vec<Arc<Signer>>>,
+    /// When the last reading ended. It is locked while the next one runs.
+    read: tokio::sync::Mutex<Option<Instant>>,
+}
+
+/// Why a source cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("the keys for tokens cannot be read from {address}: {cause}")]
+pub(crate) struct Unreadable {
+    address: String,
+    cause: String,
+    was_read_before: bool,
+}
+
+impl Unreadable {
+    /// A provider may be down for a moment. A file that cannot be read is a mistake.
+    pub(crate) fn is_file(&self) -> bool {
+        !is_url(&self.address)
+    }
+
+    /// What it means for callers, in words.
+    pub(crate) fn consequence(&self) -> &'static str {
+        match self.was_read_before {
+            true => "the keys that were read before stay valid",
+            false => "callers with its tokens must wait, and the server tries again",
+        }
+    }
+}
+
+fn is_url(address: &str) -> bool {
+    address.starts_with("https://") || address.starts_with("http://")
+}
+
+impl KeySet {
+    /// Reads nothing yet.
+    pub(crate) fn new(addresses: &[String]) -> Arc<Self> {
+        Self::with_listener(addresses, || {})
+    }
+
+    /// As [`Self::new`]. It calls `on_withdrawal` after it has marked keys as withdrawn.
+    pub(crate) fn with_listener(
+        addresses: &[String],
+        on_withdrawal: impl Fn() + Send + Sync + 'static,
+    ) -> Arc<Self> {
+        let source = |address: &String| Source {
+            address: address.clone(),
+            keys: ArcSwapOption::empty(),
+            read: tokio::sync::Mutex::default(),
+        };
+        Arc::new(Self {
+            sources: addresses.iter().map(source).collect(),
+            web: WebClient::new(SIZE_MAX),
+            on_withdrawal: Box::new(on_withdrawal),
+        })
+    }
+
+    /// The hosts whose answers others on the network could change.
+    pub(crate) fn unprotected_hosts(&self) -> impl Iterator<Item = String> {
+        let urls = self.sources.iter().filter(|source| is_url(&source.address));
+        let urls = urls.filter_map(|source| source.address.parse::<Uri>().ok());
+        urls.filter(|url| !is_protected(url)).filter_map(|url| url.host().map(str::to_owned))
+    }
+
+    /// Whether the server has read each source at least once.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.sources.iter().all(|source| source.keys.load().is_some())
+    }
+
+    /// The keys with this id. If there is none, the provider may have added it, so this reads the sources first.
+    pub(crate) async fn find(self: &Arc<Self>, id: &str) -> Vec<Arc<Signer>> {
+        let mut known = self.known(id);
+        if !known.is_empty() {
+            return known;
+        }
+        // In tasks, because a caller that disconnects must not end the pause between two readings.
+        let begin = |index: usize| {
+            let this = Arc::clone(self);
+            tokio::spawn(async move { this.refresh_one(&this.sources[index]).await })
+        };
+        // A source that hangs must not delay the tokens of the others.
+        let mut readings: FuturesUnordered<_> = (0..self.sources.len()).map(begin).collect();
+        while known.is_empty() && readings.next().await.is_some() {
+            known = self.known(id);
+        }
+        known
+    }
+
+    fn known(&self, id: &str) -> Vec<Arc<Signer>> {
+        let mut found = Vec::new();
+        for keys in self.sources.iter().filter_map(|source| source.keys.load_full()) {
+            let keys = keys.iter().filter(|key| key.jwk.common.key_id.as_deref() == Some(id));
+            found.extend(keys.cloned());
+        }
+        found
+    }
+
+    /// Reads all sources, unless that has just happened, and logs those that fail.
+    pub(crate) async fn refresh(&self) {
+        join_all(self.sources.iter().map(|source| self.refresh_one(source))).await;
+    }
+
+    /// As [`Self::refresh`], but returns the errors.
+    pub(crate) async fn read(&self) -> Vec<Unreadable> {
+        let read = join_all(self.sources.iter().map(|source| self.read_one(source))).await;
+        read.into_iter().filter_map(Result::err).collect()
+    }
+
+    async fn refresh_one(&self, source: &Source) {
+        if let Err(error) = self.read_one(source).await {
+            tracing::warn!("{error}; {}", error.consequence());
+        }
+    }
+
+    async fn read_one(&self, source: &Source) -> Result<(), Unreadable> {
+        let mut last = source.read.lock().await;
+        if last.is_some_and(|last| last.elapsed() < READ_PAUSE) {
+            return Ok(());
+        }
+        let text = timeout(READ_TIME, self.fetch(&source.address)).await;
+        *last = Some(Instant::now());
+        let text = text.unwrap_or_else(|_| Err(format!("no answer within {READ_TIME:?}")));
+        let keys = text.and_then(|text| parse(&text));
+        let known = source.keys.load_full();
+        let keys = keys.map_err(|cause| Unreadable {
+            address: source.address.clone(),
+            cause,
+            was_read_before: known.is_some(),
+        })?;
+        let known = known.unwrap_or_default();
+        let signer = |jwk: Jwk| match known.iter().find(|signer| signer.has_same_key(&jwk)) {
+            Some(signer) => Arc::clone(signer),
+            None => Arc::new(Signer { jwk, is_withdrawn: AtomicBool::new(false) }),
+        };
+        let keys = Arc::new(Vec::from_iter(keys.into_iter().map(signer)));
+        source.keys.store(Some(Arc::clone(&keys)));
+        let is_gone = |old: &&Arc<Signer>| !keys.iter().any(|key| Arc::ptr_eq(key, old));
+        let withdrawn = Vec::from_iter(known.iter().filter(is_gone));
+        if !withdrawn.is_empty() {
+            withdrawn.iter().for_each(|it| it.is_withdrawn.store(true, Ordering::Release));
+            (self.on_withdrawal)();
+        }
+        Ok(())
+    }
+
+    async fn fetch(&self, address: &str) -> Result<Bytes, String> {
+        if !is_url(address) {
+            let path = address.strip_prefix("file://").unwrap_or(address).to_owned();
+            let read = tokio::task::spawn_blocking(move || std::fs::read(path)).await;
+            let read = read.map_err(|error| error.to_string())?;
+            return read.map(Bytes::from).map_err(|error| error.to_string());
+        }
+        let mut address = address.parse::<Uri>().map_err(|error| error.to_string())?;
+        for _ in 0..=REDIRECTS_MAX {
+            // Some providers refuse a request without this header.
+            let request = http::Request::get(&address).header("user-agent", "steadfast");
+            let request = request.body(Full::default()).map_err(|error| error.to_string())?;
+            let answer = self.web.fetch(request, SIZE_MAX).await?;
+            let status = answer.status();
+            match answer.headers().get(LOCATION).and_then(|location| location.to_str().ok()) {
+                _ if status.is_success() => return Ok(answer.into_body().to_bytes()),
+                Some(location) if status.is_redirection() => address = follow(&address, location)?,
+                _ => return Err(format!("the answer is {status}")),
+            }
+        }
+        Err(format!("it redirects more than {REDIRECTS_MAX} times"))
+    }
+}
+
+/// The address to which a redirect leads. Whoever can change its answer can make tokens, so it must be as safe as the first.
+fn follow(from: &Uri, location: &str) -> Result<Uri, String> {
+    let origin = from.scheme().zip(from.authority());
+    let to = match origin.filter(|_| location.starts_with('/') && !location.starts_with("//")) {
+        Some((scheme, host)) => format!("{scheme}://{host}{location}"),
+        None => location.to_owned(),
+    };
+    match to.parse::<Uri>().ok().filter(|_| is_url(&to)) {
+        Some(to) if is_protected(&to) || !is_protected(from) => Ok(to),
+        Some(_) => Err(format!("it redirects to {location}, which has no TLS")),
+        None => Err(format!("it redirects to {location}; give the whole address instead")),
+    }
+}
+
+/// The public keys for signatures. Providers also list keys for encryption, and of kinds that this server does not know.
+fn parse(text: &[u8]) -> Result<Vec<Jwk>, String> {
+    #[derive(Deserialize)]
+    struct Set {
+        keys: Vec<serde_json::Value>,
+    }
+    let set: Set = serde_json::from_slice(text)
+        .map_err(|_| "it is not a JSON Web Key Set, such as {\"keys\": [...]}".to_owned())?;
+    let signs = |key: &Jwk| {
+        key.common.public_key_use.as_ref().is_none_or(|purpose| *purpose == PublicKeyUse::Signature)
+            && DecodingKey::from_jwk(key).is_ok_and(|key| key.family() != AlgorithmFamily::Hmac)
+    };
+    let keys = set.keys.into_iter().filter_map(|key| serde_json::from_value(key).ok());
+    Ok(keys.filter(signs).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_source_that_hangs_does_not_delay_the_keys_of_another() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let file = std::env::temp_dir().join(format!("steadfast-keys-{}", std::process::id()));
+        let key = r#"{"kid": "new", "kty": "RSA", "n": "AQAB", "e": "AQAB"}"#;
+        std::fs::write(&file, format!(r#"{{"keys": [{key}]}}"#)).unwrap();
+        let url = format!("http://{}", silent.local_addr().unwrap());
+        let keys = KeySet::new(&[url, file.display().to_string()]);
+        assert_eq!(keys.find("new").await.len(), 1);
+        let has_given_up = keys.sources[0].read.try_lock().is_ok_and(|last| last.is_some());
+        assert!(!has_given_up, "the caller has waited for the other source");
+        std::fs::remove_file(file).unwrap();
+    }
+
+    #[test]
+    fn a_redirect_cannot_take_tls_away() {
+        for (from, location, expected) in [
+            ("https://a/keys", "https://b/v2", Some("https://b/v2")),
+            ("https://a:1/keys", "/v2?x", Some("https://a:1/v2?x")),
+            ("http://a/keys", "http://b/v2", Some("http://b/v2")),
+            ("https://a/keys", "http://b/v2", None),
+            ("http://localhost/keys", "http://b/v2", None),
+            ("https://a/keys", "//b/v2", None),
+            ("http://a/keys", "file://localhost/keys", None),
+        ] {
+            let to = follow(&from.parse().unwrap(), location).ok().map(|to| to.to_string());
+            assert_eq!(to.as_deref(), expected, "{from} to {location}");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! When API keys were last used. Each node of a cluster only sees its own callers, so it asks the others before it tells anybody.
+
+use std::collections::BTreeMap;
+
+use engine::values::time::Timestamp;
+use node::peers::{Kind, PeerRequest, Peers};
+use prost::Message;
+
+use super::control::AccessControl;
+
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct AskLastUses {}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct LastUses {
+    /// In nanoseconds since the epoch, by the name of the principal.
+    #[prost(btree_map = "string, sfixed64", tag = "1")]
+    times: BTreeMap<String, i64>,
+}
+
+impl PeerRequest for AskLastUses {
+    const KIND: Kind = Kind::LastUses;
+    type Response = LastUses;
+}
+
+impl AccessControl {
+    pub fn last_uses(&self) -> LastUses {
+        let accounts = self.accounts();
+        let all = accounts.from("");
+        let times = all.filter_map(|(name, it)| Some((name.to_owned(), it.last_use()?.0)));
+        LastUses { times: times.collect() }
+    }
+
+    /// Takes over the later uses that other nodes know.
+    pub async fn learn_last_uses(&self, peers: &Peers) {
+        let responses = peers.ask_reachable(&AskLastUses {}).await;
+        let accounts = self.accounts();
+        for (name, time) in responses.into_iter().flat_map(|(_, uses)| uses.times) {
+            if let Some(account) = accounts.get(&name) {
+                account.used(Timestamp(time));
+            }
+        }
+    }
+}

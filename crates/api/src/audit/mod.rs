@@ -1,0 +1,13 @@
+//! The audit log as the frontend sees it.
+//!
+//! - [`record`]: makes the entries of calls, of refusals, and of events outside the API.
+//! - [`describe`]: which RPCs are recorded, and what their entries say.
+
+mod describe;
+mod describe_jobs;
+mod description;
+pub(crate) mod list_audit_entries;
+mod record;
+
+pub(super) use self::describe::describer;
+pub(super) use self::record::{audited, source_of};

@@ -1,0 +1,284 @@
+//! Explains the executions that a request needs besides its own subject: children, the rows of a list, schedules. In a
+//! cluster, the owner of each one does this, because only the owner has its whole state.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::error::Redirect;
+use engine::explain::{self, Surroundings};
+use futures_util::future::{BoxFuture, join_all};
+use futures_util::{StreamExt as _, stream};
+use node::peers::{Kind, PeerRequest, Peers, id_of};
+use prost::Message;
+use proto::steadfast::api::v1::{Explanation, WorkflowSummary};
+use store::Member;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Code;
+use uuid::Uuid;
+
+use super::schedules::schedule_of;
+use super::surroundings::{Around, Inquiry};
+use crate::forward::ForwardedCall;
+use crate::{Frontend, WireError};
+
+/// How long one request waits in total for shards that move or have no owner, and how often it asks for them.
+const PATIENCE: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(50);
+/// How long an owner may take. It may have to ask a worker, and other nodes.
+const ANSWER_TIME: Duration = Duration::from_secs(6);
+
+/// Asks a node to explain executions of its shards.
+#[derive(Clone, PartialEq, Message)]
+pub struct AskOwner {
+    #[prost(bytes = "vec", tag = "1")]
+    namespace: Vec<u8>,
+    /// Has no method and no message.
+    #[prost(message, required, tag = "2")]
+    caller: ForwardedCall,
+    /// See [`Inquiry::new`].
+    #[prost(bool, tag = "3")]
+    suggests: bool,
+    #[prost(message, repeated, tag = "4")]
+    subjects: Vec<Subject>,
+    /// See [`Surroundings::fault`].
+    #[prost(string, optional, tag = "5")]
+    fault: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Subject {
+    #[prost(enumeration = "Topic", tag = "1")]
+    topic: i32,
+    #[prost(string, tag = "2")]
+    id: String,
+    #[prost(bytes = "vec", optional, tag = "3")]
+    run_id: Option<Vec<u8>>,
+    /// As for [`Around::workflow`].
+    #[prost(uint32, tag = "4")]
+    depth: u32,
+    #[prost(bool, tag = "5")]
+    asks: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+enum Topic {
+    Workflow = 0,
+    Summary = 1,
+    Schedule = 2,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Answers {
+    /// In the order of the subjects.
+    #[prost(message, repeated, tag = "1")]
+    all: Vec<Answer>,
+}
+
+impl PeerRequest for AskOwner {
+    const KIND: Kind = Kind::Explanations;
+    type Response = Answers;
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Answer {
+    #[prost(message, optional, tag = "1")]
+    explanation: Option<Explanation>,
+    #[prost(message, optional, tag = "2")]
+    summary: Option<WorkflowSummary>,
+    #[prost(int32, tag = "3")]
+    code: i32,
+    #[prost(string, tag = "4")]
+    error: String,
+    /// The execution's shard, if the node does not have it.
+    #[prost(uint32, optional, tag = "5")]
+    missing_shard: Option<u32>,
+}
+
+impl From<WireError> for Answer {
+    fn from(error: WireError) -> Self {
+        let missing_shard = match error.redirect.as_deref() {
+            Some(Redirect::Shard(shard)) => Some(*shard),
+            _ => None,
+        };
+        Self { code: error.code.into(), error: error.message, missing_shard, ..Self::default() }
+    }
+}
+
+impl Answer {
+    /// The error has no redirect: that would move the whole call.
+    fn into_explanation(self) -> Result<Explanation, WireError> {
+        self.explanation.ok_or_else(|| WireError::new(Code::from(self.code), self.error))
+    }
+}
+
+impl Subject {
+    fn new(topic: Topic, id: &str, run_id: Option<Uuid>) -> Self {
+        let run_id = run_id.map(Vec::from);
+        Self { topic: topic.into(), id: id.to_owned(), run_id, depth: 0, asks: false }
+    }
+}
+
+impl Around<'_> {
+    /// As [`Self::workflow`], for workflows of any node. Each has its id, its run, and whether its code is asked.
+    pub(crate) async fn workflows(
+        self,
+        workflows: Vec<(&str, Option<Uuid>, bool)>,
+        server: &Surroundings,
+        depth: usize,
+    ) -> Vec<Result<Explanation, WireError>> {
+        let subject = |(id, run_id, asks)| Subject {
+            depth: depth as u32,
+            asks,
+            ..Subject::new(Topic::Workflow, id, run_id)
+        };
+        let subjects: Vec<_> = workflows.into_iter().map(subject).collect();
+        self.answers(&subjects, server).await.into_iter().map(Answer::into_explanation).collect()
+    }
+
+    /// The summary of a workflow that cannot be read is empty. It may have been deleted since the caller read its list.
+    pub(crate) async fn summaries(
+        self,
+        workflows: &[(&str, Option<Uuid>)],
+        server: &Surroundings,
+    ) -> Vec<WorkflowSummary> {
+        let subjects: Vec<_> = workflows
+            .iter()
+            .map(|(id, run_id)| Subject::new(Topic::Summary, id, *run_id))
+            .collect();
+        let answers = self.answers(&subjects, server).await;
+        answers.into_iter().map(|answer| answer.summary.unwrap_or_default()).collect()
+    }
+
+    pub(crate) async fn explain_schedules(
+        self,
+        ids: &[&str],
+        server: &Surroundings,
+    ) -> Vec<Result<Explanation, WireError>> {
+        let subjects: Vec<_> =
+            ids.iter().map(|id| Subject::new(Topic::Schedule, id, None)).collect();
+        self.answers(&subjects, server).await.into_iter().map(Answer::into_explanation).collect()
+    }
+
+    async fn answers(self, subjects: &[Subject], server: &Surroundings) -> Vec<Answer> {
+        let mut answers = self.answers_here(subjects, server).await;
+        let Some(peers) = &self.frontend.node.peers else { return answers };
+        loop {
+            let (view, mut by_owner) = (peers.view(), BTreeMap::<Uuid, Vec<usize>>::new());
+            for (index, answer) in answers.iter().enumerate() {
+                if let Some(owner) = answer.missing_shard.and_then(|shard| view.owner(shard)) {
+                    by_owner.entry(owner.id).or_default().push(index);
+                }
+            }
+            let mut asked = Vec::new();
+            for owner in &view.members {
+                let Some(indexes) = by_owner.remove(&owner.id) else { continue };
+                let subjects = indexes.iter().map(|index| subjects[*index].clone()).collect();
+                asked.push(async move {
+                    indexes.into_iter().zip(self.ask(peers, owner, subjects, server).await)
+                });
+            }
+            for (index, answer) in join_all(asked).await.into_iter().flatten() {
+                answers[index] = answer;
+            }
+            if answers.iter().all(|answer| answer.missing_shard.is_none())
+                || *self.inquiry.waits_until.get_or_init(|| Instant::now() + PATIENCE)
+                    <= Instant::now()
+            {
+                return answers;
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Returns no answers if the owner gives none. Another node may soon take its place.
+    async fn ask(
+        self,
+        peers: &Peers,
+        owner: &Member,
+        subjects: Vec<Subject>,
+        server: &Surroundings,
+    ) -> Vec<Answer> {
+        if owner.id == peers.id {
+            return self.answers_here(&subjects, server).await;
+        }
+        if peers.is_silent(owner.id) {
+            return Vec::new();
+        }
+        let request = AskOwner {
+            namespace: self.namespace.id.into(),
+            caller: ForwardedCall::of(self.metadata),
+            suggests: self.inquiry.suggests(),
+            subjects,
+            fault: server.fault.clone(),
+        };
+        let answers = timeout(ANSWER_TIME, peers.ask(owner, &request)).await;
+        answers.ok().and_then(Result::ok).map(|answers| answers.all).unwrap_or_default()
+    }
+
+    async fn answers_here(self, subjects: &[Subject], server: &Surroundings) -> Vec<Answer> {
+        // How many are read at the same time.
+        let together = match subjects.first().map(Subject::topic) {
+            Some(Topic::Workflow) => subjects.len(),
+            Some(Topic::Summary) => 16,
+            Some(Topic::Schedule) => 1,
+            None => return Vec::new(),
+        };
+        let answers: Vec<_> = subjects.iter().map(|it| self.answer_here(it, server)).collect();
+        stream::iter(answers).buffered(together).collect().await
+    }
+
+    fn answer_here<'a>(
+        self,
+        subject: &'a Subject,
+        server: &'a Surroundings,
+    ) -> BoxFuture<'a, Answer>
+    where
+        Self: 'a,
+    {
+        let Subject { id, depth, asks, .. } = subject;
+        let run_id = subject.run_id.as_deref().map(id_of);
+        let explained = |why| Answer { explanation: Some(why), ..Answer::default() };
+        Box::pin(async move {
+            let answer = match subject.topic() {
+                Topic::Workflow => {
+                    self.workflow(id, run_id, server, *depth as usize, *asks).await.map(explained)
+                }
+                Topic::Schedule => schedule_of(self, id, server, false).await.map(explained),
+                Topic::Summary => self.summary(id, run_id, server).await,
+            };
+            answer.unwrap_or_else(Answer::from)
+        })
+    }
+
+    async fn summary(
+        self,
+        id: &str,
+        run_id: Option<Uuid>,
+        server: &Surroundings,
+    ) -> Result<Answer, WireError> {
+        let workflow = self.read(id, run_id).await?;
+        let mut known = self.of(&workflow, server).await;
+        // A list has many workflows, so it looks at only four children of each.
+        known.children = self.awaited(&workflow, server, 1, false).await;
+        Ok(Answer {
+            summary: Some(explain::workflow_summary(&workflow, &known)),
+            ..Answer::default()
+        })
+    }
+}
+
+impl Frontend {
+    /// Answers a peer.
+    pub async fn explain_for_peer(self: &Arc<Self>, request: AskOwner) -> Answers {
+        let Some(entry) = self.namespaces.by_id(id_of(&request.namespace)) else {
+            return Answers::default();
+        };
+        let (namespace, metadata) = (&Arc::clone(&entry.namespace), &request.caller.metadata());
+        let inquiry = &Inquiry::new(self, request.suggests);
+        let around = Around { frontend: self, namespace, metadata, inquiry };
+        let server = Surroundings { fault: request.fault, ..around.sound_server() };
+        Answers { all: around.answers_here(&request.subjects, &server).await }
+    }
+}

@@ -1,0 +1,387 @@
+//! Finds the problems of a namespace, for ListProblems and for the alerts. Stuck workflows and new failures are found by
+//! their search attributes, so the search does not read each of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use engine::Namespace;
+use engine::execution::Kind;
+use engine::explain::problem::Group;
+use engine::explain::{Surroundings, problem};
+use engine::search::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
+use engine::values::spelling::camel;
+use engine::values::time::Timestamp;
+use engine::workflows::schedule::WORKFLOW_ID_PREFIX;
+use node::matching::Survey;
+use node::visibility::{
+    RECENT_FOR, closed_recently, count_groups, kind_is, open, status_is, stuck, text_is,
+};
+use node::{Node, visibility};
+use proto::steadfast::api::v1::{Problem, Reason};
+use proto::temporal::api::common::v1::WorkflowExecution;
+use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
+use serde::{Deserialize, Serialize};
+use store::{Column, Comparison, Filter, OrderBy, SearchAttributeType, Value};
+use tonic::Code;
+use uuid::Uuid;
+
+use super::job_queues::JobProblems;
+use super::surroundings::{Around, Inquiry};
+use crate::{Caller, Frontend, Metadata, WireError};
+
+/// If the store refuses to count all errors at once, it counts them for this many workflow types and activities.
+const SPLIT_MAX: usize = 50;
+/// One of these that has more different errors is then a single problem.
+const ERRORS_MAX: usize = 20;
+/// For how many errors a search asks the store whether they are new.
+const EXAMINED_MAX: usize = 100;
+
+/// The problems that only the store knows. Each kind has a search of its own, which can fail alone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ProblemKind {
+    /// Open workflows where something fails again and again.
+    Stuck,
+    Failed,
+    TimedOut,
+    Schedules,
+    JobQueues,
+    UnreachableApps,
+    FailedFunctions,
+}
+
+/// The problems of one kind. Workflow types take turns, so many errors of one type hide no other type if the list is cut.
+#[derive(Debug, Default)]
+pub struct Problems {
+    pub listed: Vec<Listed>,
+    /// Whether the search was complete, so that an earlier problem is gone unless it is listed again.
+    pub is_complete: bool,
+    /// When a new search may find something else, although nothing is written.
+    pub changes_at: Option<Timestamp>,
+}
+
+#[derive(Debug)]
+pub struct Listed {
+    /// Empty if the problem is about a schedule, or about many types.
+    pub workflow_type: String,
+    pub problem: Problem,
+}
+
+impl Problems {
+    fn push(&mut self, group: &Group, problem: Problem) {
+        self.listed.push(Listed { workflow_type: group.workflow_type.clone(), problem });
+    }
+}
+
+impl ProblemKind {
+    pub const ALL: [Self; 7] = [
+        Self::Stuck,
+        Self::Failed,
+        Self::TimedOut,
+        Self::Schedules,
+        Self::JobQueues,
+        Self::UnreachableApps,
+        Self::FailedFunctions,
+    ];
+
+    /// Searches without a caller. `max` and `schedules` are as for `Around::search`.
+    ///
+    /// # Errors
+    /// Errors of the store.
+    pub async fn search(
+        self,
+        frontend: &Arc<Frontend>,
+        namespace: &Arc<Namespace>,
+        max: usize,
+        schedules: &BTreeSet<String>,
+    ) -> Result<Problems, WireError> {
+        let metadata = &Metadata::of(Caller::Program);
+        let around =
+            Around { frontend, namespace, metadata, inquiry: &Inquiry::new(frontend, false) };
+        // A fault of the server has its own alert, and would hide what else is wrong with a schedule.
+        around.search(self, &around.sound_server(), max, schedules).await
+    }
+}
+
+/// Task queues without a worker, and how many workflows wait there in total.
+pub async fn unserved_problems(
+    node: &Node,
+    survey: &Survey,
+    namespace: Uuid,
+    now: Timestamp,
+) -> (Vec<Problem>, i64) {
+    let counted = node.unserved().count(survey, namespace).await;
+    // The workers of a queue may have come in the meantime.
+    let queues = counted.queues.iter().filter(|(_, counts)| *counts != (0, 0));
+    let queues =
+        queues.map(|(queue, counts)| problem::unserved(queue, *counts, node::LISTED_MAX, now));
+    let lost = counted.lost.iter().filter_map(|(queue, lost)| problem::lost(queue, lost));
+    let mut problems: Vec<_> = queues.chain(lost).collect();
+    problems.sort_by_key(|problem| std::cmp::Reverse(problem.count));
+    (problems, i64::try_from(counted.workflows).unwrap_or(i64::MAX))
+}
+
+fn attribute(name: &str) -> Column {
+    Column::Attribute(name.into(), SearchAttributeType::Keyword)
+}
+
+/// Workflows that have ended with this status, because of a problem.
+fn ended(status: WorkflowExecutionStatus) -> Filter {
+    let name = match status {
+        WorkflowExecutionStatus::TimedOut => "TimedOut",
+        _ => "Failed",
+    };
+    Filter::And(vec![
+        Filter::Not(Box::new(open())),
+        status_is(status),
+        text_is(attribute(PROBLEM), name.to_owned()),
+    ])
+}
+
+fn columns() -> [Column; 4] {
+    let attributes = [PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR].map(attribute);
+    let [problem, activity, error] = attributes;
+    [Column::WorkflowType, problem, activity, error]
+}
+
+/// A group of workflows, with the values of the columns that they share.
+struct Counted {
+    group: Group,
+    values: Vec<(Column, Value)>,
+}
+
+impl Counted {
+    fn new(columns: &[Column], values: Vec<Value>, count: u64) -> Self {
+        let values: Vec<_> = columns.iter().cloned().zip(values).collect();
+        let text = |column| match values.iter().find(|(its, _)| *its == column) {
+            Some((_, Value::Text(text))) => text.to_string(),
+            _ => String::new(),
+        };
+        let [workflow_type, problem, activity, error] = self::columns().map(text);
+        Self { group: Group { workflow_type, problem, activity, error, count }, values }
+    }
+
+    /// The workflows of the group that also match another filter.
+    fn filter(&self, also: Filter) -> Filter {
+        let parts = self.values.iter().cloned().map(|(column, value)| match value {
+            Value::Null => Filter::IsNull(column),
+            value => Filter::Compare { column, op: Comparison::Eq, value },
+        });
+        Filter::And(parts.chain([also]).collect())
+    }
+}
+
+/// Puts the first group of each workflow type before the second group of any. Otherwise the order stays.
+fn take_turns(groups: Vec<Counted>) -> Vec<Counted> {
+    let mut turns = BTreeMap::<String, usize>::new();
+    let with_turn = |counted: Counted| {
+        let turn = turns.entry(counted.group.workflow_type.clone()).or_default();
+        *turn += 1;
+        (*turn, counted)
+    };
+    let mut groups: Vec<_> = groups.into_iter().map(with_turn).collect();
+    groups.sort_by_key(|(turn, _)| *turn);
+    groups.into_iter().map(|(_, counted)| counted).collect()
+}
+
+impl Around<'_> {
+    /// The problems of one kind. `max` limits the work: so many groups of stuck workflows get an example, the search for
+    /// failures ends when it has found more, and so many schedules are examined besides those in `schedules`.
+    pub(crate) async fn search(
+        self,
+        kind: ProblemKind,
+        server: &Surroundings,
+        max: usize,
+        schedules: &BTreeSet<String>,
+    ) -> Result<Problems, WireError> {
+        let new_failures = |status| {
+            self.new_failures(status, ended(status), server.now, max, problem::new_failure)
+        };
+        match kind {
+            ProblemKind::Stuck => self.stuck(server, max).await,
+            ProblemKind::Failed => new_failures(WorkflowExecutionStatus::Failed).await,
+            ProblemKind::TimedOut => new_failures(WorkflowExecutionStatus::TimedOut).await,
+            ProblemKind::Schedules => self.schedules(server, max, schedules).await,
+            ProblemKind::UnreachableApps => self.unreachable_apps(max).await,
+            ProblemKind::FailedFunctions => {
+                let status = WorkflowExecutionStatus::Failed;
+                let ended = Filter::And(vec![kind_is(Kind::FunctionRun), ended(status)]);
+                let say = |group: &Group, (_, at)| problem::new_function_failure(group, at);
+                let mut found = self.new_failures(status, ended, server.now, max, say).await?;
+                for Listed { workflow_type, problem } in &mut found.listed {
+                    // The problems for too many errors speak of workflows.
+                    if problem.function_id.is_empty() {
+                        *problem = problem::many_function_failures(workflow_type, problem.count);
+                    }
+                }
+                Ok(found)
+            }
+            ProblemKind::JobQueues => {
+                let JobProblems { problems, is_complete, changes_at } =
+                    self.job_problems(server, max).await?;
+                let listed = |problem| Listed { workflow_type: String::new(), problem };
+                Ok(Problems {
+                    listed: problems.into_iter().map(listed).collect(),
+                    is_complete,
+                    changes_at,
+                })
+            }
+        }
+    }
+
+    async fn stuck(self, server: &Surroundings, max: usize) -> Result<Problems, WireError> {
+        let (groups, mut problems) = self.groups(stuck()).await?;
+        for (index, counted) in groups.iter().enumerate() {
+            let mut oldest = None;
+            if index < max
+                && let Some((execution, _)) =
+                    self.first(counted.filter(open()), Column::StartTime).await?
+            {
+                let (id, run_id) = (&execution.workflow_id, execution.run_id.parse().ok());
+                let why = self.workflows(vec![(id, run_id, false)], server, 1).await.pop();
+                oldest = why.and_then(Result::ok).map(|why| (execution, why));
+            }
+            problems.push(&counted.group, problem::stuck(&counted.group, oldest));
+        }
+        Ok(problems)
+    }
+
+    /// One problem for each app that a run has not reached.
+    async fn unreachable_apps(self, max: usize) -> Result<Problems, WireError> {
+        let reason = camel(Reason::AppUnreachable.as_str_name(), "REASON_");
+        let has_problem = text_is(attribute(PROBLEM), reason);
+        let filter = Filter::And(vec![kind_is(Kind::FunctionRun), open(), has_problem]);
+        let groups = self.count_by(&filter, &[Column::TaskQueue, Column::WorkflowType]).await?;
+        let mut apps = BTreeMap::new();
+        for Counted { group, values } in groups.iter().flatten() {
+            if let Some((_, Value::Text(app))) = values.first() {
+                // The same function each time, because an alert is known by its page.
+                let function = apps.entry(app).or_insert(&group.workflow_type);
+                *function = (&group.workflow_type).min(function);
+            }
+        }
+        let listed = apps.iter().take(max + 1).map(|(app, function_id)| Listed {
+            workflow_type: String::new(),
+            problem: problem::unreachable_app(app, function_id),
+        });
+        let is_complete = groups.is_some() && apps.len() <= max;
+        Ok(Problems { listed: listed.collect(), is_complete, changes_at: None })
+    }
+
+    /// Failures of the last day that none of the executions in `ended` had before.
+    async fn new_failures(
+        self,
+        status: WorkflowExecutionStatus,
+        ended: Filter,
+        now: Timestamp,
+        max: usize,
+        say: fn(&Group, (WorkflowExecution, Timestamp)) -> Problem,
+    ) -> Result<Problems, WireError> {
+        let recent = Filter::And(vec![ended.clone(), closed_recently(status, now)]);
+        let (groups, mut problems) = self.groups(recent).await?;
+        for (index, counted) in groups.iter().enumerate() {
+            if index == EXAMINED_MAX || problems.listed.len() > max {
+                problems.is_complete = false;
+                break;
+            }
+            let first = self.first(counted.filter(ended.clone()), Column::CloseTime).await?;
+            if let Some(first) = first.filter(|(_, at)| *at >= now.before(RECENT_FOR)) {
+                problems.push(&counted.group, say(&counted.group, first));
+            }
+        }
+        Ok(problems)
+    }
+
+    /// Workflows with the same error, in the order of [`take_turns`]. If the store refuses so many groups, the workflows with the
+    /// most different errors come as coarser problems instead, so that they do not hide the others.
+    async fn groups(self, filter: Filter) -> Result<(Vec<Counted>, Problems), WireError> {
+        let by_error = columns();
+        if let Some(groups) = self.count_by(&filter, &by_error).await? {
+            return Ok((take_turns(groups), Problems { is_complete: true, ..Problems::default() }));
+        }
+        let [by_activity @ .., _] = &by_error;
+        let (mut groups, mut problems) = (Vec::new(), Problems::default());
+        if let Some(coarse) = self.count_by(&filter, by_activity).await? {
+            for counted in coarse.iter().take(SPLIT_MAX) {
+                match self.count_by(&counted.filter(filter.clone()), &by_error).await? {
+                    Some(errors) if errors.len() <= ERRORS_MAX => groups.extend(errors),
+                    _ => problems.push(&counted.group, problem::many_errors(&counted.group)),
+                }
+            }
+            groups.sort_by_key(|counted| std::cmp::Reverse(counted.group.count));
+        } else {
+            let coarse = self.count_by(&filter, &[attribute(PROBLEM)]).await?;
+            for counted in coarse.iter().flatten() {
+                problems.push(&counted.group, problem::many_types(&counted.group));
+            }
+        }
+        Ok((take_turns(groups), problems))
+    }
+
+    /// The largest groups first. `None` if the store refuses so many.
+    async fn count_by(
+        self,
+        filter: &Filter,
+        columns: &[Column],
+    ) -> Result<Option<Vec<Counted>>, WireError> {
+        let store = &*self.frontend.node.store;
+        let counted = count_groups(store, self.namespace.id, filter, columns).await?;
+        Ok(counted.map(|mut counted| {
+            counted.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+            counted
+                .into_iter()
+                .map(|(values, count)| Counted::new(columns, values, count))
+                .collect()
+        }))
+    }
+
+    /// Schedules that do not do what they should, among the first ones and those in `also`.
+    async fn schedules(
+        self,
+        server: &Surroundings,
+        max: usize,
+        also: &BTreeSet<String>,
+    ) -> Result<Problems, WireError> {
+        let filter = visibility::schedules("", self.namespace)?.filter;
+        let store = &self.frontend.node.store;
+        let page = store.list(self.namespace.id, &filter, &[], None, max).await?;
+        let mut ids: BTreeSet<_> = also.iter().map(String::as_str).collect();
+        for (key, _) in &page.rows {
+            ids.insert(key.id.strip_prefix(WORKFLOW_ID_PREFIX).unwrap_or(&key.id));
+        }
+        let mut problems = Problems { is_complete: true, ..Problems::default() };
+        let ids = Vec::from_iter(ids);
+        let explained = self.explain_schedules(&ids, server).await;
+        for (id, why) in ids.into_iter().zip(explained) {
+            match why {
+                Ok(why) => {
+                    let listed = |problem| Listed { workflow_type: String::new(), problem };
+                    problems.listed.extend(problem::schedule(id, &why).map(listed));
+                }
+                // It was deleted in the meantime.
+                Err(error) if error.code == Code::NotFound => {}
+                // One schedule that cannot be read must not hide the others.
+                Err(_) => problems.is_complete = false,
+            }
+        }
+        Ok(problems)
+    }
+
+    /// The first workflow by a time, and this time.
+    async fn first(
+        self,
+        filter: Filter,
+        by: Column,
+    ) -> Result<Option<(WorkflowExecution, Timestamp)>, WireError> {
+        let order = [OrderBy { column: by.clone(), descending: false }];
+        let store = &self.frontend.node.store;
+        let page = store.list(self.namespace.id, &filter, &order, None, 1).await?;
+        Ok(page.rows.into_iter().next().map(|(key, row)| {
+            let at = if by == Column::CloseTime { row.close_time } else { None };
+            let execution = WorkflowExecution {
+                workflow_id: key.id.to_string(),
+                run_id: key.run_id.to_string(),
+            };
+            (execution, Timestamp(at.unwrap_or(row.start_time)))
+        }))
+    }
+}

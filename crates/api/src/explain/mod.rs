@@ -1,0 +1,5 @@
+//! Why executions are not progressing. The rules are in [`engine::explain`].
+
+pub(crate) mod explain_execution;
+pub(crate) mod list_problems;
+pub(crate) mod summarize_workflows;

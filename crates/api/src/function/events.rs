@@ -1,0 +1,101 @@
+//! SendEvents, ListEvents and DescribeEvent.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base::offload;
+use base::page_token::page_size;
+use engine::Namespace;
+use engine::events::event_bus::{Request, read};
+use engine::events::functions::event::FirstId;
+use engine::events::functions::{Event, Expression, Variables, event, id_bits};
+use engine::execution::Kind;
+use node::visibility::kind_is;
+use proto::steadfast::api::v1 as own;
+use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
+use store::{Column, Filter, VALUES_MAX, Value};
+use uuid::Uuid;
+
+use super::ask_bus;
+use crate::{Call, Frontend, WireError};
+
+const PAGE_MAX: usize = 100;
+
+pub(crate) async fn send(
+    Call { frontend, request, namespace, metadata }: Call<own::SendEventsRequest>,
+) -> Result<own::SendEventsResponse, WireError> {
+    let own::SendEventsRequest { json, id_seed, depth, function_id, .. } = request;
+    if !function_id.is_empty()
+        && frontend.node.functions.apps.catalogs.of(namespace.id).function(&function_id).is_none()
+    {
+        return Err(WireError::not_found("No app has registered this function."));
+    }
+    let now = frontend.node.clock.read().wall();
+    let first = FirstId::new(&id_seed, now, Uuid::new_v4().as_u128());
+    let mut events =
+        offload::JSON.run(json.len(), move || event::read(&json, &function_id, first, now)).await?;
+    for event in &mut events {
+        (event.sender, event.depth) = (metadata.principal.name.to_string(), depth);
+    }
+    Ok(own::SendEventsResponse {
+        ids: ask_bus(&frontend, &namespace, Request::Send(events)).await?.ids,
+    })
+}
+
+pub(crate) async fn list(
+    Call { frontend, request, namespace, .. }: Call<own::ListEventsRequest>,
+) -> Result<own::ListEventsResponse, WireError> {
+    let condition =
+        Expression::optional(&request.condition, Variables::Event).map_err(WireError::invalid)?;
+    let (count, now) = (page_size(request.page_size, PAGE_MAX), frontend.node.clock.read().wall());
+    let search = read::Search { request, condition, count, now };
+    let (events, next) =
+        frontend.node.shards.read_bus(&namespace, |found| search.page(found)).await?;
+    let events = described(&frontend, &namespace, &events, search.request.includes_large).await?;
+    Ok(own::ListEventsResponse { events, next_before: next.map(|time| time.to_proto()) })
+}
+
+pub(crate) async fn describe(
+    Call { frontend, request, namespace, .. }: Call<own::DescribeEventRequest>,
+) -> Result<own::DescribeEventResponse, WireError> {
+    let missing = || WireError::not_found("There is no such event. Its retention may be over.");
+    id_bits(&request.id).ok_or_else(missing)?;
+    let event = frontend
+        .node
+        .shards
+        .read_bus(&namespace, |found| read::event(&request.id, found))
+        .await?
+        .ok_or_else(missing)?;
+    Ok(own::DescribeEventResponse {
+        event: described(&frontend, &namespace, &[event], true).await?.pop(),
+    })
+}
+
+async fn described(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    events: &[Event],
+    whole: bool,
+) -> Result<Vec<own::Event>, WireError> {
+    let mut events = frontend
+        .node
+        .shards
+        .read_bus(namespace, |found| read::describe(events, whole, found))
+        .await?;
+    let outcomes = events.iter_mut().flat_map(|event| &mut event.outcomes);
+    let started = Vec::from_iter(outcomes.filter(|outcome| outcome.kind() == OutcomeKind::Started));
+    let mut statuses = BTreeMap::new();
+    for some in started.chunks(VALUES_MAX) {
+        let values = some.iter().map(|outcome| Value::Text(outcome.run_id.clone())).collect();
+        let filter = Filter::And(vec![
+            kind_is(Kind::FunctionRun),
+            Filter::In { column: Column::WorkflowId, values },
+        ]);
+        let page = frontend.node.store.list(namespace.id, &filter, &[], None, some.len()).await?;
+        statuses.extend(page.rows.into_iter().map(|(key, row)| (key.id, row.status)));
+    }
+    for outcome in started {
+        outcome.run_status = statuses.get(&*outcome.run_id).copied().unwrap_or_default();
+    }
+    Ok(events)
+}

@@ -1,0 +1,135 @@
+//! The gRPC port: HTTP/2, with limits that suit workers.
+
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use hyper_util::rt::{TokioIo, TokioTimer};
+use net::connections::{
+    CallExecutor, Connections, Gathering, Listener, Port, STOP_GRACE, STREAM_WINDOW, Stream,
+    WAITING_MAX, accept, with_calls,
+};
+use tokio::sync::watch;
+
+use super::{Caller, Frontend};
+
+/// Long-lived connections are closed after this time, so that clients spread over replicas when they reconnect.
+const CONNECTION_AGE_MAX: Duration = Duration::from_secs(5 * 60);
+/// How long calls may continue on a connection that is being closed. It is longer than any poll.
+const CONNECTION_AGE_GRACE: Duration = Duration::from_secs(70);
+const PING_EVERY: Duration = Duration::from_secs(60);
+const PING_TIMEOUT: Duration = Duration::from_secs(10);
+/// A worker needs a stream for every poll, so one connection may have thousands of them.
+const STREAMS_MAX: u32 = 100_000;
+/// How much a connection may send for all messages together. Requests of both priorities that wait for memory keep what
+/// they have sent, and those that have memory must be able to send the rest.
+const CONNECTION_WINDOW: u32 = 2 * WAITING_MAX * STREAM_WINDOW + (8 << 20);
+/// The size limit of a request's headers in bytes, with 32 more for each header: many small headers cost more than a
+/// long one. A token that lists many groups has about 100 KB.
+const HEADERS_MAX: u32 = 512 << 10;
+
+/// Serves until `stopping` is true, and then closes all connections gracefully.
+pub async fn serve(
+    listener: Listener,
+    frontend: Arc<Frontend>,
+    connections: Arc<Connections>,
+    stopping: watch::Receiver<bool>,
+) {
+    let until = stopping.clone();
+    accept(listener, Port::Grpc, connections, stopping, move |stream| {
+        let (frontend, until) = (frontend.clone(), until.clone());
+        with_calls(stream.connection().clone(), |executor| {
+            connection(stream, executor, frontend, until)
+        })
+    })
+    .await;
+}
+
+async fn connection(
+    stream: Stream,
+    executor: CallExecutor,
+    frontend: Arc<Frontend>,
+    mut stopping: watch::Receiver<bool>,
+) {
+    let counted = stream.connection().clone();
+    let (client, peers) = (counted.client().clone(), frontend.node.peers.clone());
+    let caller = Caller::Client(stream.peer(), counted.client().clone());
+    let mut builder = hyper::server::conn::http2::Builder::new(executor);
+    builder
+        .timer(TokioTimer::new())
+        .auto_date_header(false)
+        .max_concurrent_streams(STREAMS_MAX)
+        .max_header_list_size(HEADERS_MAX)
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(CONNECTION_WINDOW)
+        .keep_alive_interval(PING_EVERY)
+        .keep_alive_timeout(PING_TIMEOUT)
+        // Calls that clients cancel are counted in `connections`, which recognises a worker that shuts down.
+        .max_pending_accept_reset_streams(STREAMS_MAX as usize)
+        .max_local_error_reset_streams(10_000);
+    let service = hyper::service::service_fn(move |request| {
+        // Boxed, because the future is large and hyper moves it several times before it runs.
+        let call = Box::pin(super::service::serve(
+            frontend.clone(),
+            caller.clone(),
+            counted.clone(),
+            request,
+        ));
+        async move { Ok::<_, Infallible>(call.await) }
+    });
+    let stream = Gathering::new(stream);
+    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream.clone()), service));
+    // A random part keeps connections that were opened together from closing together.
+    let spread = Duration::from_millis((uuid::Uuid::new_v4().as_u128() % 60_000) as u64);
+    let is_old = async {
+        tokio::time::sleep(CONNECTION_AGE_MAX + spread).await;
+        client.may_retire().await;
+    };
+    let retires = async {
+        match &peers {
+            Some(peers) => {
+                tokio::select! { () = is_old => {}, () = peers.clients_sent_away() => {} }
+            }
+            None => is_old.await,
+        }
+    };
+    let grace = tokio::select! {
+        ended = drive(connection.as_mut(), &stream) => {
+            // Disconnected clients are normal.
+            if let Err(error) = ended {
+                tracing::debug!(%error, "a connection ended with an error");
+            }
+            return;
+        }
+        _ = stopping.wait_for(|stopping| *stopping) => STOP_GRACE,
+        () = retires => {
+            client.retire();
+            CONNECTION_AGE_GRACE
+        }
+    };
+    connection.as_mut().graceful_shutdown();
+    tokio::select! {
+        _ = drive(connection.as_mut(), &stream) => {}
+        () = tokio::time::sleep(grace) => {}
+        _ = async {
+            let _ = stopping.wait_for(|stopping| *stopping).await;
+            tokio::time::sleep(STOP_GRACE).await;
+        } => {}
+    }
+}
+
+/// Runs a connection to its end, and sends what it has written each time before it waits.
+async fn drive(
+    mut connection: Pin<&mut impl Future<Output = hyper::Result<()>>>,
+    stream: &Gathering<Stream>,
+) -> io::Result<()> {
+    poll_fn(|context| match (connection.as_mut().poll(context), stream.poll_send(context)) {
+        (Poll::Pending, Poll::Ready(Err(error))) => Poll::Ready(Err(error)),
+        (ended, _) => ended.map_err(io::Error::other),
+    })
+    .await
+}

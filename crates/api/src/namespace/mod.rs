@@ -1,0 +1,33 @@
+//! The RPCs about namespaces and their search attributes.
+
+pub(crate) mod delete_namespace;
+pub(crate) mod deprecate_namespace;
+pub(crate) mod describe_namespace;
+pub(crate) mod get_statistics;
+pub(crate) mod list_namespaces;
+pub(crate) mod register_namespace;
+pub(crate) mod search_attributes;
+pub(crate) mod update_namespace;
+pub(crate) mod view;
+
+use std::sync::Arc;
+
+use base::error::WireError;
+use node::registry::namespaces::Entry;
+
+use super::Call;
+
+/// A call about a namespace, whose handler has its own error texts for a missing one.
+type Named<R> = Call<R, Option<Arc<Entry>>>;
+
+/// The namespace of a call. It is an error if the call has neither name nor id, or if the id is unknown.
+fn required(namespace: Option<Arc<Entry>>, id: &str) -> Result<Arc<Entry>, WireError> {
+    namespace.ok_or_else(|| match id {
+        "" => not_set(),
+        id => WireError::namespace_not_found(id),
+    })
+}
+
+fn not_set() -> WireError {
+    WireError::invalid("Namespace not set on request.")
+}

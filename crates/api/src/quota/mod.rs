@@ -1,0 +1,8 @@
+//! Quotas (docs/quotas.md): their RPCs, and what each call costs ([`claim`]).
+
+mod claim;
+pub(crate) mod list_quotas;
+pub(crate) mod set_quota;
+
+pub use self::claim::Claim;
+pub(super) use self::claim::Counts;

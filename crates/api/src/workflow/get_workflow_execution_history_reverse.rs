@@ -1,0 +1,33 @@
+//! GetWorkflowExecutionHistoryReverse: the newest event first, without waiting.
+
+use base::page_token::page_size;
+use bytes::Bytes;
+use net::wire::Reply;
+use node::shard::HistoryRequest;
+
+use super::history_page::{Kind, PAGE_SIZE_MAX, cursor, token, tokens};
+use crate::{Call, WireError, api, validate};
+
+/// The number of the response's field for the history.
+const HISTORY: u32 = 1;
+
+pub(crate) async fn handle(
+    Call { frontend, request, namespace, .. }: Call<api::GetWorkflowExecutionHistoryReverseRequest>,
+) -> Result<Reply<api::GetWorkflowExecutionHistoryReverseResponse>, WireError> {
+    let execution = validate::execution(request.execution.as_ref())?;
+    let tokens = tokens(namespace.id, &execution.workflow_id);
+    let from = cursor(&tokens, &request.next_page_token, execution.run_id, true)?;
+    let read = HistoryRequest {
+        run_id: execution.run_id,
+        from,
+        page_size: page_size(request.maximum_page_size, PAGE_SIZE_MAX),
+        reverse: true,
+        ..HistoryRequest::default()
+    };
+    let page = frontend.node.shards.history(&namespace, execution.workflow_id, read).await?;
+    let next_page_token =
+        if page.more { token(&tokens, &page.next, Kind::Reverse) } else { Bytes::new() };
+    let response =
+        api::GetWorkflowExecutionHistoryReverseResponse { next_page_token, ..Default::default() };
+    Ok(Reply::with(response, HISTORY, page.fragments))
+}

@@ -1,0 +1,109 @@
+//! The protocol of job queues (docs/job-protocol.md): one operation in a request, or many on a WebSocket. Both become calls of the
+//! API's job methods, which check roles and quotas, and find the right node.
+//!
+//! - [`call`]: an operation from JSON, to the API, and back. [`socket`]: one WebSocket. [`pipeline`]: the order of its calls.
+//! - [`hand_overs`]: whether its workers have begun their jobs.
+
+mod call;
+mod hand_overs;
+mod pipeline;
+mod socket;
+
+use std::sync::Arc;
+
+use api::{Caller, Frontend};
+use axum::body::Bytes;
+use axum::extract::rejection::BytesRejection;
+use axum::extract::{DefaultBodyLimit, Path, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use base::offload;
+use engine::jobs::api::{Batch, Operation, Refusal, outcome};
+use engine::jobs::request::OWN_SESSION;
+use net::wire;
+use serde_json::value::RawValue;
+use tokio::time::Instant;
+
+use self::call::{Client, invalid, kind_of, refusal_of};
+use crate::json_api::forwarded;
+
+pub(crate) fn router(frontend: Arc<Frontend>) -> Router {
+    Router::new()
+        .route("/jobs/v1/{namespace}/connect", get(socket::accept))
+        .route("/jobs/v1/{namespace}/queues", post(of_namespace))
+        .route("/jobs/v1/{namespace}/{queue}/{operation}", post(of_queue))
+        .layer(DefaultBodyLimit::max(wire::RECEIVE_MAX))
+        .with_state(frontend)
+}
+
+async fn of_namespace(
+    frontend: State<Arc<Frontend>>,
+    caller: Extension<Caller>,
+    Path(namespace): Path<String>,
+    headers: HeaderMap,
+    body: Result<Bytes, BytesRejection>,
+) -> Response {
+    of_queue(frontend, caller, Path((namespace, String::new(), "queues".to_owned())), headers, body)
+        .await
+}
+
+async fn of_queue(
+    State(frontend): State<Arc<Frontend>>,
+    Extension(caller): Extension<Caller>,
+    Path((namespace, queue, name)): Path<(String, String, String)>,
+    headers: HeaderMap,
+    body: Result<Bytes, BytesRejection>,
+) -> Response {
+    let metadata = frontend.identify(caller, &forwarded(&headers), Instant::now()).await;
+    let client = Client { frontend, metadata, namespace };
+    if let Err(error) = client.refuse_stranger() {
+        return refused(&refusal_of(&error));
+    }
+    let Ok(body) = body else {
+        let message = format!("a request may have {} bytes", wire::RECEIVE_MAX);
+        return refused(&Refusal { code: "too-large".to_owned(), message });
+    };
+    let key = headers.get("idempotency-key").map(|key| String::from_utf8_lossy(key.as_bytes()));
+    let session = key.map(|key| format!("{OWN_SESSION}{name} {queue:?} {key}")).unwrap_or_default();
+    let parse = move || {
+        let arguments =
+            (!body.trim_ascii().is_empty()).then(|| serde_json::from_slice::<&RawValue>(&body));
+        kind_of(&name, arguments.transpose().map_err(invalid)?)
+    };
+    let size =
+        headers.get(header::CONTENT_LENGTH).and_then(|size| size.to_str().ok()?.parse().ok());
+    let kind = match offload::JSON.run(size.unwrap_or(usize::MAX), parse).await {
+        Ok(kind) => Some(kind),
+        Err(refusal) => return refused(&refusal),
+    };
+    let operations = vec![Operation { queue, number: 1, is_repeat: !session.is_empty(), kind }];
+    match client.call(Batch { operations, session, ..Batch::default() }).await.pop() {
+        Some(outcome::Kind::Refusal(refusal)) => refused(&refusal),
+        outcome => json(StatusCode::OK, &outcome),
+    }
+}
+
+fn refused(refusal: &Refusal) -> Response {
+    let status = match refusal.code.as_str() {
+        "invalid" => StatusCode::BAD_REQUEST,
+        "permission-denied" => StatusCode::FORBIDDEN,
+        "job-not-found" | "parent-not-found" | "namespace-not-found" => StatusCode::NOT_FOUND,
+        "too-large" => StatusCode::PAYLOAD_TOO_LARGE,
+        "quota" | "group-full" => StatusCode::TOO_MANY_REQUESTS,
+        "internal" => StatusCode::INTERNAL_SERVER_ERROR,
+        "unavailable" => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::CONFLICT,
+    };
+    json(status, refusal)
+}
+
+fn json(status: StatusCode, value: &impl serde::Serialize) -> Response {
+    match serde_json::to_string(value) {
+        Ok(text) => {
+            (status, [(header::CONTENT_TYPE, "application/json")], text + "\n").into_response()
+        }
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+    }
+}

@@ -1,0 +1,378 @@
+//! Sends HTTP requests to other servers. For https addresses, it trusts the certificates of the system, or those in the file
+//! that `SSL_CERT_FILE` names, and it follows `HTTPS_PROXY` and `NO_PROXY`.
+
+use std::error::Error;
+use std::fmt::Debug;
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use base::hosts::is_loopback;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use http::header::{
+    CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TRANSFER_ENCODING, UPGRADE, USER_AGENT, VIA,
+};
+use http::uri::Scheme;
+use http::{HeaderValue, Method, Request, Response, Uri};
+use http_body::Body as _;
+use http_body_util::{BodyExt as _, Collected, Full, Limited};
+use hyper::body::Incoming;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::{self, Client};
+use hyper_util::client::proxy::matcher::Matcher;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use percent_encoding::percent_decode_str;
+use tokio::net::TcpStream;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+use tower_service::Service;
+
+use crate::transport_error::TransportError;
+
+/// How long an HTTP/2 connection with an open request may be silent.
+const PING_AFTER: Duration = Duration::from_secs(30);
+/// Web servers close idle connections after two seconds or more. A call that meets such a close would fail.
+const APP_IDLE_MAX: Duration = Duration::from_millis(1500);
+const APP_CONNECT_MAX: Duration = Duration::from_secs(5);
+/// The least time between two readings of the trusted certificates. A user can cause them with the address of an app.
+const REREAD_AFTER: Duration = Duration::from_secs(5);
+
+/// The header `Via` of the requests whose addresses users choose.
+pub const VIA_APP_CLIENT: &str = "1.1 steadfast";
+
+/// Carries the calls of apps in place of the network, for example in a simulation.
+pub trait AppTransport: Debug + Send + Sync {
+    /// Sends a request at most once, and returns the whole response. Dropping the future closes the connection.
+    fn send(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> BoxFuture<'static, Result<Response<Collected<Bytes>>, TransportError>>;
+}
+
+/// A client with a pool of connections.
+#[derive(Debug, Clone)]
+pub struct WebClient {
+    plain: Client<Connector, Full<Bytes>>,
+    /// Created for the first https address, because this reads all certificates of the system. Stored with the time of that reading.
+    secure: Arc<Mutex<Option<(Secure, Instant)>>>,
+    settings: Settings,
+    /// Replaces the network for [`Self::fetch`] and [`Self::try_fetch`].
+    transport: Option<Arc<dyn AppTransport>>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Settings {
+    buffer_max: usize,
+    is_http2: bool,
+    /// Users choose the addresses.
+    is_for_apps: bool,
+    reuses_connections: bool,
+}
+
+impl Settings {
+    fn new(buffer_max: usize) -> Self {
+        Self { buffer_max, is_http2: false, is_for_apps: false, reuses_connections: true }
+    }
+
+    fn for_apps() -> Self {
+        Self { is_for_apps: true, ..Self::new(64 << 10) }
+    }
+}
+
+/// Why a request has no answer, in words with all causes.
+#[derive(Debug, thiserror::Error)]
+pub enum SendError {
+    /// The other server has certainly not got it.
+    #[error("{0}")]
+    NotSent(String),
+    #[error("{0}")]
+    Broken(String),
+}
+
+type Secure = Client<HttpsConnector<Connector>, Full<Bytes>>;
+
+impl WebClient {
+    /// Creates a client whose connections buffer at most so many bytes.
+    pub fn new(buffer_max: usize) -> Self {
+        Self::with(Settings::new(buffer_max))
+    }
+
+    /// Creates a client that only speaks HTTP/2, as gRPC needs.
+    pub fn for_http2(buffer_max: usize) -> Self {
+        Self::with(Settings { is_http2: true, ..Settings::new(buffer_max) })
+    }
+
+    /// Creates a client for the addresses of apps. It refuses link-local ones: in a cloud, such an address gives out the
+    /// machine's credentials.
+    pub fn for_apps() -> Self {
+        Self::with(Settings::for_apps())
+    }
+
+    /// As [`Self::for_apps`], with a new connection for each request. A step chooses its method and its body. If the other server takes a part of
+    /// that body for a further request, the next user of the connection gets a wrong answer, and may reveal its secrets.
+    pub fn for_steps() -> Self {
+        Self::with(Settings { reuses_connections: false, ..Settings::for_apps() })
+    }
+
+    fn with(settings: Settings) -> Self {
+        Self {
+            plain: builder(settings).build(Connector { proxies: None, settings }),
+            secure: Arc::default(),
+            settings,
+            transport: None,
+        }
+    }
+
+    pub fn over(self, transport: Option<Arc<dyn AppTransport>>) -> Self {
+        Self { transport, ..self }
+    }
+
+    /// Returns the head of the answer as soon as it is there.
+    ///
+    /// # Errors
+    /// In words, with all causes.
+    pub async fn send(&self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, String> {
+        self.try_send(request).await.map_err(|error| error.to_string())
+    }
+
+    async fn try_send(
+        &self,
+        mut request: Request<Full<Bytes>>,
+    ) -> Result<Response<Incoming>, SendError> {
+        // Web application firewalls refuse a request without it.
+        request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static("steadfast"));
+        if self.settings.is_for_apps {
+            request.headers_mut().append(VIA, HeaderValue::from_static(VIA_APP_CLIENT));
+        }
+        let answer = if request.uri().scheme() == Some(&Scheme::HTTPS) {
+            self.secure().await.map_err(SendError::NotSent)?.request(request)
+        } else {
+            self.plain.request(request)
+        };
+        let answer = answer.await;
+        if answer.as_ref().is_err_and(|error| is_about_certificate(error)) {
+            self.reread_certificates().await;
+        }
+        answer.map_err(|error| {
+            if error.is_connect() {
+                SendError::NotSent(whole_error(&error))
+            } else {
+                SendError::Broken(whole_error(&error))
+            }
+        })
+    }
+
+    /// Returns the whole answer, with its trailers.
+    ///
+    /// # Errors
+    /// As [`Self::send`], and if the body breaks off or has more than `size_max` bytes.
+    pub async fn fetch(
+        &self,
+        request: Request<Full<Bytes>>,
+        size_max: usize,
+    ) -> Result<Response<Collected<Bytes>>, String> {
+        self.try_fetch(request, size_max).await.map_err(|error| error.to_string())
+    }
+
+    /// As [`Self::fetch`]. The error says whether the request may have arrived.
+    pub async fn try_fetch(
+        &self,
+        request: Request<Full<Bytes>>,
+        size_max: usize,
+    ) -> Result<Response<Collected<Bytes>>, SendError> {
+        if let Some(transport) = &self.transport {
+            return transport.send(request).await.map_err(|error| match error {
+                TransportError::Unreachable(why) => SendError::NotSent(why),
+                TransportError::Broken(why) => SendError::Broken(why),
+            });
+        }
+        let (head, body) = self.try_send(request).await?.into_parts();
+        match Limited::new(body, size_max).collect().await {
+            Ok(body) => Ok(Response::from_parts(head, body)),
+            Err(error) => {
+                Err(SendError::Broken(format!("the answer ({}) broke off: {error}", head.status)))
+            }
+        }
+    }
+
+    async fn secure(&self) -> Result<Secure, String> {
+        match &mut *self.secure.lock().await {
+            Some((client, _)) => Ok(client.clone()),
+            none => Ok(none.insert((self.new_secure().await?, Instant::now())).0.clone()),
+        }
+    }
+
+    /// The operator may have added a CA. If the file cannot be read now, the old CAs stay.
+    async fn reread_certificates(&self) {
+        match &mut *self.secure.lock().await {
+            Some((_, read)) if read.elapsed() >= REREAD_AFTER => *read = Instant::now(),
+            _ => return,
+        }
+        // Without the lock, so that other calls go on meanwhile.
+        if let Ok(client) = self.new_secure().await {
+            *self.secure.lock().await = Some((client, Instant::now()));
+        }
+    }
+
+    async fn new_secure(&self) -> Result<Secure, String> {
+        let settings = self.settings;
+        let made = tokio::task::spawn_blocking(move || secure(settings)).await;
+        made.map_err(|error| error.to_string())?
+    }
+}
+
+/// Whether TLS has refused the certificate of the other server.
+fn is_about_certificate(error: &(dyn Error + 'static)) -> bool {
+    // The `source` of an I/O error skips the error that it wraps.
+    let cause = match error.downcast_ref::<std::io::Error>() {
+        Some(error) => error.get_ref().map(|wrapped| wrapped as &dyn Error),
+        None => error.source(),
+    };
+    matches!(error.downcast_ref(), Some(rustls::Error::InvalidCertificate(_)))
+        || cause.is_some_and(is_about_certificate)
+}
+
+/// Reads a URL that the operator has given. A user and a password in it become a value for `Authorization`.
+///
+/// # Errors
+/// In words that follow the name of the setting. They do not repeat the URL, which may be a secret.
+pub fn web_address(url: &str) -> Result<(Uri, Option<HeaderValue>), &'static str> {
+    const WRONG: &str = "must be a URL that begins with http:// or https://";
+    let mut parts = url.parse::<Uri>().map_err(|_| WRONG)?.into_parts();
+    let is_web = [Some(Scheme::HTTP), Some(Scheme::HTTPS)].contains(&parts.scheme);
+    let authority = parts.authority.take().filter(|it| is_web && !it.host().is_empty());
+    let authority = authority.ok_or(WRONG)?;
+    let (user, host) = authority.as_str().rsplit_once('@').unwrap_or(("", authority.as_str()));
+    if host != authority.host() && authority.port().is_none() {
+        return Err("has an invalid port");
+    }
+    parts.authority = Some(host.parse().map_err(|_| WRONG)?);
+    let authorization = (!user.is_empty()).then(|| {
+        let mut login: Vec<u8> = percent_decode_str(user).collect();
+        login.extend((!user.contains(':')).then_some(b':'));
+        HeaderValue::try_from(format!("Basic {}", STANDARD.encode(login))).map_err(|_| WRONG)
+    });
+    Ok((Uri::from_parts(parts).map_err(|_| WRONG)?, authorization.transpose()?))
+}
+
+/// Replaces the headers that say where a request goes and where it ends. Call it if a user has chosen headers: with these, the user could reach
+/// another virtual host, or hide a second request in the body.
+pub fn reset_framing(request: &mut Request<Full<Bytes>>) {
+    for name in [HOST, CONNECTION, CONTENT_LENGTH, EXPECT, TRANSFER_ENCODING, UPGRADE] {
+        request.headers_mut().remove(name);
+    }
+    let length = request.body().size_hint().lower();
+    // Some servers demand the length of an empty body, too.
+    if length > 0 || [Method::POST, Method::PUT, Method::PATCH].contains(request.method()) {
+        request.headers_mut().insert(CONTENT_LENGTH, length.into());
+    }
+}
+
+/// The settings of both clients.
+fn builder(settings: Settings) -> legacy::Builder {
+    let mut builder = Client::builder(TokioExecutor::new());
+    builder.http1_max_buf_size(settings.buffer_max);
+    if settings.is_http2 {
+        // All requests share one connection. Without pings, a dead one would stay in use.
+        builder.http2_only(true).timer(TokioTimer::new()).http2_keep_alive_interval(PING_AFTER);
+    }
+    if settings.is_for_apps {
+        builder.pool_timer(TokioTimer::new()).pool_idle_timeout(APP_IDLE_MAX);
+    }
+    if !settings.reuses_connections {
+        builder.pool_max_idle_per_host(0);
+    }
+    builder
+}
+
+/// Creates a client for https addresses. This fails if there are no trusted certificates, and the next request tries
+/// again.
+fn secure(settings: Settings) -> Result<Secure, String> {
+    let provider = rustls::crypto::ring::default_provider();
+    let connector = HttpsConnectorBuilder::new()
+        .with_provider_and_native_roots(provider)
+        .map_err(|error| format!("no trusted certificates for https: {error}"))?
+        .https_only();
+    let tcp = Connector { proxies: Some(Arc::new(Matcher::from_env())), settings };
+    let connector = match settings.is_http2 {
+        true => connector.enable_http2().wrap_connector(tcp),
+        false => connector.enable_http1().wrap_connector(tcp),
+    };
+    Ok(builder(settings).build(connector))
+}
+
+/// Opens a connection: a tunnel through the proxy, if one is named for the address.
+#[derive(Debug, Clone)]
+struct Connector {
+    proxies: Option<Arc<Matcher>>,
+    settings: Settings,
+}
+
+impl Service<Uri> for Connector {
+    type Response = TokioIo<TcpStream>;
+    type Error = Box<dyn Error + Send + Sync>;
+    type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, address: Uri) -> Self::Future {
+        let mut direct = HttpConnector::new();
+        let is_local = address.host().is_some_and(is_loopback);
+        let proxy = self
+            .proxies
+            .as_ref()
+            .and_then(|proxies| proxies.intercept(&address))
+            .filter(|_| !is_local);
+        // `ALL_PROXY` often names a SOCKS proxy, which this client does not speak.
+        let Some(proxy) = proxy.filter(|proxy| proxy.uri().scheme() == Some(&Scheme::HTTP)) else {
+            direct.enforce_http(false);
+            if !self.settings.is_for_apps {
+                return direct.call(address).err_into().boxed();
+            }
+            direct.set_nodelay(true);
+            direct.set_connect_timeout(Some(APP_CONNECT_MAX));
+            direct.set_keepalive(Some(PING_AFTER));
+            // The address of the connection counts, because a name can lead anywhere.
+            let check = async |stream: TokioIo<TcpStream>| match is_link_local(
+                stream.inner().peer_addr()?.ip(),
+            ) {
+                true => Err("the server calls no link-local address".into()),
+                false => Ok(stream),
+            };
+            return direct.call(address).err_into().and_then(check).boxed();
+        };
+        let mut tunnel = Tunnel::new(proxy.uri().clone(), direct);
+        if let Some(login) = proxy.basic_auth() {
+            tunnel = tunnel.with_auth(login.clone());
+        }
+        tunnel.call(address).err_into().boxed()
+    }
+}
+
+fn is_link_local(address: IpAddr) -> bool {
+    /// Where EC2 has its metadata over IPv6.
+    const EC2: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254);
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local() || address == EC2,
+    }
+}
+
+fn whole_error(error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        text += &format!(": {cause}");
+        source = cause.source();
+    }
+    text
+}

@@ -1,0 +1,256 @@
+//! Says what is wrong with a cluster, and what to do (docs/runbooks/failing-node.md). The page of the nodes and the alerts use the
+//! same rules. Pure.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use engine::values::time::Timestamp;
+use prose::duration::rounded;
+use proto::steadfast::api::v1::{
+    ClusterEventKind, ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
+};
+
+use crate::peers::{AUTH, Contact};
+
+const NODE_FENCED: &str = "NodeFenced";
+const NODE_UNREACHABLE: &str = "NodeUnreachable";
+const SHARDS_WITHOUT_OWNER: &str = "ShardsWithoutOwner";
+const SETTINGS_DIFFER: &str = "SettingsDiffer";
+const STANDBY_MISSING: &str = "StandbyMissing";
+const STANDBY_LAGGING: &str = "StandbyLagging";
+/// The alerts find this one in another way, because one server can have it, too.
+const REFUSES_WRITES: &str = "ServerRefusesWrites";
+
+pub const REASONS: [&str; 6] = [
+    NODE_FENCED,
+    NODE_UNREACHABLE,
+    SHARDS_WITHOUT_OWNER,
+    SETTINGS_DIFFER,
+    STANDBY_MISSING,
+    STANDBY_LAGGING,
+];
+
+const LAG_MAX: Duration = Duration::from_secs(30);
+/// How long a fence counts as a problem, unless the caller needs it for longer.
+pub const FENCE_COUNTS_FOR: Duration = Duration::from_secs(10 * 60);
+
+/// The worst first, and a cause before its effects. `settings` is the result of [`of_settings`]. Fences count since `fences_since`.
+pub fn of(
+    cluster: &DescribeClusterResponse,
+    settings: Option<ClusterProblem>,
+    fences_since: Timestamp,
+) -> Vec<ClusterProblem> {
+    let mut all = cluster.replication.as_ref().map(of_standbys).unwrap_or_default();
+    all.extend(faults(cluster));
+    all.extend(without_owner(cluster.shards_without_owner.len()));
+    all.extend(cluster.nodes.iter().filter_map(|node| unreachable(node, &cluster.nodes)));
+    all.extend(fences(cluster, fences_since));
+    all.extend(settings);
+    all.sort_by_key(|problem| !problem.is_critical);
+    all
+}
+
+fn problem(reason: &str, subject: &str, summary: String, advice: &str) -> ClusterProblem {
+    let [reason, subject, advice] = [reason, subject, advice].map(str::to_owned);
+    ClusterProblem { reason, subject, summary, advice, ..ClusterProblem::default() }
+}
+
+fn critical(problem: ClusterProblem) -> ClusterProblem {
+    ClusterProblem { is_critical: true, ..problem }
+}
+
+fn faults(cluster: &DescribeClusterResponse) -> Option<ClusterProblem> {
+    let failing = cluster.nodes.iter().filter(|node| !node.fault.is_empty() && !node.is_leaving);
+    let failing = Vec::from_iter(failing);
+    let (name, fault) = failing.first().map(|node| (&node.name, &node.fault))?;
+    let who = match failing.len() {
+        _ if !cluster.is_cluster => "The server accepts".to_owned(),
+        1 => format!("{name} accepts"),
+        count => format!("{count} of {} nodes accept", cluster.nodes.len()),
+    };
+    let advice = "What was accepted is safe, and work goes on by itself when the cause is gone. If that is the store, check the database, its locks and the way to it.";
+    Some(critical(problem(REFUSES_WRITES, "", format!("{who} no changes: {fault}."), advice)))
+}
+
+fn without_owner(count: usize) -> Option<ClusterProblem> {
+    let summary = match count {
+        0 => return None,
+        1 => "1 shard has no owner.".to_owned(),
+        count => format!("{count} shards have no owner."),
+    };
+    let advice = "Their workflows wait. A node takes them within seconds, if it can write to the database and is not leaving.";
+    Some(critical(problem(SHARDS_WITHOUT_OWNER, "", summary, advice)))
+}
+
+fn unreachable(node: &ClusterNode, all: &[ClusterNode]) -> Option<ClusterProblem> {
+    let name = &node.name;
+    let summary = match node.unreachable_time {
+        // It closes its port a moment before the others see that it has left.
+        _ if node.is_leaving && node.shards.is_empty() || node.address.is_empty() => return None,
+        Some(_) => format!("{name} cannot be reached."),
+        None => {
+            let other = all.iter().find(|other| other.cannot_reach.contains(&node.id))?;
+            format!("{name} cannot be reached from {}.", other.name)
+        }
+    };
+    let advice = "Calls for its shards wait or fail. If it is dead, the others replace it within seconds. If this lasts, check \
+        its --cluster-address and the firewall, or stop it.";
+    let problem = problem(NODE_UNREACHABLE, name, summary, advice);
+    Some(ClusterProblem {
+        is_critical: !node.shards.is_empty(),
+        since: node.unreachable_time,
+        ..problem
+    })
+}
+
+/// Compares the settings of all nodes that have the same version. Each comes with its name.
+pub(crate) fn of_settings(nodes: &[(&str, Contact)]) -> Option<ClusterProblem> {
+    let pairs = nodes.iter().flat_map(|one| nodes.iter().map(move |other| (one, other)));
+    let mut comparable = pairs.filter(|((_, one), (_, other))| one.version == other.version);
+    let ((name, one), (other_name, other)) =
+        comparable.find(|((_, one), (_, other))| one.settings != other.settings)?;
+    let names = one.settings.keys().chain(other.settings.keys()).map(String::as_str);
+    let differs = |name: &&str| one.settings.get(*name) != other.settings.get(*name);
+    let is_critical = differs(&AUTH);
+    let names = Vec::from_iter(BTreeSet::from_iter(names.filter(differs))).join(", ");
+    let summary = format!("{name} and {other_name} have different settings: {names}.");
+    let advice = "What a call does then depends on the nodes that it reaches. Give all nodes the same settings.";
+    Some(ClusterProblem { is_critical, ..problem(SETTINGS_DIFFER, "", summary, advice) })
+}
+
+/// One for each name.
+fn fences(cluster: &DescribeClusterResponse, since: Timestamp) -> Vec<ClusterProblem> {
+    let (mut seen, mut problems) = (BTreeSet::new(), Vec::new());
+    for event in cluster.events.iter().filter(|event| event.kind() == ClusterEventKind::Fence) {
+        let (name, time) = (&event.other_node, event.time.as_ref().map(Timestamp::from_proto));
+        if time < Some(since) || !seen.insert(name) {
+            continue;
+        }
+        let summary = format!("{name} stopped committing, and was fenced.");
+        let advice = match cluster.nodes.iter().any(|node| node.name == *name) {
+            true => {
+                "Nothing is lost, and it has joined again. Its log says whether it crashed, froze or lost the database."
+            }
+            false => {
+                "Nothing is lost, and the other nodes do its work. Find the cause in its log, and start it again or replace it."
+            }
+        };
+        problems.push(ClusterProblem {
+            since: event.time,
+            ..problem(NODE_FENCED, name, summary, advice)
+        });
+    }
+    problems
+}
+
+/// How many more standbys commits wait for than there are. One whose state is hidden may be synchronous.
+fn lacking(replication: &Replication) -> usize {
+    let present = replication.standbys.iter().filter(|it| it.is_synchronous || it.state.is_empty());
+    (replication.synchronous_count as usize).saturating_sub(present.count())
+}
+
+/// How many standbys the database expects and does not have. A synchronous one may have a slot, too.
+pub fn missing_standbys(replication: &Replication) -> usize {
+    lacking(replication).max(replication.idle_slots.len())
+}
+
+/// `None` if the database does not tell.
+pub fn lag(standby: &Standby) -> Option<Duration> {
+    standby.lag.and_then(|lag| lag.try_into().ok())
+}
+
+pub fn of_standbys(replication: &Replication) -> Vec<ClusterProblem> {
+    let mut problems = Vec::new();
+    if lacking(replication) > 0 {
+        let summary = "The database waits for a synchronous standby that is not there.".to_owned();
+        let advice = "No commit ends until it is back. Start the standby, or take it out of synchronous_standby_names.";
+        problems.push(critical(problem(STANDBY_MISSING, "", summary, advice)));
+    } else {
+        let advice = "It cannot take over, and the database keeps its log until the disk is full. Start it, or drop the slot.";
+        problems.extend(replication.idle_slots.iter().map(|slot| {
+            let summary = format!("The standby of the replication slot {slot} is not connected.");
+            problem(STANDBY_MISSING, slot, summary, advice)
+        }));
+    }
+    problems.extend(replication.standbys.iter().filter_map(|standby| {
+        let lag = lag(standby).filter(|lag| *lag > LAG_MAX)?;
+        let summary = format!("The standby {} is {} behind.", standby.name, rounded(lag));
+        let advice = "A failover to it would take long, or lose work if it is not synchronous. Check its disk and its network.";
+        Some(problem(STANDBY_LAGGING, &standby.name, summary, advice))
+    }));
+    problems
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::values::time::wire;
+    use proto::steadfast::api::v1::ClusterEvent;
+
+    use super::*;
+
+    fn summaries(cluster: &DescribeClusterResponse) -> Vec<String> {
+        of(cluster, None, Timestamp(10)).into_iter().map(|problem| problem.summary).collect()
+    }
+
+    #[test]
+    fn what_stops_work_comes_first() {
+        let node = |name: &str| {
+            let [id, name, address] = [name; 3].map(str::to_owned);
+            ClusterNode { id, name, address, shards: vec![0], ..ClusterNode::default() }
+        };
+        let fence = |name: &str, time| ClusterEvent {
+            kind: ClusterEventKind::Fence.into(),
+            other_node: name.to_owned(),
+            time: Some(Timestamp(time).to_proto()),
+            ..ClusterEvent::default()
+        };
+        let mut cluster = DescribeClusterResponse {
+            is_cluster: true,
+            nodes: ["a", "b", "c"].map(node).into(),
+            events: vec![fence("old", 9)],
+            ..Default::default()
+        };
+        (cluster.nodes[0].is_leaving, cluster.nodes[0].fault) = (true, "stopping".to_owned());
+        assert_eq!(summaries(&cluster), [""; 0]);
+        cluster.events = vec![fence("d", 12), fence("d", 11)];
+        cluster.nodes[1].cannot_reach = vec!["c".to_owned()];
+        cluster.shards_without_owner = vec![1, 2];
+        let expected = [
+            "2 shards have no owner.",
+            "c cannot be reached from b.",
+            "d stopped committing, and was fenced.",
+        ];
+        assert_eq!(summaries(&cluster), expected);
+    }
+
+    #[test]
+    fn settings_are_compared_within_a_version() {
+        let node = |name, version: &str, settings: &[(&str, &str)]| {
+            let mut contact = Contact::default();
+            contact.version = version.to_owned();
+            contact.settings =
+                settings.iter().map(|it| (it.0.to_owned(), it.1.to_owned())).collect();
+            (name, contact)
+        };
+        let mut nodes = vec![node("a", "1", &[]), node("b", "2", &[("x", "1"), ("y", "1")])];
+        assert_eq!(of_settings(&nodes), None);
+        nodes.push(node("c", "2", &[("x", "1"), ("y", "2"), ("z", "1")]));
+        assert_eq!(of_settings(&nodes).unwrap().summary, "b and c have different settings: y, z.");
+    }
+
+    #[test]
+    fn a_standby_whose_state_is_hidden_is_not_missing() {
+        let found = |state: &str, is_synchronous, seconds| {
+            let lag = Some(wire(Duration::from_secs(seconds)));
+            let standby =
+                Standby { state: state.to_owned(), is_synchronous, lag, ..Default::default() };
+            let replication =
+                Replication { synchronous_count: 1, standbys: vec![standby], idle_slots: vec![] };
+            Vec::from_iter(of_standbys(&replication).into_iter().map(|problem| problem.reason))
+        };
+        assert_eq!(found("", false, 0), [""; 0]);
+        assert_eq!(found("streaming", true, 30), [""; 0]);
+        assert_eq!(found("streaming", true, 31), [STANDBY_LAGGING]);
+        assert_eq!(found("streaming", false, 0), [STANDBY_MISSING]);
+    }
+}

@@ -1,0 +1,113 @@
+//! What a node knows about its cluster, for DescribeCluster, the metrics and the alerts.
+
+use std::time::Duration;
+
+use base::clock::wall_time;
+use engine::values::time::{Timestamp, wire};
+use proto::steadfast::api::v1::{
+    ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
+};
+use store::{Member, StoreError};
+use tokio::time::timeout;
+
+use crate::Node;
+use crate::cluster::problems;
+use crate::peers::{Contact, Link};
+use crate::shard::SHARD_COUNT;
+
+/// Those who ask about the cluster need an answer most when the database gives none.
+const DATABASE_PATIENCE: Duration = Duration::from_secs(2);
+
+impl Node {
+    /// The nodes and their shards, without asking anybody.
+    pub fn cluster_as_known(&self) -> DescribeClusterResponse {
+        let Some(peers) = &self.peers else {
+            let only = ClusterNode {
+                name: whoami::hostname().unwrap_or_default(),
+                version: env!("CARGO_PKG_VERSION").to_owned(),
+                start_time: Some(self.started.to_proto()),
+                shards: (0..SHARD_COUNT).collect(),
+                is_this_node: true,
+                ..ClusterNode::default()
+            };
+            return DescribeClusterResponse { nodes: vec![only], ..Default::default() };
+        };
+        let (view, mut links) = (peers.view(), peers.links());
+        links.insert(peers.id, Link { is_leaving: peers.is_leaving(), ..Link::default() });
+        let shards_of = |owner| {
+            (0..SHARD_COUNT).filter(|shard| view.owner(*shard).map(|it| it.id) == owner).collect()
+        };
+        let node = |member: &Member| {
+            let (contact, link) =
+                (Contact::of(member), links.get(&member.id).copied().unwrap_or_default());
+            // A tool takes no requests.
+            let silent_since = link.silent_since.filter(|_| !contact.address.is_empty());
+            ClusterNode {
+                id: member.id.to_string(),
+                name: member.name.clone(),
+                start_time: contact.started.map(|time| Timestamp(time).to_proto()),
+                address: contact.address,
+                version: contact.version,
+                shards: shards_of(Some(member.id)),
+                is_this_node: member.id == peers.id,
+                unreachable_time: silent_since
+                    .map(|at| wall_time().before(at.elapsed()).to_proto()),
+                is_leaving: link.is_leaving,
+                ..ClusterNode::default()
+            }
+        };
+        let mut nodes = Vec::from_iter(view.members.iter().map(node));
+        nodes.sort_by(|one, other| one.name.cmp(&other.name));
+        let shards_without_owner = shards_of(None);
+        DescribeClusterResponse {
+            is_cluster: true,
+            nodes,
+            shards_without_owner,
+            ..Default::default()
+        }
+    }
+
+    /// What is wrong with a cluster. Fences count since `fences_since`.
+    pub fn problems_of(
+        &self,
+        cluster: &DescribeClusterResponse,
+        fences_since: Timestamp,
+    ) -> Vec<ClusterProblem> {
+        problems::of(cluster, self.different_settings(), fences_since)
+    }
+
+    pub fn different_settings(&self) -> Option<ClusterProblem> {
+        let view = self.peers.as_ref()?.view();
+        let mut nodes = Vec::from_iter(view.members.iter().map(|it| (&*it.name, Contact::of(it))));
+        nodes.sort_by_key(|(name, _)| *name);
+        problems::of_settings(&nodes)
+    }
+
+    /// `None` if the store has no standbys by its nature.
+    ///
+    /// # Errors
+    /// As [`in_time`].
+    pub async fn replication(&self) -> Result<Option<Replication>, String> {
+        let standby = |standby: store::Standby| Standby {
+            lag: (!standby.state.is_empty()).then(|| wire(standby.lag)),
+            lag_bytes: i64::try_from(standby.lag_bytes).unwrap_or(i64::MAX),
+            name: standby.name,
+            state: standby.state,
+            is_synchronous: standby.is_synchronous,
+        };
+        Ok(in_time(self.store.replication()).await?.map(|found| Replication {
+            synchronous_count: found.synchronous_count,
+            standbys: found.standbys.into_iter().map(standby).collect(),
+            idle_slots: found.idle_slots,
+        }))
+    }
+}
+
+/// # Errors
+/// In words, if the store fails or is late.
+pub async fn in_time<T>(read: impl Future<Output = Result<T, StoreError>>) -> Result<T, String> {
+    match timeout(DATABASE_PATIENCE, read).await {
+        Ok(read) => read.map_err(|error| error.to_string()),
+        Err(_) => Err("the store does not answer".to_owned()),
+    }
+}

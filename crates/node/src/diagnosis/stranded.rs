@@ -1,0 +1,243 @@
+//! One node's share of the workflows that are stuck without a worker. [`super::unserved`] adds up those of all nodes. An
+//! execution is on one node only, so the shares do not overlap.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use base::hash::{HashMap, HashSet};
+use engine::execution::Kind;
+use engine::explain::problem::LostAttempts;
+use engine::values::time::Timestamp;
+use prost::Message;
+use store::ExecutionKey;
+use uuid::Uuid;
+
+use crate::matching::{Matching, Part, QueueKind, Survey};
+use crate::peers;
+use crate::peers::{PeerRequest, id_of};
+use crate::shard::RunningAttempts;
+
+/// How many workflows that wait for a worker a list can have. The store starts a list from so few rows at once, however many
+/// others there are.
+pub const LISTED_MAX: usize = 4000;
+/// The most ids in a share. A workflow can wait in many task queues.
+const IDS_MAX: usize = 100_000;
+/// A peer gets so many bytes of lost attempts, which are about 50,000 workflows.
+const LOST_BYTES_MAX: usize = 4 << 20;
+
+#[derive(Clone, PartialEq, Message)]
+pub struct AskStranded {
+    #[prost(bytes = "vec", tag = "1")]
+    pub namespace: Vec<u8>,
+    #[prost(message, repeated, tag = "2")]
+    pub queues: Vec<UnservedParts>,
+    /// How many workflows to name in total. If it is not set, all executions are counted, and none is named.
+    #[prost(uint64, optional, tag = "3")]
+    pub(crate) named_max: Option<u64>,
+}
+
+/// The parts of a task queue where tasks wait and no worker is there for them.
+#[derive(Clone, PartialEq, Message)]
+pub struct UnservedParts {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(message, repeated, tag = "2")]
+    pub parts: Vec<Part>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Stranded {
+    /// In the order of the request.
+    #[prost(message, repeated, tag = "1")]
+    pub queues: Vec<InQueue>,
+    #[prost(message, repeated, tag = "2")]
+    lost: Vec<LostIn>,
+    /// Whether lost attempts are missing.
+    #[prost(bool, tag = "3")]
+    pub(crate) is_cut: bool,
+    /// If executions are counted: the workflows that wait in any of the queues, or have a lost attempt.
+    #[prost(uint64, tag = "4")]
+    pub(crate) workflow_count: u64,
+}
+
+impl PeerRequest for AskStranded {
+    const KIND: peers::Kind = peers::Kind::Stranded;
+    type Response = Stranded;
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct InQueue {
+    #[prost(uint64, tag = "1")]
+    pub(crate) workflow_count: u64,
+    /// Of standalone activities.
+    #[prost(uint64, tag = "2")]
+    pub(crate) activity_count: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub first: Vec<Run>,
+    /// Whether more workflows wait than `first` has.
+    #[prost(bool, tag = "4")]
+    pub(crate) is_cut: bool,
+}
+
+/// Sorts by time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub struct Run {
+    #[prost(int64, tag = "1")]
+    since_ns: i64,
+    #[prost(fixed64, tag = "2")]
+    id_high: u64,
+    #[prost(fixed64, tag = "3")]
+    id_low: u64,
+}
+
+impl Run {
+    fn new(id: Uuid, since_ns: i64) -> Self {
+        let (id_high, id_low) = id.as_u64_pair();
+        Self { since_ns, id_high, id_low }
+    }
+
+    pub fn id(self) -> Uuid {
+        Uuid::from_u64_pair(self.id_high, self.id_low)
+    }
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct LostIn {
+    #[prost(string, tag = "1")]
+    queue: String,
+    #[prost(message, repeated, tag = "2")]
+    workflows: Vec<LostWorkflow>,
+    #[prost(string, repeated, tag = "3")]
+    workers: Vec<String>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct LostWorkflow {
+    #[prost(message, required, tag = "1")]
+    run: Run,
+    #[prost(string, tag = "2")]
+    workflow_id: String,
+}
+
+/// The workflows with an activity whose worker is gone, by the activity's task queue.
+pub(crate) type Lost = BTreeMap<Arc<str>, LostAttempts>;
+
+/// Those of this node's shards.
+pub(crate) async fn lost(attempts: &RunningAttempts, survey: &Survey, namespace: Uuid) -> Lost {
+    let running: Vec<_> = attempts.of_namespace(namespace).collect();
+    let queues = running.iter().flat_map(|(_, attempts)| attempts).map(|it| &it.task_queue);
+    let queues: Vec<_> =
+        BTreeSet::from_iter(queues).into_iter().map(|it| (namespace, Arc::clone(it))).collect();
+    survey.include(queues).await;
+    let server = survey.server();
+    // A worker that is missing in a report would seem to be gone.
+    let pollers = |queue: &Arc<str>| {
+        let mut all = survey.presence(namespace, queue, QueueKind::Activity);
+        all.add(survey.presence(namespace, queue, QueueKind::Workflow));
+        (!survey.is_cut(namespace, queue)).then_some(all)
+    };
+    let (mut by_queue, mut by_worker, mut lost) =
+        (HashMap::default(), HashMap::default(), Lost::new());
+    for (key, attempts) in running {
+        for attempt in attempts {
+            let queue = || Arc::clone(&attempt.task_queue);
+            let around =
+                by_worker.entry((queue(), Arc::clone(&attempt.worker))).or_insert_with(|| {
+                    let pollers = by_queue.entry(queue()).or_insert_with_key(pollers).as_ref()?;
+                    Some(attempt.surroundings(pollers, &server))
+                });
+            if let Some(since) = around.as_ref().and_then(|around| attempt.lost_since(around)) {
+                let of_queue = lost.entry(queue()).or_default();
+                of_queue.workflows.insert(key.run_id, (since, Arc::clone(&key.id)));
+                of_queue.workers.insert(attempt.worker);
+            }
+        }
+    }
+    lost
+}
+
+impl Stranded {
+    /// Reads the queues of this node. `lost` is only counted.
+    pub fn find(matching: &Matching, request: &AskStranded, lost: &Lost) -> Self {
+        let namespace = id_of(&request.namespace);
+        let visit = |queue: &UnservedParts, visit: &mut dyn FnMut(&ExecutionKey, i64) -> bool| {
+            let mut parts = queue.parts.iter().filter_map(Part::read);
+            parts.all(|(kind, version)| {
+                matching.waiting(namespace, &queue.name, kind, version.as_ref(), visit)
+            })
+        };
+        let (mut all, mut ids, mut share) = (HashSet::default(), 0, Self::default());
+        for queue in &request.queues {
+            let (mut workflows, mut activities) = (HashSet::default(), HashSet::default());
+            let mut first = Vec::new();
+            let are_all = visit(queue, &mut |key, since_ns| {
+                let (is_workflow, id) = (key.kind == Kind::Workflow as u8, key.run_id);
+                match request.named_max {
+                    None if is_workflow => _ = (workflows.insert(id), all.insert(id)),
+                    None if key.kind == Kind::Activity as u8 => _ = activities.insert(id),
+                    Some(max) if is_workflow && !workflows.contains(&id) => {
+                        let has_room = first.len() < LISTED_MAX && ids < IDS_MAX;
+                        if !(has_room && insert_up_to(&mut all, id, max as usize)) {
+                            return false;
+                        }
+                        workflows.insert(id);
+                        first.push(Run::new(id, since_ns));
+                        ids += 1;
+                    }
+                    _ => {}
+                }
+                true
+            });
+            let [workflow_count, activity_count] =
+                [workflows, activities].map(|it| it.len() as u64);
+            share.queues.push(InQueue { workflow_count, activity_count, first, is_cut: !are_all });
+        }
+        if request.named_max.is_none() {
+            all.extend(lost.values().flat_map(|lost| lost.workflows.keys().copied()));
+            share.workflow_count = all.len() as u64;
+        }
+        share
+    }
+
+    /// Adds the lost attempts, for a peer.
+    pub fn with(mut self, lost: Lost) -> Self {
+        let mut bytes = 0;
+        for (queue, LostAttempts { workflows, workers }) in lost {
+            let mut fits = |size: usize| {
+                bytes += size;
+                bytes <= LOST_BYTES_MAX
+            };
+            let workers = workers.iter().map(ToString::to_string);
+            let workers = workers.take_while(|it| fits(it.len())).collect();
+            let workflows = workflows.into_iter().map(|(run_id, (since, id))| LostWorkflow {
+                run: Run::new(run_id, since.0),
+                workflow_id: id.to_string(),
+            });
+            let workflows = workflows.take_while(|it| fits(it.encoded_len())).collect();
+            self.lost.push(LostIn { queue: queue.to_string(), workflows, workers });
+            if bytes > LOST_BYTES_MAX {
+                self.is_cut = true;
+                break;
+            }
+        }
+        self
+    }
+
+    /// Moves the lost attempts of a peer to those that are known.
+    pub(crate) fn move_lost(&mut self, to: &mut Lost) {
+        for LostIn { queue, workflows, workers } in self.lost.drain(..) {
+            let known = to.entry(queue.into()).or_default();
+            known.workers.extend(workers.into_iter().map(Arc::from));
+            known.workflows.extend(workflows.into_iter().map(
+                |LostWorkflow { run, workflow_id }| {
+                    (run.id(), (Timestamp(run.since_ns), workflow_id.into()))
+                },
+            ));
+        }
+    }
+}
+
+/// Adds an execution unless there are already `max`. Returns whether it is there.
+pub(crate) fn insert_up_to(found: &mut HashSet<Uuid>, run_id: Uuid, max: usize) -> bool {
+    found.contains(&run_id) || (found.len() < max && found.insert(run_id))
+}

@@ -1,0 +1,358 @@
+//! Workflows that are stuck without a worker: none takes their task, or the one that has taken it is gone. Nothing is
+//! written when this happens, so the store does not know these workflows.
+
+use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use base::error::WireError;
+use base::hash::HashSet;
+use engine::explain::Surroundings;
+use engine::explain::problem::{Lacks, LostAttempts, UnservedQueue, is_unserved};
+use engine::routing::deployment::Version;
+use engine::routing::matching::Presence;
+use engine::search::search_attributes::{PROBLEM_QUEUE, STUCK};
+use engine::values::time::Timestamp;
+use store::{Column, Filter, RowValue, VALUES_MAX, Value};
+use uuid::Uuid;
+
+use super::stranded;
+use super::stranded::{
+    AskStranded, InQueue, LISTED_MAX, Lost, Stranded, UnservedParts, insert_up_to,
+};
+use crate::Node;
+use crate::matching::{ListedQueue, Matching, Part, QueueKind, Survey};
+use crate::peers::id_of;
+use crate::shard::RunningAttempts;
+use crate::visibility::stuck;
+
+/// Among how many task queues those without a worker are found. Those whose tasks wait longest come first.
+const QUEUES_MAX: usize = 1000;
+
+#[derive(Clone)]
+pub struct Unserved {
+    matching: Matching,
+    attempts: RunningAttempts,
+    started: Timestamp,
+}
+
+/// A filter that the store can apply.
+pub struct Resolved {
+    pub filter: Filter,
+    /// Whether it finds all workflows, and not only those that have waited longest for a worker.
+    is_complete: bool,
+}
+
+impl Resolved {
+    /// The filter for a count.
+    ///
+    /// # Errors
+    /// If the count would be too small.
+    pub fn for_count(self) -> Result<Filter, WireError> {
+        let text = "too many workflows wait for a worker, and this filter cannot find all of them; filter by TaskQueue \
+                    instead, or read their number from ListProblems";
+        self.is_complete.then_some(self.filter).ok_or_else(|| WireError::failed_precondition(text))
+    }
+}
+
+/// How many executions are stuck without a worker.
+pub struct Counted {
+    /// The task queues without a worker, those with the longest wait first. Each with the number of workflows and of standalone
+    /// activities that wait there.
+    pub queues: Vec<(UnservedQueue, (usize, usize))>,
+    /// The workflows with an activity whose worker is gone, by the activity's task queue.
+    pub lost: BTreeMap<Arc<str>, LostAttempts>,
+    /// The workflows of both.
+    pub workflows: usize,
+}
+
+impl Node {
+    pub fn unserved(&self) -> Unserved {
+        let attempts = self.shards.running_attempts().clone();
+        Unserved { matching: self.matching.clone(), attempts, started: self.started }
+    }
+
+    /// A survey that has asked no other node yet.
+    pub fn survey(&self) -> Survey {
+        Survey::new(self.matching.clone(), self.started)
+    }
+}
+
+impl Unserved {
+    fn survey(&self) -> Survey {
+        Survey::new(self.matching.clone(), self.started)
+    }
+
+    /// Reads all tasks that wait without a worker.
+    pub async fn count(&self, survey: &Survey, namespace: Uuid) -> Counted {
+        let found = self.find(survey, namespace, &|_| true, None).await;
+        let counted = |(queue, it): (_, InQueue)| {
+            (queue, (it.workflow_count as usize, it.activity_count as usize))
+        };
+        let queues = found.queues.into_iter().map(counted).collect();
+        Counted { queues, lost: found.lost, workflows: found.workflow_count }
+    }
+
+    /// Adds up the shares of all nodes. `named_max` is as in [`AskStranded`].
+    async fn find(
+        &self,
+        survey: &Survey,
+        namespace: Uuid,
+        chosen: &(dyn Fn(&str) -> bool + Sync),
+        named_max: Option<usize>,
+    ) -> Found {
+        let (count, listed) = survey.list(namespace, QUEUES_MAX).await;
+        // Queues where nothing waits are the last ones.
+        let last = listed.last().filter(|_| count > listed.len());
+        let is_complete = last.is_none_or(|last| last.presence.stats.backlog_count == 0);
+        let judge = Judge { survey, namespace, server: survey.server() };
+        let chosen = by_name(listed).into_iter().filter(|(name, _)| chosen(name));
+        let (queues, parts): (Vec<_>, _) =
+            chosen.filter_map(|(name, kinds)| judge.unserved(name, kinds)).unzip();
+        let named_max = named_max.map(|max| max as u64);
+        let request = AskStranded { namespace: namespace.into(), queues: parts, named_max };
+        let (lost, remote) =
+            tokio::join!(stranded::lost(&self.attempts, survey, namespace), survey.ask(&request));
+        let local = Stranded::find(&self.matching, &request, &lost);
+        let mut found = Found {
+            queues: queues.into_iter().zip(local.queues).collect(),
+            lost,
+            workflow_count: local.workflow_count as usize,
+            is_complete,
+        };
+        remote.into_iter().for_each(|share| found.add(share));
+        found
+    }
+
+    /// Answers a peer.
+    pub async fn report(self, request: AskStranded) -> Stranded {
+        let lost = stranded::lost(&self.attempts, &self.survey(), id_of(&request.namespace)).await;
+        Stranded::find(&self.matching, &request, &lost).with(lost)
+    }
+
+    /// Workflows that do not progress by themselves, for whatever reason.
+    pub async fn stuck(&self, namespace: Uuid) -> Resolved {
+        let found = self.find(&self.survey(), namespace, &|_| true, Some(LISTED_MAX)).await;
+        let waiting = Waiting::new(found);
+        let filter = waiting.stuck();
+        Resolved { filter, is_complete: waiting.is_complete.get() }
+    }
+
+    /// Puts the ids of workflows in the place of the attributes that are not stored: [`STUCK`] and [`PROBLEM_QUEUE`].
+    ///
+    /// # Errors
+    /// If the filter is too large with these ids.
+    pub async fn resolve(&self, namespace: Uuid, filter: Filter) -> Result<Resolved, WireError> {
+        let conditions = RefCell::new(Vec::new());
+        let filter = filter.map(&|part| {
+            conditions.borrow_mut().extend(Condition::of(&part).map(|it| (it, part.clone())));
+            part
+        });
+        let conditions = conditions.into_inner();
+        if conditions.is_empty() {
+            return Ok(Resolved { filter, is_complete: true });
+        }
+        let chosen = |queue: &str| {
+            conditions.iter().any(|(it, part)| *it != Condition::InQueue || names(part, queue))
+        };
+        // A filter with more ids is refused.
+        let named_max = (conditions.len() * LISTED_MAX).min(VALUES_MAX + LISTED_MAX);
+        let waiting =
+            Waiting::new(self.find(&self.survey(), namespace, &chosen, Some(named_max)).await);
+        let filter = filter.map(&|part| match Condition::of(&part) {
+            Some(Condition::Always) => Filter::True,
+            Some(Condition::Never) => Filter::Or(Vec::new()),
+            Some(Condition::Stuck) => waiting.stuck(),
+            Some(Condition::NotStuck) => Filter::Not(Box::new(waiting.stuck())),
+            Some(Condition::InNoQueue) => Filter::Not(Box::new(waiting.within(&|_| true))),
+            Some(Condition::InQueue) => waiting.within(&|queue| names(&part, queue)),
+            None => part,
+        });
+        // The parser has checked what the caller wrote. The ids come on top of that.
+        if waiting.id_count.get() > 0 && !filter.fits(1) {
+            return Err(WireError::invalid(format!(
+                "invalid query: too many conditions on {STUCK} and {PROBLEM_QUEUE}: each stands for the ids of up to \
+                 {LISTED_MAX} workflows that wait for a worker, and a filter can have {VALUES_MAX} values"
+            )));
+        }
+        Ok(Resolved { filter, is_complete: waiting.is_complete.get() })
+    }
+}
+
+/// What a part of a filter says about an attribute that is not stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Condition {
+    Always,
+    Never,
+    Stuck,
+    NotStuck,
+    InNoQueue,
+    /// In one of the task queues that it [`names`].
+    InQueue,
+}
+
+impl Condition {
+    fn of(part: &Filter) -> Option<Self> {
+        Some(match part.column()? {
+            Column::Attribute(name, _) if **name == *STUCK => {
+                match [true, false].map(|value| holds(part, Some(Value::Bool(value)))) {
+                    [true, true] => Self::Always,
+                    [false, false] => Self::Never,
+                    [true, false] => Self::Stuck,
+                    [false, true] => Self::NotStuck,
+                }
+            }
+            Column::Attribute(name, _) if **name == *PROBLEM_QUEUE => {
+                if holds(part, None) {
+                    Self::InNoQueue
+                } else {
+                    Self::InQueue
+                }
+            }
+            _ => return None,
+        })
+    }
+}
+
+fn holds(part: &Filter, value: Option<Value>) -> bool {
+    let value = value.map(RowValue::One);
+    part.matches(&|_| value.as_ref().map(Cow::Borrowed))
+}
+
+fn names(part: &Filter, queue: &str) -> bool {
+    holds(part, Some(Value::Text(queue.to_owned())))
+}
+
+/// Puts the queues for workflow tasks and for activities together that have the same name. The order stays.
+fn by_name(listed: Vec<ListedQueue>) -> Vec<(Arc<str>, Vec<ListedQueue>)> {
+    let mut names: Vec<Arc<str>> = Vec::new();
+    let mut by_name: BTreeMap<Arc<str>, Vec<ListedQueue>> = BTreeMap::new();
+    for queue in listed.into_iter().filter(|queue| queue.kind != QueueKind::Nexus) {
+        let kinds = by_name.entry(queue.name.clone()).or_default();
+        if kinds.is_empty() {
+            names.push(queue.name.clone());
+        }
+        kinds.push(queue);
+    }
+    names.into_iter().filter_map(|name| by_name.remove_entry(&name)).collect()
+}
+
+/// Decides which task queues lack workers.
+struct Judge<'s> {
+    survey: &'s Survey,
+    namespace: Uuid,
+    server: Surroundings,
+}
+
+impl Judge<'_> {
+    /// Which workers a task queue lacks, if any. `kinds` has the queue for each kind of tasks.
+    fn unserved(
+        &self,
+        name: Arc<str>,
+        kinds: Vec<ListedQueue>,
+    ) -> Option<(UnservedQueue, UnservedParts)> {
+        if kinds.iter().all(|queue| queue.presence.stats.backlog_count == 0) {
+            return None;
+        }
+        let unserved = self.parts(&name);
+        let parts = unserved.iter().map(|(kind, version, _)| Part::new(*kind, version.as_ref()));
+        let parts = UnservedParts { name: name.to_string(), parts: parts.collect() };
+        let (with, mut without): (Vec<_>, Vec<_>) =
+            kinds.into_iter().partition(|queue| queue.presence.has_worker());
+        without.retain(|queue| is_unserved(&queue.presence, &self.server));
+        let mut presence = Presence::default();
+        let lacks = match without.first() {
+            Some(_) if with.is_empty() => Lacks::All,
+            Some(queue) => Lacks::Kind(queue.kind.task_queue_type()),
+            None if unserved.is_empty() => return None,
+            None => {
+                let mut versions = BTreeSet::new();
+                for (_, version, part) in unserved {
+                    versions.insert(version);
+                    presence.add(part);
+                }
+                Lacks::Versions(versions.into_iter().collect())
+            }
+        };
+        without.into_iter().for_each(|queue| presence.add(queue.presence));
+        Some((UnservedQueue { name, lacks, presence }, parts))
+    }
+
+    /// The parts of a task queue where tasks wait and no worker is there for them.
+    /// There is a part for each kind of tasks and version of workers.
+    fn parts(&self, name: &str) -> Vec<(QueueKind, Option<Version>, Presence)> {
+        let mut parts = Vec::new();
+        for kind in [QueueKind::Workflow, QueueKind::Activity] {
+            for (version, presence) in self.survey.awaited(self.namespace, name, kind) {
+                if is_unserved(&presence, &self.server) {
+                    parts.push((kind, version, presence));
+                }
+            }
+        }
+        parts
+    }
+}
+
+/// What is stuck without a worker on all nodes.
+struct Found {
+    queues: Vec<(UnservedQueue, InQueue)>,
+    lost: Lost,
+    workflow_count: usize,
+    /// Whether no task queue and no lost attempt is missing.
+    is_complete: bool,
+}
+
+impl Found {
+    fn add(&mut self, mut share: Stranded) {
+        share.move_lost(&mut self.lost);
+        self.workflow_count += share.workflow_count as usize;
+        self.is_complete &= !share.is_cut;
+        for ((_, all), its) in self.queues.iter_mut().zip(share.queues) {
+            all.workflow_count += its.workflow_count;
+            all.activity_count += its.activity_count;
+            all.is_cut |= its.is_cut;
+            all.first.extend(its.first);
+            all.first.sort_unstable();
+        }
+    }
+}
+
+/// The workflows that wait for a worker, for one query.
+struct Waiting {
+    found: Found,
+    /// Whether the filters so far have all workflows that they should.
+    is_complete: Cell<bool>,
+    /// How many ids the filters so far have in total.
+    id_count: Cell<usize>,
+}
+
+impl Waiting {
+    fn new(found: Found) -> Self {
+        Self { found, is_complete: Cell::new(true), id_count: Cell::new(0) }
+    }
+
+    fn stuck(&self) -> Filter {
+        Filter::Or(vec![stuck(), self.within(&|_| true)])
+    }
+
+    /// The workflows that wait in the chosen task queues.
+    fn within(&self, chosen: &dyn Fn(&str) -> bool) -> Filter {
+        let mut found = HashSet::default();
+        // A filter that is too large is refused anyway.
+        let is_too_large = self.id_count.get() > VALUES_MAX;
+        let chosen = |queue: &str| !is_too_large && chosen(queue);
+        let mut add = |run_id| insert_up_to(&mut found, run_id, LISTED_MAX);
+        let lost = self.found.lost.iter().filter(|(queue, _)| chosen(queue));
+        let has_lost = lost.flat_map(|(_, it)| it.workflows.keys()).all(|run_id| add(*run_id));
+        let mut queues = self.found.queues.iter().filter(|(queue, _)| chosen(&queue.name));
+        let has_waiting =
+            queues.all(|(_, it)| it.first.iter().all(|run| add(run.id())) && !it.is_cut);
+        if !(has_lost && has_waiting && self.found.is_complete) {
+            self.is_complete.set(false);
+        }
+        self.id_count.set(self.id_count.get() + found.len());
+        let values = found.into_iter().map(Value::Uuid).collect();
+        Filter::In { column: Column::RunId, values }
+    }
+}

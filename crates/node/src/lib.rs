@@ -1,0 +1,356 @@
+//! A node runs executions: it puts a store, shards and matching together. The API calls [`Node`].
+//!
+//! - [`shard`]: the single writers of executions. [`matching`]: brings tasks to workers. `calls`: what waits for both.
+//! - [`outbound`]: calls to Nexus handlers and apps.
+//! - [`registry`]: namespaces and other settings that all nodes share. [`deployments`], [`quotas`]: two of them, with their rules.
+//! - [`peers`]: requests to other nodes. [`cluster`]: reports on them.
+//! - `diagnosis`: counts what is stuck. [`statistics`], [`visibility`], [`workers`]: what lists and charts read.
+//! - `health`: whether the node accepts work. `delete_namespace`: deletes all that a deleted namespace has.
+//! - [`time_skipping`]: a clock for tests of workflows.
+//!
+//! May use `telemetry`, `net` and `base`. It knows no credential, route or flag.
+
+// Deprecated fields of the API are still part of it.
+#![allow(deprecated)]
+
+pub mod calls;
+pub mod cluster;
+mod delete_namespace;
+pub mod deployments;
+pub mod diagnosis;
+mod health;
+pub mod matching;
+pub mod outbound;
+pub mod peers;
+pub mod quotas;
+pub mod registry;
+pub mod shard;
+pub mod statistics;
+#[cfg(test)]
+pub mod tests;
+pub mod time_skipping;
+pub mod visibility;
+pub mod workers;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use base::background::Vital;
+use base::clock::{Clock, SystemClock};
+use base::error::WireError;
+use base::sync::{Mutex, lock};
+use bytes::Bytes;
+use engine::values::limits::Limits;
+use engine::values::time::Timestamp;
+use net::web_client::AppTransport;
+use proto::steadfast::api::v1::Quota;
+use proto::temporal::api::query::v1::WorkflowQueryResult;
+use store::{ExecutionKey, Store, StoreError};
+use telemetry::metrics::Metrics;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+use uuid::Uuid;
+
+pub use self::calls::poll::{PolledKind, PolledWorkflowTask};
+pub use self::calls::update::{UpdateWait, UpdateWithStartError, Updated};
+use self::cluster::events::OwnEvents;
+pub use self::cluster::state::in_time;
+use self::diagnosis::census::Census;
+pub use self::diagnosis::stranded::LISTED_MAX;
+pub use self::health::Fault;
+use self::health::Liveness;
+use crate::deployments::Deployments;
+use crate::matching::{Matching, PendingRequests, Query};
+use crate::outbound::callback_tokens::CallbackTokens;
+use crate::outbound::calls::Executions;
+use crate::outbound::functions::{DRAIN_TIMEOUT, Functions, Offers};
+use crate::outbound::nexus::{
+    Breakers, CallLimits, Endpoints, HttpClient, NexusTasks, OutsideCalls,
+};
+use crate::peers::{Contact, Peers};
+use crate::quotas::Quotas;
+use crate::registry::Registries;
+use crate::registry::namespaces::NamespaceById;
+use crate::registry::saved_views::SavedViews;
+use crate::registry::task_queues::TaskQueueConfigs;
+use crate::shard::{ShardOptions, Shards};
+use crate::statistics::Statistics;
+
+/// The default of [`NodeOptions::poll_hold_max`] (docs/behaviour.md#long-polls).
+pub const POLL_HOLD_MAX: Duration = Duration::from_secs(60);
+/// The default of [`NodeOptions::cache_bytes_max`].
+pub const CACHE_BYTES_MAX: usize = 128 << 20;
+/// An empty answer is sent this long before the client's deadline.
+const POLL_MARGIN: Duration = Duration::from_millis(1500);
+/// Polls with less time than this are answered at once.
+const POLL_TIME_MIN: Duration = Duration::from_secs(1);
+
+#[derive(Clone)]
+pub struct NodeOptions {
+    pub cache_bytes_max: usize,
+    pub limits: Limits,
+    pub clock: Arc<dyn Clock>,
+    /// The seed of random numbers. It must differ from start to start.
+    pub seed: u64,
+    /// The URL at which this server receives completion callbacks. `{namespace}` stands for a namespace.
+    pub callback_url: String,
+    /// Whether it is the address of this process, because the operator has named none.
+    pub callback_url_is_own: bool,
+    /// Signs the tokens of these callbacks, if access control is on.
+    pub callback_tokens: Option<CallbackTokens>,
+    /// The longest time that a task poll is held (`matching.longPollExpirationInterval`).
+    pub poll_hold_max: Duration,
+    /// After a start, tasks are held back so that older ones can go first, but never longer than this.
+    pub recovery_wait_max: Duration,
+    /// The quota of each namespace, as long as the store has none for `*`.
+    pub namespace_quota: Option<Quota>,
+    /// How long the calls of apps may take to end before a stop or a hand-over (`functions.drainTimeout`).
+    pub drain_timeout: Duration,
+    /// Without it, the calls of apps go over the network.
+    pub app_transport: Option<Arc<dyn AppTransport>>,
+}
+
+impl Default for NodeOptions {
+    /// With the operating system's clock and a random seed.
+    fn default() -> Self {
+        let (seed, _) = Uuid::new_v4().as_u64_pair();
+        Self {
+            cache_bytes_max: CACHE_BYTES_MAX,
+            limits: Limits::default(),
+            clock: Arc::new(SystemClock::default()),
+            seed,
+            callback_url: "http://127.0.0.1:7243/namespaces/{namespace}/nexus/callback".to_owned(),
+            callback_url_is_own: true,
+            callback_tokens: None,
+            poll_hold_max: POLL_HOLD_MAX,
+            recovery_wait_max: Duration::from_secs(2),
+            namespace_quota: None,
+            drain_timeout: DRAIN_TIMEOUT,
+            app_transport: None,
+        }
+    }
+}
+
+/// A node. Share it as `Arc<Node>`.
+pub struct Node {
+    pub shards: Shards,
+    pub matching: Matching,
+    /// `None` unless the node is a member of a cluster.
+    pub peers: Option<Arc<Peers>>,
+    pub registries: Registries,
+    /// The namespaces whose deletion has begun here.
+    deleting: Mutex<BTreeSet<Uuid>>,
+    pub task_queue_configs: Arc<TaskQueueConfigs>,
+    pub deployments: Arc<Deployments>,
+    pub saved_views: SavedViews,
+    pub functions: Arc<Functions>,
+    pub quotas: Quotas,
+    pub statistics: Arc<Statistics>,
+    pub metrics: Arc<Metrics>,
+    census: Census,
+    own_events: OwnEvents,
+    pub started: Timestamp,
+    /// Queries that wait for a worker's answer.
+    queries: PendingRequests<Query, WorkflowQueryResult>,
+    pub nexus: Nexus,
+    /// For lists, counts and cluster metadata.
+    pub store: Arc<dyn Store>,
+    pub clock: Arc<dyn Clock>,
+    /// The tasks that the node cannot work without. The server adds the tasks that serve the API.
+    pub vital: Vital,
+    liveness: Liveness,
+    /// When [`Node::ready`] last wrote to the store, unless the store has refused a write since.
+    store_wrote: Mutex<Option<Timestamp>>,
+    /// How many transactions of the store had failed before that write.
+    store_failed: AtomicU64,
+    /// Since when [`Node::ready`] finds a fault.
+    fault_noticed: Mutex<Option<Timestamp>>,
+    /// The thread that asks the disk how full it is holds this lock.
+    asking_disk: Arc<tokio::sync::Mutex<()>>,
+    pub poll_hold_max: Duration,
+    /// Writes the statistics.
+    keeper: Mutex<Option<JoinHandle<()>>>,
+}
+
+/// The work that the shards hand to the parts above the node.
+pub struct Handed {
+    /// For the frontend, whose API they call.
+    pub batch_operations: mpsc::UnboundedReceiver<ExecutionKey>,
+    /// For the server, which has the keys that sign the calls.
+    pub function_offers: Offers,
+}
+
+pub struct Nexus {
+    pub endpoints: Arc<Endpoints>,
+    /// Requests that wait for a worker's answer.
+    pub tasks: Arc<NexusTasks>,
+    /// Pause calls to destinations that fail.
+    pub breakers: Arc<Breakers>,
+}
+
+impl Node {
+    /// Starts a node over a store. It accepts work at once, and loads pending work from the store in the background.
+    ///
+    /// # Errors
+    /// If the store cannot be read. If it cannot be written, the node tries again until it can.
+    pub async fn start(
+        options: NodeOptions,
+        registries: &Registries,
+        namespaces: Arc<dyn NamespaceById>,
+    ) -> Result<(Arc<Self>, Handed), StoreError> {
+        let (store, peers, vital) = (registries.store(), registries.peers(), Vital::default());
+        let endpoints = Arc::new(Endpoints::open(registries).await?);
+        let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
+        let saved_views = SavedViews::open(registries).await?;
+        let functions =
+            Functions::open(registries, options.app_transport.clone(), options.drain_timeout)
+                .await?;
+        let quotas = Quotas::open(registries, options.namespace_quota).await?;
+        let deployments = Arc::new(Deployments::open(registries).await?);
+        let statistics = Statistics::new(Arc::clone(&options.clock));
+        let metrics = Metrics::new();
+        let matching = Matching::new(
+            Arc::clone(&options.clock),
+            Arc::clone(&configs),
+            deployments.routes(),
+            Arc::clone(&statistics),
+            Arc::clone(&metrics),
+            peers.clone().map(|peers| (peers, &vital)),
+        );
+        let (calls_to, calls) = mpsc::unbounded_channel();
+        let (batch_operations_to, batch_operations) = mpsc::unbounded_channel();
+        let (function_offers_to, function_offers) = mpsc::unbounded_channel();
+        let (recovering, recovered) = mpsc::channel(1);
+        let shards = Shards::start_shards(ShardOptions {
+            cache_bytes_max: options.cache_bytes_max,
+            limits: options.limits,
+            clock: Arc::clone(&options.clock),
+            seed: options.seed,
+            store: Arc::clone(&store),
+            matching: matching.clone(),
+            routes: deployments.routes(),
+            statistics: Arc::clone(&statistics),
+            metrics: Arc::clone(&metrics),
+            calls: calls_to,
+            function_offers: function_offers_to,
+            catalogs: Arc::clone(&functions.apps.catalogs),
+            batch_operations: batch_operations_to,
+            namespaces: Arc::clone(&namespaces),
+            vital: vital.clone(),
+            recovering,
+            peers: peers.clone(),
+        });
+        release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
+        let nexus = Nexus { endpoints, tasks: Arc::default(), breakers: Arc::default() };
+        let for_statistics = Arc::clone(&namespaces);
+        let outside_calls = OutsideCalls {
+            executions: Executions { shards: shards.clone(), namespaces },
+            matching: matching.clone(),
+            endpoints: Arc::clone(&nexus.endpoints),
+            tasks: Arc::clone(&nexus.tasks),
+            breakers: Arc::clone(&nexus.breakers),
+            limits: CallLimits::default(),
+            http: HttpClient::new(options.callback_url)
+                .names_one_node(options.callback_url_is_own && peers.is_some()),
+            callback_tokens: options.callback_tokens,
+        };
+        vital.spawn("the task that calls Nexus handlers", outside_calls.run(calls));
+        let node = Arc::new(Self {
+            shards,
+            matching,
+            peers,
+            registries: registries.clone(),
+            deleting: Mutex::default(),
+            task_queue_configs: configs,
+            deployments,
+            saved_views,
+            functions,
+            quotas,
+            statistics,
+            metrics,
+            census: Census::default(),
+            own_events: OwnEvents::default(),
+            started: options.clock.now(),
+            queries: PendingRequests::default(),
+            nexus,
+            store,
+            clock: options.clock,
+            vital,
+            liveness: Liveness::default(),
+            store_wrote: Mutex::default(),
+            store_failed: AtomicU64::default(),
+            fault_noticed: Mutex::default(),
+            asking_disk: Arc::default(),
+            poll_hold_max: options.poll_hold_max,
+            keeper: Mutex::default(),
+        });
+        *lock(&node.keeper) = Some(node.keep_statistics(for_statistics));
+        Ok((node, Handed { batch_operations, function_offers }))
+    }
+
+    /// `None` unless the node is a member of a cluster.
+    pub fn id(&self) -> Option<Uuid> {
+        self.peers.as_ref().map(|peers| peers.id)
+    }
+
+    /// Checks that all nodes have a level. An older one could get the shard of a new kind of execution, and would not know what it is
+    /// (docs/architecture.md#the-cluster).
+    ///
+    /// # Errors
+    /// UNAVAILABLE with the node that lacks the `capability`.
+    pub fn check_level(&self, level: u32, capability: &str) -> Result<(), WireError> {
+        let Some(view) = self.peers.as_ref().map(|peers| peers.view()) else { return Ok(()) };
+        match view.members.iter().find(|member| Contact::of(member).is_below(level)) {
+            Some(old) => Err(WireError::unavailable(format!(
+                "the node {} has no {capability} yet; finish the upgrade",
+                old.name
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn id_for_tokens(&self) -> Bytes {
+        self.id().map(|id| Bytes::copy_from_slice(id.as_bytes())).unwrap_or_default()
+    }
+
+    /// Refuses new work, ends all long polls, finishes the commits in progress, and closes the store.
+    pub async fn stop(&self) {
+        self.matching.close();
+        self.shards.stop().await;
+        if let Some(peers) = &self.peers {
+            self.queries.abandon_all();
+            peers.finish_calls().await;
+        }
+        if let Some(keeper) = lock(&self.keeper).take() {
+            keeper.abort();
+        }
+        if let Err(error) = self.statistics.write(self.store.as_ref()).await {
+            tracing::debug!(%error, "the last statistics are not stored");
+        }
+        if let Err(error) = self.store.close().await {
+            tracing::warn!(%error, "the store did not close cleanly");
+        }
+    }
+}
+
+/// How long a task poll may be held: the client's remaining time, at most `max`, minus a margin so that the empty answer
+/// arrives in time (docs/behaviour.md#long-polls). `None` means to send an empty answer at once.
+pub fn poll_hold(left: Duration, max: Duration) -> Option<Duration> {
+    if left < POLL_TIME_MIN {
+        return None;
+    }
+    let held = left.min(max);
+    // A short poll gets at least half of its time.
+    Some(held - POLL_MARGIN.min(held / 2))
+}
+
+/// Lets tasks go to workers when the last shard has dropped its sender of `recovered`, or after `wait_max`.
+fn release_tasks_after(mut recovered: mpsc::Receiver<()>, wait_max: Duration, matching: Matching) {
+    tokio::spawn(async move {
+        let _: Result<Option<()>, _> = timeout(wait_max, recovered.recv()).await;
+        matching.recovered();
+    });
+}

@@ -1,0 +1,236 @@
+//! Makes the calls that function runs offer. A call that waits here is only an offer: its run may leave memory meanwhile. When it is the
+//! call's turn, the caller claims it, gets its body, and gives the answer back to the run.
+
+use std::sync::Arc;
+
+use base::secret::Secret;
+use engine::events::function_run::answer::{Answer, Failure, Outcome};
+use engine::events::function_run::{CALL_TIME_MAX, Input};
+use engine::execution::{AppCall, FunctionCall, FunctionOffer, Reply};
+use store::ExecutionKey;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use uuid::Uuid;
+
+use super::connect::{Expected, Need};
+use super::outages::Callee;
+use super::over_http::Invocation;
+use super::{Functions, connect, fetch, over_http};
+use crate::outbound::calls::{CallsMax, Executions, Permits, guarded, make_all};
+use crate::peers::Peers;
+use crate::shard::shard_of;
+
+/// A destination is a function.
+const CALLS_MAX: CallsMax = CallsMax { of_destination: 250, of_namespace: 1000, of_node: 4000 };
+
+pub type Offers = mpsc::UnboundedReceiver<(ExecutionKey, Box<FunctionOffer>)>;
+
+/// Finds the names and secrets of the signing keys that a namespace has now.
+pub(crate) type SigningKeys = Box<dyn Fn(Uuid) -> Vec<(String, Secret)> + Send + Sync>;
+
+pub struct Caller {
+    functions: Arc<Functions>,
+    executions: Executions,
+    signing_keys: SigningKeys,
+    peers: Option<Arc<Peers>>,
+    permits: Permits<(Uuid, String)>,
+}
+
+/// The shard of the run begins no calls now.
+struct Draining;
+
+fn shard(key: &ExecutionKey) -> u32 {
+    shard_of(key.slot)
+}
+
+impl Caller {
+    pub fn new(
+        functions: Arc<Functions>,
+        executions: Executions,
+        signing_keys: SigningKeys,
+        peers: Option<Arc<Peers>>,
+    ) -> Self {
+        Self { functions, executions, signing_keys, peers, permits: Permits::new(CALLS_MAX) }
+    }
+
+    /// Makes all calls that come in, until all senders are gone.
+    pub async fn run(self, offers: Offers) {
+        let this = Arc::new(self);
+        make_all(offers, |(key, offer)| Arc::clone(&this).serve_offer(key, offer)).await;
+    }
+
+    async fn serve_offer(self: Arc<Self>, key: ExecutionKey, offer: Box<FunctionOffer>) {
+        loop {
+            let function = (key.namespace, offer.function_id.clone());
+            let permit = self.permits.of_destinations.take(function).await;
+            // Boxed, so that an offer that waits takes little memory.
+            let Err(Draining) = Box::pin(self.serve(&key, &offer)).await else { return };
+            // The runs of other shards need it.
+            drop(permit);
+            Box::pin(self.functions.drain.resumed(shard(&key))).await;
+        }
+    }
+
+    /// Waits for the turn of a call, claims it, and makes it.
+    async fn serve(&self, key: &ExecutionKey, offer: &FunctionOffer) -> Result<(), Draining> {
+        let (callee, token) = (self.callee(key, offer), Uuid::new_v4());
+        let mut served = Ok(());
+        let claim = async {
+            let permit = self.permits.of_namespaces.take(key.namespace).await;
+            let Some(under_way) = self.functions.drain.begin_call(Some(shard(key))) else {
+                served = Err(Draining);
+                return None;
+            };
+            match self.executions.record(key, Input::Claim(offer.step_id.clone(), token)).await {
+                Some(Reply::FunctionCall(call)) => Some((permit, under_way, call)),
+                _ => None,
+            }
+        };
+        let claimed = match &callee {
+            Some(callee) => self.functions.outages.in_turn(callee, claim).await,
+            None => claim.await,
+        };
+        if let Some((_permit, _under_way, call)) = claimed {
+            self.make(key, offer, token, *call, callee).await;
+        }
+        served
+    }
+
+    /// `None` for the request of a step, which needs no app.
+    fn callee(&self, key: &ExecutionKey, offer: &FunctionOffer) -> Option<Callee> {
+        let catalog = self.functions.apps.catalogs.of(key.namespace);
+        let connected = catalog.function(&offer.function_id).filter(|it| it.url.is_empty());
+        let function_id = connected.map(|function| function.id.clone()).unwrap_or_default();
+        (!offer.is_fetch).then(|| (key.namespace, offer.app.clone(), function_id))
+    }
+
+    /// Makes a call that is claimed, and gives its answer to the run.
+    async fn make(
+        &self,
+        key: &ExecutionKey,
+        offer: &FunctionOffer,
+        token: Uuid,
+        call: FunctionCall,
+        callee: Option<Callee>,
+    ) {
+        let mut expected = None;
+        let making = async {
+            match call {
+                FunctionCall::Fetch(request) => {
+                    fetch::make(&self.functions.web_for_steps, request).await
+                }
+                FunctionCall::App(call) => {
+                    self.call_app(key, offer, token, call, &mut expected).await
+                }
+            }
+        };
+        let answer = match timeout(CALL_TIME_MAX, guarded(making)).await {
+            Ok(Some(answer)) => answer,
+            Ok(None) => Failure::of_server("the server has failed to make the call").into(),
+            Err(_) => Failure::of_server("there was no answer within two hours").into(),
+        };
+        match (&answer.outcome, &callee) {
+            (Outcome::Unreachable(why), Some(callee)) => self.functions.outages.begin(callee, why),
+            (_, Some(callee)) => self.functions.outages.end(callee),
+            (_, None) => {}
+        }
+        let is_recorded =
+            self.executions.record(key, Input::Answered(token, Box::new(answer))).await.is_some();
+        if let Some(expected) = expected.filter(|_| is_recorded) {
+            expected.confirm();
+        }
+    }
+
+    /// Sets `expected` if the app uses Connect.
+    async fn call_app<'c>(
+        &'c self,
+        key: &ExecutionKey,
+        offer: &FunctionOffer,
+        token: Uuid,
+        call: AppCall,
+        expected: &mut Option<Expected<'c>>,
+    ) -> Answer {
+        let functions = &self.functions;
+        if let Some(endpoint) = &call.endpoint {
+            let (url, signing_key) = (endpoint.url.clone(), endpoint.signing_key.clone());
+            let invocation = Invocation { run_id: &key.id, offer, token, call };
+            return self.call_over_http(key.namespace, &url, &signing_key, invocation).await;
+        }
+        let catalog = functions.apps.catalogs.of(key.namespace);
+        let found = catalog.function(&offer.function_id).and_then(|function| {
+            Some((function, functions.apps.get(key.namespace, &function.app)?))
+        });
+        let Some((function, registered)) = found else {
+            return Failure::of_server(&format!(
+                "the app {} no longer has this function",
+                offer.app
+            ))
+            .into();
+        };
+        let invocation = Invocation { run_id: &key.id, offer, token, call };
+        if function.url.is_empty() {
+            let need = async {
+                if functions.drain.is_draining(shard(key)) {
+                    return Need::Later;
+                }
+                // A run that was canceled in the meantime refuses the same claim.
+                match self.executions.record(key, Input::Claim(offer.step_id.clone(), token)).await
+                {
+                    Some(Reply::FunctionCall(_)) => Need::Now,
+                    _ => Need::Never,
+                }
+            };
+            let request_id = connect::request_id(&key.id, token);
+            let expected = expected.insert(functions.replies.expect(key.namespace, request_id));
+            return functions
+                .workers
+                .call(
+                    (self.peers.as_deref(), &functions.drain),
+                    key.namespace,
+                    invocation,
+                    expected,
+                    need,
+                )
+                .await;
+        }
+        self.call_over_http(key.namespace, &function.url, &registered.app.signing_key, invocation)
+            .await
+    }
+
+    /// `name` is that of the key that signs the call, or empty.
+    async fn call_over_http(
+        &self,
+        namespace: Uuid,
+        url: &str,
+        name: &str,
+        invocation: Invocation<'_>,
+    ) -> Answer {
+        let web = &self.functions.web;
+        if name.is_empty() {
+            return over_http::call(web, url, None, invocation).await;
+        }
+        let present_secret = || {
+            let mut keys = (self.signing_keys)(namespace).into_iter();
+            keys.find_map(|(known, secret)| (known == name).then_some(secret))
+        };
+        let Some(secret) = present_secret() else {
+            // An endpoint does not register, so its run would wait for ever.
+            if invocation.call.endpoint.is_some() {
+                let why =
+                    format!("the signing key {name} of its request is revoked or has expired");
+                return Failure::of_server(&why).into();
+            }
+            let why = format!(
+                "its signing key {name} is revoked or has expired; let the app register with another one"
+            );
+            return Outcome::Unreachable(why).into();
+        };
+        let answer = over_http::call(web, url, Some(secret.clone()), invocation).await;
+        // A call can take hours.
+        if present_secret() != Some(secret) {
+            let why = format!("the signing key {name} was revoked or has expired during the call");
+            return Failure::of_server(&why).into();
+        }
+        answer
+    }
+}

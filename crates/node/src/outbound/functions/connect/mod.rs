@@ -1,0 +1,310 @@
+//! Workers that dial in over a WebSocket, for apps that the server cannot reach (docs/functions.md#connect). A worker belongs to the node
+//! that has its socket. Other nodes pass their calls on to that node. A reply goes to the node that owns the run ([`Replies`]).
+
+mod replies;
+pub mod wire;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::time::Duration;
+
+use base::offload;
+use base::sync::{Mutex, lock};
+use bytes::Bytes;
+use engine::events::function_run::answer::{Answer, Failure, Outcome, Response};
+use prost::Message;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::timeout;
+use uuid::Uuid;
+
+pub(crate) use self::replies::{Expected, Replies};
+use self::wire::{Frame, Reply, Request};
+use super::Drain;
+use super::over_http::Invocation;
+use crate::peers::{Kind, PeerRequest, Peers, TransportError, id_of};
+
+/// How often a worker extends the lease of a call.
+pub const EXTEND_EVERY: Duration = Duration::from_secs(3);
+/// A call is lost if its worker says nothing about it for so long. That leaves a worker time to connect again.
+const LEASE: Duration = Duration::from_secs(15);
+
+#[derive(Default)]
+pub struct Workers {
+    known: Mutex<Known>,
+    /// A worker may have room, or may have left.
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct Known {
+    workers: BTreeMap<u64, Worker>,
+    last_id: u64,
+    /// By namespace and request id.
+    calls: BTreeMap<(Uuid, String), mpsc::UnboundedSender<Progress>>,
+}
+
+/// What a worker has said about a call.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Progress {
+    /// It has acknowledged the call, or extended its lease.
+    Working,
+    /// The owner of the run has its reply.
+    Replied,
+}
+
+/// Whether a run still needs a call that has waited for a worker.
+pub enum Need {
+    Now,
+    /// Its shard drains. The run makes the call again, and loses no attempt.
+    Later,
+    /// It has ended.
+    Never,
+}
+
+/// The id of a call, which the worker repeats in its reply. It names the run, so that any node finds the run's owner.
+pub(super) fn request_id(run_id: &str, token: Uuid) -> String {
+    format!("{run_id}.{token}")
+}
+
+/// The run that a [`request_id`] names.
+pub fn run_of(request_id: &str) -> &str {
+    request_id.split_once('.').map_or(request_id, |(run_id, _)| run_id)
+}
+
+struct Worker {
+    namespace: Uuid,
+    /// The ids of its functions. During a deployment, the workers of one app have different ones.
+    functions: BTreeSet<String>,
+    /// How many more calls it takes.
+    room: u64,
+    /// Takes frames for its socket.
+    frames: mpsc::UnboundedSender<Bytes>,
+}
+
+/// A worker gets calls until this is dropped.
+pub struct Ready<'w> {
+    workers: &'w Workers,
+    id: u64,
+}
+
+impl Drop for Ready<'_> {
+    fn drop(&mut self) {
+        lock(&self.workers.known).workers.remove(&self.id);
+        self.workers.changed.notify_waiters();
+    }
+}
+
+/// A call that a worker has.
+struct Assigned<'w> {
+    workers: &'w Workers,
+    worker: u64,
+    call: (Uuid, String),
+    progress: mpsc::UnboundedReceiver<Progress>,
+}
+
+impl Drop for Assigned<'_> {
+    fn drop(&mut self) {
+        let mut known = lock(&self.workers.known);
+        known.calls.remove(&self.call);
+        known.workers.entry(self.worker).and_modify(|worker| worker.room += 1);
+        self.workers.changed.notify_waiters();
+    }
+}
+
+/// Asks a node to give a call to one of its workers.
+#[derive(Clone, PartialEq, Message)]
+pub struct ForwardedCall {
+    #[prost(bytes = "bytes", tag = "1")]
+    namespace: Bytes,
+    #[prost(message, required, tag = "2")]
+    request: Request,
+}
+
+impl ForwardedCall {
+    /// The namespace and the id of the function run.
+    pub fn run(&self) -> (Uuid, &str) {
+        (id_of(&self.namespace), &self.request.run_id)
+    }
+}
+
+/// Says that no worker of a node has the call any more. If one has taken it and the owner has got no reply, the call is lost.
+#[derive(Clone, PartialEq, Message)]
+pub struct Called {
+    #[prost(bool, tag = "1")]
+    was_taken: bool,
+}
+
+impl PeerRequest for ForwardedCall {
+    const KIND: Kind = Kind::ConnectCall;
+    type Response = Called;
+}
+
+impl Workers {
+    /// `calls_max` of 0 is no limit.
+    pub fn add(
+        &self,
+        namespace: Uuid,
+        functions: BTreeSet<String>,
+        calls_max: u64,
+        frames: mpsc::UnboundedSender<Bytes>,
+    ) -> Ready<'_> {
+        let mut known = lock(&self.known);
+        known.last_id += 1;
+        let (id, room) = (known.last_id, if calls_max == 0 { u32::MAX.into() } else { calls_max });
+        known.workers.insert(id, Worker { namespace, functions, room, frames });
+        self.changed.notify_waiters();
+        Ready { workers: self, id }
+    }
+
+    /// The worker may use another connection than the call did.
+    pub fn heard(&self, namespace: Uuid, request_id: String, progress: Progress) {
+        if let Some(call) = lock(&self.known).calls.get(&(namespace, request_id)) {
+            // The call may be ending.
+            let _ = call.send(progress);
+        }
+    }
+
+    /// Makes a call, and waits for its reply. `need` is asked if the call has had to wait for a worker here.
+    pub(super) async fn call(
+        &self,
+        (peers, drain): (Option<&Peers>, &Drain),
+        namespace: Uuid,
+        invocation: Invocation<'_>,
+        expected: &mut Expected<'_>,
+        need: impl Future<Output = Need>,
+    ) -> Answer {
+        let Invocation { run_id, offer, token, call } = &invocation;
+        let request = Request {
+            request_id: expected.request_id().to_owned(),
+            env_id: namespace.to_string(),
+            app_name: offer.app.clone(),
+            function_id: offer.function_id.clone(),
+            function_slug: offer.function_id.clone(),
+            step_id: Some(offer.step_id.clone()),
+            payload: call.body.clone(),
+            user_trace_context:
+                serde_json::json!({ "traceparent": invocation.trace_parent(), "tracestate": invocation.trace_state() })
+                    .to_string()
+                    .into(),
+            run_id: (*run_id).to_owned(),
+            lease_id: token.to_string(),
+            job_id: invocation.job_id(),
+        };
+        let forwarded =
+            ForwardedCall { namespace: Bytes::copy_from_slice(namespace.as_bytes()), request };
+        let reply = tokio::select! {
+            biased;
+            Some(reply) = expected.reply.recv() => reply,
+            called = self.call_anywhere((peers, drain), &forwarded, *token, need) => return if called.was_taken {
+                Failure::of_server("the worker has stopped during the call").into()
+            } else {
+                Outcome::Unreachable("no worker that has this function is connected".to_owned()).into()
+            },
+        };
+        offload::JSON.run(reply.body.len(), move || answer_of(reply)).await
+    }
+
+    async fn call_anywhere(
+        &self,
+        (peers, drain): (Option<&Peers>, &Drain),
+        call: &ForwardedCall,
+        token: Uuid,
+        need: impl Future<Output = Need>,
+    ) -> Called {
+        let mut called = self.call_here(call, drain, need).await;
+        let mut others = peers.map(Peers::others).unwrap_or_default();
+        // Each node with workers should get its share.
+        others.sort_by_key(|peer| peer.id.as_u128() ^ token.as_u128());
+        while let Some((peers, peer)) = peers.zip(others.pop()).filter(|_| !called.was_taken) {
+            if !peers.is_silent(peer.id) {
+                let broken =
+                    |error| Called { was_taken: matches!(error, TransportError::Broken(_)) };
+                called = peers.ask(&peer, call).await.unwrap_or_else(broken);
+            }
+        }
+        called
+    }
+
+    /// A node that stops waits for such a call, because the worker's socket ends with it.
+    pub async fn call_for_peer(
+        &self,
+        call: &ForwardedCall,
+        drain: &Drain,
+        need: impl Future<Output = Need>,
+    ) -> Called {
+        let Some(_under_way) = drain.begin_call(None) else { return Called::default() };
+        self.call_here(call, drain, need).await
+    }
+
+    async fn call_here(
+        &self,
+        call: &ForwardedCall,
+        drain: &Drain,
+        need: impl Future<Output = Need>,
+    ) -> Called {
+        let mut called = Called::default();
+        let assigned = tokio::select! {
+            biased;
+            () = drain.stopped() => None,
+            assigned = self.assign(id_of(&call.namespace), &call.request) => assigned,
+        };
+        let Some((mut assigned, has_waited)) = assigned else { return called };
+        match if has_waited { need.await } else { Need::Now } {
+            Need::Now => {}
+            Need::Later => return called,
+            // No other node should try.
+            Need::Never => return Called { was_taken: true },
+        }
+        if let Some(worker) = lock(&self.known).workers.get(&assigned.worker) {
+            // If the socket has closed just now, the lease ends.
+            let _ = worker.frames.send(Frame::of(wire::Kind::Request, &call.request));
+        }
+        // A worker that shuts down ignores a call without a word.
+        while let Ok(Some(progress)) = timeout(LEASE, assigned.progress.recv()).await {
+            called.was_taken = true;
+            if progress == Progress::Replied {
+                break;
+            }
+        }
+        called
+    }
+
+    /// Assigns a request to the worker with the most room, as soon as one has any, and says whether that took a wait. `None` if no worker
+    /// has the function.
+    async fn assign(&self, namespace: Uuid, request: &Request) -> Option<(Assigned<'_>, bool)> {
+        let mut has_waited = false;
+        loop {
+            let mut changed = pin!(self.changed.notified());
+            changed.as_mut().enable();
+            {
+                let known = &mut *lock(&self.known);
+                let able = known.workers.iter_mut().filter(|(_, worker)| {
+                    worker.namespace == namespace && worker.functions.contains(&request.function_id)
+                });
+                let (id, worker) = able.max_by_key(|(_, worker)| worker.room)?;
+                if worker.room > 0 {
+                    worker.room -= 1;
+                    let (call, (sender, progress)) =
+                        ((namespace, request.request_id.clone()), mpsc::unbounded_channel());
+                    known.calls.insert(call.clone(), sender);
+                    return Some((
+                        Assigned { workers: self, worker: *id, call, progress },
+                        has_waited,
+                    ));
+                }
+            }
+            changed.await;
+            has_waited = true;
+        }
+    }
+}
+
+fn answer_of(Reply { status, body, no_retry, retry_after, request_version, .. }: Reply) -> Answer {
+    let status = match status {
+        0 => 206,
+        // The TypeScript SDK reports a failure without retries in this way.
+        1 if !no_retry => 200,
+        _ => 500,
+    };
+    Response { status, no_retry, retry_after, version: Some(request_version), body }.read()
+}

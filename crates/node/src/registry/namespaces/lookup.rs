@@ -1,0 +1,30 @@
+//! Namespaces by their ids.
+
+use std::sync::Arc;
+
+use engine::Namespace;
+use uuid::Uuid;
+
+/// Finds namespaces for deadlines, loads and messages between executions, which have only an id.
+pub trait NamespaceById: Send + Sync {
+    /// A known namespace never becomes unknown.
+    fn namespace_by_id(&self, id: Uuid) -> NamespaceLookup;
+}
+
+#[derive(Debug, Clone)]
+pub enum NamespaceLookup {
+    Known(Arc<Namespace>),
+    /// It is deleted. The server deletes its executions, each as soon as it has told others that it has ended.
+    Deleted(Arc<Namespace>),
+    /// The server has not heard of it, or cannot read it. The shard must keep its work and look again later.
+    Unknown,
+}
+
+impl NamespaceLookup {
+    pub fn known(self) -> Option<Arc<Namespace>> {
+        match self {
+            Self::Known(namespace) => Some(namespace),
+            Self::Deleted(_) | Self::Unknown => None,
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! Calls and other entries in a shard's inbox, and the answers to calls.
+
+use std::sync::Arc;
+
+use engine::Namespace;
+use engine::execution::{
+    Input, Message, MessageAnswer, Reply, Reset, RowAnswer, RowRequest, StartInput, StartReply,
+    UpdateStage, missing,
+};
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::UpdateWorkflow;
+use proto::temporal::api::query::v1::WorkflowQuery;
+use store::{ExecutionKey, StoreError};
+use telemetry::call_context::CallContext;
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
+use uuid::Uuid;
+
+use super::answer::{AnswerTo, News, QueryAnswer};
+use super::cache::ExecutionIdRef;
+use super::cell::Look;
+use super::history::TaskHistoryPlan;
+use super::{CallError, When};
+
+#[derive(Clone)]
+pub(super) struct Target {
+    pub(super) namespace: Arc<Namespace>,
+    pub(super) slot: u16,
+    pub(super) kind: u8,
+    pub(super) id: Arc<str>,
+    /// `None` is the current run.
+    pub(super) run_id: Option<Uuid>,
+    /// What travels with the call. It stays here while the call waits for its turn or for a load.
+    pub(super) context: CallContext,
+}
+
+impl Target {
+    pub(super) fn of(key: &ExecutionKey, namespace: Arc<Namespace>) -> Self {
+        Self {
+            namespace,
+            slot: key.slot,
+            kind: key.kind,
+            id: Arc::clone(&key.id),
+            run_id: Some(key.run_id),
+            context: CallContext::default(),
+        }
+    }
+
+    /// The key of one of its runs in the store.
+    pub(super) fn key(&self, run_id: Uuid) -> ExecutionKey {
+        ExecutionKey {
+            slot: self.slot,
+            namespace: self.namespace.id,
+            kind: self.kind,
+            id: Arc::clone(&self.id),
+            run_id,
+        }
+    }
+
+    /// Whether a run is one of its workflow id.
+    pub(super) fn is_of(&self, key: &ExecutionKey) -> bool {
+        key.namespace == self.namespace.id && key.kind == self.kind && key.id == self.id
+    }
+
+    /// The workflow id without the run.
+    pub(super) fn id(&self) -> ExecutionIdRef<'_> {
+        ExecutionIdRef { namespace: self.namespace.id, kind: self.kind, id: &self.id }
+    }
+
+    /// The rejection of a call when there is no such run.
+    pub(super) fn missing(&self) -> Rejection {
+        missing(self.kind, &self.id, self.run_id)
+    }
+}
+
+pub(super) enum InboxEntry {
+    To(Target, Call),
+    WakeUp(WakeUp),
+    /// Look at what is due.
+    ClockJumped,
+    /// Say whether the shard can write.
+    Check(oneshot::Sender<Result<(), StoreError>>),
+    /// Start no more workflow tasks, and say when workers have finished those that they have.
+    Drain(oneshot::Sender<()>),
+    /// Write what is decided, and end.
+    Stop(oneshot::Sender<()>),
+}
+
+pub(super) enum Call {
+    Start(Box<StartInput>, AnswerTo<StartAnswer>),
+    /// One input to an existing run. In a box, because the inbox of each shard has room for 32 entries from its start.
+    Step(Box<Input>, AnswerTo<StepAnswer>),
+    Look(Box<dyn Look>),
+    /// Look at a state as soon as it meets a condition.
+    LookWhen(When, Box<dyn Look>),
+    Query(Box<QueryCall>),
+    Update(Box<UpdateCall>),
+    Delete(AnswerTo<()>),
+    Reset(Box<ResetCall>),
+    /// To a queue set or an event bus.
+    Rows(Box<RowCall>),
+    Message(Box<MessageCall>),
+    /// The answer to a message that this execution sent.
+    MessageAnswered(u64, MessageAnswer),
+    /// The receiver could not take a message of this execution: send it again later.
+    MessageFailed(u64),
+    WakeUp(#[expect(dead_code, reason = "it is only held")] Option<WakeUpPermit>),
+}
+
+impl Call {
+    /// Whether it comes from an execution and not from a caller. It must not be lost.
+    pub(super) fn is_internal(&self) -> bool {
+        matches!(
+            self,
+            Self::Message(_) | Self::MessageAnswered(..) | Self::MessageFailed(_) | Self::WakeUp(_)
+        )
+    }
+
+    pub(super) fn is_look(&self) -> bool {
+        matches!(self, Self::Look(_) | Self::LookWhen(..))
+    }
+
+    /// Whether it is answered at once and changes nothing.
+    pub(super) fn only_reads(&self) -> bool {
+        matches!(self, Self::Look(_))
+    }
+
+    /// Whether a worker reports on its task. If the report had to wait, the task could time out.
+    pub(super) fn is_report(&self) -> bool {
+        match self {
+            Self::Step(input, _) => input.is_report(),
+            Self::Rows(call) => call.is_report,
+            _ => false,
+        }
+    }
+
+    /// Whether its run must stay in memory afterwards, for a started workflow task or a reader that waits.
+    pub(super) fn pins(&self) -> bool {
+        match self {
+            Self::Step(input, _) => input.starts_workflow_task(),
+            Self::LookWhen(..) => true,
+            _ => false,
+        }
+    }
+
+    /// Whether the caller has disconnected, so that the call is of no use.
+    pub(super) fn is_abandoned(&self) -> bool {
+        match self {
+            Self::Step(input, answer) => input.is_claim() && answer.is_closed(),
+            Self::Look(look) | Self::LookWhen(_, look) => look.is_abandoned(),
+            Self::Update(call) => call.answer.is_closed(),
+            _ => false,
+        }
+    }
+
+    pub(super) fn refuse(self, error: CallError) {
+        // The caller may have disconnected.
+        match self {
+            Self::Start(_, answer) => drop(answer.send(Err(error))),
+            Self::Step(_, answer) => drop(answer.send(Err(error))),
+            Self::Look(look) | Self::LookWhen(_, look) => look.send(Err(error)),
+            Self::Query(call) => drop(call.answer.send(Err(error))),
+            Self::Update(call) => drop(call.answer.send(Err(error))),
+            Self::Delete(answer) => drop(answer.send(Err(error))),
+            Self::Reset(call) => drop(call.answer.send(Err(error))),
+            Self::Rows(call) => drop(call.answer.send(Err(error))),
+            Self::Message(_)
+            | Self::MessageAnswered(..)
+            | Self::MessageFailed(_)
+            | Self::WakeUp(_) => {}
+        }
+    }
+}
+
+pub(super) struct RowCall {
+    pub(super) request: RowRequest,
+    /// It has only operations of workers.
+    pub(super) is_report: bool,
+    pub(super) answer: AnswerTo<RowAnswer>,
+}
+
+/// A message on its way to its receiver.
+pub(super) struct MessageCall {
+    pub(super) reply_to: ReplyTo,
+    pub(super) message: Message,
+}
+
+/// Where the answer to a message goes.
+pub(super) enum ReplyTo {
+    /// To the sender on this node, with its number for the message.
+    Sender(ExecutionKey, u64),
+    /// To the request of another node. If this is dropped, the message was not taken.
+    Peer(oneshot::Sender<MessageAnswer>),
+}
+
+pub(super) struct QueryCall {
+    pub(super) id: String,
+    pub(super) query: WorkflowQuery,
+    /// A `QueryRejectCondition`.
+    pub(super) reject_condition: i32,
+    pub(super) deadline: Timestamp,
+    pub(super) answer: AnswerTo<QueryAnswer>,
+}
+
+/// A start's answer, before its history is complete.
+pub(super) struct StartAnswer {
+    pub(super) reply: StartReply,
+    /// What goes out with an eager workflow task.
+    pub(super) history: Option<TaskHistoryPlan>,
+    /// The stage of the update that came with the start.
+    pub(super) update: Option<UpdateAnswer>,
+}
+
+/// A step's answer, before its history is complete.
+pub(super) struct StepAnswer {
+    pub(super) key: ExecutionKey,
+    pub(super) reply: Reply,
+    /// What goes out with a workflow task.
+    pub(super) history: Option<TaskHistoryPlan>,
+    pub(super) queries: Vec<(String, WorkflowQuery)>,
+}
+
+/// A reset on its way to the shard. The answer is the new run, or `None` if the journals must be read again.
+pub(super) struct ResetCall {
+    pub(super) reset: Reset,
+    pub(super) answer: AnswerTo<Option<Uuid>>,
+}
+
+pub(super) struct UpdateCall {
+    pub(super) what: UpdateWhat,
+    pub(super) answer: AnswerTo<UpdateAnswer>,
+}
+
+pub(super) enum UpdateWhat {
+    /// Take an update, unless it is known.
+    Send(Box<UpdateWorkflow>),
+    /// Find a known update, in this run or also `in_chain`: in the runs before it.
+    Find { id: Arc<str>, in_chain: bool },
+}
+
+/// The stage of an update, before its outcome is read.
+pub(super) struct UpdateAnswer {
+    pub(super) run_id: Uuid,
+    pub(super) stage: UpdateStage,
+    /// The event that tells the outcome.
+    pub(super) history: Option<TaskHistoryPlan>,
+    /// Later stages.
+    pub(super) news: Option<mpsc::UnboundedReceiver<News>>,
+}
+
+pub(super) struct WakeUp {
+    pub(super) key: ExecutionKey,
+    /// It is closed, and its retention is over.
+    pub(super) expires: bool,
+    pub(super) permit: WakeUpPermit,
+}
+
+/// Limits the wake-ups under way. The shard keeps it until the run is loaded.
+pub(super) struct WakeUpPermit {
+    pub(super) _permit: OwnedSemaphorePermit,
+    pub(super) _recovering: Option<Arc<Recovering>>,
+}
+
+/// Dropped when the shards have offered all tasks that were ready when they opened.
+pub(super) type Recovering = Vec<mpsc::Sender<()>>;

@@ -1,0 +1,412 @@
+//! One cached execution: its state and what the shard keeps beside it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::memory_budget::{MemoryBudget, Share};
+use engine::execution::{Execution, Record, RowAnswer};
+use engine::owned_rows::Ticket;
+use engine::values::ids::EventId;
+use engine::values::time::Timestamp;
+use proto::temporal::api::query::v1::WorkflowQuery;
+use store::{ExecutionKey, FoundRows, NewRecord, StoreFuture};
+use telemetry::audit::PendingEntry;
+use telemetry::call_context::CallContext;
+use tokio::sync::mpsc;
+
+use super::answer::{Answer, AnswerTo, News, QueryAnswer};
+use super::tail::Tail;
+use super::{CallError, When, events};
+
+/// Number of a commit of this shard; everything up to 0 is durable.
+pub(super) type CommitId = u64;
+
+/// The shard writes a later wake time only if the run sleeps at least so long. Otherwise the write would cost more than the
+/// load that it saves.
+const REST_MIN: Duration = Duration::from_secs(60);
+
+/// A snapshot is due after this many records.
+const SNAPSHOT_RECORDS: u32 = 256;
+/// A snapshot is also due after this many bytes of records, if they have more bytes than the last snapshot.
+const SNAPSHOT_BYTES: usize = 64 << 10;
+/// A larger state has no snapshot and is read from its journal. The store refuses values of a gigabyte, and with them the
+/// commit of all shards.
+const SNAPSHOT_WEIGHT_MAX: usize = 256 << 20;
+
+pub(super) struct Cell {
+    /// The fold of its journal, and what exists only in memory.
+    pub(super) state: Execution,
+    pub(super) key: ExecutionKey,
+    pub(super) tail: Tail,
+    /// It is the current run of its workflow id.
+    pub(super) current: bool,
+    /// Whether it was open after the last step.
+    pub(super) was_open: bool,
+    /// The wake time in the store's index, in ns since the epoch.
+    pub(super) stored_wake: Option<i64>,
+    /// The last commit that wrote it.
+    pub(super) last_commit: CommitId,
+    /// The earliest entry in the heap of deadlines.
+    pub(super) armed: Option<Timestamp>,
+    /// The wall clock was set back after its deadline was computed. It takes a step when its turn comes, even if nothing is
+    /// due.
+    pub(super) clock_was_set_back: bool,
+    /// A caller has used it since the cache last considered removing it.
+    pub(super) touched: bool,
+    /// Its estimated bytes, as the cache has counted them.
+    pub(super) weight: usize,
+    /// Bytes that wait in memory for a worker, as its namespace's budget has counted them.
+    waiting_share: Option<Share>,
+    /// Its bytes if it is large and cannot leave memory, as its namespace's budget has counted them.
+    pinned_share: Option<Share>,
+    /// Records since the last snapshot.
+    pub(super) records_since: u32,
+    /// Bytes of these records.
+    pub(super) bytes_since: usize,
+    pub(super) snapshot_bytes: usize,
+    /// Callers that wait for it. Few cells have any.
+    pub(super) waiting: Option<Box<Waiting>>,
+    /// It was loaded between two epochs, when a commit that has failed may still become visible.
+    pub(super) may_be_stale: bool,
+    /// Only a row owner has this.
+    pub(super) row_work: Option<Box<RowWork>>,
+    /// The audit entries of updates that are not accepted yet, by the ids of the updates.
+    pub(super) update_entries: Vec<(Arc<str>, Arc<PendingEntry>)>,
+    /// A whole short journal, for [`Cell::check_fold`].
+    #[cfg(debug_assertions)]
+    pub(super) journal: Option<Vec<bytes::Bytes>>,
+}
+
+/// What a shard keeps beside a row owner. It leaves memory with the owner, so no read can reach one that was loaded later.
+#[derive(Default)]
+pub(super) struct RowWork {
+    pub(super) callers: BTreeMap<Ticket, RowCaller>,
+    pub(super) read: Option<StoreFuture<Vec<FoundRows>>>,
+    /// It is among the shard's busy owners.
+    pub(super) is_listed: bool,
+}
+
+pub(super) struct RowCaller {
+    pub(super) answer: AnswerTo<RowAnswer>,
+    pub(super) context: CallContext,
+}
+
+#[derive(Default)]
+pub(super) struct Waiting {
+    pub(super) readers: Vec<(When, Box<dyn Look>)>,
+    /// The query that waits for a workflow task.
+    pub(super) query: Option<BufferedQuery>,
+    pub(super) updates: Vec<UpdateWaiter>,
+    /// With so many callers, the shard looks for those that have disconnected. So each new caller costs the same.
+    tidy_at: usize,
+}
+
+impl Waiting {
+    /// Readers get no answer: their long polls end empty, and clients ask again.
+    pub(super) fn shard_closes(self, shard: u32) {
+        // The callers may have disconnected.
+        if let Some(query) = self.query {
+            let _ = query.answer.send(Err(CallError::ShardNotHere(shard)));
+        }
+        for update in self.updates {
+            let _ = update.news.send(Err(CallError::ShardNotHere(shard)));
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.readers.is_empty() && self.query.is_none() && self.updates.is_empty()
+    }
+
+    /// Whether a caller is still connected.
+    fn has_waiter(&self) -> bool {
+        self.readers.iter().any(|(_, look)| !look.is_abandoned())
+            || self.updates.iter().any(|waiter| !waiter.news.is_closed())
+            || self.query.as_ref().is_some_and(|query| !query.answer.is_closed())
+    }
+
+    /// Forgets callers that have disconnected.
+    fn make_room(&mut self) {
+        if self.query.as_ref().is_some_and(|query| query.answer.is_closed()) {
+            self.query = None;
+        }
+        if self.readers.len() + self.updates.len() >= self.tidy_at {
+            self.readers.retain(|(_, look)| !look.is_abandoned());
+            self.updates.retain(|waiter| !waiter.news.is_closed());
+            self.tidy_at = 2 * (self.readers.len() + self.updates.len()) + 8;
+        }
+    }
+}
+
+/// A request to look at one run's state.
+pub(super) trait Look: Answer {
+    /// Looks. The shard calls this at most once.
+    fn look(&mut self, cell: &Cell);
+    /// Whether the caller has disconnected.
+    fn is_abandoned(&self) -> bool;
+}
+
+pub(super) struct UpdateWaiter {
+    pub(super) update_id: Arc<str>,
+    pub(super) news: mpsc::UnboundedSender<News>,
+}
+
+pub(super) struct BufferedQuery {
+    pub(super) id: String,
+    pub(super) query: WorkflowQuery,
+    pub(super) answer: AnswerTo<QueryAnswer>,
+}
+
+impl Cell {
+    pub(super) fn new(state: Execution, key: ExecutionKey) -> Self {
+        Self {
+            was_open: state.is_open(),
+            state,
+            key,
+            tail: Tail::default(),
+            current: false,
+            stored_wake: None,
+            last_commit: 0,
+            armed: None,
+            clock_was_set_back: false,
+            touched: true,
+            weight: 0,
+            waiting_share: None,
+            pinned_share: None,
+            update_entries: Vec::new(),
+            records_since: 0,
+            bytes_since: 0,
+            snapshot_bytes: 0,
+            waiting: None,
+            may_be_stale: false,
+            row_work: None,
+            #[cfg(debug_assertions)]
+            journal: Some(Vec::new()),
+        }
+    }
+
+    pub(super) fn satisfies(&self, when: When) -> bool {
+        let state = &self.state;
+        match when {
+            When::EventsAfter(event_id) => {
+                !state.is_open() || state.last_visible_event_id() > event_id
+            }
+            When::RecordsAfter(seq) => state.seq() > seq,
+            When::Closed => !state.is_open(),
+        }
+    }
+
+    /// When the store's index must lead to this run: when it has work, or when its retention ends.
+    pub(super) fn wake_at(&self, retention: Duration) -> Option<Timestamp> {
+        let own = self.state.wake_at();
+        [own, self.expires_at(retention)].into_iter().flatten().min()
+    }
+
+    /// When the shard must look at this cell.
+    pub(super) fn deadline(&self, retention: Duration) -> Option<Timestamp> {
+        let own = self.state.next_deadline();
+        [own, self.expires_at(retention)].into_iter().flatten().min()
+    }
+
+    /// When a closed run is deleted: when its retention ends, or at once if it is marked for deletion and has delivered its
+    /// messages.
+    pub(super) fn expires_at(&self, retention: Duration) -> Option<Timestamp> {
+        let closed = self.state.close_time()?;
+        if self.state.is_deleting() && !self.state.has_messages() {
+            return Some(Timestamp::MIN);
+        }
+        Some(closed.after(retention))
+    }
+
+    /// The wake time to write with the next record, if it must change. A stored time that is too early only costs a load.
+    pub(super) fn wake_to_write(&self, retention: Duration, now: Timestamp) -> Option<Option<i64>> {
+        let wake = self.wake_at(retention);
+        let differs = match (wake, self.stored_wake) {
+            (None, None) => false,
+            (None, Some(_)) | (Some(_), None) => true,
+            (Some(new), Some(stored)) => {
+                new.0 < stored || (new.0 > stored && new.since(now) > REST_MIN)
+            }
+        };
+        differs.then_some(wake.map(|at| at.0))
+    }
+
+    /// Whether the records since the last snapshot outweigh it.
+    pub(super) fn snapshot_due(&self) -> bool {
+        self.state.is_open()
+            && (self.records_since >= SNAPSHOT_RECORDS || self.bytes_since >= SNAPSHOT_BYTES)
+            && self.bytes_since >= self.snapshot_bytes
+            && self.state.weight() <= SNAPSHOT_WEIGHT_MAX
+    }
+
+    /// Appends a record to the journal. Returns it as the store keeps it.
+    pub(super) fn append(
+        &mut self,
+        seq: u64,
+        first_event_id: EventId,
+        record: &Record,
+    ) -> NewRecord {
+        let bytes = record.encode();
+        self.records_since = self.records_since.saturating_add(1);
+        self.bytes_since = self.bytes_since.saturating_add(bytes.len());
+        self.tail.push(seq, first_event_id, events::of_record(&bytes, record.history()));
+        #[cfg(debug_assertions)]
+        if let Some(journal) = &mut self.journal {
+            journal.push(bytes.clone());
+        }
+        NewRecord { seq, bytes }
+    }
+
+    /// In debug builds, panics if the state after a step is not the fold of the journal and the step's record. The check
+    /// reads the whole journal, so it ends when that gets long.
+    #[cfg_attr(not(debug_assertions), expect(clippy::unused_self))]
+    pub(super) fn check_fold(&mut self, record: Option<&Record>) {
+        #[cfg(not(debug_assertions))]
+        let _ = record;
+        #[cfg(debug_assertions)]
+        {
+            /// Journals with more records are not checked.
+            const CHECKED_MAX: usize = 64;
+            let Some(journal) = &mut self.journal else {
+                return;
+            };
+            if journal.len() > CHECKED_MAX {
+                self.journal = None;
+                return;
+            }
+            let records = &mut journal.iter().cloned().chain(record.map(Record::encode));
+            let id = Arc::clone(&self.key.id);
+            let folded = Execution::load(self.key.kind, id, self.key.run_id, None, records);
+            let same = folded.as_ref().is_ok_and(|folded| folded.same_durable(&self.state));
+            assert!(same, "not the fold of its journal: {:#?}\nfolded: {folded:#?}", self.state);
+        }
+    }
+
+    pub(super) fn snapshotted(&mut self, bytes: usize) {
+        self.records_since = 0;
+        self.bytes_since = 0;
+        self.snapshot_bytes = bytes;
+    }
+
+    /// Whether it must stay in memory: it has state that the journal does not have, messages under way, a caller that waits,
+    /// or a deadline that has come.
+    pub(super) fn is_pinned(&mut self, now: Timestamp) -> bool {
+        if self.waiting.as_deref().is_some_and(|waiting| !waiting.has_waiter()) {
+            self.waiting = None;
+        }
+        self.state.is_volatile()
+            || self.state.is_deleting()
+            || self.waiting.is_some()
+            || self.state.has_messages()
+            || self.armed.is_some_and(|at| at <= now)
+    }
+
+    /// A rough estimate of its bytes in memory.
+    pub(super) fn estimate(&self) -> usize {
+        self.state.weight() + self.tail.bytes()
+    }
+
+    /// Counts its bytes in its namespace's budgets.
+    pub(super) fn count(&mut self, waiting: &Arc<MemoryBudget>, pinned: &Arc<MemoryBudget>) {
+        /// Smaller runs are not counted.
+        const LARGE: usize = 256 << 10;
+        let namespace = self.key.namespace;
+        let bring = |share: &mut Option<Share>, budget: &Arc<MemoryBudget>, size| {
+            if size != share.as_ref().map_or(0, Share::amount) {
+                *share = (size > 0).then(|| budget.count_many(namespace, size));
+            }
+        };
+        bring(&mut self.waiting_share, waiting, self.state.size_waiting());
+        let is_pinned = self.weight > LARGE && (self.waiting.is_some() || self.state.is_volatile());
+        bring(&mut self.pinned_share, pinned, if is_pinned { self.weight } else { 0 });
+    }
+
+    /// Refuses the requests that a row owner has not answered.
+    pub(super) fn refuse_row_callers(&mut self, error: &CallError) {
+        let (Some(work), Some(owner)) = (self.row_work.take(), self.state.row_owner()) else {
+            return;
+        };
+        let begun = owner.begun();
+        for (ticket, caller) in work.callers {
+            let error = match error {
+                // The frontend would pass the whole request on to the next owner.
+                CallError::ShardNotHere(_) if begun.contains(&ticket) => CallError::Unavailable(
+                    "the shard has moved to another node during the request".to_owned(),
+                ),
+                error => error.clone(),
+            };
+            // The caller may have disconnected.
+            let _ = caller.answer.send(Err(error));
+        }
+    }
+
+    /// The callers that wait, to add one.
+    pub(super) fn waiting_mut(&mut self) -> &mut Waiting {
+        let waiting = self.waiting.get_or_insert_default();
+        waiting.make_room();
+        waiting
+    }
+
+    /// Takes out the readers whose wait is over. They have looked at the state.
+    pub(super) fn take_satisfied(&mut self) -> Vec<Box<dyn Look>> {
+        let Some(mut waiting) = self.waiting.take() else {
+            return Vec::new();
+        };
+        let satisfied = waiting.readers.extract_if(.., |(when, _)| self.satisfies(*when));
+        let satisfied = satisfied.map(|(_, mut look)| {
+            look.look(self);
+            look
+        });
+        let satisfied = satisfied.collect();
+        if !waiting.is_empty() {
+            self.waiting = Some(waiting);
+        }
+        satisfied
+    }
+}
+
+pub(super) fn key_of(slot: u16, state: &Execution) -> ExecutionKey {
+    ExecutionKey {
+        slot,
+        namespace: state.namespace_id(),
+        kind: state.kind().number(),
+        id: Arc::clone(state.id()),
+        run_id: state.run_id(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::*;
+    use crate::shard::CallError;
+
+    struct Patient(Arc<AtomicUsize>);
+
+    impl Look for Patient {
+        fn look(&mut self, _: &Cell) {}
+        fn is_abandoned(&self) -> bool {
+            self.0.fetch_add(1, Ordering::SeqCst);
+            false
+        }
+    }
+
+    impl Answer for Patient {
+        fn send(self: Box<Self>, _: Result<(), CallError>) {}
+    }
+
+    #[test]
+    fn a_reader_costs_the_same_however_many_wait() {
+        const MANY: usize = 1000;
+        let asked = Arc::<AtomicUsize>::default();
+        let mut waiting = Waiting::default();
+        for _ in 0..MANY {
+            waiting.make_room();
+            waiting.readers.push((When::Closed, Box::new(Patient(Arc::clone(&asked)))));
+        }
+        assert!(waiting.has_waiter());
+        let asked = asked.load(Ordering::SeqCst);
+        assert!(asked < 3 * MANY, "{asked}");
+    }
+}

@@ -1,0 +1,148 @@
+//! How the frontend reaches job queues.
+
+use std::sync::Arc;
+
+use engine::Namespace;
+use engine::execution::{Kind, RowAnswer, RowRequest};
+use engine::jobs::api::{Batch, ListPage, Operation, Outcome, Queue, Queues, operation, outcome};
+use engine::jobs::{Class, read};
+use engine::values::time::Timestamp;
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::oneshot;
+use uuid::Uuid;
+
+use super::CallError;
+use super::call::{Call, RowCall, Target};
+use super::owned_rows::{read_rows, run_of_owner};
+use super::shards::{Shards, of_another_kind, target};
+use crate::visibility::kind_is;
+
+fn set_target(namespace: &Arc<Namespace>, set: &str) -> Target {
+    target(namespace, Kind::QueueSet, set.into(), Some(run_of_owner(namespace.id, set)))
+}
+
+impl Shards {
+    /// Has a queue set carry out valid operations. Creates the set if it does not exist.
+    ///
+    /// # Errors
+    /// The shard is not here, or the store is unavailable. In the second case, operations may have taken effect.
+    pub async fn submit_jobs(
+        &self,
+        namespace: &Arc<Namespace>,
+        set: &str,
+        batch: Batch,
+    ) -> Result<Vec<Outcome>, CallError> {
+        let is_report = batch
+            .operations
+            .iter()
+            .filter_map(|it| it.kind.as_ref())
+            .all(|kind| Class::of(kind) == Class::Process);
+        let (answer, receiver) = oneshot::channel();
+        self.send(
+            set_target(namespace, set),
+            Call::Rows(Box::new(RowCall { request: RowRequest::Jobs(batch), is_report, answer })),
+        );
+        match self.receive(receiver).await? {
+            RowAnswer::Jobs(outcomes) => Ok(outcomes),
+            RowAnswer::Events(_) => Err(of_another_kind()),
+        }
+    }
+
+    /// Carries out a valid operation of the class `Read`, on any node.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub async fn read_jobs(
+        &self,
+        namespace: &Arc<Namespace>,
+        set: &str,
+        operation: &Operation,
+        now: Timestamp,
+    ) -> Result<Outcome, CallError> {
+        let target = set_target(namespace, set);
+        let (key, mut found) = (target.key(target.run_id.unwrap_or_default()), Vec::new());
+        loop {
+            match read::read(operation, &found, now) {
+                Ok(outcome) => return Ok(outcome),
+                Err(query) => found.extend(read_rows(self.store(), &key, vec![query]).await?),
+            }
+        }
+    }
+
+    /// A page of the queues of all sets whose names come after `cursor`, by their names.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub async fn job_queues(
+        &self,
+        namespace: &Arc<Namespace>,
+        cursor: Option<String>,
+        now: Timestamp,
+    ) -> Result<Queues, CallError> {
+        const AT_A_TIME: usize = 8;
+        const PAGE: usize = 1000;
+        let list = &Operation {
+            kind: Some(operation::Kind::Queues(ListPage { cursor })),
+            ..Operation::default()
+        };
+        let read =
+            |set: Arc<str>| async move { (self.read_jobs(namespace, &set, list, now).await, set) };
+        let mut pages =
+            stream::iter(self.queue_sets(namespace.id).await?).map(read).buffered(AT_A_TIME);
+        let mut all = Queues::default();
+        while let Some((page, set)) = pages.next().await {
+            let Some(outcome::Kind::Queues(page)) = page?.kind else {
+                tracing::warn!(namespace = %namespace.name, %set, "job queues are not listed, because a row is damaged");
+                continue;
+            };
+            // A set with further queues may have some before those of the other sets.
+            all.cursor = all.cursor.into_iter().chain(page.cursor).min();
+            all.queues.extend(page.queues);
+            // Cut the list after each set, so that it stays small with many sets.
+            all.queues.retain(|queue| all.cursor.as_ref().is_none_or(|last| queue.name <= *last));
+            all.queues.sort_by(|one, other| one.name.cmp(&other.name));
+            if all.queues.len() > PAGE {
+                all.queues.truncate(PAGE);
+                all.cursor = all.queues.last().map(|queue| queue.name.clone());
+            }
+        }
+        Ok(all)
+    }
+
+    /// The queues of a namespace, up to about 10,000. They lack their labels, which can be large.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub async fn all_job_queues(
+        &self,
+        namespace: &Arc<Namespace>,
+        now: Timestamp,
+    ) -> Result<Vec<Queue>, CallError> {
+        const QUEUES_MAX: usize = 10_000;
+        let (mut all, mut after) = (Vec::new(), None);
+        loop {
+            let Queues { mut queues, cursor } = self.job_queues(namespace, after, now).await?;
+            let settings = queues.iter_mut().filter_map(|queue| queue.settings.as_mut());
+            settings.for_each(|settings| settings.labels = Default::default());
+            all.extend(queues);
+            after = cursor;
+            if after.is_none() || all.len() >= QUEUES_MAX {
+                return Ok(all);
+            }
+        }
+    }
+
+    async fn queue_sets(&self, namespace: Uuid) -> Result<Vec<Arc<str>>, CallError> {
+        const PAGE: usize = 256;
+        let filter = kind_is(Kind::QueueSet);
+        let (mut sets, mut after) = (Vec::new(), None);
+        loop {
+            let page = self.store().list(namespace, &filter, &[], after.as_deref(), PAGE).await?;
+            sets.extend(page.rows.into_iter().map(|(key, _)| key.id));
+            match page.next {
+                Some(next) => after = Some(next),
+                None => return Ok(sets),
+            }
+        }
+    }
+}

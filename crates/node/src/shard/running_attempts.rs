@@ -1,0 +1,69 @@
+//! The attempts of activities that are with workers now, also those of workflows that have left the cache. Nothing is written
+//! when a worker is killed, so only this list leads from a worker to its workflows.
+
+use std::sync::Arc;
+
+use base::hash::HashMap;
+use base::sync::{Mutex, lock};
+use engine::explain::Attempt;
+use store::ExecutionKey;
+use uuid::Uuid;
+
+use super::cell::Cell;
+use super::hash_slot::SHARD_COUNT;
+
+/// Those of all shards. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct RunningAttempts(Arc<[ShardAttempts]>);
+
+/// Those of one shard, which alone changes them.
+#[derive(Clone, Default)]
+pub(super) struct ShardAttempts(Arc<Mutex<ByRun>>);
+
+type ByRun = HashMap<Uuid, (ExecutionKey, Vec<Attempt>)>;
+
+impl RunningAttempts {
+    pub(super) fn new() -> Self {
+        Self((0..SHARD_COUNT).map(|_| ShardAttempts::default()).collect())
+    }
+
+    pub(super) fn of_shard(&self, shard: u32) -> ShardAttempts {
+        self.0[shard as usize].clone()
+    }
+
+    /// The workflows of a namespace with their attempts. These are copies, so that no shard waits for the caller.
+    pub(crate) fn of_namespace(
+        &self,
+        namespace: Uuid,
+    ) -> impl Iterator<Item = (ExecutionKey, Vec<Attempt>)> {
+        self.0.iter().flat_map(move |shard| {
+            let by_run = lock(&shard.0);
+            by_run
+                .values()
+                .filter(|(key, _)| key.namespace == namespace)
+                .cloned()
+                .collect::<Vec<_>>()
+        })
+    }
+}
+
+impl ShardAttempts {
+    /// Notes the attempts of a run that was loaded or has changed.
+    pub(super) fn update(&self, cell: &Cell) {
+        let Some(state) = cell.state.workflow() else { return };
+        let attempts = Attempt::running(state);
+        if attempts.is_empty() {
+            self.remove(cell.key.run_id);
+        } else {
+            lock(&self.0).insert(cell.key.run_id, (cell.key.clone(), attempts));
+        }
+    }
+
+    pub(super) fn remove(&self, run_id: Uuid) {
+        lock(&self.0).remove(&run_id);
+    }
+
+    pub(super) fn clear(&self) {
+        lock(&self.0).clear();
+    }
+}

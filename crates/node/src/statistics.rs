@@ -1,0 +1,272 @@
+//! Counts what happens in each namespace, for GetStatistics. The rules are in [`engine::explain::statistics`].
+//!
+//! Counting changes a few numbers in memory. A task writes them at most every five minutes, and only if there is
+//! something new. A crash loses what was not written yet.
+//!
+//! Several servers may run over one store, and a server may be started again within the hour. So each process writes
+//! entries of its own, and readers add them up. In a cluster, readers also ask the other nodes for what they have not written.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use base::clock::Clock;
+use base::hash::HashMap;
+use base::sync::{Mutex, lock};
+use bytes::Bytes;
+use engine::execution::Observation;
+use engine::explain::statistics::{HOUR, Hour, KEPT, POINT, number_of};
+use engine::values::time::Timestamp;
+use prost::Message;
+use store::{Store, StoreError};
+use tokio::sync::Notify;
+use uuid::Uuid;
+
+use crate::peers::{Kind, PeerRequest, Peers, id_of};
+
+const PREFIX: &str = "statistics";
+/// Entries are read and deleted by days.
+const DAY: Duration = Duration::from_secs(24 * 3600);
+/// How long the server waits before it writes again after the store has refused.
+const AGAIN_AFTER: Duration = Duration::from_secs(60);
+
+pub struct Statistics {
+    /// Distinguishes the entries of this process.
+    process: Uuid,
+    clock: Arc<dyn Clock>,
+    namespaces: Mutex<HashMap<Uuid, Recent>>,
+    /// Whether there is something to write.
+    changed: AtomicBool,
+    has_changed: Notify,
+}
+
+/// What this process has counted in a namespace within this hour.
+struct Recent {
+    hour: Hour,
+    /// An earlier hour that is not written yet.
+    before: Option<Hour>,
+    changed: bool,
+    /// The day on which old entries were last deleted.
+    cleaned: i64,
+}
+
+/// Asks a node for the hours of a namespace that it has in memory.
+#[derive(Clone, PartialEq, Message)]
+pub struct AskHours {
+    #[prost(bytes = "vec", tag = "1")]
+    namespace: Vec<u8>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Hours {
+    /// As the node would write them.
+    #[prost(btree_map = "string, bytes", tag = "1")]
+    entries: BTreeMap<String, Bytes>,
+}
+
+impl PeerRequest for AskHours {
+    const KIND: Kind = Kind::Statistics;
+    type Response = Hours;
+}
+
+impl Statistics {
+    pub fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
+        Arc::new(Self {
+            process: Uuid::new_v4(),
+            clock,
+            namespaces: Mutex::default(),
+            changed: AtomicBool::new(false),
+            has_changed: Notify::new(),
+        })
+    }
+
+    /// Counts what a step has done. The step must be durable.
+    pub fn observe(&self, namespace: Uuid, observation: &Observation) {
+        match observation {
+            Observation::RunStarted { continues: false, .. } => {
+                let now = self.clock.now();
+                self.count(namespace, now, |hour| hour.started(now));
+            }
+            Observation::RunClosed { workflow, status, took } => {
+                let (kind, now) = (&workflow.workflow_type, self.clock.now());
+                self.count(namespace, now, |hour| hour.closed(*status, kind, *took, now));
+            }
+            _ => {}
+        }
+    }
+
+    /// A worker has got a task that had waited for this time.
+    pub(crate) fn task_left(&self, namespace: Uuid, waited: Duration, now: Timestamp) {
+        self.count(namespace, now, |hour| hour.task_left(waited, now));
+    }
+
+    fn count(&self, namespace: Uuid, now: Timestamp, count: impl FnOnce(&mut Hour)) {
+        let number = number_of(HOUR, now);
+        let mut namespaces = lock(&self.namespaces);
+        let recent = namespaces.entry(namespace).or_insert_with(|| Recent {
+            hour: Hour::new(number),
+            before: None,
+            changed: false,
+            cleaned: 0,
+        });
+        if recent.hour.number < number {
+            let before = std::mem::replace(&mut recent.hour, Hour::new(number));
+            recent.before = recent.changed.then_some(before);
+        }
+        recent.changed = true;
+        count(&mut recent.hour);
+        drop(namespaces);
+        // A load is cheaper than a swap, and nearly always enough.
+        if !self.changed.load(Ordering::Relaxed) && !self.changed.swap(true, Ordering::Relaxed) {
+            self.has_changed.notify_one();
+        }
+    }
+
+    /// Writes at the end of each five minutes in which something was counted. Never returns. `stuck` counts the workflows
+    /// of a namespace that are stuck now.
+    pub async fn keep<F>(self: Arc<Self>, store: Arc<dyn Store>, stuck: impl Fn(Uuid) -> F)
+    where
+        F: Future<Output = Option<u64>>,
+    {
+        loop {
+            if !self.changed.load(Ordering::Relaxed) {
+                self.has_changed.notified().await;
+            }
+            let now = self.clock.now();
+            let next = POINT.as_nanos() as i64 * (number_of(POINT, now) + 1);
+            tokio::time::sleep(Timestamp(next).since(now)).await;
+            for namespace in self.changed_namespaces() {
+                if let Some(count) = stuck(namespace).await
+                    && let Some(recent) = lock(&self.namespaces).get_mut(&namespace)
+                {
+                    recent.hour.stuck(count);
+                }
+            }
+            while let Err(error) = self.write(store.as_ref()).await {
+                tracing::debug!(%error, "statistics are not written yet");
+                tokio::time::sleep(AGAIN_AFTER).await;
+            }
+        }
+    }
+
+    fn changed_namespaces(&self) -> Vec<Uuid> {
+        let namespaces = lock(&self.namespaces);
+        let changed = namespaces.iter().filter(|(_, recent)| recent.changed);
+        changed.map(|(namespace, _)| *namespace).collect()
+    }
+
+    /// Writes what is new, and deletes what is too old.
+    pub async fn write(&self, store: &dyn Store) -> Result<(), StoreError> {
+        // What is counted from now on is written next time.
+        self.changed.store(false, Ordering::Relaxed);
+        let now = self.clock.now();
+        let (hour, today) = (number_of(HOUR, now), number_of(DAY, now));
+        let (mut writes, mut written) = (Vec::new(), Vec::new());
+        lock(&self.namespaces).retain(|namespace, recent| {
+            if !std::mem::take(&mut recent.changed) {
+                // Shards read the clock at slightly different times. The hour before must not begin again.
+                return recent.hour.number + 1 >= hour;
+            }
+            let hours = recent.before.iter().chain([&recent.hour]);
+            writes.extend(hours.map(|hour| {
+                let bytes: Bytes = hour.to_bytes().into();
+                (self.key(*namespace, hour.number), Some(bytes))
+            }));
+            written.push((*namespace, recent.cleaned < today));
+            true
+        });
+        let result = self.put(store, writes, &written, now).await;
+        let mut namespaces = lock(&self.namespaces);
+        for (namespace, _) in written {
+            if let Some(recent) = namespaces.get_mut(&namespace) {
+                match result {
+                    Ok(()) => (recent.before, recent.cleaned) = (None, today),
+                    Err(_) => recent.changed = true,
+                }
+            }
+        }
+        result
+    }
+
+    /// Writes entries, and deletes old ones of those namespaces that need it.
+    async fn put(
+        &self,
+        store: &dyn Store,
+        mut writes: Vec<(String, Option<Bytes>)>,
+        namespaces: &[(Uuid, bool)],
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        if writes.is_empty() {
+            return Ok(());
+        }
+        let oldest = number_of(DAY, now.before(KEPT));
+        for (namespace, _) in namespaces.iter().filter(|(_, has_old)| *has_old) {
+            let entries = store.meta_scan(&of_namespace(*namespace)).await?;
+            let old = entries.into_iter().filter(|(key, _)| day_of(key) < Some(oldest));
+            writes.extend(old.map(|(key, _)| (key, None)));
+        }
+        store.meta_put(writes).await
+    }
+
+    /// What all servers have counted since a time, and in the last 24 hours.
+    pub async fn read(
+        &self,
+        store: &dyn Store,
+        peers: Option<&Peers>,
+        namespace: Uuid,
+        from: Timestamp,
+    ) -> Result<Vec<Hour>, StoreError> {
+        let now = self.clock.now();
+        let first = number_of(DAY, from.min(now.before(DAY)).max(now.before(KEPT)));
+        let mut entries = BTreeMap::new();
+        for day in first..=number_of(DAY, now) {
+            entries.extend(store.meta_scan(&of_day(namespace, day)).await?);
+        }
+        // What a process has in memory is newer than what it has written.
+        let asked = AskHours { namespace: namespace.into() };
+        entries.extend(self.answer(&asked).entries);
+        if let Some(peers) = peers {
+            entries
+                .extend(peers.ask_reachable(&asked).await.into_iter().flat_map(|it| it.1.entries));
+        }
+        Ok(entries.values().filter_map(|bytes| Hour::from_bytes(bytes)).collect())
+    }
+
+    pub fn answer(&self, asked: &AskHours) -> Hours {
+        let (id, namespaces) = (id_of(&asked.namespace), lock(&self.namespaces));
+        let hours =
+            namespaces.get(&id).into_iter().flat_map(|it| it.before.iter().chain([&it.hour]));
+        Hours { entries: hours.map(|it| (self.key(id, it.number), it.to_bytes().into())).collect() }
+    }
+
+    pub(crate) async fn remove_namespace(
+        &self,
+        store: &dyn Store,
+        namespace: Uuid,
+    ) -> Result<(), StoreError> {
+        lock(&self.namespaces).remove(&namespace);
+        let entries = store.meta_scan(&of_namespace(namespace)).await?;
+        if entries.is_empty() {
+            return Ok(());
+        }
+        store.meta_put(entries.into_iter().map(|(key, _)| (key, None)).collect()).await
+    }
+
+    fn key(&self, namespace: Uuid, hour: i64) -> String {
+        let day = of_day(namespace, hour.div_euclid(24));
+        format!("{day}{}/{}", hour.rem_euclid(24), self.process.simple())
+    }
+}
+
+fn of_namespace(namespace: Uuid) -> String {
+    format!("{PREFIX}/{namespace}/")
+}
+
+fn of_day(namespace: Uuid, day: i64) -> String {
+    format!("{}{day}/", of_namespace(namespace))
+}
+
+fn day_of(key: &str) -> Option<i64> {
+    key.split('/').nth(2)?.parse().ok()
+}

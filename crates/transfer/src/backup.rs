@@ -1,0 +1,135 @@
+//! Backups of a SQLite file (docs/backup.md#sqlite).
+//!
+//! A backup is a database, so every tool for SQLite can read it. SQLite's own check does not notice a changed byte in a
+//! payload, so a checksum follows the last page. SQLite ignores it, and removes it if somebody changes the file.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+
+use base::clock::wall_time;
+use ring::digest::{Context, Digest, SHA256};
+use store::{Check, SqliteStore, StoreError};
+
+use super::error::MoveError;
+use super::new_file::NewFile;
+
+/// The trailer has this text, then the SHA-256 of all before the trailer, then zeros.
+const TRAILER_START: &[u8] = b"steadfast backup 1\n";
+/// One page.
+const TRAILER_BYTES: usize = 1024;
+/// Where a database says whether it has a write-ahead log, and the value if so.
+const LOG_MODE: (usize, u8) = (18, 2);
+
+/// Copies a database that a server may be using. Returns what the backup has.
+///
+/// # Errors
+/// Then `file` is as it was before.
+pub fn back_up(database: &Path, file: &Path, may_overwrite: bool) -> Result<Check, MoveError> {
+    let new = NewFile::create(file, may_overwrite)?;
+    let copied = SqliteStore::copy(database, new.partial())?;
+    let check = copied.ok_or_else(|| MoveError::NoStore(database.display().to_string()))?;
+    seal(new.file()).map_err(MoveError::of_file(file))?;
+    new.finish()?;
+    Ok(check)
+}
+
+#[derive(Debug)]
+pub struct Restored {
+    pub check: Check,
+    /// The new names of the files that were in the database's place.
+    pub kept: Vec<PathBuf>,
+}
+
+/// Puts a backup in the place of a database.
+///
+/// # Errors
+/// A server has the database, it has data and `may_replace` is false, or the backup is damaged. Nothing has changed then.
+pub fn restore(file: &Path, database: &Path, may_replace: bool) -> Result<Restored, MoveError> {
+    let refused = |problem: &str| MoveError::Refused(format!("{} {problem}", file.display()));
+    let is_sound = File::open(file).and_then(|file| is_sound(&file));
+    if !is_sound.map_err(MoveError::of_file(file))? {
+        return Err(refused("is damaged: its checksum is wrong; use another backup"));
+    }
+    if file.canonicalize().ok() == database.canonicalize().ok() {
+        return Err(refused(
+            "is the database itself; --db-filename names the place to restore it to",
+        ));
+    }
+    let place = SqliteStore::reserve(database).map_err(|error| match error {
+        StoreError::Locked { .. } => MoveError::InUse(database.display().to_string()),
+        other => other.into(),
+    })?;
+    if place.has_data() && !may_replace {
+        return Err(MoveError::Refused(format!(
+            "{} exists; --replace restores nevertheless, and keeps it under another name",
+            database.display()
+        )));
+    }
+    let new = NewFile::beside(place.file(), true)?;
+    let check = match SqliteStore::copy(file, new.partial()) {
+        Ok(Some(check)) => check,
+        Ok(None) => return Err(refused("is empty; use another backup")),
+        Err(StoreError::Corrupt { cause, .. }) => {
+            return Err(refused(&format!("is damaged, or is no backup: {cause}")));
+        }
+        Err(other) => return Err(other.into()),
+    };
+    new.file().sync_all().map_err(MoveError::of_file(database))?;
+    let now = jiff::Timestamp::from_nanosecond(wall_time().0.into()).unwrap_or_default();
+    let suffix = now.strftime(".replaced-%Y%m%d-%H%M%S%.3f").to_string();
+    let kept = place.replace(new.partial(), &suffix).map_err(MoveError::of_file(database))?;
+    Ok(Restored { check, kept })
+}
+
+/// Appends the trailer.
+fn seal(mut file: &File) -> io::Result<()> {
+    file.write_all(&trailer(&checksum(file, u64::MAX)?))
+}
+
+fn trailer(sum: &Digest) -> Vec<u8> {
+    let mut trailer = [TRAILER_START, sum.as_ref()].concat();
+    trailer.resize(TRAILER_BYTES, 0);
+    trailer
+}
+
+/// False if the pages of a database are followed by anything but their trailer. SQLite checks all other files.
+fn is_sound(mut file: &File) -> io::Result<bool> {
+    let mut header = Vec::new();
+    file.take(100).read_to_end(&mut header)?;
+    let length = file.metadata()?.len();
+    let Some(pages) = bytes_of_pages(&header).filter(|pages| *pages < length) else {
+        return Ok(true);
+    };
+    // A server has run on the backup itself.
+    if header.get(LOG_MODE.0) == Some(&LOG_MODE.1) {
+        return Ok(true);
+    }
+    let mut rest = Vec::new();
+    file.seek(SeekFrom::Start(pages))?;
+    file.take(TRAILER_BYTES as u64 + 1).read_to_end(&mut rest)?;
+    Ok(rest == trailer(&checksum(file, pages)?))
+}
+
+/// By <https://www.sqlite.org/fileformat.html#the_database_header>. `None` if this is no such header.
+fn bytes_of_pages(header: &[u8]) -> Option<u64> {
+    let fields = header.strip_prefix(b"SQLite format 3\0")?;
+    let size = match u16::from_be_bytes(*fields.first_chunk()?) {
+        1 => 1 << 16,
+        size => u64::from(size),
+    };
+    Some(size * u64::from(u32::from_be_bytes(*fields.get(12..)?.first_chunk()?)))
+}
+
+/// Over the first bytes of a file.
+fn checksum(mut file: &File, length: u64) -> io::Result<Digest> {
+    file.rewind()?;
+    let (mut rest, mut buffer, mut sum) =
+        (file.take(length), vec![0; 1 << 20], Context::new(&SHA256));
+    loop {
+        match rest.read(&mut buffer)? {
+            0 => return Ok(sum.finish()),
+            count => sum.update(&buffer[..count]),
+        }
+    }
+}

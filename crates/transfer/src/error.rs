@@ -1,0 +1,51 @@
+//! Why data has not been moved. Each text is one line that says what to do.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use store::{PostgresError, StoreError};
+
+use super::format::FormatError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum MoveError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("--store {address}: {cause}")]
+    Postgres { address: String, cause: PostgresError },
+    #[error("{}: {cause}", path.display())]
+    File { path: PathBuf, cause: io::Error },
+    #[error("the export cannot be written: {0}")]
+    Output(io::Error),
+    #[error(transparent)]
+    Format(#[from] FormatError),
+    #[error("there is no database in {0}; --db-filename or --store names another place")]
+    NoStore(String),
+    #[error("a server uses {0}; stop it first")]
+    InUse(String),
+    #[error(
+        "a server uses {0}; stop it first, or export with --live and lose all that it does afterwards"
+    )]
+    Live(String),
+    #[error(
+        "{0} has data already, if only from a server's start; name a new file or schema, or remove this one first (docs/moving.md#between-stores)"
+    )]
+    HasData(String),
+    #[error("{0} has an import that did not finish; repeat that one")]
+    Unfinished(String),
+    #[error("{} exists; choose another name, or pass --overwrite", .0.display())]
+    Exists(PathBuf),
+    /// The operator has asked for something that would do harm, or the data cannot be moved.
+    #[error("{0}")]
+    Refused(String),
+    /// The Temporal server has refused a call, or has not answered.
+    #[error("{0}")]
+    Temporal(String),
+}
+
+impl MoveError {
+    /// For `map_err`.
+    pub(crate) fn of_file(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |cause| Self::File { path: path.to_owned(), cause }
+    }
+}

@@ -1,0 +1,265 @@
+//! Fills a new store from an export.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fs::File;
+use std::io::{BufRead, BufReader, Seek as _, stdin};
+use std::mem::take;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use engine::Namespace;
+use engine::execution::Execution;
+use node::registry::namespaces::CLUSTER_ID;
+use node::registry::{Entry as _, namespaces};
+use node::shard;
+use prost::Message as _;
+use store::{AuditEntry, Dumped, NewRecord, Part, StoreFuture, Write};
+use tokio::sync::mpsc::{Receiver, channel};
+use uuid::Uuid;
+
+use super::counts::Counts;
+use super::error::MoveError;
+use super::format::{FormatError, Reader};
+use super::notes::{OF_EXPORT, UNFINISHED};
+use super::place::Place;
+use super::target::Target;
+
+/// The blocks of an export. `None` follows the last one.
+type Blocks = Receiver<Result<Option<Vec<Part>>, FormatError>>;
+
+/// Imports a file, or the standard input.
+///
+/// # Errors
+/// If the store has been written by then, no server starts on it, and the next import empties it.
+pub async fn import(place: &Place, file: Option<&Path>) -> Result<Counts, MoveError> {
+    let input: Box<dyn BufRead + Send> = match file {
+        Some(path) => Box::new(checked(File::open(path).map_err(MoveError::of_file(path))?)?),
+        None => Box::new(BufReader::new(stdin())),
+    };
+    let blocks = read(Reader::new(input)?);
+    if has_leftovers(place).await? {
+        place.clear(UNFINISHED).await?;
+    }
+    Target::with(place, async |target| {
+        target.begin(OF_EXPORT).await?;
+        let counts = Import::new(target).run(blocks).await?;
+        target.finish().await?;
+        Ok(counts)
+    })
+    .await
+}
+
+/// Reads all of a file first, so that a damaged one changes nothing. A pipe can be read only once.
+fn checked(file: File) -> Result<BufReader<File>, FormatError> {
+    let is_file = file.metadata()?.is_file();
+    let mut input = BufReader::new(file);
+    if is_file {
+        let mut reader = Reader::new(&mut input)?;
+        while reader.next_block()?.is_some() {}
+        input.rewind()?;
+    }
+    Ok(input)
+}
+
+/// Reads on a thread of its own: a pipe may be silent for long, and the store must renew its lease meanwhile.
+fn read(mut reader: Reader<Box<dyn BufRead + Send>>) -> Blocks {
+    let (sender, blocks) = channel(1);
+    std::thread::spawn(move || {
+        loop {
+            let block = reader.next_block();
+            let has_more = matches!(block, Ok(Some(_)));
+            if sender.blocking_send(block).is_err() || !has_more {
+                return;
+            }
+        }
+    });
+    blocks
+}
+
+/// Whether the store has what an unfinished import has left, or notes and epochs without any data.
+///
+/// # Errors
+/// It has anything else, or a server uses it.
+async fn has_leftovers(place: &Place) -> Result<bool, MoveError> {
+    let mut verdict = Ok(false);
+    let mut judge = |part: Part| {
+        verdict = match &part {
+            Part::Note(key, origin) if key == UNFINISHED && origin == OF_EXPORT => {
+                verdict = Ok(true);
+                return ControlFlow::Break(());
+            }
+            Part::Note(key, _) if key != UNFINISHED => Ok(true),
+            Part::Epoch(..) => Ok(true),
+            _ => Err(MoveError::HasData(place.to_string())),
+        };
+        if verdict.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    };
+    place.dump(&mut judge).await?;
+    verdict
+}
+
+fn namespace_in(key: &str, bytes: &Bytes) -> Option<namespaces::Entry> {
+    key.strip_prefix(namespaces::Entry::PREFIX)?;
+    namespaces::Record::decode(bytes.clone()).ok().map(Into::into)
+}
+
+struct Import<'a> {
+    target: &'a mut Target,
+    counts: Counts,
+    namespaces: HashMap<Uuid, Arc<Namespace>>,
+    /// The execution whose records come now.
+    execution: Option<Unfinished>,
+    gathered: Gathered,
+    /// The writes of the block before. The store works on them while the next block is folded.
+    commit: Option<StoreFuture<()>>,
+}
+
+struct Unfinished {
+    dumped: Dumped,
+    /// The records after its snapshot.
+    tail: Vec<Bytes>,
+    last: u64,
+}
+
+/// What the store has not got yet.
+#[derive(Default)]
+struct Gathered {
+    notes: Vec<(String, Option<Bytes>)>,
+    epochs: BTreeMap<u32, u64>,
+    entries: Vec<(String, Option<Bytes>)>,
+    audit: Vec<AuditEntry>,
+    writes: Vec<Write>,
+}
+
+impl<'a> Import<'a> {
+    fn new(target: &'a mut Target) -> Self {
+        let (counts, namespaces, gathered) = Default::default();
+        Self { target, counts, namespaces, execution: None, gathered, commit: None }
+    }
+
+    async fn run(mut self, mut blocks: Blocks) -> Result<Counts, MoveError> {
+        while let Some(parts) = blocks.recv().await.unwrap_or(Err(FormatError::Empty))? {
+            for part in parts {
+                self.take(part).await?;
+            }
+            self.write().await?;
+        }
+        self.end_execution().await?;
+        self.write().await?;
+        self.wait().await?;
+        Ok(self.counts)
+    }
+
+    async fn take(&mut self, part: Part) -> Result<(), MoveError> {
+        self.counts.add(&part);
+        match part {
+            Part::Note(key, bytes) => self.gathered.notes.push((key, Some(bytes))),
+            Part::Epoch(shard, epoch) => drop(self.gathered.epochs.insert(shard, epoch)),
+            Part::Entry(key, bytes) => {
+                let namespace = namespace_in(&key, &bytes).map(|entry| entry.namespace);
+                self.namespaces.extend(namespace.map(|namespace| (namespace.id, namespace)));
+                self.gathered.entries.push((key, Some(bytes)));
+            }
+            Part::Audit(entry) => self.gathered.audit.push(entry),
+            Part::Execution(dumped) => {
+                self.end_execution().await?;
+                self.execution = Some(Unfinished { dumped: *dumped, tail: Vec::new(), last: 0 });
+            }
+            Part::Record(record) => self.take_record(record),
+            Part::OwnedRow(key, value) => self.take_owned_row(key, value),
+        }
+        Ok(())
+    }
+
+    fn take_record(&mut self, record: NewRecord) {
+        let Some(Unfinished { dumped, tail, last }) = &mut self.execution else { return };
+        *last = record.seq;
+        if dumped.snapshot.as_ref().is_none_or(|snapshot| snapshot.seq < record.seq) {
+            tail.push(record.bytes.clone());
+        }
+        let row = (record.seq == 1).then(|| dumped.row.clone());
+        self.gathered.writes.push(Write {
+            record: Some(record),
+            row,
+            ..Write::new(dumped.key.clone())
+        });
+    }
+
+    fn take_owned_row(&mut self, key: Bytes, value: Bytes) {
+        let Some(Unfinished { dumped, .. }) = &self.execution else { return };
+        // The last write is one of this execution, because its records come first.
+        let mut write =
+            self.gathered.writes.pop().unwrap_or_else(|| Write::new(dumped.key.clone()));
+        write.owned_rows.push((key, Some(value)));
+        self.gathered.writes.push(write);
+    }
+
+    /// Adds what needs the whole journal. Filters use attributes that only the state has, so this folds it.
+    async fn end_execution(&mut self) -> Result<(), MoveError> {
+        let Some(Unfinished { dumped, tail, last }) = self.execution.take() else { return Ok(()) };
+        let Dumped { key, mut row, wake_at, snapshot } = dumped;
+        let fold = |snapshot: Option<Bytes>, records: Vec<Bytes>| {
+            Execution::load(
+                key.kind,
+                key.id.clone(),
+                key.run_id,
+                snapshot,
+                &mut records.into_iter(),
+            )
+            .ok()
+        };
+        let mut state = fold(snapshot.as_ref().map(|snapshot| snapshot.bytes.clone()), tail);
+        let mut snapshot = snapshot;
+        if snapshot
+            .take_if(|snapshot| state.is_none() || !(1..=last).contains(&snapshot.seq))
+            .is_some()
+        {
+            // The snapshot is of another version, or damaged.
+            self.write().await?;
+            self.wait().await?;
+            let loaded = self.target.store.load(&key).await?;
+            state = loaded.and_then(|loaded| {
+                fold(None, loaded.records.into_iter().map(|(_, bytes)| bytes).collect())
+            });
+        }
+        // An execution that cannot be read moves as it is. The server reports it, as the last one did.
+        if let Some((state, namespace)) = state.zip(self.namespaces.get(&key.namespace)) {
+            row.attributes = shard::row(&state, namespace, row.current).attributes;
+        }
+        self.gathered.writes.push(Write {
+            row: Some(row),
+            snapshot,
+            wake_at: Some(wake_at),
+            ..Write::new(key)
+        });
+        Ok(())
+    }
+
+    async fn write(&mut self) -> Result<(), MoveError> {
+        let Gathered { notes, epochs, entries, audit, writes } = take(&mut self.gathered);
+        self.wait().await?;
+        self.target.raise_epochs(&epochs).await?;
+        let store = &self.target.store;
+        if !notes.is_empty() {
+            store.meta_put(notes).await?;
+        }
+        if !entries.is_empty() {
+            let revision = store.registry_read(CLUSTER_ID, 0).await?.revision;
+            store.registry_write("", revision, entries, Vec::new()).await?;
+        }
+        if !audit.is_empty() {
+            store.audit_append(audit).await?;
+        }
+        self.commit = Some(self.target.commit(writes));
+        Ok(())
+    }
+
+    async fn wait(&mut self) -> Result<(), MoveError> {
+        match self.commit.take() {
+            Some(commit) => Ok(commit.await?),
+            None => Ok(()),
+        }
+    }
+}

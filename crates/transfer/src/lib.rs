@@ -1,0 +1,26 @@
+//! Moves data out of a store and into one, without a server (docs/moving.md, docs/backup.md).
+//!
+//! - [`export`] and [`import`] move a whole store, in the [`format`] of an export.
+//! - [`temporal`] takes namespaces over from a Temporal server.
+//! - [`backup`] copies a SQLite file, and puts a copy back.
+//! - [`place`]: where a store is. [`target`]: a store that an import writes. [`notes`]: keep servers off an unfinished import.
+//!
+//! May use `node` and all below it. It needs no running server.
+
+// Deprecated fields of the API are still part of it.
+#![allow(deprecated)]
+
+pub mod backup;
+mod counts;
+mod error;
+pub mod export;
+mod format;
+pub mod import;
+mod new_file;
+pub mod notes;
+mod place;
+mod target;
+pub mod temporal;
+
+pub use self::error::MoveError;
+pub use self::place::Place;

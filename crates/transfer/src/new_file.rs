@@ -1,0 +1,96 @@
+//! A file that only its owner can read, and that gets its name when it is complete and on the disk.
+
+use std::fs::{File, OpenOptions};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use super::error::MoveError;
+
+/// Dropping it deletes what has no name yet.
+#[derive(Debug)]
+pub(crate) struct NewFile {
+    file: File,
+    partial: PathBuf,
+    path: PathBuf,
+    may_overwrite: bool,
+}
+
+impl NewFile {
+    /// # Errors
+    /// The name is in use, or the folder cannot be written.
+    pub(crate) fn create(path: &Path, may_overwrite: bool) -> Result<Self, MoveError> {
+        if let Ok(found) = fs::metadata(path) {
+            let real = fs::canonicalize(path).map_err(MoveError::of_file(path))?;
+            let problem = if !found.is_file() {
+                "is not a file"
+            } else if ["-wal", "-lock"].iter().any(|suffix| named(&real, suffix).exists()) {
+                "is the database of a server"
+            } else if may_overwrite {
+                return Self::beside(path, true);
+            } else {
+                return Err(MoveError::Exists(path.to_owned()));
+            };
+            return Err(MoveError::Refused(format!(
+                "{} {problem}; choose another name",
+                path.display()
+            )));
+        }
+        Self::beside(path, may_overwrite)
+    }
+
+    /// As [`Self::create`], whatever has the name now.
+    pub(crate) fn beside(path: &Path, may_overwrite: bool) -> Result<Self, MoveError> {
+        let partial = named(path, &format!(".{:08x}.partial", fastrand::u32(..)));
+        let mut options = OpenOptions::new();
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+        let file = options.read(true).append(true).create_new(true).open(&partial);
+        let file = file.map_err(MoveError::of_file(path))?;
+        Ok(Self { file, partial, path: path.to_owned(), may_overwrite })
+    }
+
+    /// Writes append to it.
+    pub(crate) fn file(&self) -> &File {
+        &self.file
+    }
+
+    /// Where it is until it is complete.
+    pub(crate) fn partial(&self) -> &Path {
+        &self.partial
+    }
+
+    pub(crate) fn finish(self) -> Result<(), MoveError> {
+        match self.file.sync_all().and_then(|()| self.rename()) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                Err(MoveError::Exists(self.path.clone()))
+            }
+            renamed => renamed.map_err(MoveError::of_file(&self.path)),
+        }
+    }
+
+    fn rename(&self) -> io::Result<()> {
+        // Unlike a rename, a link fails if the name has been taken meanwhile. Some file systems have no links.
+        if !self.may_overwrite && fs::hard_link(&self.partial, &self.path).is_ok() {
+            fs::remove_file(&self.partial)?;
+        } else if self.may_overwrite || !self.path.exists() {
+            fs::rename(&self.partial, &self.path)?;
+        } else {
+            return Err(ErrorKind::AlreadyExists.into());
+        }
+        File::open(self.path.with_file_name("."))?.sync_all()
+    }
+}
+
+impl Drop for NewFile {
+    fn drop(&mut self) {
+        // After `finish`, there is none.
+        let _ = fs::remove_file(&self.partial);
+    }
+}
+
+fn named(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}

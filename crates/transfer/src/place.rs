@@ -1,0 +1,122 @@
+//! Where a store is, and what a tool can do with it without opening it.
+
+use std::fmt;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use store::{PostgresAddress, PostgresError, PostgresStore, Sink, SqliteStore, StoreError, View};
+use tokio::time::sleep;
+
+use super::error::MoveError;
+
+/// Between two looks at the members of a cluster.
+const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(200);
+
+#[derive(Debug)]
+pub enum Place {
+    File(PathBuf),
+    Postgres {
+        address: Box<PostgresAddress>,
+        /// The cluster for which an import writes. `None` accepts any.
+        cluster: Option<String>,
+    },
+}
+
+/// Without a password.
+impl fmt::Display for Place {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::File(path) => path.display().fmt(out),
+            Self::Postgres { address, .. } => address.fmt(out),
+        }
+    }
+}
+
+impl Place {
+    /// Gives all that the store has at one moment to `sink`, although servers may use it. Returns false if there is no store.
+    pub(crate) async fn dump_live(&self, sink: Sink<'_>) -> Result<bool, MoveError> {
+        match self {
+            Self::File(path) => Ok(SqliteStore::dump(path, false, sink)?),
+            Self::Postgres { address, .. } => {
+                PostgresStore::dump(address, sink).await.map_err(self.failed())
+            }
+        }
+    }
+
+    /// As [`Self::dump_live`].
+    ///
+    /// # Errors
+    /// [`MoveError::InUse`] if a server has used the store at any time during the dump.
+    pub async fn dump(&self, sink: Sink<'_>) -> Result<bool, MoveError> {
+        match self {
+            Self::File(path) => SqliteStore::dump(path, true, sink).map_err(self.refused()),
+            Self::Postgres { address, .. } => {
+                let before = self.wait_until_unused(address).await?;
+                let exists = self.dump_live(sink).await?;
+                self.check_unused_since(address, &before).await?;
+                Ok(exists)
+            }
+        }
+    }
+
+    /// Returns false if there is no store.
+    ///
+    /// # Errors
+    /// [`MoveError::InUse`] if a server uses the store.
+    pub(crate) async fn check_unused(&self) -> Result<bool, MoveError> {
+        self.dump(&mut |_| ControlFlow::Break(())).await
+    }
+
+    /// Deletes all data, except one note.
+    pub async fn clear(&self, kept: &str) -> Result<(), MoveError> {
+        match self {
+            Self::File(path) => SqliteStore::clear(path, kept).map_err(self.refused()),
+            Self::Postgres { address, .. } => {
+                PostgresStore::clear(address, kept).await.map_err(self.failed())
+            }
+        }
+    }
+
+    /// A node that was killed leaves its row behind. It is dead if its lease ends, which takes a few seconds.
+    async fn wait_until_unused(&self, address: &PostgresAddress) -> Result<View, MoveError> {
+        let view = PostgresStore::view(address).await.map_err(self.failed())?;
+        while view.members.iter().any(store::Member::holds_lease) {
+            sleep(LOOK_AGAIN_AFTER).await;
+            self.check_unused_since(address, &view).await?;
+        }
+        Ok(view)
+    }
+
+    async fn check_unused_since(
+        &self,
+        address: &PostgresAddress,
+        before: &View,
+    ) -> Result<(), MoveError> {
+        let now = PostgresStore::view(address).await.map_err(self.failed())?;
+        let mut members = now.members.iter();
+        match members
+            .find(|member| before.member(member.id).is_none_or(|old| old.commits != member.commits))
+        {
+            Some(member) => Err(MoveError::InUse(format!("{self} ({})", member.name))),
+            // A server has come and gone.
+            None if now.owners != before.owners => Err(MoveError::InUse(self.to_string())),
+            None => Ok(()),
+        }
+    }
+
+    /// For `map_err`.
+    pub fn failed(&self) -> impl Fn(PostgresError) -> MoveError {
+        move |cause| MoveError::Postgres { address: self.to_string(), cause }
+    }
+
+    /// For `map_err`.
+    pub fn refused(&self) -> impl Fn(StoreError) -> MoveError {
+        move |error| match error {
+            StoreError::Locked { .. } | StoreError::Fenced { .. } => {
+                MoveError::InUse(self.to_string())
+            }
+            other => other.into(),
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Takes namespaces over from a Temporal server, through its public API (docs/moving.md#from-temporal).
+//!
+//! The import only reads there. That server goes on firing timers and schedules, so the import reads all open runs a second
+//! time, and replaces those that have changed. A later import does the same, unless a server has started here since.
+
+mod namespace;
+mod report;
+mod runs;
+mod schedules;
+mod source;
+mod writer;
+
+use bytes::Bytes;
+use uuid::Uuid;
+
+pub use self::report::Report;
+use self::runs::Runs;
+pub use self::source::Source;
+use self::writer::Writer;
+use super::error::MoveError;
+use super::notes::{OF_TEMPORAL, UNFINISHED, UNFINISHED_NAMESPACE, UNSERVED};
+use super::place::Place;
+use super::target::Target;
+
+/// Imports these namespaces, or all if `names` is empty. `progress` gets the report of a namespace now and then.
+///
+/// No server starts on the store afterwards if a report has problems.
+///
+/// # Errors
+/// If the import has begun to write by then, no server starts on the store either.
+pub async fn import(
+    source: &Source,
+    names: &[String],
+    place: &Place,
+    progress: &dyn Fn(&Report),
+) -> Result<Vec<Report>, MoveError> {
+    let wanted = namespace::read(source, names).await?;
+    place.check_unused().await?;
+    Target::with(place, async |target| {
+        is_unfinished(target, place).await?;
+        let namespaces = namespace::register(target, &wanted).await?;
+        target.begin(OF_TEMPORAL).await?;
+        let unserved = target.store.meta_get(UNSERVED).await?;
+        let unserved =
+            unserved.unwrap_or_else(|| Bytes::copy_from_slice(Uuid::new_v4().as_bytes()));
+        target.note(UNSERVED, Some(unserved.clone())).await?;
+        let mut reports = Vec::new();
+        for (theirs, ours) in wanted.iter().zip(namespaces) {
+            let source = source.of_namespace(&theirs.record.name);
+            let key = format!("{UNFINISHED_NAMESPACE}{}", source.namespace);
+            target.note(&key, Some(Bytes::new())).await?;
+            let writer = Writer::new(target, ours, unserved.clone());
+            let mut runs = Runs::new(&source, &writer, theirs.id.clone());
+            runs.report.warnings.extend(theirs.warning.clone());
+            runs.take_all(progress).await?;
+            // Last, because a schedule must know which of its workflows are still open.
+            schedules::take_all(&source, &writer, &mut runs).await?;
+            let mut report = runs.finish();
+            report.warnings.extend(source.left_behind().await);
+            if report.problems.is_empty() {
+                target.note(&key, None).await?;
+            }
+            reports.push(report);
+        }
+        for (key, _) in target.store.meta_scan(UNFINISHED_NAMESPACE).await? {
+            let namespace = key[UNFINISHED_NAMESPACE.len()..].to_owned();
+            if reports.iter().all(|report| report.namespace != namespace) {
+                let mut report = Report { namespace, ..Report::default() };
+                report.problems.push("an earlier import has not finished it".to_owned());
+                reports.push(report);
+            }
+        }
+        if reports.iter().all(|report| report.problems.is_empty()) {
+            target.finish().await?;
+        }
+        Ok(reports)
+    })
+    .await
+}
+
+/// Lets servers start on a store although its import from Temporal has not finished. Returns false if there is no such import.
+pub async fn accept_partial(place: &Place) -> Result<bool, MoveError> {
+    if !place.check_unused().await? {
+        return Err(MoveError::NoStore(place.to_string()));
+    }
+    Target::with(place, async |target| {
+        let was_unfinished = is_unfinished(target, place).await?;
+        let notes = target.store.meta_scan(UNFINISHED_NAMESPACE).await?;
+        target.store.meta_put(notes.into_iter().map(|(key, _)| (key, None)).collect()).await?;
+        target.finish().await?;
+        Ok(was_unfinished)
+    })
+    .await
+}
+
+/// Whether an import from Temporal has not finished.
+///
+/// # Errors
+/// The import of an export has not finished.
+async fn is_unfinished(target: &Target, place: &Place) -> Result<bool, MoveError> {
+    match target.store.meta_get(UNFINISHED).await? {
+        Some(origin) if origin != OF_TEMPORAL => Err(MoveError::Unfinished(place.to_string())),
+        origin => Ok(origin.is_some()),
+    }
+}

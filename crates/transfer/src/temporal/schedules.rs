@@ -1,0 +1,114 @@
+//! Takes over the schedules of one namespace.
+
+use std::collections::BTreeSet;
+
+use base::clock::wall_time;
+use bytes::Bytes;
+use engine::execution::{Execution, Kind};
+use engine::values::time::Timestamp;
+use engine::workflows::schedule::import::Foreign;
+use engine::workflows::schedule::spec::canonicalize;
+use engine::workflows::schedule::workflow_id;
+use proto::temporal::api::workflowservice::v1::{DescribeScheduleRequest, ListSchedulesRequest};
+use uuid::Uuid;
+
+use super::runs::{OLDER_COPY, Runs};
+use super::source::{Failure, Source};
+use super::writer::Writer;
+use crate::error::MoveError;
+
+pub(super) async fn take_all(
+    source: &Source,
+    writer: &Writer<'_>,
+    runs: &mut Runs<'_>,
+) -> Result<(), MoveError> {
+    // Those of an earlier import may have been deleted since.
+    let notes = writer.unserved_notes(Kind::Schedule).await?;
+    let imported: BTreeSet<String> = notes.into_iter().map(|(id, _)| id).collect();
+    let mut ids = imported.clone();
+    let mut next_page_token = Bytes::new();
+    loop {
+        let request = ListSchedulesRequest {
+            namespace: source.namespace.clone(),
+            next_page_token,
+            ..Default::default()
+        };
+        let page = source.require(request).await?;
+        ids.extend(page.schedules.into_iter().map(|schedule| schedule.schedule_id));
+        if page.next_page_token.is_empty() {
+            break;
+        }
+        next_page_token = page.next_page_token;
+    }
+    for id in ids {
+        match take(source, writer, runs, &id).await {
+            Ok(()) => {}
+            Err(Failure::OfOne(cause)) if imported.contains(&id) => {
+                runs.report.problems.push(format!("schedule {id:?}: {cause}; {OLDER_COPY}"))
+            }
+            Err(Failure::OfOne(cause)) => {
+                runs.report.problems.push(format!("schedule {id:?}: {cause}"))
+            }
+            Err(Failure::OfAll(error)) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
+async fn take(
+    source: &Source,
+    writer: &Writer<'_>,
+    runs: &mut Runs<'_>,
+    id: &str,
+) -> Result<(), Failure> {
+    let note = writer.note(Kind::Schedule, id).await?;
+    if note.as_ref().is_some_and(|note| writer.is_served(note)) {
+        return Ok(());
+    }
+    let ours = writer
+        .current(Kind::Schedule, &workflow_id(id))
+        .await?
+        .filter(|ours| ours.row.close_time.is_none());
+    if note.is_none() && ours.is_some() {
+        return Err(Failure::OfOne("another schedule has this id here".to_owned()));
+    }
+    let read_at = wall_time();
+    let request =
+        DescribeScheduleRequest { namespace: source.namespace.clone(), schedule_id: id.to_owned() };
+    let mut description = source.call(request).await?;
+    if let Some(description) = &mut description {
+        let spec = description.schedule.get_or_insert_default().spec.get_or_insert_default();
+        canonicalize(spec).map_err(Failure::OfOne)?;
+    }
+    if let Some(ours) = ours {
+        writer.delete(ours.key).await?;
+    }
+    let Some(description) = description else {
+        return Ok(writer.forget(Kind::Schedule, id).await?);
+    };
+    if let Some(waiting) =
+        description.info.as_ref().map(|info| info.buffer_size).filter(|size| *size > 0)
+    {
+        let text = format!(
+            "schedule {id:?}: buffered actions are not taken over ({waiting}); a backfill repeats them"
+        );
+        runs.report.warnings.push(text);
+    }
+    // The schedule will not take these actions again. This comes before `watch`, because it would drop a watcher.
+    let recent = description.info.iter().flat_map(|info| &info.recent_actions);
+    let times = recent.filter_map(|action| action.actual_time.as_ref()).map(Timestamp::from_proto);
+    if let Some(last) = times.max() {
+        runs.take_actions(id, last).await?;
+    }
+    let mut schedule = Foreign::new(id.to_owned(), Uuid::now_v7(), description, read_at);
+    for (workflow_id, watcher) in schedule.awaited() {
+        if let Some(status) = runs.watch(workflow_id, watcher.clone()).await? {
+            schedule.ended(&watcher, status);
+        }
+    }
+    let (state, record) = schedule.import(&mut writer.now(&workflow_id(id)), writer.env());
+    writer.remember(Kind::Schedule, id, id, (0, 0)).await?;
+    writer.write(&Execution::Schedule(Box::new(state)), vec![record], true).await?;
+    runs.report.schedules += 1;
+    Ok(())
+}

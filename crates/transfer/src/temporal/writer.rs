@@ -1,0 +1,203 @@
+//! Writes the executions of one namespace, and remembers the open ones.
+//!
+//! An execution that was open when it was imported stays open on the Temporal server for ever, also after it has ended here and
+//! was deleted. So each gets a note, which keeps later imports from running it a second time.
+
+use std::sync::Arc;
+
+use base::clock::wall_time;
+use bytes::Bytes;
+use engine::execution::{Execution, Kind};
+use engine::routing::deployment::Routing;
+use engine::values::ids::Now;
+use engine::values::limits::Limits;
+use engine::values::steady_time::SteadyTime;
+use engine::{Env, Namespace};
+use node::shard::{self, Steps, slot_of};
+use prost::Message;
+use store::{ExecutionKey, Loaded, NewRecord, RecordRange, Snapshot, StoreError, Write};
+use uuid::Uuid;
+
+use crate::target::Target;
+
+/// An open execution with more records gets a snapshot.
+const SNAPSHOT_RECORDS: usize = 64;
+
+/// The note of an execution that was imported while it was open.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Note {
+    /// The value of [`UNSERVED`](crate::notes::UNSERVED) at that time.
+    #[prost(bytes = "bytes", tag = "1")]
+    unserved: Bytes,
+    /// The id of the workflow or the schedule.
+    #[prost(string, tag = "2")]
+    pub(super) id: String,
+    /// How many events and transitions the run had there.
+    #[prost(int64, tag = "3")]
+    pub(super) history_length: i64,
+    #[prost(int64, tag = "4")]
+    pub(super) transitions: i64,
+}
+
+/// The beginning of the keys of a namespace's notes.
+pub(super) fn notes_of(namespace: Uuid) -> String {
+    format!("import/{namespace}/")
+}
+
+pub(super) struct Writer<'a> {
+    target: &'a Target,
+    pub(super) namespace: Arc<Namespace>,
+    unserved: Bytes,
+    limits: Limits,
+    routing: Routing,
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn new(target: &'a Target, namespace: Arc<Namespace>, unserved: Bytes) -> Self {
+        // What Temporal has accepted must not be terminated for its size before the server's settings are known.
+        let limits = Limits {
+            history_count_error: i64::MAX,
+            history_size_error: i64::MAX,
+            ..Limits::default()
+        };
+        Self { target, namespace, unserved, limits, routing: Routing::default() }
+    }
+
+    pub(super) fn env(&self) -> Env<'_> {
+        Env {
+            namespace: &self.namespace,
+            limits: &self.limits,
+            routing: &self.routing,
+            memory_is_full: false,
+        }
+    }
+
+    /// For a step of the execution with this id.
+    pub(super) fn now(&self, id: &str) -> Now {
+        let epoch = self.target.epoch(slot_of(self.namespace.id, id));
+        Steps::new(fastrand::u64(..), epoch).next(SteadyTime::of(wall_time()))
+    }
+
+    pub(super) fn key(&self, kind: Kind, id: &str, run_id: Uuid) -> ExecutionKey {
+        let namespace = self.namespace.id;
+        ExecutionKey {
+            slot: slot_of(namespace, id),
+            namespace,
+            kind: kind.number(),
+            id: id.into(),
+            run_id,
+        }
+    }
+
+    /// Reads only one record, because a closed run has no snapshot.
+    pub(super) async fn has(&self, key: &ExecutionKey) -> Result<bool, StoreError> {
+        let first =
+            RecordRange { from: 1, to: 1, count_max: 1, bytes_max: usize::MAX, reverse: false };
+        Ok(!self.target.store.records(key, first).await?.is_empty())
+    }
+
+    /// The current run of an id.
+    pub(super) async fn current(&self, kind: Kind, id: &str) -> Result<Option<Loaded>, StoreError> {
+        let namespace = self.namespace.id;
+        match self
+            .target
+            .store
+            .current(slot_of(namespace, id), namespace, kind.number(), id)
+            .await?
+        {
+            Some(key) => self.target.store.load(&key).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Writes a new execution, in one transaction.
+    pub(super) async fn write(
+        &self,
+        state: &Execution,
+        records: Vec<Bytes>,
+        is_current: bool,
+    ) -> Result<(), StoreError> {
+        let key = self.key(state.kind(), state.id(), state.run_id());
+        let snapshot =
+            (state.is_open() && records.len() > SNAPSHOT_RECORDS).then(|| state.snapshot());
+        let snapshot = snapshot.flatten().map(|bytes| Snapshot { seq: state.seq(), bytes });
+        let expires = state.close_time().map(|closed| closed.after(self.namespace.retention));
+        let wake_at = state.wake_at().into_iter().chain(expires).min().map(|at| at.0);
+        let mut row = Some(shard::row(state, &self.namespace, is_current));
+        let writes = (1..).zip(records).map(|(seq, bytes)| Write {
+            record: Some(NewRecord { seq, bytes }),
+            row: row.take(),
+            ..Write::new(key.clone())
+        });
+        let last = Write { snapshot, wake_at: Some(wake_at), ..Write::new(key.clone()) };
+        self.target.commit(writes.chain([last]).collect()).await
+    }
+
+    pub(super) async fn delete(&self, key: ExecutionKey) -> Result<(), StoreError> {
+        self.target.commit(vec![Write { delete: true, ..Write::new(key) }]).await
+    }
+
+    /// `name` is the run id of a workflow, or the id of a schedule.
+    pub(super) async fn note(&self, kind: Kind, name: &str) -> Result<Option<Note>, StoreError> {
+        let found = self.target.store.meta_get(&self.note_key(kind, name)).await?;
+        // One that cannot be read still says that the execution was imported.
+        Ok(found.map(|bytes| Note::decode(bytes).unwrap_or_default()))
+    }
+
+    /// The notes of all executions that an import may replace, with their names.
+    pub(super) async fn unserved_notes(
+        &self,
+        kind: Kind,
+    ) -> Result<Vec<(String, Note)>, StoreError> {
+        let prefix = self.note_key(kind, "");
+        let notes = self.target.store.meta_scan(&prefix).await?.into_iter();
+        let notes = notes.filter_map(|(key, bytes)| {
+            Some((key.strip_prefix(&prefix)?.to_owned(), Note::decode(bytes).ok()?))
+        });
+        Ok(notes.filter(|(_, note)| !self.is_served(note)).collect())
+    }
+
+    /// Whether a server has started since the execution was imported. Then it belongs to that server.
+    pub(super) fn is_served(&self, note: &Note) -> bool {
+        note.unserved != self.unserved
+    }
+
+    pub(super) async fn remember(
+        &self,
+        kind: Kind,
+        name: &str,
+        id: &str,
+        (history_length, transitions): (i64, i64),
+    ) -> Result<(), StoreError> {
+        let note = Note {
+            unserved: self.unserved.clone(),
+            id: id.to_owned(),
+            history_length,
+            transitions,
+        };
+        self.target.note(&self.note_key(kind, name), Some(note.encode_to_vec().into())).await
+    }
+
+    pub(super) async fn forget(&self, kind: Kind, name: &str) -> Result<(), StoreError> {
+        self.target.note(&self.note_key(kind, name), None).await
+    }
+
+    /// The Temporal server may add runs to a chain by itself: for a retry or a cron, after a timeout.
+    pub(super) async fn remember_chain(&self, first_run_id: &str) -> Result<(), StoreError> {
+        self.target.note(&self.chain_key(first_run_id), Some(self.unserved.clone())).await
+    }
+
+    /// Whether a server has started since an open run of this chain was imported.
+    pub(super) async fn is_chain_served(&self, first_run_id: &str) -> Result<bool, StoreError> {
+        let found = self.target.store.meta_get(&self.chain_key(first_run_id)).await?;
+        Ok(found.is_some_and(|unserved| unserved != self.unserved))
+    }
+
+    fn chain_key(&self, first_run_id: &str) -> String {
+        format!("{}chain/{first_run_id}", notes_of(self.namespace.id))
+    }
+
+    fn note_key(&self, kind: Kind, name: &str) -> String {
+        format!("{}{}/{name}", notes_of(self.namespace.id), kind.number())
+    }
+}
