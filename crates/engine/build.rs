@@ -29,7 +29,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     for schema in schemas.collect::<io::Result<BTreeSet<_>>>()? {
         compiler.open_file(schema)?;
     }
-    // For `protoc --decode` (docs/architecture.md#stored-formats).
+    // For `protoc --decode` (docs/internals/stored-formats.md).
     let encoded = compiler.encode_file_descriptor_set();
     fs::write(Path::new(&env::var("OUT_DIR")?).join("formats.bin"), encoded)?;
 

@@ -112,7 +112,7 @@ pub struct Metadata {
     pub trace: Option<Arc<CallTrace>>,
     /// Set if another node has passed the call on.
     pub forwarded: Option<Forwarded>,
-    /// When the call arrived. A long poll counts its time from here, also if it visits other nodes meanwhile.
+    /// When the call arrived. A long poll counts its time from here, also if it steals from other nodes meanwhile.
     pub received: Instant,
 }
 

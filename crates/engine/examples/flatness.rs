@@ -1,5 +1,5 @@
 //! What a step costs with much pending, against a fresh run: it should not matter
-//! (docs/architecture.md#inside-the-engine).
+//! (docs/internals/engine.md#steps-the-fold-and-snapshots).
 //!
 //!     cargo run --release -p steadfast-engine --example flatness
 //!

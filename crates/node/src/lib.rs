@@ -297,7 +297,7 @@ impl Node {
     }
 
     /// Checks that all nodes have a level. An older one could get the shard of a new kind of execution, and would not know what it is
-    /// (docs/architecture.md#the-cluster).
+    /// (docs/internals/cluster.md).
     ///
     /// # Errors
     /// UNAVAILABLE with the node that lacks the `capability`.

@@ -3,6 +3,8 @@
 //! - [`sessions`]: who has signed in, in the registry. [`token`]: the secret in the browser's cookie.
 //! - [`guesses`]: slows down those who guess passwords, or sign in again and again. [`queue`]: lets known users pass them.
 //! - [`provider`]: talks to the provider of single sign-on. [`attempt`]: one sign-in with it.
+//!
+//! May use the accounts, and the registry.
 
 mod attempt;
 mod guesses;

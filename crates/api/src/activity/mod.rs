@@ -1,5 +1,7 @@
 //! The RPCs about standalone activities and those of workflows, including the RPCs by which workers take and report
 //! activity tasks.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod command;
 pub(crate) mod describe_activity_execution;

@@ -2,6 +2,8 @@
 //!
 //! - [`record`]: makes the entries of calls, of refusals, and of events outside the API.
 //! - [`describe`]: which RPCs are recorded, and what their entries say.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 mod describe;
 mod describe_jobs;

@@ -1,4 +1,6 @@
 //! The RPCs about batch operations.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod describe_batch_operation;
 pub(crate) mod list_batch_operations;

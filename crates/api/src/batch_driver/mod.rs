@@ -6,6 +6,8 @@
 //! as before, and most targets have closed.
 //!
 //! - [`run`]: the driver of one operation.
+//!
+//! May use the node, and other RPCs through `Frontend::invoke`.
 
 mod run;
 

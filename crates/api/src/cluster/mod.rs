@@ -1,4 +1,6 @@
 //! The RPCs about the server as a whole.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod describe_cluster;
 pub(crate) mod describe_server;

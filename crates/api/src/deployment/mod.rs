@@ -1,4 +1,6 @@
 //! The RPCs about worker deployments, and what they share: versions in requests, and polls of workers with a version.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod compute_config;
 pub(crate) mod create_worker_deployment;

@@ -1,4 +1,6 @@
 //! Why executions are not progressing. The rules are in [`engine::explain`].
+//!
+//! May use `diagnosis`.
 
 pub(crate) mod explain_execution;
 pub(crate) mod list_problems;

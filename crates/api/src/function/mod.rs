@@ -1,4 +1,6 @@
 //! Events, apps, function runs and limit rules (docs/events.md, docs/functions.md, docs/limits-per-key.md).
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod apps;
 pub(crate) mod cancellations;

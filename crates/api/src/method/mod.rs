@@ -1,4 +1,6 @@
 //! A method of the API: its handler, and what its calls need. [`stages`] says what happens to a call.
+//!
+//! May use admission, quotas, the audit log and forwarding, but no single RPC.
 
 mod stages;
 mod token;

@@ -1,4 +1,6 @@
 //! The RPCs about namespaces and their search attributes.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod delete_namespace;
 pub(crate) mod deprecate_namespace;

@@ -1,4 +1,6 @@
 //! The RPCs about standalone Nexus operations, about endpoints, and about the tasks of Nexus handlers.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod complete_operation;
 pub(crate) mod describe_nexus_operation_execution;

@@ -1,4 +1,6 @@
 //! The RPCs about principals and their roles (docs/access-control.md).
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 mod change;
 pub(crate) mod create_api_key;

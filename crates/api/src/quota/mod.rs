@@ -1,4 +1,6 @@
 //! Quotas (docs/quotas.md): their RPCs, and what each call costs ([`claim`]).
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 mod claim;
 pub(crate) mod list_quotas;

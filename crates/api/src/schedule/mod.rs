@@ -1,4 +1,6 @@
 //! The RPCs about schedules, and what they share: ids, and the checks of a new schedule.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod create_schedule;
 pub(crate) mod delete_schedule;

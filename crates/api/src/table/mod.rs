@@ -4,6 +4,8 @@
 //! A `task` row is for the reports of workers: the request contains the token of a task, which names the namespace and the
 //! subject. What else is special about an RPC follows its row: `starts`, `no_quota`, `for_scaling`, `waits`, `small`,
 //! `report`, `asks_worker`, `ends_with_node`, `runs_to_end` and `on_all_nodes` ([`Method`]).
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 use base::error::WireError;
 use base::hash::HashMap;

@@ -1,4 +1,6 @@
 //! The RPCs about task queues.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod describe_task_queue;
 pub(crate) mod list_task_queue_partitions;

@@ -1,4 +1,6 @@
 //! The RPCs by which workers report on themselves, and those that return the reports.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod list_workers;
 pub(crate) mod record_worker_heartbeat;

@@ -1,4 +1,6 @@
 //! The RPCs about workflows, including the RPCs by which workers take and report workflow tasks and queries.
+//!
+//! May use the node, `access`, and what the RPCs share.
 
 pub(crate) mod delete_workflow_execution;
 pub(crate) mod describe_workflow_execution;

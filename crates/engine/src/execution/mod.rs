@@ -8,8 +8,8 @@
 //!
 //! 1. Add a variant to [`Kind`] and to its list of all kinds. The numbers are stored, so they never change.
 //! 2. Add a schema beside `proto/activity.proto`, with the changes that the kind records
-//!    (docs/architecture.md#stored-formats).
-//! 3. Add a folder beside `activity/` with a `State`. It implements [`ExecutionState`] for the shard, `Journaled` for
+//!    (docs/internals/stored-formats.md).
+//! 3. Add a folder beside `workflows/activity/` with a `State`. It implements [`ExecutionState`] for the shard, `Journaled` for
 //!    changes and their fold, and `Machine` for inputs and rules. `machine/` does the rest: steps, records, loads and
 //!    snapshots. A function `start` returns a `StartOutcome`.
 //! 4. Add a variant to [`Execution`], [`Input`] and [`StartInput`]. The compiler then shows the functions that need it, here
@@ -24,6 +24,8 @@
 //! 8. Write stories and random worlds for `tests/world.rs`, which checks the invariants of all kinds.
 //! 9. In the server, `Shards::start_execution` and `Shards::step` take the inputs (implement `From` for [`Input`]), and
 //!    `Shards::read_execution` reads the state. Lists use the division.
+//!
+//! May use the machines of all kinds, and all below them.
 
 mod attempts;
 mod existing;

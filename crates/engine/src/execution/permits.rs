@@ -1,4 +1,4 @@
-//! The permits that a workflow or an activity needs under the limit rules of its namespace (docs/architecture.md#limits-per-key).
+//! The permits that a workflow or an activity needs under the limit rules of its namespace (docs/internals/limits-per-key.md).
 //!
 //! The event bus stores who holds a permit. Whether a holder still needs it follows from its own state, so its journal has nothing about permits.
 //! The shard holds an offer back until the bus grants the claim.

@@ -11,6 +11,8 @@
 //! - `standalone`, `schedule`, `job`, `function_run`: the same for the other kinds.
 //! - [`problem`]: problems that several executions share.
 //! - `words`: sentences in parts.
+//!
+//! May use all other layers.
 
 mod activity;
 mod around;

@@ -10,6 +10,8 @@
 //! - [`request`]: jobs that workflows and schedules add.
 //! - [`read`]: the operations that need nothing but the store.
 //! - [`validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
+//!
+//! May use `owned_rows`, `machine` and all below them.
 
 mod class;
 mod job;

@@ -1,5 +1,7 @@
 //! Types and rules that the machines share: messages between executions, replies, effects, and the steps and journals
 //! of kinds without a history. No code here knows a machine. Other crates use the types through [`crate::execution`].
+//!
+//! May use `search`, `routing` and `values`.
 
 pub(crate) mod activity_options;
 mod activity_task;

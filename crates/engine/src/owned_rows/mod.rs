@@ -1,11 +1,13 @@
 //! What executions share whose state is rows in the store and not the fold of a journal: queue sets and event buses
-//! (docs/architecture.md#row-owners).
+//! (docs/internals/row-owners.md).
 //!
 //! Memory is only a cache of the rows. Each operation is a transaction on that cache. If it needs a row that is not there, it is undone,
 //! the server reads the row, and the operation begins again.
 //!
 //! - [`driver`]: what all owners do alike. [`rules`]: what each kind adds.
 //! - [`cache`]: the rows in memory. [`key`]: their keys. [`outbox`]: messages that are rows.
+//!
+//! May use `machine` and `values`.
 
 pub(crate) mod cache;
 pub(crate) mod driver;

@@ -1,5 +1,5 @@
 //! What the engine stores, sends to other executions and gives to clients as tokens. `build.rs` generates these types
-//! from the schemas in `proto/` (docs/architecture.md#stored-formats). Their methods are where the rules are.
+//! from the schemas in `proto/` (docs/internals/stored-formats.md). Their methods are where the rules are.
 
 #![allow(clippy::all, unreachable_pub)]
 

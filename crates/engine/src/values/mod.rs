@@ -1,4 +1,4 @@
-//! Values and small rules that all layers share. They use no other layer.
+//! Values and small rules that all layers share. May use no other layer.
 //!
 //! - [`time`], [`ids`], [`rejection`], [`limits`], [`spelling`], [`json_tree`]: plain values.
 //! - [`retry`], [`cron`]: when something happens again. [`steady_time`]: keeps time steady when the wall clock is set.

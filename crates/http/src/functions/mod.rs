@@ -4,6 +4,8 @@
 //! - [`client`]: who calls, and in which namespace. [`of_sdk`]: what an SDK needs. [`rest`], [`graphql`]: what people and tools read.
 //! - [`connect`], [`realtime`]: the two WebSockets. [`browsers`]: events from web pages.
 //! - [`endpoints`]: durable endpoints and their clients. [`endpoint_streams`]: what they stream. [`traces`]: the spans of apps.
+//!
+//! May use `api`, and what the routes of this crate share.
 
 mod browsers;
 mod client;

@@ -3,6 +3,8 @@
 //!
 //! - [`call`]: an operation from JSON, to the API, and back. [`socket`]: one WebSocket. [`pipeline`]: the order of its calls.
 //! - [`hand_overs`]: whether its workers have begun their jobs.
+//!
+//! May use `api`, and what the routes of this crate share.
 
 mod call;
 mod hand_overs;

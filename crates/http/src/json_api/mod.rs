@@ -8,6 +8,8 @@
 //! - [`format`]: the form of JSON that a client sends and wants.
 //! - [`headers`]: the headers that are passed on.
 //! - [`openapi`]: the definition as OpenAPI documents.
+//!
+//! May use `api`, and what the routes of this crate share.
 
 mod definition;
 mod fields;

@@ -1,5 +1,5 @@
 //! The Nexus protocol on the HTTP port (docs/behaviour.md#nexus-over-http): requests to handlers, by endpoint or by
-//! task queue, and completions of operations that ran elsewhere. May depend on `grpc`.
+//! task queue, and completions of operations that ran elsewhere. May use `grpc`.
 
 mod completion;
 mod operation;

@@ -1,4 +1,6 @@
 //! Connects the web UI with the API: its pages call the same table as all other clients.
+//!
+//! May use `api`, and what the routes of this crate share.
 
 mod cookies;
 mod visitors;

@@ -19,6 +19,8 @@
 //! - [`retirement`]: sends clients to another connection.
 //! - [`stream`]: a socket with time limits.
 //! - [`task`]: runs a connection and its calls.
+//!
+//! May use `tls`.
 
 mod accept;
 mod calls;

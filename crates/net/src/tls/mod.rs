@@ -4,6 +4,8 @@
 //! - [`files`]: reads and checks the files.
 //! - [`certificate`]: the names and dates in a certificate.
 //! - [`short_chains`]: bounds the work to check a client's certificate.
+//!
+//! May use no other part of this crate.
 
 mod certificate;
 mod files;

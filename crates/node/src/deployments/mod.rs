@@ -1,4 +1,6 @@
 //! Worker deployments, in the [registry](crate::registry). The rules are in [`engine::routing::deployment`].
+//!
+//! May use `matching` and `registry`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

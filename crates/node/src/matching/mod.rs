@@ -18,6 +18,8 @@
 //! - [`task`]: the tasks in a queue.
 //! - [`waiting`]: where each task waits, so that it can be removed when it is no longer needed.
 //! - [`worker_shutdown`]: ends the polls of a worker that shuts down, and gives others the tasks reserved for it.
+//!
+//! May use `peers`, `registry` and `statistics`.
 
 mod announcements;
 mod describe;

@@ -58,7 +58,7 @@ pub(super) struct Queue {
 
 struct Inner {
     matcher: Matcher<Offer, u64>,
-    sharing: WorkStealing,
+    stealing: WorkStealing,
     waiting: HashMap<u64, Waiter>,
     next_waiter: u64,
     /// When a timer will release the next task that a rate limit holds back.
@@ -193,7 +193,7 @@ impl Queue {
         matcher.hold(held);
         let inner = Inner {
             matcher,
-            sharing: WorkStealing::default(),
+            stealing: WorkStealing::default(),
             waiting: HashMap::default(),
             next_waiter: 0,
             timed_ns: None,
@@ -325,7 +325,7 @@ impl Queue {
     /// In a cluster, other nodes may have to hear of a change.
     fn changed(self: &Arc<Self>, inner: &mut Inner, now_ns: i64) {
         if let Some(announcer) = &self.context.announcer
-            && let Some(due_ns) = inner.sharing.changed(now_ns)
+            && let Some(due_ns) = inner.stealing.changed(now_ns)
         {
             // The receiver ends with the node.
             let _ = announcer.send((due_ns, Arc::downgrade(self)));
@@ -335,22 +335,22 @@ impl Queue {
     /// See [`WorkStealing::announce`]. Does nothing if that has happened since it became due at this time.
     pub(super) fn announce(&self, due_ns: i64) -> (Option<Announcement>, Option<i64>) {
         let (now_ns, inner) = (self.now_ns(), &mut *lock(&self.inner));
-        if !inner.sharing.is_due(due_ns) || inner.unloaded {
+        if !inner.stealing.is_due(due_ns) || inner.unloaded {
             return (None, None);
         }
-        inner.sharing.announce(inner.matcher.supply(now_ns), now_ns)
+        inner.stealing.announce(inner.matcher.supply(now_ns), now_ns)
     }
 
     /// Sends the polls that wait here to the tasks of another node.
     pub(super) fn receive(&self, node: Uuid, announcement: &Announcement, now_ns: i64) {
         let inner = &mut *lock(&self.inner);
         inner.matcher.spend(announcement, now_ns);
-        inner.sharing.receive(node, announcement, now_ns);
-        while inner.sharing.has_remote(now_ns)
+        inner.stealing.receive(node, announcement, now_ns);
+        while inner.stealing.has_remote(now_ns)
             && let Some(waiter) = inner.matcher.dismiss_waiter()
         {
             if let (Some(waiter), Some(steal)) =
-                (inner.waiting.remove(&waiter), inner.sharing.steal(None, now_ns))
+                (inner.waiting.remove(&waiter), inner.stealing.steal(None, now_ns))
             {
                 // If the poller has disconnected, the other node announces its task again.
                 drop(waiter.sender.send(Err(steal)));
@@ -392,9 +392,9 @@ impl Queue {
                 if remote.best_other.is_some_and(|best_other| next(&inner) > Some(best_other)) {
                     return Ok(None);
                 }
-            } else if inner.sharing.has_remote(now_ns) {
+            } else if inner.stealing.has_remote(now_ns) {
                 let local = next(&inner);
-                inner.sharing.steal(local, now_ns).map_or(Ok(()), Err)?;
+                inner.stealing.steal(local, now_ns).map_or(Ok(()), Err)?;
             }
             if let Some(offer) = inner.matcher.poll_as(waiter, arrival, now_ns) {
                 inner.gave(poll.remote.is_none(), now_ns);
@@ -581,7 +581,7 @@ impl Queue {
     pub(super) fn raises_limit(&self, rate: Option<f64>, now_ns: i64) -> bool {
         let mut inner = lock(&self.inner);
         if inner.matcher.worker_rate() != rate {
-            inner.sharing.rate_changed();
+            inner.stealing.rate_changed();
         }
         inner.matcher.set_worker_rate(rate, now_ns)
     }
@@ -640,12 +640,12 @@ impl Inner {
     }
 
     fn gave(&mut self, is_local: bool, now_ns: i64) {
-        self.sharing.gave(is_local, self.matcher.rate_limit().0.is_some(), now_ns);
+        self.stealing.gave(is_local, self.matcher.rate_limit().0.is_some(), now_ns);
     }
 
     fn recent_poller(&self, within: Duration, now_ns: i64) -> bool {
         let within_ns = i64::try_from(within.as_nanos()).unwrap_or(i64::MAX);
-        self.matcher.recent_poller(within, now_ns) || self.sharing.recent_poller(within_ns, now_ns)
+        self.matcher.recent_poller(within, now_ns) || self.stealing.recent_poller(within_ns, now_ns)
     }
 
     fn forget(&mut self, waiter: u64) {

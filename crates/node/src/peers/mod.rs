@@ -5,6 +5,8 @@
 //!
 //! - [`request`]: the kinds of requests, and their frame.
 //! - [`transport`]: what carries them. [`network`]: the transport over TCP. [`keys`]: its mutual TLS.
+//!
+//! May use the store, and no other part of the node.
 
 mod departures;
 mod keys;

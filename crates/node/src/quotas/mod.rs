@@ -1,9 +1,11 @@
 //! How much of the server each namespace and each caller may use (docs/quotas.md). The quotas are in the
-//! [registry](crate::registry); what is used of them is only in memory. `grpc/quota/claim.rs` says what each call costs.
+//! [registry](crate::registry); what is used of them is only in memory. `crates/api/src/quota/claim.rs` says what each call costs.
 //!
 //! - [`ledger`], [`meter`]: the rules.
 //! - [`open`]: counts open executions.
 //! - [`exchange`]: adds what callers use on the other nodes of a cluster.
+//!
+//! May use `peers`, `registry` and `visibility`.
 
 mod exchange;
 mod ledger;

@@ -6,6 +6,8 @@
 //! changed entries of the same kind since. Otherwise the registry reads the new entries, and decides again.
 //!
 //! In a cluster, the other nodes have read a change before its caller hears that it is done.
+//!
+//! May use `peers` and the store.
 
 pub(crate) mod catalogs;
 pub mod namespaces;

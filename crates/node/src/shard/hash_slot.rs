@@ -1,4 +1,4 @@
-//! The slot and the shard of an execution. The number of slots never changes: stored keys depend on it.
+//! The hash slot and the shard of an execution. The number of hash slots never changes: stored keys depend on it.
 
 use uuid::Uuid;
 

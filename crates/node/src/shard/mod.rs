@@ -1,8 +1,8 @@
-//! Shards: each is the single writer of the executions in a range of slots.
+//! Shards: each is the single writer of the executions in a range of hash slots.
 //!
 //! A call goes into a shard's inbox. Its answer comes back once everything that it rests on is durable. There are no locks
 //! around the state of executions: a shard is one task that owns them. It loads, commits, and answers callers; the engine
-//! decides everything else. A shard does not know the kinds of executions, except for queue sets.
+//! decides everything else.
 //!
 //! - [`shards`]: how others reach the shards. [`shard`], [`sleep`]: the loop of a shard. [`inbox`]: what it does with a call.
 //! - [`step`], [`start`], [`update`], [`query`], [`reset`], [`outbox`]: what is done to an execution.
@@ -14,6 +14,8 @@
 //! - [`pipeline`], [`release`]: writes, and what waits until they are durable.
 //! - [`history`], [`events`]: reading history. [`attempts`]: the attempts of activities.
 //!   [`hash_slot`]: the shard of an execution. [`check`]: whether shards can write.
+//!
+//! May use `matching`, `peers`, `registry`, `statistics`, `visibility` and the store.
 
 mod answer;
 mod attempts;
@@ -33,13 +35,13 @@ mod inbox;
 mod inboxes;
 mod jobs;
 mod load;
-mod look;
 mod outbox;
 mod owned_rows;
 mod permits;
 mod pipeline;
 mod quarantine;
 mod query;
+mod reader;
 mod release;
 mod remote_messages;
 mod reset;

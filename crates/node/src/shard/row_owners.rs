@@ -1,5 +1,5 @@
 //! Queue sets and event buses in a shard. A call only gives its request to the owner. Once in each round, the shard lets the owners advance,
-//! so all requests of a round share the rows that they change (docs/architecture.md#row-owners).
+//! so all requests of a round share the rows that they change (docs/internals/row-owners.md).
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};

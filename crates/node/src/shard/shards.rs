@@ -35,7 +35,7 @@ use super::counters::Counters;
 use super::hash_slot::{SHARD_COUNT, shard_of, slot_of};
 use super::history::{TaskHistoryPlan, View};
 use super::inboxes::{Inbox, Inboxes};
-use super::look::Reader;
+use super::reader::Reader;
 use super::release::{BatchOperationsTo, CallsTo, FunctionOffersTo, LOOSE_MESSAGES_MAX, Outside};
 use super::remote_messages::{Answers, Messages};
 use super::running_attempts::RunningAttempts;

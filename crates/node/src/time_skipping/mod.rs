@@ -6,6 +6,8 @@
 //! each turn, every shard reports what it waits for. After a jump, all shards are woken.
 //!
 //! - [`state`]: decides when to jump, and keeps the callers that wait for a time. It has no I/O.
+//!
+//! May use `shard`.
 
 mod state;
 

@@ -3,6 +3,8 @@
 //!
 //! - [`filter`]: the queries of ListWorkers and CountWorkers.
 //! - `gather`: adds the workers of the other nodes.
+//!
+//! May use `peers`.
 
 pub mod filter;
 mod gather;

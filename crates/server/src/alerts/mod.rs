@@ -4,6 +4,8 @@
 //! [`message`] writes it, and a [`receiver`] gets it. Only the first and the last do I/O. The loops in this file never
 //! wait for each other, so a store or a receiver that hangs delays nothing else. In a cluster, [`leader`] says which node
 //! runs them.
+//!
+//! May use `api`, `node`, and the links of `ui`.
 
 mod alert;
 mod conditions;

@@ -1,6 +1,8 @@
 //! The program that people and scripts call: runs a server, or answers a question.
 //!
 //! This is part of the library, so that the binary does not compile the server a second time.
+//!
+//! May use all crates, and the rest of this one.
 
 mod access;
 mod alerts;

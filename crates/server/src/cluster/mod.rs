@@ -5,6 +5,8 @@
 //! - [`trouble`]: sends clients to other nodes while this one cannot serve them.
 //! - [`serve`]: answers the requests of peers.
 //! - [`follow`]: applies what other nodes have changed in the registry.
+//!
+//! May use `api`, `node` and `alerts`.
 
 mod follow;
 mod ownership;

@@ -1,4 +1,4 @@
-//! The store in a schema of a PostgreSQL database (docs/architecture.md#the-postgresql-store).
+//! The store in a schema of a PostgreSQL database (docs/internals/postgresql.md).
 //!
 //! One task writes (`writer`). Each of its group commits is one statement (`apply`), which `node` writes exactly once, also
 //! if the connection is lost. Reads use other connections (`pool`).

@@ -1,4 +1,4 @@
-//! This server's row in `nodes`, and the connection over which it writes (docs/architecture.md#the-postgresql-store).
+//! This server's row in `nodes`, and the connection over which it writes (docs/internals/postgresql.md).
 //!
 //! The row has a number. Each commit adds 1, on condition that the number is the expected one. So:
 //!

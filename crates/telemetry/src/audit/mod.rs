@@ -6,6 +6,8 @@
 //! - [`refusals`]: decides which refusals get an entry of their own, and folds the others.
 //! - [`log`]: writes the entries that no change carries, and reads entries.
 //! - [`retention`]: deletes old entries.
+//!
+//! May use the store.
 
 pub mod action;
 mod event;

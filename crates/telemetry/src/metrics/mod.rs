@@ -10,6 +10,8 @@
 //!
 //! To add a metric, give it a line in [`names`] and a row in docs/metrics.md. Then count it in the module of its
 //! subject, or read its value in `http/metrics.rs`.
+//!
+//! May use the engine's values.
 
 mod calls;
 mod executions;

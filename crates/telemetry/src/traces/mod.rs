@@ -6,6 +6,8 @@
 //!
 //! The `opentelemetry` crates would add a dozen crates to the build, an SDK for metrics among them. What we need of them is
 //! small and stable: a few messages ([`otlp`]) and one header ([`parent`]).
+//!
+//! May use `net`.
 
 mod call;
 mod export;

@@ -2,6 +2,8 @@
 //!
 //! The import only reads there. That server goes on firing timers and schedules, so the import reads all open runs a second
 //! time, and replaces those that have changed. A later import does the same, unless a server has started here since.
+//!
+//! May use `client`, and the `target` of an import.
 
 mod namespace;
 mod report;

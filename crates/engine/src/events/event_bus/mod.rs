@@ -1,4 +1,4 @@
-//! The event bus of a namespace (docs/architecture.md#events-and-functions). It stores events, finds who gets them, and has the flow control
+//! The event bus of a namespace (docs/internals/events-and-functions.md). It stores events, finds who gets them, and has the flow control
 //! of all functions. All of that is [rows that it owns](crate::owned_rows).
 //!
 //! - [`state`]: takes requests, and says what to read, to write and to answer. [`transaction`]: one piece of work. [`keys`]: the rows.

@@ -1,4 +1,4 @@
-//! The claims of workflows and activities (docs/architecture.md#limits-per-key). Their requests may be lost, late or repeated. So the bus frees
+//! The claims of workflows and activities (docs/internals/limits-per-key.md). Their requests may be lost, late or repeated. So the bus frees
 //! a permit only for the ticket of the last claim, or when the holder has answered the last grant with a no.
 
 use std::time::Duration;

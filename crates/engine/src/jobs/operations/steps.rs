@@ -1,4 +1,4 @@
-//! Work on a flow that is too large for one transaction, or needs several sets (docs/architecture.md#job-queues).
+//! Work on a flow that is too large for one transaction, or needs several sets (docs/internals/job-queues.md).
 //!
 //! One set keeps the steps in a line. It sends the first one as a note, to itself or to another set. The answer is a note, too, and
 //! may have further steps. Each step is about a page of work, so other callers have their turns in between.

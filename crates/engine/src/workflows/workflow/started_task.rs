@@ -1,5 +1,5 @@
 //! A workflow task that a worker has: what the worker gets, and how the task becomes history when it ends
-//! (docs/architecture.md#a-started-workflow-task-is-not-written).
+//! (docs/internals/workflows.md#a-started-workflow-task-is-not-written).
 
 use std::sync::Arc;
 

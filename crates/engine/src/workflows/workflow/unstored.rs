@@ -1,5 +1,5 @@
 //! Events that exist but are not in the journal yet: a started workflow task's
-//! (docs/architecture.md#a-started-workflow-task-is-not-written), and those of a transient or speculative one
+//! (docs/internals/workflows.md#a-started-workflow-task-is-not-written), and those of a transient or speculative one
 //! (docs/behaviour.md#failed-workflow-tasks).
 
 use proto::temporal::api::history::v1::HistoryEvent;

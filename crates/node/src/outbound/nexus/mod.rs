@@ -1,7 +1,7 @@
 //! The part of Nexus that waits and does I/O: the registry of endpoints, requests to workers, and the calls that
 //! executions ask for.
 //!
-//! May depend on `matching`, `shard` and the store. The rules are in [`engine::workflows::nexus`] and `engine::workflows::workflow`.
+//! May use `matching`, `shard` and the store. The rules are in [`engine::workflows::nexus`] and `engine::workflows::workflow`.
 //!
 //! - [`endpoints`]: the registry.
 //! - [`tasks`]: requests that wait for a worker's answer, in memory.

@@ -1,5 +1,5 @@
 //! What a message from another execution does, and the answers to this execution's own messages
-//! (docs/architecture.md#tasks-and-messages, docs/behaviour.md#other-workflows).
+//! (docs/architecture.md#invariants, docs/behaviour.md#other-workflows).
 
 mod action;
 mod answered;

@@ -1,4 +1,4 @@
-//! A snapshot is a cache of the fold (docs/architecture.md#inside-the-engine). It is written when the records since the
+//! A snapshot is a cache of the fold (docs/internals/engine.md#steps-the-fold-and-snapshots). It is written when the records since the
 //! last one are larger than it, and ignored when it does not decode. So its format may change freely: the first byte is
 //! the version, and other versions do not decode.
 

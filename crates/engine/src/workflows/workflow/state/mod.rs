@@ -363,7 +363,7 @@ impl State {
     }
 
     /// When this run must be processed next: the earliest of all its timers and timeouts
-    /// (docs/architecture.md#tasks-and-messages). `None` when only a request or a message can change it.
+    /// (docs/architecture.md#invariants). `None` when only a request or a message can change it.
     pub fn next_deadline(&self) -> Option<Timestamp> {
         let callback = self.callbacks.first_due().map(|(at, _)| at);
         if !self.is_open() {
@@ -541,7 +541,7 @@ impl State {
     }
 
     /// Equality of everything durable: what a fold of the journal must reproduce
-    /// (docs/architecture.md#state-and-history).
+    /// (docs/architecture.md#invariants).
     pub fn same_durable(&self, other: &Self) -> bool {
         let forget = |state: &Self| {
             let mut core = state.core.clone();

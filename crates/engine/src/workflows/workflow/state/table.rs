@@ -1,7 +1,7 @@
 //! A table of pending things. It can undo changes, and it knows which entry is due next.
 //!
 //! The cost of an undo depends on what the step touched, not on what is pending
-//! (docs/architecture.md#inside-the-engine): the table keeps the old value of a touched entry until the step is kept or
+//! (docs/internals/engine.md#steps-the-fold-and-snapshots): the table keeps the old value of a touched entry until the step is kept or
 //! undone.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -33,7 +33,7 @@ pub struct PendingWorkflowTask {
     /// The sticky queue on which it was offered, and when it falls back to the normal queue. In memory only: after a
     /// restart, the task is offered again.
     pub sticky_offered: Option<(Arc<str>, Timestamp)>,
-    /// Set while a worker has the task. In memory only (docs/architecture.md#a-started-workflow-task-is-not-written):
+    /// Set while a worker has the task. In memory only (docs/internals/workflows.md#a-started-workflow-task-is-not-written):
     /// the start becomes history when the task completes.
     pub started: Option<TaskStarted>,
     /// The task exists only for updates and only in memory. It becomes history when something must be stored, and

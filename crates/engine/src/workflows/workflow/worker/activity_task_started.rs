@@ -1,5 +1,5 @@
 //! A worker claims an activity task. The attempt is recorded before the worker gets it, so that no attempt is given out
-//! twice (docs/architecture.md#tasks-and-messages).
+//! twice (docs/architecture.md#invariants).
 
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::workflowservice::v1::PollActivityTaskQueueResponse;

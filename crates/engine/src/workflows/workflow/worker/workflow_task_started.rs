@@ -1,5 +1,5 @@
 //! A worker claims a workflow task. The start is kept in memory and becomes history when the task ends
-//! (docs/architecture.md#a-started-workflow-task-is-not-written).
+//! (docs/internals/workflows.md#a-started-workflow-task-is-not-written).
 
 use crate::machine::Reply;
 use crate::values::rejection::Rejection;
