@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// Folders that are checked at every level. Elsewhere only the parts of a crate are, which lie directly in `src`.
-const DEEP: &[&str] =
-    &["crates/crash/src", "crates/engine/src", "crates/server/src", "crates/store/src"];
+use crate::layers::may_use_in_engine;
+
+/// Crates that are only checked directly in `src`. All others are checked at every level.
+const SHALLOW: &[&str] = &["crates/loadgen", "crates/sim", "crates/ui"];
 
 /// `["workflow", "state"]`; the crate itself is empty.
 type Module = Vec<String>;
@@ -40,8 +41,11 @@ pub(crate) fn check(src: &Path, files: &[(&Path, &str)], faults: &mut Vec<String
             let above = module.iter().zip(&target).take_while(|(one, other)| one == other).count();
             let (Some(from), Some(to)) = (module.get(above), target.get(above)) else { continue };
             let folder = module[..above].iter().fold(src.to_owned(), |path, part| path.join(part));
-            if above == 0 || DEEP.iter().any(|deep| folder.starts_with(deep)) {
+            if above == 0 || !SHALLOW.iter().any(|shallow| folder.starts_with(shallow)) {
                 let example = format!("{} uses {}", module.join("::"), path.join("::"));
+                if folder == Path::new("crates/engine/src") && !may_use_in_engine(from, to) {
+                    faults.push(format!("the layer {from} may not use {to}: {example}"));
+                }
                 let imported = folders.entry(folder).or_default().entry(from.clone());
                 imported.or_default().entry(to.clone()).or_insert(example);
             }

@@ -6,6 +6,7 @@
 #![allow(clippy::print_stdout, clippy::print_stderr)] // This is a program for a terminal.
 
 mod circles;
+mod layers;
 mod references;
 mod server;
 mod sim;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::{circles, references};
+use crate::{circles, layers, references};
 
 /// Words that may not occur in a crate (docs/architecture.md#crates).
 const BANNED: &[(&str, &[&str])] = &[
@@ -33,6 +33,7 @@ pub(crate) fn check() -> Result<(), String> {
             check_file(file, text, &mut faults);
         }
         circles::check(&folder.join("src"), &sources, &mut faults);
+        layers::check_crate(&folder, &read(&folder.join("Cargo.toml"))?, &sources, &mut faults);
     }
     for file in files(Path::new("."), references::EXTENSIONS) {
         references::check(&file, &read(&file)?, &mut faults);
