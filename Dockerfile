@@ -13,8 +13,8 @@ FROM toolchain AS release
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
-    cargo build --locked --release --package steadfast \
-    && cp target/release/steadfast /out/
+    cargo build --locked --profile dist --package steadfast \
+    && cp target/dist/steadfast /out/
 
 FROM toolchain AS trained
 # Debian's Node.js is too old for the BullMQ client.

@@ -97,14 +97,14 @@ jobs:
       - name: Build
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-          cargo build --locked --release --package steadfast
+          cargo build --locked --profile dist --package steadfast
       - name: Start it
         run: |
-          target/release/steadfast start --db-filename "$RUNNER_TEMP/steadfast.db" &
+          target/dist/steadfast start --db-filename "$RUNNER_TEMP/steadfast.db" &
           curl --fail --retry 30 --retry-delay 1 --retry-all-errors http://127.0.0.1:7243/readyz
           kill $!
       - name: Pack
-        run: deploy/archive target/release/steadfast "$TARGET" out/dist
+        run: deploy/archive target/dist/steadfast "$TARGET" out/dist
       - uses: actions/upload-artifact@v5
         with:
           name: ${{ matrix.target }}
