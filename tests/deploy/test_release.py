@@ -15,7 +15,7 @@ def test_the_dockerfile_passes_lint():
 
 
 def test_the_workflow_passes_lint():
-    passes(tool("actionlint", ".github/workflows/release.yml"))
+    passes(tool("actionlint", ".github/workflows/release.yml", ".github/workflows/nightly.yml"))
 
 
 def test_the_scripts_pass_lint():

@@ -17,7 +17,8 @@ mod tidy;
 use std::process::ExitCode;
 
 const USAGE: &str = "\
-cargo xtask test         what CI runs: format, lints, tidy, unit tests, crash tests, the API's behaviour, two SDKs, samples
+cargo xtask test         what each change must pass: format, lints, Rust tests, the API's behaviour, SDKs, samples, released data
+cargo xtask test all     the same, and for each night: dependencies, cluster, go-java, and long runs from new seeds
 cargo xtask test quick   for daily work, under three minutes: format, lints, tidy, unit tests
 cargo xtask test cluster the suites that need a server, and the Rust SDK, with each request to another of three nodes on PostgreSQL
 cargo xtask test go-java the Go and Java SDKs and their samples, on one server and on three nodes
@@ -28,7 +29,8 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
-        ["test"] => test::all(),
+        ["test"] => test::each_change(),
+        ["test", "all"] => test::all(),
         ["test", "quick"] => test::quick(),
         ["test", "cluster"] => test::cluster(),
         ["test", "go-java"] => test::go_and_java(),

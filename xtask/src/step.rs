@@ -17,9 +17,16 @@ pub(crate) fn run(name: &str, mut command: Command) -> Result<(), String> {
     end(name, began, status)
 }
 
+/// What becomes of the output of a suite. Of suites that run side by side, only one may print.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Output {
+    Printed,
+    OnlyInError,
+}
+
 /// Runs a step after which others follow in any case. The error has the last lines of the output, because a CI system may
 /// keep only the end of a long log.
-pub(crate) fn run_suite(name: &str, mut command: Command) -> Result<(), String> {
+pub(crate) fn run_suite(name: &str, mut command: Command, output_is: Output) -> Result<(), String> {
     let began = begin(name);
     let no_pipe = |error| format!("{name}: no pipe for its output: {error}");
     let (output, input) = std::io::pipe().map_err(no_pipe)?;
@@ -37,7 +44,9 @@ pub(crate) fn run_suite(name: &str, mut command: Command) -> Result<(), String> 
     loop {
         match lines.recv_timeout(Duration::from_secs(1)) {
             Ok(line) => {
-                println!("{line}");
+                if output_is == Output::Printed {
+                    println!("{line}");
+                }
                 last.push_back(line);
                 last.drain(..last.len().saturating_sub(LINES_REPEATED));
             }
@@ -115,7 +124,7 @@ mod tests {
     fn the_error_of_a_suite_repeats_the_end_of_its_output() {
         let mut suite = Command::new("sh");
         suite.args(["-c", "seq 100; echo why >&2; exit 3"]);
-        let error = run_suite("counting", suite).unwrap_err();
+        let error = run_suite("counting", suite, Output::OnlyInError).unwrap_err();
         let lines: Vec<&str> = error.lines().map(str::trim).collect();
         assert_eq!(lines[0], "counting: failed (exit status: 3). Its output ends with:");
         assert_eq!((lines[1], lines[LINES_REPEATED]), ("52", "why"));

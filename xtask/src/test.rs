@@ -1,39 +1,82 @@
-//! The steps of the test command. One step at a time has the machine, because tests are reliable only with enough CPU time.
-//! Steps that no delay can fail run in the background, on the time that the others leave.
+//! The steps of the test commands. Tests are reliable only with enough CPU time, so at most two suites run side by side. Steps that no
+//! delay can fail run in the background, on the time that the others leave.
 
 use std::process::Command;
+use std::time::SystemTime;
 
 use crate::server::Server;
-use crate::step::{self, Background};
-use crate::tidy;
+use crate::step::{self, Background, Output};
+use crate::{sim, tidy};
 
-/// Everything that a change must pass.
-pub(crate) fn all() -> Result<(), String> {
+/// What a change must pass. It draws no random seed.
+pub(crate) fn each_change() -> Result<(), String> {
     format_and_tidy()?;
-    // A sample embeds the server, so its lock file must have the server's dependencies. No other step here compiles it.
-    let is_locked = ["update", "--workspace", "--locked", "--manifest-path", "samples/Cargo.toml"];
-    step::run("the lock file of the samples", cargo(&is_locked))?;
     let installing = Background::start("install packages", &Command::new("tests/prepare"))?;
     step::run("unit, machine and store tests", tests(&[]))?;
     // The tests have built the same program already.
     step::run("build the server", cargo(&["build", "--workspace", "--bin", "steadfast"]))?;
     installing.finish()?;
     // Not earlier: cargo locks the folder of its build, and the lints would delay the packages that all further steps need.
-    let linting = Background::start("lints", &lints())?;
+    let checks = [
+        Background::start("lints", &lints())?,
+        Background::start("the crates' documentation", &documentation())?,
+        Background::start("a program that embeds the server", &embedded())?,
+    ];
     let server = Server::start()?;
-    let mut failures = end_to_end(&server, "not quirk and not pending");
-    failures.extend(failures_of([
-        ("lints and types of JavaScript, Python and shell", Command::new("tests/lint/run")),
-        ("access control, monitoring and the runbooks", Command::new("tests/operations/run")),
-        ("the configuration file, the chart and the unit", Command::new("tests/deploy/run")),
-        ("a rolling restart and bad starts of a cluster", Command::new("tests/cluster/run")),
-    ]));
-    failures.extend(linting.finish().err());
+    let mut failures = std::thread::scope(|scope| {
+        let beside = scope.spawn(with_own_servers);
+        let mut failures = end_to_end(&server, "not quirk and not pending");
+        failures.extend(beside.join().unwrap_or_else(|_| vec!["a suite did not end".to_owned()]));
+        failures
+    });
+    failures.extend(checks.into_iter().filter_map(|check| check.finish().err()));
     conclude(server, &failures)
 }
 
+/// The suites that share no server with others. Returns their failures.
+fn with_own_servers() -> Vec<String> {
+    let suites = [
+        // It may install packages of the system. The suites beside it that do so come minutes later.
+        ("access control, monitoring and the runbooks", "tests/operations/run"),
+        ("lints and types of JavaScript, Python and shell", "tests/lint/run"),
+        ("released data and programs", "tests/promises/run"),
+        ("the configuration file, the chart and the unit", "tests/deploy/run"),
+        ("a rolling restart and bad starts of a cluster", "tests/cluster/run"),
+    ];
+    let run = |(name, path)| step::run_suite(name, Command::new(path), Output::OnlyInError);
+    suites.into_iter().map(run).filter_map(Result::err).collect()
+}
+
+/// Everything, for a machine that has the night. All parts run, so that one run shows all that fail.
+pub(crate) fn all() -> Result<(), String> {
+    let parts = [each_change, dependencies, cluster, go_and_java, long_runs];
+    let failures = Vec::from_iter(parts.iter().filter_map(|part| part().err()));
+    if failures.is_empty() { Ok(()) } else { Err(failures.join("\n")) }
+}
+
+fn dependencies() -> Result<(), String> {
+    if !cargo(&["deny", "--version"]).output().is_ok_and(|output| output.status.success()) {
+        return Err("cargo-deny is needed: cargo install --locked cargo-deny".to_owned());
+    }
+    // Advisories need the network.
+    step::run("the dependencies", cargo(&["deny", "check", "bans", "licenses", "sources"]))
+}
+
+/// Looks for new faults, from seeds that no run has had. Each failure names its seed.
+fn long_runs() -> Result<(), String> {
+    let since_epoch = SystemTime::UNIX_EPOCH.elapsed().map_err(|error| error.to_string())?;
+    let seed = since_epoch.as_secs().to_string();
+    let mut fuzz = tests(&["--lib", "--", "random_", "jobs::tests::"]);
+    fuzz.env("STEADFAST_FUZZ_SEEDS", "2000").env("STEADFAST_FUZZ_FROM", &seed);
+    step::run("the machines, with random inputs", fuzz)?;
+    let mut kills = tests(&["--test", "kill_loop"]);
+    kills.env("STEADFAST_KILL_SEED", &seed);
+    step::run("kills and power failures", kills)?;
+    sim::run(&["--first", &seed, "--seeds", "5000"])
+}
+
 /// The suites that need a server, with each request to another node of a cluster, and the programs with the official Rust SDK.
-/// Those are not in [`all`]: they compile the SDK and a second copy of the server, which would take it beyond half an hour.
+/// Those are not in [`each_change`], because they build the SDK and a second copy of the server.
 pub(crate) fn cluster() -> Result<(), String> {
     let name = "compile the programs with the Rust SDK";
     let compiling = Background::start(name, Command::new("samples/run").arg("compile"))?;
@@ -53,7 +96,7 @@ pub(crate) fn cluster() -> Result<(), String> {
     conclude(cluster, &failures)
 }
 
-/// The tests and the samples of the Go and Java SDKs, with their lints. They are not in [`all`], which needs neither toolchain.
+/// The tests and the samples of the Go and Java SDKs, with their lints. They are not in [`each_change`], which needs neither toolchain.
 pub(crate) fn go_and_java() -> Result<(), String> {
     let programs =
         ["build", "--workspace", "--bin", "steadfast", "--bin", "steadfast-test-postgres"];
@@ -129,7 +172,10 @@ fn samples(server: &Server, arguments: &[&str]) -> Command {
 
 /// Runs all `suites`, so that one run shows all that fail.
 fn failures_of<const N: usize>(suites: [(&str, Command); N]) -> Vec<String> {
-    suites.into_iter().filter_map(|(name, suite)| step::run_suite(name, suite).err()).collect()
+    suites
+        .into_iter()
+        .filter_map(|(name, suite)| step::run_suite(name, suite, Output::Printed).err())
+        .collect()
 }
 
 fn conclude(server: Server, failures: &[String]) -> Result<(), String> {
@@ -166,6 +212,23 @@ fn format_and_tidy() -> Result<(), String> {
 
 fn lints() -> Command {
     cargo(&["clippy", "--workspace", "--all-targets", "--quiet", "--", "--deny", "warnings"])
+}
+
+/// With private items, because most readers work on the code.
+fn documentation() -> Command {
+    let flags = r#"build.rustdocflags = ["--deny", "warnings", "--allow", "rustdoc::private_intra_doc_links"]"#;
+    let options = ["--workspace", "--lib", "--no-deps", "--document-private-items", "--quiet"];
+    let mut command = cargo(&["doc", "--config", flags, "--exclude", "steadfast-proto"]);
+    command.args(options);
+    command
+}
+
+/// The only user of the crate's public items outside the workspace.
+fn embedded() -> Command {
+    let mut command =
+        cargo(&["check", "--manifest-path", "samples/Cargo.toml", "--package", "embedded"]);
+    command.args(["--locked", "--quiet", "--target-dir", "target/samples"]);
+    command
 }
 
 fn cargo(arguments: &[&str]) -> Command {

@@ -1,4 +1,5 @@
 //! A short crash run, which every change must pass. CONTRIBUTING.md has the commands for long ones.
+//! Its seed is fixed, so that it does not fail an unrelated change. `STEADFAST_KILL_SEED` sets another one.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
@@ -82,8 +83,7 @@ async fn no_acknowledged_work_is_lost_in_a_cluster() {
 }
 
 fn options(kills: u64, life_max: u64, folder: &Evidence) -> Options {
-    // Each run has a new seed, to find more errors.
-    let seed = uuid::Uuid::new_v4().as_u64_pair().0 >> 16;
+    let seed = std::env::var("STEADFAST_KILL_SEED").map_or(1, |seed| seed.parse().unwrap());
     println!("seed {seed}");
     Options {
         kills,
