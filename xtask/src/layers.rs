@@ -1,4 +1,4 @@
-//! The arrows between the server's crates, and between the engine's layers (docs/architecture.md).
+//! The arrows between the crates, and between the engine's layers (docs/architecture.md).
 
 use std::path::Path;
 
@@ -7,6 +7,9 @@ type Layers = &'static [&'static [&'static str]];
 
 /// By the names that manifests give them.
 const CRATES: Layers = &[
+    &["proto", "prose", "filter"],
+    &["sdks", "client"],
+    &["engine", "store", "ui"],
     &["base"],
     &["net"],
     &["telemetry"],
@@ -54,13 +57,14 @@ pub(crate) fn check_crate(
         faults.push(format!("{}: {lines} lines, more than {CRATE_LINES_MAX}", folder.display()));
     }
     let own = row(CRATES, name);
-    if own.is_none() && name != "engine" {
-        return;
-    }
-    let used = manifest.lines().filter_map(|line| line.strip_suffix(".workspace = true"));
-    // `None` is below all rows, so the engine may use none of these crates.
-    for used in used.filter(|used| row(CRATES, used).is_some_and(|other| Some(other) >= own)) {
+    // The programs that test and measure may use everything.
+    let Some(own) = own else { return };
+    let used = manifest.lines().filter_map(|line| line.split(['.', ' ']).next());
+    for used in used.filter(|used| row(CRATES, used).is_some_and(|other| other >= own)) {
         faults.push(format!("{}: {name} may not use {used}", folder.display()));
+    }
+    if name != "engine" && Some(own) < row(CRATES, "base") {
+        return;
     }
     for (file, _) in files.iter().filter(|(file, text)| lacks_arrows(folder, file, text)) {
         faults.push(format!("{}: its first comment must say \"May use …\"", file.display()));
@@ -92,10 +96,11 @@ mod tests {
 
     #[test]
     fn a_crate_only_uses_those_below_it() {
-        let manifest = "node.workspace = true\ntokio.workspace = true\naccess.workspace = true";
+        let manifest =
+            "node = { workspace = true }\ntokio.workspace = true\naccess.workspace = true";
         assert_eq!(faults("http", manifest, &[]), [""; 0]);
         assert_eq!(faults("transfer", manifest, &[]), ["transfer: transfer may not use access"]);
-        assert_eq!(faults("engine", manifest, &[]).len(), 2);
+        assert_eq!(faults("ui", manifest, &[]).len(), 2);
     }
 
     #[test]

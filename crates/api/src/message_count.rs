@@ -13,14 +13,10 @@ const MESSAGES_MAX: usize = 100_000;
 const DEPTH_MAX: usize = 100;
 
 /// Counts the messages of one request.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct MessageCount(Cell<usize>);
 
 impl MessageCount {
-    pub fn new() -> Self {
-        Self(Cell::new(0))
-    }
-
     /// Counts `more` messages.
     ///
     /// # Errors
@@ -42,14 +38,14 @@ pub fn check(service: &str, method: &str, request: &[u8]) -> Result<(), String> 
     // First we count every length-delimited field as a message. Most requests stay below the limit even then, so we
     // need not look up their definition.
     if request.len() <= 2 * MESSAGES_MAX
-        || walk(request, None, &MessageCount::new(), DEPTH_MAX).is_ok()
+        || walk(request, None, &MessageCount::default(), DEPTH_MAX).is_ok()
     {
         return Ok(());
     }
     let service = descriptors::pool()?.get_service_by_name(service);
     let mut methods = service.iter().flat_map(|service| service.methods());
     match methods.find(|known| known.name() == method) {
-        Some(method) => walk(request, Some(&method.input()), &MessageCount::new(), DEPTH_MAX),
+        Some(method) => walk(request, Some(&method.input()), &MessageCount::default(), DEPTH_MAX),
         None => Ok(()),
     }
 }

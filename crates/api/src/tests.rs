@@ -287,7 +287,7 @@ async fn a_deleted_namespace_leaves_its_name_free() {
 
 #[tokio::test]
 async fn changes_of_a_namespace_build_on_each_other() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = env_over(folder.store()).await;
     let add = AddSearchAttributesRequest {
         namespace: "default".into(),
@@ -331,7 +331,7 @@ async fn a_namespace_is_small() {
 
 #[tokio::test]
 async fn a_change_is_in_effect_when_its_caller_has_gone() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = env_over(folder.store()).await;
     let retention = proto::Duration { seconds: 3600, nanos: 0 };
     let register = RegisterNamespaceRequest {
@@ -409,7 +409,7 @@ async fn a_batch_operation_waits_only_for_starts_in_its_own_namespace() {
 
 #[tokio::test]
 async fn the_data_file_has_a_name_even_if_the_disk_does_not_answer() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = env_over(folder.store()).await;
     let described = env.ask(&DescribeServerRequest::default()).await.unwrap();
     assert!(described.disk_size > 0);

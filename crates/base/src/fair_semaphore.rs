@@ -38,7 +38,7 @@ pub struct Permit<K: OwnerId> {
 
 impl<K: OwnerId> FairSemaphore<K> {
     pub fn new(share: usize, all: usize) -> Arc<Self> {
-        let state = State { taken: 0, owners: HashMap::default(), waiting: Turns::new() };
+        let state = State { taken: 0, owners: HashMap::default(), waiting: Turns::default() };
         Arc::new(Self { share, all, state: Mutex::new(state) })
     }
 

@@ -13,11 +13,13 @@ pub struct Turns<K, T> {
     order: VecDeque<K>,
 }
 
-impl<K: Clone + Eq + Hash, T> Turns<K, T> {
-    pub fn new() -> Self {
+impl<K, T> Default for Turns<K, T> {
+    fn default() -> Self {
         Self { waiting: HashMap::default(), order: VecDeque::new() }
     }
+}
 
+impl<K: Clone + Eq + Hash, T> Turns<K, T> {
     pub fn is_empty(&self) -> bool {
         self.order.is_empty()
     }
@@ -59,7 +61,7 @@ mod tests {
 
     #[test]
     fn an_owner_delays_only_itself() {
-        let mut turns = Turns::new();
+        let mut turns = Turns::default();
         for item in 0..100 {
             turns.push("a", item);
         }

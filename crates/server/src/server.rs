@@ -457,7 +457,7 @@ mod tests {
     #[tokio::test]
     async fn a_server_that_was_stopped_or_dropped_leaves_its_store_and_nothing_else() {
         for is_dropped in [false, true] {
-            let folder = Folder::new();
+            let folder = Folder::create();
             let server = Server::start(Options::default(), folder.store()).await.unwrap();
             start_workflow(&server).await.unwrap();
             let frontend = Arc::downgrade(&server.frontend);

@@ -8,7 +8,7 @@ use store::{SqliteStore, Store, StoreError};
 pub struct Folder(std::path::PathBuf);
 
 impl Folder {
-    pub fn new() -> Self {
+    pub fn create() -> Self {
         let path = std::env::temp_dir().join(format!("steadfast-{}", uuid::Uuid::new_v4()));
         std::fs::create_dir_all(&path).unwrap();
         Self(path)

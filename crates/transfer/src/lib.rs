@@ -5,7 +5,7 @@
 //! - [`backup`] copies a SQLite file, and puts a copy back.
 //! - [`place`]: where a store is. [`target`]: a store that an import writes. [`notes`]: keep servers off an unfinished import.
 //!
-//! May use `node` and all below it. It needs no running server.
+//! May use `client`, `node` and all below it. It needs no running server.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]

@@ -1,7 +1,7 @@
 //! **ui renders the web UI**: HTML pages about workflows, task queues, schedules and the server.
 //!
 //! The pages call the server's API through [`Api`] and have no other source of data. So scripts can get whatever a page
-//! shows. Only the operator's codec server makes payloads readable. May depend on: `proto` for the messages, and public crates. Nothing of the server.
+//! shows. Only the operator's codec server makes payloads readable. May use `proto`, `sdks` and `prose`, and nothing of the server.
 //!
 //! - [`api`]: typed calls of the API.
 //! - [`account`]: who the visitor is, and which roles they have.

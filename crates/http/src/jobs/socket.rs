@@ -367,7 +367,7 @@ fn read_frame(text: &str) -> Result<Calls, serde_json::Error> {
     if calls.len().max(begun.len()) > FRAME_CALLS_MAX {
         return Err(de::Error::custom(format_args!("a frame may have {FRAME_CALLS_MAX} calls")));
     }
-    let count = MessageCount::new();
+    let count = MessageCount::default();
     let read = |FrameCall { id, queue, op, args, again }| {
         let kind = kind_of(&op, args)?;
         let messages = 1 + match &kind {

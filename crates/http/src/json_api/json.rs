@@ -36,7 +36,7 @@ pub(super) fn read(
     let mut values = serde_json::Deserializer::from_slice(text).into_iter::<Value>();
     let value = values.next().unwrap_or(Ok(Value::Null));
     let mut value = value.map_err(|error| error.to_string())?;
-    let count = &MessageCount::new();
+    let count = &MessageCount::default();
     Reader { shorthand, count }.message(&mut value, message)?;
     DynamicMessage::deserialize(message.clone(), value).map_err(|error| error.to_string())
 }

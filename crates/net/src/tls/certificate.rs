@@ -111,8 +111,8 @@ pub(super) fn host(certificate: &CertificateDer<'_>, ip: IpAddr) -> Option<Strin
 
 /// The last one, which is the most specific, as in Go and OpenSSL.
 fn common_name(subject: &Name) -> Option<&str> {
-    let attributes = subject.0.iter().flat_map(|set| set.0.iter());
-    let name = &attributes.filter(|attribute| attribute.oid == COMMON_NAME).next_back()?.value;
+    let mut attributes = subject.0.iter().flat_map(|set| set.0.iter());
+    let name = &attributes.rfind(|attribute| attribute.oid == COMMON_NAME)?.value;
     // In other encodings, the same bytes are other letters.
     let is_readable = matches!(name.tag(), Tag::Utf8String | Tag::PrintableString);
     std::str::from_utf8(name.value()).ok().filter(|_| is_readable)

@@ -486,7 +486,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_write_without_an_answer_can_be_undone() {
-        let folder = test_stores::Folder::new();
+        let folder = test_stores::Folder::create();
         let store = folder.store();
         let registry = open(&store).await;
         set(&registry, "k", "a").await;

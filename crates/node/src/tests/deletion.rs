@@ -62,7 +62,7 @@ async fn a_deleted_child_tells_its_parent_first() {
 
 #[tokio::test]
 async fn a_deletion_goes_on_after_a_restart() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     let parent = start_family(&env).await;
     // Quarantine the parent, so that the child cannot report its close.
@@ -198,7 +198,7 @@ async fn damage(env: &TestEnv, store: &dyn Store, workflow_id: &str) {
 
 #[tokio::test]
 async fn an_unreadable_run_can_be_deleted() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     for workflow_id in ["open", "closed"] {
         env.start(workflow_id).await;
@@ -244,7 +244,7 @@ async fn an_unreadable_run_can_be_deleted() {
 
 #[tokio::test]
 async fn the_deletion_of_an_unreadable_child_is_reported_to_its_parent() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     let parent = start_family(&env).await;
     env.node.stop().await;
@@ -262,7 +262,7 @@ async fn the_deletion_of_an_unreadable_child_is_reported_to_its_parent() {
 
 #[tokio::test]
 async fn a_namespace_with_unreadable_runs_is_emptied() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     for i in 0..4 {
         env.start(&format!("order-{i}")).await;

@@ -14,7 +14,7 @@ use crate::shard::CallError;
 
 #[tokio::test]
 async fn a_node_that_stops_begins_nothing_more() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     env.start("order-1").await;
     env.work(vec![start_timer("t", Duration::from_secs(30))]).await;
@@ -27,7 +27,7 @@ async fn a_node_that_stops_begins_nothing_more() {
 
 #[tokio::test]
 async fn a_workflow_goes_on_after_a_restart() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     let run_id = env.start("order-1").await;
     let task = env.workflow_task().await;
@@ -51,7 +51,7 @@ async fn a_workflow_goes_on_after_a_restart() {
 
 #[tokio::test]
 async fn timers_that_came_due_while_the_node_was_down_fire() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     for i in 0..50 {
         env.start(&format!("order-{i}")).await;
@@ -83,7 +83,7 @@ async fn a_stopped_node_refuses() {
 
 #[tokio::test]
 async fn after_a_restart_the_oldest_task_of_all_shards_is_next() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     let ids: Vec<String> = (0..200).map(|number| format!("order-{number}")).collect();
     for id in &ids {
@@ -107,7 +107,7 @@ async fn after_a_restart_the_oldest_task_of_all_shards_is_next() {
 
 #[tokio::test]
 async fn a_slow_rate_limit_holds_over_a_restart() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     env.start("order-1").await;
     let task = env.workflow_task().await;
@@ -138,7 +138,7 @@ async fn a_slow_rate_limit_holds_over_a_restart() {
 
 #[tokio::test]
 async fn a_run_that_keeps_failing_is_left_alone_after_a_restart() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     let poll = async |env: &TestEnv, identity: &str, until: Instant| {
         let mut poll = env.poll("q");
@@ -166,7 +166,7 @@ async fn a_run_that_keeps_failing_is_left_alone_after_a_restart() {
 
 #[tokio::test]
 async fn task_ids_grow_over_all_lives() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let mut env = TestEnv::over(folder.store()).await;
     env.start("order-1").await;
     for life in ["first", "second", "third"] {

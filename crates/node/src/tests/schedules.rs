@@ -51,7 +51,7 @@ async fn create(env: &TestEnv, interval: Duration, overlap: Overlap) {
 
 #[tokio::test]
 async fn actions_that_came_due_while_the_node_was_down_happen_once() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     create(&env, MINUTE, Overlap::AllowAll).await;
     // The clock starts 20 s after a full minute.

@@ -101,7 +101,7 @@ async fn a_job_is_three_records() {
 
 #[tokio::test]
 async fn jobs_go_on_after_a_restart() {
-    let folder = Folder::new();
+    let folder = Folder::create();
     let env = TestEnv::over(folder.store()).await;
     start(&env, "started").await;
     let started = env.activity_task().await;

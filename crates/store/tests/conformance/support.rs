@@ -62,6 +62,7 @@ impl Drop for Folder {
     }
 }
 
+#[expect(deprecated, reason = "each field needs a value")]
 pub(crate) const ALWAYS_REDO: RedoPolicy = RedoPolicy {
     apply_after: Duration::from_secs(3600),
     bypass_after_start: 0,

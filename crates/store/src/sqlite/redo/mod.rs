@@ -66,11 +66,12 @@ pub struct RedoPolicy {
     /// How long an acknowledged batch must meet a damaged page before the store gives it up. SQLite also reports a failed read as damage,
     /// and the disk may recover from that.
     pub give_up_after: Duration,
-    /// Has no effect.
+    #[deprecated(note = "it has no effect")]
     pub inline_below: Duration,
 }
 
 impl Default for RedoPolicy {
+    #[expect(deprecated, reason = "each field needs a value")]
     fn default() -> Self {
         Self {
             apply_after: Duration::from_millis(100),
