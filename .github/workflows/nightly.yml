@@ -22,6 +22,8 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: samples/go/go.mod
+      # The tests install the official command line and the linters of the deployment with it.
+      - uses: mamba-org/setup-micromamba@v2
       - name: Install what the runner lacks
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt

@@ -12,7 +12,7 @@ pub(crate) trait Player: Default {
 }
 
 /// Random worlds: anything at any time, twice, late, stale or never. Every input is a line of a story, so that a failure
-/// prints a story that can be kept. `STEADFAST_FUZZ_SEEDS=100000` tries so many seeds. Gives the share of the worlds in
+/// prints a story that can be kept. Gives the share of the worlds in
 /// which the execution closed.
 pub(crate) fn worlds<P: Player>(
     seeds: u64,
@@ -20,10 +20,9 @@ pub(crate) fn worlds<P: Player>(
     next_line: fn(&mut Random) -> String,
 ) -> f64 {
     const STEPS: usize = 60;
-    let given = std::env::var("STEADFAST_FUZZ_SEEDS").ok();
-    let seeds = given.map_or(seeds, |text| text.parse().expect("a number"));
+    let seeds = self::seeds(seeds);
     let mut closed = 0;
-    for seed in 0..seeds {
+    for seed in seeds.clone() {
         let mut random = Random(seed);
         let mut script = P::default();
         let mut story = vec![start(&mut random)];
@@ -41,7 +40,7 @@ pub(crate) fn worlds<P: Player>(
         }
         closed += u32::from(has_closed);
     }
-    f64::from(closed) / seeds as f64
+    f64::from(closed) / seeds.count() as f64
 }
 
 /// SplitMix64. The same seed gives the same world.
@@ -65,4 +64,11 @@ impl Random {
     pub(crate) fn pick<'a>(&mut self, from: &[&'a str]) -> &'a str {
         from[self.below(from.len())]
     }
+}
+
+/// The seeds of a fuzz test: `STEADFAST_FUZZ_SEEDS` of them, from `STEADFAST_FUZZ_FROM` on.
+pub(crate) fn seeds(usual_count: u64) -> std::ops::Range<u64> {
+    let number = |name| std::env::var(name).ok().map(|text| text.parse().expect("a number"));
+    let from: u64 = number("STEADFAST_FUZZ_FROM").unwrap_or(0);
+    from..from + number("STEADFAST_FUZZ_SEEDS").unwrap_or(usual_count)
 }

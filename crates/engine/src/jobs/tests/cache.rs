@@ -166,6 +166,5 @@ fn run(seed: u64) {
 
 #[test]
 fn outcomes_do_not_depend_on_the_cache_or_on_crashes() {
-    let count = std::env::var("STEADFAST_FUZZ_SEEDS").map_or(20, |count| count.parse().unwrap());
-    (0..count).for_each(run);
+    crate::tests::random::seeds(20).for_each(run);
 }

@@ -115,8 +115,7 @@ fn random_tree(random: &mut Random, count: usize) -> Vec<Value> {
 
 #[test]
 fn each_parent_runs_once_with_all_its_children_whatever_crashes() {
-    for seed in 0..std::env::var("STEADFAST_FUZZ_SEEDS").map_or(10, |count| count.parse().unwrap())
-    {
+    for seed in crate::tests::random::seeds(10) {
         let (mut sets, jobs) = (Sets::with_faults(seed), random_tree(&mut Random(seed + 1), 80));
         let mut expected = BTreeMap::<_, BTreeSet<_>>::new();
         for job in &jobs[1..] {

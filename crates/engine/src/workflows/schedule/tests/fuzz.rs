@@ -91,7 +91,7 @@ enum Clients {
 
 #[test]
 fn random_lives_keep_count() {
-    for seed in 0..SEEDS {
+    for seed in crate::tests::random::seeds(SEEDS) {
         life(seed, Clients::All);
         life(seed, Clients::None);
     }

@@ -20,12 +20,10 @@ const STEPS: usize = 150;
 
 #[test]
 fn random_worlds_keep_the_invariants() {
-    let number = |name| std::env::var(name).ok().map(|text| text.parse().expect("a number"));
-    if let Some(seed) = number("STEADFAST_FUZZ_SEED") {
-        return world(seed);
+    if let Ok(seed) = std::env::var("STEADFAST_FUZZ_SEED") {
+        return world(seed.parse().expect("a number"));
     }
-    let from: u64 = number("STEADFAST_FUZZ_FROM").unwrap_or(0);
-    for seed in from..from + number("STEADFAST_FUZZ_SEEDS").unwrap_or(SEEDS) {
+    for seed in crate::tests::random::seeds(SEEDS) {
         world(seed);
     }
 }
