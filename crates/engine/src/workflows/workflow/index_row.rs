@@ -161,5 +161,6 @@ fn reported_problems(state: &State) -> Option<Vec<String>> {
 
 /// Whether enough attempts have failed for the run to report it.
 pub(crate) fn reports_problems(core: &Core) -> bool {
-    core.workflow_task.as_ref().is_some_and(|task| task.attempt > 5)
+    let both = core.workflow_task.as_ref().zip(core.workflow_task_problem.as_ref());
+    both.is_some_and(|(task, problem)| problem.failures(task.attempt) >= 5)
 }

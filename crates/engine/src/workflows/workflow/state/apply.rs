@@ -258,7 +258,7 @@ impl State {
         if counts && !was_sticky {
             self.core.workflow_task_attempt += 1;
             if let Some(problem) = &mut self.core.workflow_task_problem {
-                problem.first_attempts += 1;
+                problem.count_first_attempt();
             }
         } else {
             self.core.workflow_task_attempt = 1;

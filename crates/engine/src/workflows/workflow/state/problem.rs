@@ -61,6 +61,11 @@ impl Problem {
         }
     }
 
+    /// A signal that arrives while a workflow closes fails its task, too. But nothing is wrong with the code then.
+    pub(crate) fn count_first_attempt(&mut self) {
+        self.first_attempts += i32::from(!self.cause.ends_with("UnhandledCommand"));
+    }
+
     /// At least so many attempts have failed in a row, if the present one has this number.
     pub(crate) fn failures(&self, attempt: i32) -> i32 {
         self.first_attempts.max(attempt - 1)
