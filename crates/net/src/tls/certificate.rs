@@ -1,25 +1,36 @@
 //! What a certificate says: its names and its dates. Pure.
 //!
-//! `webpki` verifies certificates, but gives neither their dates nor their common name. `x509-cert` reads these.
+//! `webpki` verifies certificates, but gives neither their dates, their common name nor their extensions. `x509-cert` decodes the
+//! elements that lead to these, and no others. Its type for a whole certificate refuses some that TLS accepts, such as one with a private
+//! extension whose identifier is a UUID, or with a date before 1970.
 
 use std::net::IpAddr;
 
 use base::names::is_invisible;
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
 use jiff::{SignedDuration, Timestamp};
 use rustls::pki_types::{CertificateDer, ServerName};
-use webpki::{EndEntityCert, anchor_from_trusted_cert};
-use x509_cert::certificate::{CertificateInner, Raw, TbsCertificateInner};
+use webpki::EndEntityCert;
+use x509_cert::der::oid::AssociatedOid as _;
 use x509_cert::der::oid::db::rfc4519::COMMON_NAME;
-use x509_cert::der::{AnyRef, Decode as _, Encode as _, Tag, Tagged as _};
-use x509_cert::ext::pkix::SubjectAltName;
-use x509_cert::ext::pkix::name::GeneralName;
-use x509_cert::name::Name;
-use x509_cert::time::Time;
+use x509_cert::der::{AnyRef, Decode as _, SliceReader, Tag, TagNumber, Tagged as _};
+use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
 
 /// The longest name of a client, in bytes.
 const NAME_MAX: usize = 250;
 /// An end that is farther away is never near.
 const NEAR_MAX: SignedDuration = SignedDuration::from_hours(14 * 24);
+
+// Tags of X.509.
+const DNS_NAME: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber::N2 };
+const URI: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber::N6 };
+const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber::N0 };
+const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber::N3 };
+// Positions among the `fields` of a certificate.
+const ISSUER: usize = 2;
+const VALIDITY: usize = 3;
+const SUBJECT: usize = 4;
 
 /// The certificate of a client, which TLS has verified, and the CAs that may have vouched for it. TLS does not say which
 /// ones it has used. A CA too many only makes the server stricter.
@@ -35,47 +46,33 @@ impl<'a> Chain<'a> {
         client_cas: &'a [CertificateDer<'a>],
     ) -> Option<Self> {
         let (client, intermediates) = shown.split_first()?;
-        let parsed = Vec::from_iter(shown.iter().flat_map(EndEntityCert::try_from));
-        let is_issuer = |root: &&CertificateDer<'_>| {
-            let subject = anchor_from_trusted_cert(root).map(|anchor| anchor.subject);
-            subject.is_ok_and(|subject| parsed.iter().any(|it| it.issuer() == &*subject))
-        };
-        let roots = client_cas.iter().filter(is_issuer);
+        let issuers: Vec<_> = shown.iter().map(|it| field(it, ISSUER)).collect();
+        let roots = client_cas.iter().filter(|root| issuers.contains(&field(root, SUBJECT)));
         Some(Self { client, authorities: intermediates.iter().chain(roots).collect() })
     }
 
     /// The name of the client: the first URI among the alternative names, else the first DNS name, else the common name.
     /// `None` if that one is not valid or not fit for a log: a later one could name somebody else.
-    pub(crate) fn client_name(&self) -> Option<String> {
-        let client = signed_part(self.client)?;
-        let names = client.get::<SubjectAltName>().ok()?.map_or(Vec::new(), |(_, names)| names.0);
-        let uri = names.iter().find_map(|name| match name {
-            GeneralName::UniformResourceIdentifier(uri) => Some(uri.as_str()),
-            _ => None,
-        });
-        let dns_name = names.iter().find_map(|name| match name {
-            GeneralName::DnsName(name) => Some(name.as_str()),
-            _ => None,
-        });
-        let is_constrained = self.is_constrained();
-        let name = match (uri, dns_name) {
-            (Some(uri), _) if !is_constrained => Some(uri).filter(|uri| has_scheme(uri)),
+    pub(crate) fn client_name(&self) -> Option<&'a str> {
+        let names = extension(self.client, SubjectAltName::OID.as_bytes()).unwrap_or_default();
+        let first = |kind| elements(names).find(|(tag, _)| *tag == kind).map(|(_, name)| name);
+        // A CA that is limited to some DNS names could still write any URI and any common name.
+        let is_constrained = self
+            .authorities
+            .iter()
+            .any(|it| extension(it, NameConstraints::OID.as_bytes()).is_some());
+        let name = match (first(URI), first(DNS_NAME)) {
+            (Some(uri), _) if !is_constrained => {
+                std::str::from_utf8(uri).ok().filter(|uri| has_scheme(uri))
+            }
             (_, Some(name)) => {
                 let valid = EndEntityCert::try_from(self.client).ok()?.valid_dns_names().next();
-                valid.filter(|valid| *valid == name)
+                valid.filter(|valid| valid.as_bytes() == name)
             }
             _ if is_constrained => None,
-            _ => common_name(&client.subject),
+            _ => common_name(field(self.client, SUBJECT)?),
         };
-        let is_fit =
-            |name: &&str| (1..=NAME_MAX).contains(&name.len()) && !name.contains(is_invisible);
-        name.filter(is_fit).map(str::to_owned)
-    }
-
-    /// A CA that is limited to some DNS names could still write any URI and any common name.
-    fn is_constrained(&self) -> bool {
-        let mut anchors = self.authorities.iter().flat_map(|it| anchor_from_trusted_cert(it));
-        anchors.any(|anchor| anchor.name_constraints.is_some())
+        name.filter(|name| (1..=NAME_MAX).contains(&name.len()) && !name.contains(is_invisible))
     }
 
     /// When the first of the certificates expires. Some clients also send CAs that had expired before the handshake
@@ -110,17 +107,33 @@ pub(super) fn host(certificate: &CertificateDer<'_>, ip: IpAddr) -> Option<Strin
 }
 
 /// The last one, which is the most specific, as in Go and OpenSSL.
-fn common_name(subject: &Name) -> Option<&str> {
-    let mut attributes = subject.0.iter().flat_map(|set| set.0.iter());
-    let name = &attributes.rfind(|attribute| attribute.oid == COMMON_NAME)?.value;
+fn common_name(subject: &[u8]) -> Option<&str> {
+    let attributes = elements(subject).flat_map(|(_, set)| elements(set));
+    let names = attributes.filter_map(|(_, attribute)| {
+        let mut parts = elements(attribute);
+        (parts.next()?.1 == COMMON_NAME.as_bytes()).then(|| parts.next())
+    });
     // In other encodings, the same bytes are other letters.
-    let is_readable = matches!(name.tag(), Tag::Utf8String | Tag::PrintableString);
-    std::str::from_utf8(name.value()).ok().filter(|_| is_readable)
+    let (_, name) =
+        names.last()?.filter(|(tag, _)| matches!(tag, Tag::Utf8String | Tag::PrintableString))?;
+    std::str::from_utf8(name).ok()
 }
 
-/// What the issuer has signed.
-fn signed_part(certificate: &[u8]) -> Option<TbsCertificateInner<Raw>> {
-    Some(CertificateInner::<Raw>::from_der(certificate).ok()?.tbs_certificate)
+/// What the issuer has signed, from the serial number on.
+fn fields(certificate: &[u8]) -> impl Iterator<Item = (Tag, &[u8])> {
+    let signed = content(certificate).and_then(content).unwrap_or_default();
+    elements(signed).skip_while(|(tag, _)| *tag == VERSION)
+}
+
+fn field(certificate: &[u8], position: usize) -> Option<&[u8]> {
+    fields(certificate).nth(position).map(|(_, field)| field)
+}
+
+/// The content of the sequence that is the value of an extension.
+fn extension<'a>(certificate: &'a [u8], id: &[u8]) -> Option<&'a [u8]> {
+    let (_, all) = fields(certificate).find(|(tag, _)| *tag == EXTENSIONS)?;
+    let (_, found) = elements(content(all)?).find(|(_, it)| content(it) == Some(id))?;
+    content(elements(found).last()?.1)
 }
 
 /// When a certificate is valid.
@@ -132,13 +145,8 @@ pub struct Validity {
 
 impl Validity {
     pub fn of(certificate: &[u8]) -> Option<Self> {
-        let signed = items(*items(AnyRef::from_der(certificate).ok()?)?.first()?)?;
-        // The algorithm and the issuer come before it.
-        let validity = signed.into_iter().filter(|field| field.tag() == Tag::Sequence).nth(2)?;
-        let [from, until] = *items(validity)? else { return None };
-        let time = |time: AnyRef<'_>| Time::from_der(&time.to_der().ok()?).ok().map(timestamp);
-        // Go writes the year 1 if no beginning is set. `x509-cert` refuses a whole certificate with a time before 1970.
-        Some(Self { from: time(from).unwrap_or(Timestamp::UNIX_EPOCH), until: time(until)? })
+        let mut times = elements(field(certificate, VALIDITY)?).map(time);
+        Some(Self { from: times.next()??, until: times.next()?? })
     }
 
     /// Whether the certificate should have been renewed by now. Tools renew when a third of the time is left, and some
@@ -148,13 +156,32 @@ impl Validity {
     }
 }
 
-fn items(sequence: AnyRef<'_>) -> Option<Vec<AnyRef<'_>>> {
-    sequence.decode_as().ok()
+fn time((tag, content): (Tag, &[u8])) -> Option<Timestamp> {
+    let text = std::str::from_utf8(content).ok()?.strip_suffix('Z')?;
+    let century = match tag {
+        Tag::UtcTime if text < "50" => "20",
+        Tag::UtcTime => "19",
+        _ => "",
+    };
+    let text = format!("{century}{text}");
+    let (day, time) = text.split_at_checked(8)?;
+    let time: DateTime = format!("{day}T{time}").parse().ok()?;
+    // "No end" is written as the last second of the year 9999, which is a little too late for a timestamp.
+    Some(Offset::UTC.to_timestamp(time).unwrap_or(Timestamp::MAX))
 }
 
-/// "No end" is written as the last second of the year 9999, which is a little too late for a timestamp.
-fn timestamp(time: Time) -> Timestamp {
-    Timestamp::UNIX_EPOCH.checked_add(time.to_unix_duration()).unwrap_or(Timestamp::MAX)
+/// The content of the first DER element in `bytes`.
+fn content(bytes: &[u8]) -> Option<&[u8]> {
+    elements(bytes).next().map(|(_, content)| content)
+}
+
+/// The tags and contents of the DER elements in `bytes`, up to the first that is broken.
+fn elements(bytes: &[u8]) -> impl Iterator<Item = (Tag, &[u8])> {
+    let mut reader = SliceReader::new(bytes).ok();
+    std::iter::from_fn(move || {
+        let element = AnyRef::decode(reader.as_mut()?).ok()?;
+        Some((element.tag(), element.value()))
+    })
 }
 
 #[cfg(test)]
@@ -162,12 +189,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_may_have_no_beginning_and_no_end() {
-        let element = |tag: u8, content: &[u8]| [&[tag, content.len() as u8], content].concat();
-        let times = [element(0x18, b"00010101000000Z"), element(0x18, b"99991231235959Z")].concat();
-        let signed = [&[0x30, 0, 0x30, 0][..], &element(0x30, &times)].concat();
-        let validity = Validity::of(&element(0x30, &element(0x30, &signed)));
-        assert_eq!(validity, Some(Validity { from: Timestamp::UNIX_EPOCH, until: Timestamp::MAX }));
+    fn times_have_two_forms() {
+        for (tag, text, expected) in [
+            (Tag::UtcTime, "491231235959Z", Some("2049-12-31T23:59:59Z")),
+            (Tag::UtcTime, "500101000000Z", Some("1950-01-01T00:00:00Z")),
+            (Tag::GeneralizedTime, "20500101000000Z", Some("2050-01-01T00:00:00Z")),
+            (Tag::UtcTime, "2601010000Z", Some("2026-01-01T00:00:00Z")),
+            (Tag::UtcTime, "501301000000Z", None),
+            (Tag::UtcTime, "Z", None),
+        ] {
+            let found = time((tag, text.as_bytes())).map(|time| time.to_string());
+            assert_eq!(found.as_deref(), expected, "{text}");
+        }
+        assert_eq!(time((Tag::GeneralizedTime, b"99991231235959Z")), Some(Timestamp::MAX));
+    }
+
+    #[test]
+    fn broken_encodings_end_the_list() {
+        let read = |bytes| elements(bytes).collect::<Vec<_>>();
+        assert_eq!(
+            read(&[4, 1, 7, 2, 1, 8]),
+            [(Tag::OctetString, &[7][..]), (Tag::Integer, &[8][..])]
+        );
+        for broken in [&[4][..], &[4, 2, 7], &[4, 0x80], &[4, 0x82, 1], &[4, 0xff, 0]] {
+            assert!(read(broken).is_empty(), "{broken:?}");
+        }
     }
 
     #[test]
@@ -181,11 +227,13 @@ mod tests {
 
     #[test]
     fn a_common_name_counts_only_in_an_encoding_that_the_server_reads() {
-        let [utf8, printable, bmp] = [Tag::Utf8String, Tag::PrintableString, Tag::BmpString];
-        for (tag, name) in [(utf8, Some("op")), (printable, Some("op")), (bmp, None)] {
-            let subject =
-                [0x30, 13, 0x31, 11, 0x30, 9, 6, 3, 0x55, 4, 3, tag.octet(), 2, b'o', b'p'];
-            assert_eq!(common_name(&Name::from_der(&subject).unwrap()), name);
+        let attribute = |tag, name: u8| [0x31, 10, 0x30, 8, 6, 3, 0x55, 4, 3, tag, 1, name];
+        let [utf8, printable, universal, bmp] = [0x0c, 0x13, 0x1c, 0x1e];
+        for (tag, name) in
+            [(utf8, Some("b")), (printable, Some("b")), (universal, None), (bmp, None)]
+        {
+            let subject = [attribute(utf8, b'a'), attribute(tag, b'b')].concat();
+            assert_eq!(common_name(&subject), name);
         }
     }
 }
