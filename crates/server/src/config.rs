@@ -7,6 +7,7 @@ mod alerts;
 pub(crate) mod audit;
 mod cluster;
 mod file;
+mod log_level;
 mod mistake;
 pub(crate) mod moving;
 mod output;
@@ -32,7 +33,6 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::error::ErrorKind;
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use engine::search::search_attributes::{self, SearchAttributeType};
-use tracing_subscriber::filter::Targets;
 
 use self::access::AccessFlags;
 use self::alerts::AlertFlags;
@@ -345,7 +345,7 @@ pub(crate) struct Dev {
     pub dynamic_config_values: Vec<(String, serde_json::Value)>,
 
     /// What to log: debug, info, warn, error, never, or a filter by module.
-    #[arg(long, env = "STEADFAST_LOG_LEVEL", default_value = "warn", value_parser = parse_log_level)]
+    #[arg(long, env = "STEADFAST_LOG_LEVEL", default_value = "warn", value_parser = log_level::parse)]
     #[arg(value_hint = clap::ValueHint::Other)]
     pub log_level: String,
 
@@ -571,25 +571,6 @@ fn parse_truth_value(text: &str) -> Result<bool, String> {
         "true" | "t" | "1" => Ok(true),
         "false" | "f" | "0" => Ok(false),
         _ => Err("must be true or false".to_owned()),
-    }
-}
-
-/// A level, or a filter by module such as `warn,steadfast::shard=debug`.
-fn parse_log_level(text: &str) -> Result<String, String> {
-    const LEVELS: [&str; 7] = ["trace", "debug", "info", "warn", "error", "never", "off"];
-    // The filter takes a misspelt level for the name of a module, and then nothing else is logged.
-    let is_known =
-        |part: &str| part.contains('=') || LEVELS.contains(&part.to_ascii_lowercase().as_str());
-    let filter = match text.to_ascii_lowercase().as_str() {
-        "never" => "off",
-        // At these levels, libraries log a line for each frame of each connection.
-        "debug" => "info,steadfast=debug",
-        "trace" => "info,steadfast=trace",
-        _ => text,
-    };
-    match filter.parse::<Targets>() {
-        Ok(_) if text.split(',').all(is_known) => Ok(filter.to_owned()),
-        _ => Err("must be debug, info, warn, error, never, or a filter by module such as warn,steadfast::shard=debug".to_owned()),
     }
 }
 

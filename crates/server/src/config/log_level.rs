@@ -1,0 +1,77 @@
+//! `--log-level`.
+
+use tracing_subscriber::filter::Targets;
+
+/// Filters may name these modules as parts of `steadfast`. Each is now below the path in front.
+const IN_OTHER_CRATES: [(&str, &[&str]); 6] = [
+    ("steadfast_base", &["background", "clock", "error", "offload"]),
+    ("steadfast_net", &["connections", "tls", "web_client", "wire"]),
+    ("steadfast_telemetry", &["audit", "metrics", "traces"]),
+    (
+        "steadfast_node",
+        &[
+            "deployments",
+            "matching",
+            "peers",
+            "quotas",
+            "registry",
+            "shard",
+            "statistics",
+            "time_skipping",
+            "workers",
+        ],
+    ),
+    ("steadfast_node::outbound", &["functions", "nexus"]),
+    ("steadfast_node::registry", &["namespaces", "task_queues"]),
+];
+/// The same for modules that have another name.
+const RENAMED: [(&str, &str); 7] = [
+    ("access", "steadfast_access"),
+    ("batch", "steadfast_api::batch_driver"),
+    ("dev", "steadfast::run"),
+    ("grpc", "steadfast_api"),
+    ("http", "steadfast_http"),
+    ("moving", "steadfast_transfer"),
+    ("node", "steadfast_node"),
+];
+
+/// A level, or a filter by module such as `warn,steadfast_node::shard=debug`.
+pub(super) fn parse(text: &str) -> Result<String, String> {
+    const LEVELS: [&str; 7] = ["trace", "debug", "info", "warn", "error", "never", "off"];
+    // The filter takes a misspelt level for the name of a module, and then nothing else is logged.
+    let is_known =
+        |part: &str| part.contains('=') || LEVELS.contains(&part.to_ascii_lowercase().as_str());
+    let filter = match text.to_ascii_lowercase().as_str() {
+        "never" => "off",
+        // At these levels, libraries log a line for each frame of each connection.
+        "debug" => "info,steadfast=debug",
+        "trace" => "info,steadfast=trace",
+        _ => text,
+    };
+    match filter.parse::<Targets>() {
+        Ok(_) if text.split(',').all(is_known) => Ok(Vec::from_iter(filter.split(',').map(with_present_path)).join(",")),
+        _ => Err("must be debug, info, warn, error, never, or a filter by module such as warn,steadfast_node::shard=debug".to_owned()),
+    }
+}
+
+/// `steadfast::shard=debug` becomes `steadfast_node::shard=debug`.
+fn with_present_path(directive: &str) -> String {
+    let Some(path) = directive.strip_prefix("steadfast::") else { return directive.to_owned() };
+    let (module, rest) = path.split_at(path.find([':', '=']).unwrap_or(path.len()));
+    if let Some((parent, _)) = IN_OTHER_CRATES.iter().find(|(_, all)| all.contains(&module)) {
+        return format!("{parent}::{path}");
+    }
+    let renamed = RENAMED.iter().find(|(name, _)| *name == module);
+    renamed.map_or_else(|| directive.to_owned(), |(_, present)| format!("{present}{rest}"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_filter_finds_modules_in_other_crates() {
+        let given = "warn,steadfast::shard::step=debug,steadfast::grpc=info,steadfast::alerts=info";
+        let filter =
+            "warn,steadfast_node::shard::step=debug,steadfast_api=info,steadfast::alerts=info";
+        assert_eq!(super::parse(given).as_deref(), Ok(filter));
+    }
+}
