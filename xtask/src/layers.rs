@@ -2,25 +2,29 @@
 
 use std::path::Path;
 
-/// From the bottom. A part may only use those in earlier rows.
-type Layers = &'static [&'static [&'static str]];
-
-/// By the names that manifests give them.
-const CRATES: Layers = &[
-    &["proto", "prose", "filter"],
-    &["sdks", "client"],
-    &["engine", "store", "ui"],
-    &["base"],
-    &["net"],
-    &["telemetry"],
-    &["node"],
-    &["access", "transfer"],
-    &["api"],
-    &["http-port"],
-    &["server"],
+/// The arrows of the map, by the names that manifests give the crates. A crate may use all that its arrows reach.
+const CRATES: &[(&str, &[&str])] = &[
+    ("server", &["http-port", "transfer"]),
+    ("http-port", &["api", "ui"]),
+    ("api", &["access"]),
+    ("access", &["node"]),
+    ("transfer", &["node", "client"]),
+    ("node", &["telemetry"]),
+    ("telemetry", &["net"]),
+    ("net", &["base"]),
+    ("base", &["engine", "store"]),
+    ("engine", &["sdks", "filter"]),
+    ("store", &["filter"]),
+    ("ui", &["sdks"]),
+    ("sdks", &["proto", "prose"]),
+    ("client", &["proto"]),
+    ("proto", &[]),
+    ("prose", &[]),
+    ("filter", &[]),
 ];
 
-const ENGINE: Layers = &[
+/// From the bottom. A layer may only use those in earlier rows.
+const ENGINE: &[&[&str]] = &[
     &["values"],
     &["search", "routing"],
     &["machine"],
@@ -33,8 +37,12 @@ const ENGINE: Layers = &[
 /// A larger crate is too much to learn at once, and slow to compile. The engine is one job, and has layers instead.
 const CRATE_LINES_MAX: usize = 30_000;
 
-fn row(layers: Layers, part: &str) -> Option<usize> {
-    layers.iter().position(|row| row.contains(&part))
+fn arrows(name: &str) -> Option<&'static [&'static str]> {
+    CRATES.iter().find(|(known, _)| *known == name).map(|(_, arrows)| *arrows)
+}
+
+fn reaches(from: &str, to: &str) -> bool {
+    arrows(from).unwrap_or_default().iter().any(|next| *next == to || reaches(next, to))
 }
 
 fn name_of(folder: &Path) -> &str {
@@ -56,14 +64,16 @@ pub(crate) fn check_crate(
     if lines > CRATE_LINES_MAX && name != "engine" {
         faults.push(format!("{}: {lines} lines, more than {CRATE_LINES_MAX}", folder.display()));
     }
-    let own = row(CRATES, name);
-    // The programs that test and measure may use everything.
-    let Some(own) = own else { return };
-    let used = manifest.lines().filter_map(|line| line.split(['.', ' ']).next());
-    for used in used.filter(|used| row(CRATES, used).is_some_and(|other| other >= own)) {
+    // The programs that test and measure may use everything, and so may tests.
+    if arrows(name).is_none() {
+        return;
+    }
+    let lines = manifest.lines().take_while(|line| *line != "[dev-dependencies]");
+    let used = lines.filter_map(|line| line.split(['.', ' ']).next());
+    for used in used.filter(|used| arrows(used).is_some() && !reaches(name, used)) {
         faults.push(format!("{}: {name} may not use {used}", folder.display()));
     }
-    if name != "engine" && Some(own) < row(CRATES, "base") {
+    if name != "engine" && !reaches(name, "engine") {
         return;
     }
     for (file, _) in files.iter().filter(|(file, text)| lacks_arrows(folder, file, text)) {
@@ -80,7 +90,8 @@ fn lacks_arrows(folder: &Path, file: &Path, text: &str) -> bool {
 
 /// Whether one part of the engine may import another.
 pub(crate) fn may_use_in_engine(from: &str, to: &str) -> bool {
-    row(ENGINE, to).zip(row(ENGINE, from)).is_some_and(|(to, from)| to < from)
+    let row = |layer| ENGINE.iter().position(|row| row.contains(&layer));
+    row(to).zip(row(from)).is_some_and(|(to, from)| to < from)
 }
 
 #[cfg(test)]
