@@ -1,6 +1,6 @@
 //! The rules: pure machines, matching, list filters.
 //!
-//! May depend on `proto` and on pure libraries: no tokio, no async, no I/O, no clock, no randomness, no log lines.
+//! May use `proto`, `sdks`, `prose`, `filter` and pure libraries: no tokio, no async, no I/O, no clock, no randomness, no log lines.
 //! Time, random numbers and ids are arguments. Only this crate decides what an input does to an execution.
 //!
 //! Its layers, from the bottom. Each may use those before it, and `cargo xtask tidy` checks that.

@@ -1,7 +1,7 @@
 //! Bytes on the network: [`connections`] and their limits, [`tls`], gRPC's frames ([`wire`]), and requests to other servers
 //! ([`web_client`]).
 //!
-//! May use `base`. It knows no RPC.
+//! May use `base` and all below it. It knows no RPC.
 
 pub mod connections;
 pub mod tls;

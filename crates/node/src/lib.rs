@@ -8,7 +8,7 @@
 //! - `health`: whether the node accepts work. `delete_namespace`: deletes all that a deleted namespace has.
 //! - [`time_skipping`]: a clock for tests of workflows.
 //!
-//! May use `telemetry`, `net` and `base`. It knows no credential, route or flag.
+//! May use `telemetry` and all below it. It knows no credential, route or flag.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]

@@ -1,5 +1,5 @@
 //! What the server knows about Temporal's SDKs: how they wrap errors, print stack frames, write markers, and which activities they
-//! run by themselves. Each language has one file that fills in an `Sdk`. This crate is pure, and uses only the API's types.
+//! run by themselves. Each language has one file that fills in an `Sdk`. This crate is pure, and may use `proto` and `prose`.
 //!
 //! - [`failure`]: a failure in a few words, and its group. [`said`]: the phrases that mean the same in each SDK.
 //! - [`marker`]: local activities. [`session`]: Go's sessions.

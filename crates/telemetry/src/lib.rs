@@ -1,7 +1,7 @@
 //! What the server tells operators about its work: the [`audit`] log, [`metrics`] and [`traces`]. A [`call_context`] carries the audit
 //! entry and the trace of a call.
 //!
-//! May use `net` and `base`. It knows no shard.
+//! May use `net` and all below it. It knows no shard.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]

@@ -23,7 +23,7 @@
 //! 7. If callers need more than the state, add a variant to [`Reply`].
 //! 8. Write stories and random worlds for `tests/world.rs`, which checks the invariants of all kinds.
 //! 9. In the server, `Shards::start_execution` and `Shards::step` take the inputs (implement `From` for [`Input`]), and
-//!    `Shards::read_execution` reads the state. Lists use the division.
+//!    `Shards::read_execution` reads the state. Its `Kind::division` keeps its rows out of lists of workflows.
 //!
 //! May use the machines of all kinds, and all below them.
 

@@ -61,7 +61,7 @@ impl Problem {
         }
     }
 
-    /// A signal that arrives while a workflow closes fails its task, too. But nothing is wrong with the code then.
+    /// An event that arrives while a workflow closes fails its task, too. But nothing is wrong with the code then.
     pub(crate) fn count_first_attempt(&mut self) {
         self.first_attempts += i32::from(!self.cause.ends_with("UnhandledCommand"));
     }
