@@ -69,7 +69,10 @@ pub(super) fn text<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
 /// The values of each name in a query.
 pub(super) fn query(query: Option<&str>) -> BTreeMap<String, Vec<String>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
-    for (name, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned() {
+    // A name without `=` has no value, not an empty one.
+    let pairs = query.unwrap_or_default().split('&').filter(|pair| pair.contains('='));
+    for (name, value) in pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()).into_owned())
+    {
         all.entry(name).or_default().push(value);
     }
     all
