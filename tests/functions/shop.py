@@ -121,10 +121,11 @@ class Shop:
 
 def counts_survive(shop, app, *faults):
     """Runs count to 30 while the faults happen. A fault may repeat a step that was not acknowledged, but no run may go back."""
-    runs, steps = range(5), 30
-    events = shop.send_all([{"name": "count", "data": {"run": run, "steps": steps}} for run in runs])
-    for fault in faults:
+    runs, steps, events = range(3 * len(faults)), 30, []
+    for index, fault in enumerate(faults):
         before = len(app.logged("count"))
+        # Each fault gets new runs, because the earlier ones may end while a node restarts.
+        events += shop.send_all([{"name": "count", "data": {"run": run, "steps": steps}} for run in runs[index :: len(faults)]])
         eventually(lambda: len(app.logged("count")) >= before + 10, PATIENCE, every=0.005)
         fault()
     for event in events:

@@ -106,7 +106,9 @@ test('a backfill counts its runs first', async () => {
   await page.getByRole('button', { name: 'Count the runs' }).click();
   assert.equal(await text(page, 'td[data-l=runs]'), '4');
   await page.getByRole('button', { name: 'Backfill past' }).click();
-  await until(async () => Number((await s.describe('past')).info.actionCount) === 4, 'four runs');
+  // At each quarter of an hour, the schedule also starts a run by itself.
+  const isBackfilled = (action) => Number(action.scheduleTime.seconds) < Date.UTC(2026, 2, 18) / 1000;
+  await until(async () => (await s.describe('past')).info.recentActions.filter(isBackfilled).length === 4, 'four runs');
   await page.goto(`${page.url()}?month=2026-03`);
   assert.match(await text(page, '#month'), /March 2026.*The clocks go forward on 29 March/s);
   assert.match(await text(page, '#month td:has-text("17")'), /^17\s+4$/);
