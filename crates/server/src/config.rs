@@ -1,6 +1,8 @@
 //! The command line: `steadfast dev`, with the flags of the reference's `temporal server start-dev`, so that existing
 //! scripts work, and the commands for people (`tools`).
 
+#![allow(rustdoc::bare_urls, reason = "the comments of flags are their help")]
+
 mod access;
 pub(crate) mod access_command;
 mod alerts;

@@ -1,6 +1,6 @@
 //! Moves data out of a store and into one, without a server (docs/moving.md, docs/backup.md).
 //!
-//! - [`export`] and [`import`] move a whole store, in the [`format`] of an export.
+//! - [`export`] and [`import`] move a whole store, in the [`mod@format`] of an export.
 //! - [`temporal`] takes namespaces over from a Temporal server.
 //! - [`backup`] copies a SQLite file, and puts a copy back.
 //! - [`place`]: where a store is. [`target`]: a store that an import writes. [`notes`]: keep servers off an unfinished import.

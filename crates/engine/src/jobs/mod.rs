@@ -9,7 +9,7 @@
 //! - [`notes`]: what sets tell each other. [`wake_ups`]: workers that were told of a job.
 //! - [`request`]: jobs that workflows and schedules add.
 //! - [`read`]: the operations that need nothing but the store.
-//! - [`validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
+//! - [`mod@validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
 //!
 //! May use `owned_rows`, `machine` and all below them.
 

@@ -36,7 +36,7 @@ const SEARCHED: usize = 1000;
 /// How many entries one call counts.
 const COUNTED: usize = 10_000;
 
-/// Carries out a [valid](super::validate) operation of the class `Read`. `found` has the results of its queries so far.
+/// Carries out a [valid](fn@super::validate) operation of the class `Read`. `found` has the results of its queries so far.
 ///
 /// # Errors
 /// The next query. The caller adds its result to `found`, and calls again.

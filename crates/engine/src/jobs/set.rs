@@ -94,7 +94,7 @@ pub(crate) fn start(
 }
 
 impl State {
-    /// Takes a batch of [valid](super::validate) operations. Only an operation that is alone in its batch can wait.
+    /// Takes a batch of [valid](fn@super::validate) operations. Only an operation that is alone in its batch can wait.
     pub fn submit(&mut self, batch: Batch, now: Timestamp) -> Ticket {
         let mut task = Task { batch, ..Task::default() };
         let wait_ms = match task.first() {

@@ -5,7 +5,7 @@
 //! - [`definition`]: the definition, its annotated paths, and how a request finds its RPC.
 //! - [`fields`]: path and query parameters as fields of a message.
 //! - [`json`]: messages as JSON, with payloads in their short form.
-//! - [`format`]: the form of JSON that a client sends and wants.
+//! - [`mod@format`]: the form of JSON that a client sends and wants.
 //! - [`headers`]: the headers that are passed on.
 //! - [`openapi`]: the definition as OpenAPI documents.
 //!

@@ -9,7 +9,7 @@
 //! stalled when its client has stopped sending or reading, or when its calls stay unanswered. The server never closes a
 //! connection that still transfers data, except for a WebSocket with a large message for which there is no room.
 //!
-//! - [`accept`]: the loop behind each port.
+//! - [`mod@accept`]: the loop behind each port.
 //! - [`closing`]: which connections to close when others need the room.
 //! - [`calls`]: a gRPC call, from its headers to the last byte that the client receives.
 //! - [`frames`]: reads the headers of a client's HTTP/2 frames. [`gather`]: sends small frames together.

@@ -247,7 +247,7 @@ pub fn line(
     line_at(&keys::claim(run_id, number), catalog, found)
 }
 
-/// As [`line`], for a workflow or an activity.
+/// As [`fn@line`], for a workflow or an activity.
 ///
 /// # Errors
 /// The next query.

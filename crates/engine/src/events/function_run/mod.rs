@@ -4,7 +4,7 @@
 //! - [`state`]: the fold. [`execution_state`]: what the shard asks. [`describe`]: what people see.
 //! - [`input`]: the inputs, and what follows each of them. [`calls`]: when the app is called, and again.
 //! - [`request`]: the body of a call. [`answer`]: what the app says. [`steps`]: what its operations do.
-//! - [`start`], [`close`]: the two ends of a run.
+//! - [`mod@start`], [`close`]: the two ends of a run.
 //! - [`defer`]: functions that start after it. [`annotations`]: its metadata and spans. [`prices`]: what its models cost.
 //! - [`endpoint`]: a run that an HTTP request has started. [`stream`]: what its client reads.
 

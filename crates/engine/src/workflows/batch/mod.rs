@@ -1,9 +1,9 @@
 //! Batch operations: one operation on many executions, which a query finds or the request names
 //! (docs/behaviour.md#batch-operations). The server lists the targets and calls the API for each of them.
 //!
-//! - [`validate`]: checks requests.
+//! - [`mod@validate`]: checks requests.
 //! - [`operation`]: the API request for each target.
-//! - [`reset_point`]: the event that a reset goes back to.
+//! - [`mod@reset_point`]: the event that a reset goes back to.
 //! - [`reset_target`]: the runs that are reset.
 //! - [`job`]: a job and its progress. [`state`]: the execution that keeps both.
 

@@ -1,4 +1,4 @@
-//! Namespaces, and this cluster's id, in the [registry](crate::registry).
+//! Namespaces, and this cluster's id, in the [registry].
 
 mod emptied;
 mod lookup;

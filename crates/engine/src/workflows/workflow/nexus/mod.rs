@@ -4,7 +4,7 @@
 //!
 //! - [`ask`]: the requests. [`answered`]: their answers.
 //! - [`record`]: the events about operations.
-//! - [`completed`]: an operation's result arrives. [`callback`]: this execution's own result is sent.
+//! - [`mod@completed`]: an operation's result arrives. [`callback`]: this execution's own result is sent.
 
 mod answered;
 mod ask;
