@@ -14,7 +14,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use webpki::EndEntityCert;
 use x509_cert::der::oid::AssociatedOid as _;
 use x509_cert::der::oid::db::rfc4519::COMMON_NAME;
-use x509_cert::der::{AnyRef, Decode as _, SliceReader, Tag, TagNumber, Tagged as _};
+use x509_cert::der::{AnyRef, Decode as _, Reader as _, SliceReader, Tag, TagNumber, Tagged as _};
 use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
 
 /// The longest name of a client, in bytes.
@@ -55,6 +55,9 @@ impl<'a> Chain<'a> {
     /// `None` if that one is not valid or not fit for a log: a later one could name somebody else.
     pub(crate) fn client_name(&self) -> Option<&'a str> {
         let names = extension(self.client, SubjectAltName::OID.as_bytes()).unwrap_or_default();
+        if !is_whole(names) {
+            return None;
+        }
         let first = |kind| elements(names).find(|(tag, _)| *tag == kind).map(|(_, name)| name);
         // A CA that is limited to some DNS names could still write any URI and any common name.
         let is_constrained = self
@@ -108,10 +111,13 @@ pub(super) fn host(certificate: &CertificateDer<'_>, ip: IpAddr) -> Option<Strin
 
 /// The last one, which is the most specific, as in Go and OpenSSL.
 fn common_name(subject: &[u8]) -> Option<&str> {
+    if !is_whole(subject) || !elements(subject).all(|(_, set)| is_whole(set)) {
+        return None;
+    }
     let attributes = elements(subject).flat_map(|(_, set)| elements(set));
     let names = attributes.filter_map(|(_, attribute)| {
         let mut parts = elements(attribute);
-        (parts.next()?.1 == COMMON_NAME.as_bytes()).then(|| parts.next())
+        parts.next().is_none_or(|(_, id)| id == COMMON_NAME.as_bytes()).then(|| parts.next())
     });
     // In other encodings, the same bytes are other letters.
     let (_, name) =
@@ -145,7 +151,12 @@ pub struct Validity {
 
 impl Validity {
     pub fn of(certificate: &[u8]) -> Option<Self> {
-        let mut times = elements(field(certificate, VALIDITY)?).map(time);
+        let validity = field(certificate, VALIDITY)?;
+        if !is_whole(validity) {
+            // TLS does not read the dates of a CA, so one with broken dates must count as expired.
+            return Some(Self { from: Timestamp::UNIX_EPOCH, until: Timestamp::UNIX_EPOCH });
+        }
+        let mut times = elements(validity).map(time);
         Some(Self { from: times.next()??, until: times.next()?? })
     }
 
@@ -173,6 +184,17 @@ fn time((tag, content): (Tag, &[u8])) -> Option<Timestamp> {
 /// The content of the first DER element in `bytes`.
 fn content(bytes: &[u8]) -> Option<&[u8]> {
     elements(bytes).next().map(|(_, content)| content)
+}
+
+/// Whether [`elements`] finds all that is in `bytes`. A broken element could hide a name.
+fn is_whole(bytes: &[u8]) -> bool {
+    let Ok(mut reader) = SliceReader::new(bytes) else { return false };
+    while !reader.is_finished() {
+        if AnyRef::decode(&mut reader).is_err() {
+            return false;
+        }
+    }
+    true
 }
 
 /// The tags and contents of the DER elements in `bytes`, up to the first that is broken.
@@ -214,6 +236,15 @@ mod tests {
         for broken in [&[4][..], &[4, 2, 7], &[4, 0x80], &[4, 0x82, 1], &[4, 0xff, 0]] {
             assert!(read(broken).is_empty(), "{broken:?}");
         }
+    }
+
+    #[test]
+    fn a_length_that_is_not_der_hides_no_name_and_no_end() {
+        let name = |letter: u8| [0x30, 8, 6, 3, 0x55, 4, 3, 0x0c, 1, letter];
+        let subject = [&[0x31, 10][..], &name(b'a'), &[0x31, 0x81, 10], &name(b'b')].concat();
+        assert_eq!([common_name(&subject[..12]), common_name(&subject)], [Some("a"), None]);
+        let certificate = [0x30, 14, 0x30, 12, 2, 0, 0x30, 0, 0x30, 0, 0x30, 4, 0x17, 0x81, 1, 0];
+        assert_eq!(Validity::of(&certificate).unwrap().until, Timestamp::UNIX_EPOCH);
     }
 
     #[test]
