@@ -40,7 +40,7 @@ use std::time::Duration;
 use base::background::Vital;
 use base::clock::{Clock, SystemClock};
 use base::error::WireError;
-use base::sync::{Mutex, lock};
+use base::sync::Mutex;
 use bytes::Bytes;
 use engine::values::limits::Limits;
 use engine::values::time::Timestamp;
@@ -59,7 +59,9 @@ pub use self::calls::update::{UpdateWait, UpdateWithStartError, Updated};
 use self::cluster::events::OwnEvents;
 pub use self::cluster::state::in_time;
 use self::diagnosis::census::Census;
+use self::diagnosis::running::keep_statistics;
 pub use self::diagnosis::stranded::LISTED_MAX;
+use self::diagnosis::unserved::Unserved;
 pub use self::health::Fault;
 use self::health::Liveness;
 use crate::deployments::Deployments;
@@ -172,7 +174,7 @@ pub struct Node {
     asking_disk: Arc<tokio::sync::Mutex<()>>,
     pub poll_hold_max: Duration,
     /// Writes the statistics.
-    keeper: Mutex<Option<JoinHandle<()>>>,
+    keeper: JoinHandle<()>,
 }
 
 /// The work that the shards hand to the parts above the node.
@@ -245,7 +247,10 @@ impl Node {
         });
         release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
         let nexus = Nexus { endpoints, tasks: Arc::default(), breakers: Arc::default() };
-        let for_statistics = Arc::clone(&namespaces);
+        let started = options.clock.now();
+        let unserved = Unserved::new(&shards, &matching, started);
+        let keeper =
+            keep_statistics(statistics.clone(), store.clone(), unserved, namespaces.clone());
         let outside_calls = OutsideCalls {
             executions: Executions { shards: shards.clone(), namespaces },
             matching: matching.clone(),
@@ -273,7 +278,7 @@ impl Node {
             metrics,
             census: Census::default(),
             own_events: OwnEvents::default(),
-            started: options.clock.now(),
+            started,
             queries: PendingRequests::default(),
             nexus,
             store,
@@ -285,9 +290,8 @@ impl Node {
             fault_noticed: Mutex::default(),
             asking_disk: Arc::default(),
             poll_hold_max: options.poll_hold_max,
-            keeper: Mutex::default(),
+            keeper,
         });
-        *lock(&node.keeper) = Some(node.keep_statistics(for_statistics));
         Ok((node, Handed { batch_operations, function_offers }))
     }
 
@@ -324,9 +328,7 @@ impl Node {
             self.queries.abandon_all();
             peers.finish_calls().await;
         }
-        if let Some(keeper) = lock(&self.keeper).take() {
-            keeper.abort();
-        }
+        self.keeper.abort();
         if let Err(error) = self.statistics.write(self.store.as_ref()).await {
             tracing::debug!(%error, "the last statistics are not stored");
         }

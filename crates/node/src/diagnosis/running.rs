@@ -10,32 +10,37 @@ use store::{Column, Filter, Store, Value};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
+use super::unserved::Unserved;
 use crate::Node;
 use crate::registry::namespaces::NamespaceById;
+use crate::statistics::Statistics;
 use crate::visibility::open;
 
-impl Node {
-    /// Writes the statistics now and then, as long as the node runs.
-    pub(crate) fn keep_statistics(&self, namespaces: Arc<dyn NamespaceById>) -> JoinHandle<()> {
-        let (statistics, store) = (Arc::clone(&self.statistics), Arc::clone(&self.store));
-        let unserved = self.unserved();
-        restarting("keep statistics", move || {
-            let (count_in, namespaces) = (Arc::clone(&store), Arc::clone(&namespaces));
+/// Writes the statistics now and then, until the task is aborted.
+pub(crate) fn keep_statistics(
+    statistics: Arc<Statistics>,
+    store: Arc<dyn Store>,
+    unserved: Unserved,
+    namespaces: Arc<dyn NamespaceById>,
+) -> JoinHandle<()> {
+    restarting("keep statistics", move || {
+        let (count_in, namespaces) = (Arc::clone(&store), Arc::clone(&namespaces));
+        let unserved = unserved.clone();
+        let count_stuck = move |id: Uuid| {
+            let (store, namespaces) = (Arc::clone(&count_in), Arc::clone(&namespaces));
             let unserved = unserved.clone();
-            let count_stuck = move |id: Uuid| {
-                let (store, namespaces) = (Arc::clone(&count_in), Arc::clone(&namespaces));
-                let unserved = unserved.clone();
-                async move {
-                    let stuck = unserved.stuck(id).await.filter;
-                    let namespace = namespaces.namespace_by_id(id).known()?;
-                    let counts = by_type(store.as_ref(), &namespace, &stuck).await.ok()?;
-                    Some(counts.into_iter().map(|(_, count)| count).sum())
-                }
-            };
-            Arc::clone(&statistics).keep(Arc::clone(&store), count_stuck)
-        })
-    }
+            async move {
+                let stuck = unserved.stuck(id).await.filter;
+                let namespace = namespaces.namespace_by_id(id).known()?;
+                let counts = by_type(store.as_ref(), &namespace, &stuck).await.ok()?;
+                Some(counts.into_iter().map(|(_, count)| count).sum())
+            }
+        };
+        Arc::clone(&statistics).keep(Arc::clone(&store), count_stuck)
+    })
+}
 
+impl Node {
     /// The open workflows of a namespace, by type.
     ///
     /// # Errors

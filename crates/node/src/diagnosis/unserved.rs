@@ -24,7 +24,7 @@ use super::stranded::{
 use crate::Node;
 use crate::matching::{ListedQueue, Matching, Part, QueueKind, Survey};
 use crate::peers::id_of;
-use crate::shard::RunningAttempts;
+use crate::shard::{RunningAttempts, Shards};
 use crate::visibility::stuck;
 
 /// Among how many task queues those without a worker are found. Those whose tasks wait longest come first.
@@ -69,8 +69,7 @@ pub struct Counted {
 
 impl Node {
     pub fn unserved(&self) -> Unserved {
-        let attempts = self.shards.running_attempts().clone();
-        Unserved { matching: self.matching.clone(), attempts, started: self.started }
+        Unserved::new(&self.shards, &self.matching, self.started)
     }
 
     /// A survey that has asked no other node yet.
@@ -80,6 +79,11 @@ impl Node {
 }
 
 impl Unserved {
+    /// `started` is when the node started.
+    pub(crate) fn new(shards: &Shards, matching: &Matching, started: Timestamp) -> Self {
+        Self { matching: matching.clone(), attempts: shards.running_attempts().clone(), started }
+    }
+
     fn survey(&self) -> Survey {
         Survey::new(self.matching.clone(), self.started)
     }
