@@ -155,7 +155,8 @@ fn wait_until_healthy(port: u16) -> Result<(), String> {
         if Instant::now() > deadline {
             return Err("the server did not start".to_owned());
         }
-        std::thread::yield_now();
+        #[expect(clippy::disallowed_methods, reason = "the pause between two checks")]
+        std::thread::sleep(Duration::from_millis(10));
     }
     Ok(())
 }
