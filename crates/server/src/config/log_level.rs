@@ -2,7 +2,7 @@
 
 use tracing_subscriber::filter::Targets;
 
-/// Filters may name these modules as parts of `steadfast`. Each is now below the path in front.
+/// Filters may name these modules as parts of `steadfast`. Each lies below the path in front of it.
 const IN_OTHER_CRATES: [(&str, &[&str]); 6] = [
     ("steadfast_base", &["background", "clock", "error", "offload"]),
     ("steadfast_net", &["connections", "tls", "web_client", "wire"]),
