@@ -1,7 +1,7 @@
 # syntax=docker/dockerfile:1
-# The server's image (docs/deployment.md#the-image): docker build --tag steadfast:0.1.0 .
+# The server's image (docs/operate/deployment.md#the-image): docker build --tag steadfast:0.1.0 .
 
-# `release`, or `trained` for a program that needs less CPU (docs/performance.md#a-trained-build).
+# `release`, or `trained` for a program that needs less CPU (docs/reference/performance.md#a-trained-build).
 ARG BUILD=release
 
 # All stages have the same Debian release, because the program uses its C library.

@@ -1,4 +1,4 @@
-# Builds the archives, the image and the chart (docs/deployment.md#releases). A tag such as v0.1.0 publishes them. A run
+# Builds the archives, the image and the chart (docs/operate/deployment.md#releases). A tag such as v0.1.0 publishes them. A run
 # by hand on a branch only builds.
 name: release
 

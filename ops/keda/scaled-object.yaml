@@ -1,5 +1,5 @@
 # Scales the Deployment `orders-worker` by the backlog of the task queue `orders`. Needs KEDA 2.17.2 or newer.
-# docs/runbooks/scaling-workers.md says how to make the secret, and what can go wrong.
+# docs/operate/runbooks/scaling-workers.md says how to make the secret, and what can go wrong.
 apiVersion: keda.sh/v1alpha1
 kind: TriggerAuthentication
 metadata:

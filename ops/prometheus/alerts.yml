@@ -1,4 +1,4 @@
-# Alert rules for Steadfast. ops/README.md says how to use and adapt them, and docs/metrics.md what the metrics mean.
+# Alert rules for Steadfast. ops/README.md says how to use and adapt them, and docs/reference/metrics.md what the metrics mean.
 # "critical" should wake somebody up. "warning" can wait for the morning.
 
 groups:

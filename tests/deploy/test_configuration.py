@@ -1,4 +1,4 @@
-"""The configuration file (docs/configuration.md)."""
+"""The configuration file (docs/reference/configuration.md)."""
 
 import re
 
@@ -120,6 +120,6 @@ def test_other_commands_take_the_keys_that_they_have(run):
 
 
 def test_the_example_of_the_documentation_is_valid(run):
-    [example] = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/configuration.md").read_text(), re.DOTALL)
+    [example] = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/reference/configuration.md").read_text(), re.DOTALL)
     # The server says this only about a file whose keys and values are all valid.
     assert "exclude each other" in run(example, "dev", "--config", "s.toml", "--in-memory").stderr

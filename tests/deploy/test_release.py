@@ -30,7 +30,7 @@ def test_the_images_build_gets_all_files_that_it_reads():
     for source in ROOT.glob("crates/*/src/**/*.rs"):
         paths = re.findall(r'include_(?:str|bytes)!\(\s*(?:concat!\(\s*)?"(\.\./[^"]+)"', source.read_text())
         needed += [(source.parent / path).resolve() for path in paths]
-    assert ROOT / "docs/runbooks" in needed
+    assert ROOT / "docs/operate/runbooks" in needed
     training = ["bench/build-trained", "bench/jobs", "bench/servers.py", "tests/functions/measure.js", "tests/functions/package.json"]
     training += [f"clients/bullmq/{name}" for name in ("package.json", "package-lock.json", "src", "test")]
     needed += [ROOT / name for name in training]

@@ -1,4 +1,4 @@
-// Measures functions for docs/performance.md: node measure.js HTTP_ADDRESS PID_OF_THE_SERVER. The app has no SDK, so that it uses little CPU.
+// Measures functions for docs/reference/performance.md: node measure.js HTTP_ADDRESS PID_OF_THE_SERVER. The app has no SDK, so that it uses little CPU.
 import { once } from 'node:events';
 import { readFileSync, readdirSync } from 'node:fs';
 import { createServer, request } from 'node:http';

@@ -1,4 +1,4 @@
-"""Deferred functions, scores, metadata and spans (docs/defer-and-scores.md). The stories of the engine have the rules."""
+"""Deferred functions, scores, metadata and spans (docs/guides/defer-and-scores.md). The stories of the engine have the rules."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Durable endpoints (docs/durable-endpoints.md). The stories of the engine have the rules."""
+"""Durable endpoints (docs/guides/durable-endpoints.md). The stories of the engine have the rules."""
 
 import json
 from http.client import HTTPConnection

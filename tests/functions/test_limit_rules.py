@@ -1,4 +1,4 @@
-"""Limits per key for workflows and activities, with Temporal's Python SDK (docs/limits-per-key.md)."""
+"""Limits per key for workflows and activities, with Temporal's Python SDK (docs/guides/limits-per-key.md)."""
 
 import asyncio
 import collections

@@ -1,4 +1,4 @@
-"""Each SDK, in each mode (docs/functions.md)."""
+"""Each SDK, in each mode (docs/guides/functions.md)."""
 
 import pytest
 from client import eventually

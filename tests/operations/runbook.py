@@ -47,7 +47,7 @@ fi
 
 def blocks(name):
     """The blocks of a runbook by their names: each with its code, its role, and whether this is needed in `*`."""
-    text = (ROOT / "docs" / "runbooks" / f"{name}.md").read_text()
+    text = (ROOT / "docs" / "operate" / "runbooks" / f"{name}.md").read_text()
     found, end = {}, 0
     for block in _BLOCK.finditer(text):
         mark, label, code = block.groups()

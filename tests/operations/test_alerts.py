@@ -1,4 +1,4 @@
-"""The server's own alerts (docs/alerts.md). The rules about time have unit tests with a clock of their own."""
+"""The server's own alerts (docs/operate/alerts.md). The rules about time have unit tests with a clock of their own."""
 
 import base64
 import hashlib

@@ -1,4 +1,4 @@
-"""The drills of docs/backup.md: load, back up, destroy, restore, and everything continues."""
+"""The drills of docs/operate/backup.md: load, back up, destroy, restore, and everything continues."""
 
 import os
 import re
@@ -97,8 +97,8 @@ def test_a_damaged_backup_replaces_nothing(tmp_path):
 
 
 def test_the_drill_for_postgres(tmp_path, postgres):
-    name, page = postgres.create_database(), (ROOT / "docs" / "backup.md").read_text()
-    setup = re.search(r"```sql\n(.*?)```", (ROOT / "docs" / "postgresql.md").read_text(), re.DOTALL)[1]
+    name, page = postgres.create_database(), (ROOT / "docs/operate/backup.md").read_text()
+    setup = re.search(r"```sql\n(.*?)```", (ROOT / "docs/operate/postgresql.md").read_text(), re.DOTALL)[1]
     postgres.sql(setup, name)
     url = postgres.url(name).replace("postgres@", "steadfast@")
     path = os.pathsep.join([str(Path(program("psql")).parent), os.environ["PATH"]])

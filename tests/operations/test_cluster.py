@@ -1,4 +1,4 @@
-"""What one server keeps in memory must hold for a whole cluster (docs/cluster.md). A cluster is costly, so each test has
+"""What one server keeps in memory must hold for a whole cluster (docs/operate/cluster.md). A cluster is costly, so each test has
 several parts."""
 
 import traceback

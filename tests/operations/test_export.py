@@ -1,4 +1,4 @@
-"""`steadfast export` and `steadfast import` (docs/moving.md)."""
+"""`steadfast export` and `steadfast import` (docs/migrate/between-stores.md)."""
 
 import sqlite3
 import subprocess

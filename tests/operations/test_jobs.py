@@ -1,4 +1,4 @@
-"""Job queues on a server that is killed, protected, moved or cleaned up (docs/jobs.md). `clients/bullmq` tests their rules."""
+"""Job queues on a server that is killed, protected, moved or cleaned up (docs/guides/jobs.md). `clients/bullmq` tests their rules."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""The metrics, and the dashboard and alert rules in `ops/` (docs/metrics.md)."""
+"""The metrics, and the dashboard and alert rules in `ops/` (docs/reference/metrics.md)."""
 
 import json
 import re
@@ -448,13 +448,13 @@ def test_each_alert_rule_is_tested_and_has_a_runbook():
         )
         assert "summary: " in rule and "description: " in rule, name
         runbook = re.search(r"runbook_url: \S+/runbooks/(\S+)", rule)[1]
-        assert f"`{name}`" in (ROOT / f"docs/runbooks/{runbook}.md").read_text(), name
+        assert f"`{name}`" in (ROOT / f"docs/operate/runbooks/{runbook}.md").read_text(), name
 
 
 def test_each_alert_of_the_server_is_named_in_a_runbook():
-    table = (ROOT / "docs/alerts.md").read_text().split("| reason |")[1].split("\n\n")[0]
+    table = (ROOT / "docs/operate/alerts.md").read_text().split("| reason |")[1].split("\n\n")[0]
     reasons = set(re.findall(r"`(\w+)`", " ".join(re.findall(r"(?m)^\|(.*?)\|", table))))
-    runbooks = "".join(path.read_text() for path in (ROOT / "docs/runbooks").glob("*.md"))
+    runbooks = "".join(path.read_text() for path in (ROOT / "docs/operate/runbooks").glob("*.md"))
     signs = "".join(re.findall(r"(?s)## How you notice(.*?)\n## ", runbooks))
     assert [reason for reason in reasons if f"`{reason}`" not in signs] == []
 

@@ -60,7 +60,7 @@ def test_a_node_is_not_ready_while_the_disk_of_the_database_is_full(postgres):
 
 def test_the_feed_of_the_audit_log_gets_an_entry_that_appears_late(tmp_path, postgres):
     name = postgres.create_database()
-    script = re.search(r"<!-- run: feed -->\n```bash\n(.*?)```", (ROOT / "docs" / "audit-log.md").read_text(), re.DOTALL)[1]
+    script = re.search(r"<!-- run: feed -->\n```bash\n(.*?)```", (ROOT / "docs/operate/audit-log.md").read_text(), re.DOTALL)[1]
     with serving("--store", postgres.url(name), "--audit") as server:
         env = {"PATH": f"{Path(binary()).parent}{os.pathsep}{os.environ['PATH']}", "TEMPORAL_ADDRESS": server.address}
 

@@ -1,4 +1,4 @@
-"""Quotas of namespaces and of callers (docs/quotas.md)."""
+"""Quotas of namespaces and of callers (docs/operate/quotas.md)."""
 
 import asyncio
 import json

@@ -1,6 +1,6 @@
 """Every RPC and every HTTP route, called with every role.
 
-The rules come from docs/api-coverage.md, which a unit test keeps equal to the server's table. The requests are nearly
+The rules come from docs/reference/api-coverage.md, which a unit test keeps equal to the server's table. The requests are nearly
 empty, so most allowed calls fail for another reason.
 """
 
@@ -33,7 +33,7 @@ READING = "Count Describe Explain Fetch Get List Poll Query Read Scan Summarize 
 
 def documented_rules():
     """The path, the access and the place of each RPC."""
-    page = (Path(__file__).parents[2] / "docs/api-coverage.md").read_text()
+    page = (Path(__file__).parents[2] / "docs/reference/api-coverage.md").read_text()
     rules = {}
     for line in page.split("<!-- generated -->")[1].splitlines():
         if heading := re.match(r"## ([\w.]+):", line):

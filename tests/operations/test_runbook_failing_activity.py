@@ -1,4 +1,4 @@
-"""docs/runbooks/failing-activity.md"""
+"""docs/operate/runbooks/failing-activity.md"""
 
 import asyncio
 import re

@@ -1,4 +1,4 @@
-"""docs/runbooks/full-disk.md"""
+"""docs/operate/runbooks/full-disk.md"""
 
 import os
 import resource

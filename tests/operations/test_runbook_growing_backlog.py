@@ -1,4 +1,4 @@
-"""docs/runbooks/growing-backlog.md"""
+"""docs/operate/runbooks/growing-backlog.md"""
 
 from runbook import QUEUE, Trial, counted, until
 from shop import Bank, Payment, results, start

@@ -1,4 +1,4 @@
-"""docs/runbooks/non-determinism.md"""
+"""docs/operate/runbooks/non-determinism.md"""
 
 import textwrap
 from datetime import timedelta

@@ -1,4 +1,4 @@
-"""docs/runbooks/replay-tests.md"""
+"""docs/operate/runbooks/replay-tests.md"""
 
 import asyncio
 import shutil

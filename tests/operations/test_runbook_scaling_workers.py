@@ -1,4 +1,4 @@
-"""docs/runbooks/scaling-workers.md, with the trigger of ops/keda. `test_keda.py` has the scaler's other modes."""
+"""docs/operate/runbooks/scaling-workers.md, with the trigger of ops/keda. `test_keda.py` has the scaler's other modes."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""docs/runbooks/slow-or-failing-server.md, and `steadfast runbook`"""
+"""docs/operate/runbooks/slow-or-failing-server.md, and `steadfast runbook`"""
 
 import asyncio
 import signal
@@ -56,7 +56,7 @@ def test_the_program_prints_every_runbook():
         return subprocess.run([binary(), "runbook", *name], capture_output=True, text=True)
 
     assert printed().stdout.startswith("# Runbooks")
-    for file in (ROOT / "docs/runbooks").glob("*.md"):
+    for file in (ROOT / "docs/operate/runbooks").glob("*.md"):
         lines = [line for line in file.read_text().splitlines() if not line.startswith("<!--")]
         assert printed(file.stem).stdout.splitlines() == lines, file.name
     unknown = printed("disk")

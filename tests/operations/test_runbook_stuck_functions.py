@@ -1,4 +1,4 @@
-"""docs/runbooks/stuck-functions.md"""
+"""docs/operate/runbooks/stuck-functions.md"""
 
 import json
 

@@ -1,4 +1,4 @@
-"""docs/runbooks/stuck-jobs.md"""
+"""docs/operate/runbooks/stuck-jobs.md"""
 
 from http_api import request
 from runbook import Trial

@@ -1,4 +1,4 @@
-"""docs/runbooks/stuck-workflow.md, and the commands of docs/runbooks/README.md"""
+"""docs/operate/runbooks/stuck-workflow.md, and the commands of docs/operate/runbooks/README.md"""
 
 import re
 

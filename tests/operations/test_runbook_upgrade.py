@@ -1,4 +1,4 @@
-"""docs/runbooks/upgrade.md
+"""docs/operate/runbooks/upgrade.md
 
 Both versions are scripts that run this build. The test plays a new version's change of the format by raising the
 number in the file. The migrations themselves have their tests in the store.

@@ -1,4 +1,4 @@
-"""TLS and mutual TLS on all ports, with the official clients (docs/tls.md)."""
+"""TLS and mutual TLS on all ports, with the official clients (docs/operate/tls.md)."""
 
 import asyncio
 import http.client

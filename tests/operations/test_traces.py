@@ -1,4 +1,4 @@
-"""OpenTelemetry traces (docs/traces.md)."""
+"""OpenTelemetry traces (docs/operate/traces.md)."""
 
 import resource
 from contextlib import ExitStack, closing

@@ -1,4 +1,4 @@
-"""Worker deployments: versions, routing, and their effects on workflows (docs/behaviour.md#worker-versioning)."""
+"""Worker deployments: versions, routing, and their effects on workflows (docs/reference/behaviour.md#worker-versioning)."""
 
 import uuid
 

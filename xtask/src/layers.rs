@@ -1,4 +1,4 @@
-//! The arrows between the crates, and between the engine's layers (docs/architecture.md).
+//! The arrows between the crates, and between the engine's layers (docs/internals/architecture.md).
 
 use std::path::Path;
 

@@ -22,7 +22,7 @@ pub(crate) fn check(file: &Path, text: &str, faults: &mut Vec<String>) {
             fault(format!("the link to {link} is broken"));
         }
         if has_numbered_reference(line) {
-            fault("refer to a heading, as in docs/behaviour.md#queries".to_owned());
+            fault("refer to a heading, as in docs/reference/behaviour.md#queries".to_owned());
         }
     }
 }
@@ -89,11 +89,10 @@ mod tests {
 
     #[test]
     fn references_are_found() {
-        let line =
-            "(docs/behaviour.md#queries), docs/performance.md. Not x.org/docs/e.md or docs/f.png.";
+        let line = "(docs/reference/behaviour.md#queries), docs/reference/performance.md. Not x.org/docs/e.md or docs/f.png.";
         assert_eq!(
             pages(line).collect::<Vec<_>>(),
-            ["docs/behaviour.md#queries", "docs/performance.md"]
+            ["docs/reference/behaviour.md#queries", "docs/reference/performance.md"]
         );
         let line = "[a](b.md#c), [d](#e) and [f](https://x.org/g)";
         assert_eq!(links(line).collect::<Vec<_>>(), ["b.md#c", "#e"]);

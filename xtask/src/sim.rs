@@ -1,4 +1,4 @@
-//! Runs the simulation of a cluster, with an optimised build (docs/simulation.md).
+//! Runs the simulation of a cluster, with an optimised build (docs/internals/simulation.md).
 
 use std::process::Command;
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::{circles, layers, references};
 
-/// Words that may not occur in a crate (docs/architecture.md#crates).
+/// Words that may not occur in a crate (docs/internals/architecture.md#crates).
 const BANNED: &[(&str, &[&str])] = &[
     (
         "crates/engine/src",
@@ -76,13 +76,13 @@ fn folders(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Files with one of these extensions, without the folders of builds and package managers.
+/// Files with one of these extensions, without symbolic links and the folders of builds and package managers.
 fn files(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(folder) else {
         return Vec::new();
     };
     let mut found = Vec::new();
-    for path in entries.flatten().map(|entry| entry.path()) {
+    for path in entries.flatten().map(|entry| entry.path()).filter(|path| !path.is_symlink()) {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if path.is_dir() {
             if !name.starts_with('.') && name != "target" && name != "node_modules" {

@@ -1,5 +1,5 @@
 'use strict';
-// One WebSocket to the server (docs/job-protocol.md#websocket). It connects again when it breaks, and sends its open calls
+// One WebSocket to the server (docs/reference/job-protocol.md#websocket). It connects again when it breaks, and sends its open calls
 // again. Its session makes sure that each takes effect only once.
 const { randomUUID } = require('node:crypto');
 const WebSocket = require('ws');

@@ -1,5 +1,5 @@
 'use strict';
-// Copies the jobs that have not run yet, and the schedulers, from Redis (docs/move-from-redis.md).
+// Copies the jobs that have not run yet, and the schedulers, from Redis (docs/migrate/from-bullmq.md).
 const { move } = require('./copy/move');
 
 class Copy {

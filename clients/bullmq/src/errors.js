@@ -1,7 +1,7 @@
 'use strict';
 // Applications match on the codes and texts of BullMQ's errors, so the server's refusals become those.
 
-/** A refusal of the server (docs/job-protocol.md#errors). */
+/** A refusal of the server (docs/reference/job-protocol.md#errors). */
 class Refusal extends Error {
   constructor({ code, message }) {
     super(message);

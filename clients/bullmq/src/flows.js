@@ -1,5 +1,5 @@
 'use strict';
-// Flows that do not fit into one call, or have queues with several tags (docs/job-protocol.md#large-flows).
+// Flows that do not fit into one call, or have queues with several tags (docs/reference/job-protocol.md#large-flows).
 const { randomUUID } = require('node:crypto');
 const clock = require('./clock');
 

@@ -1,5 +1,5 @@
 'use strict';
-// The way of a job from the server's answer to its handler (docs/job-protocol.md#idle-workers).
+// The way of a job from the server's answer to its handler (docs/reference/job-protocol.md#idle-workers).
 //
 // The answer may be old, because another job has blocked the thread, or the process was frozen. Such a job only begins if its lock
 // still holds. And the server hears of each job that begins, because only those can stall.

@@ -1,5 +1,5 @@
 'use strict';
-// BullMQ on Steadfast against BullMQ on Redis (docs/bullmq-differences.md#the-test).
+// BullMQ on Steadfast against BullMQ on Redis (docs/migrate/bullmq-differences.md#the-test).
 const assert = require('node:assert/strict');
 const { readFileSync } = require('node:fs');
 const { join } = require('node:path');
@@ -24,7 +24,7 @@ test('random sequences only differ in the listed ways', async () => {
 });
 
 test('the page lists just the differences that the test knows, and each of them exists', async () => {
-  const page = readFileSync(join(__dirname, '../../../docs/bullmq-differences.md'), 'utf8');
+  const page = readFileSync(join(__dirname, '../../../docs/migrate/bullmq-differences.md'), 'utf8');
   const names = KNOWN.map(({ name }) => name).sort();
   assert.deepEqual([...page.matchAll(/^\| `([a-z-]+)` \|/gm)].map(([, name]) => name).sort(), names);
   const outcomes = await play(backends, names.map((name) => EXAMPLES[name]));

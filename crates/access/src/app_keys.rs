@@ -1,4 +1,4 @@
-//! The keys of apps: event keys and signing keys (docs/functions.md#keys). They are API keys with a purpose, and only work on the
+//! The keys of apps: event keys and signing keys (docs/guides/functions.md#keys). They are API keys with a purpose, and only work on the
 //! paths that look for them.
 
 use base::clock::wall_time;

@@ -1,4 +1,4 @@
-//! Checks JSON Web Tokens, and reads the claims that Temporal's users have (docs/access-control.md#jwts).
+//! Checks JSON Web Tokens, and reads the claims that Temporal's users have (docs/operate/access-control.md#jwts).
 
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Access control: who a caller is, and which roles it has (docs/access-control.md). The crate `api` compares these roles
+//! Access control: who a caller is, and which roles it has (docs/operate/access-control.md). The crate `api` compares these roles
 //! with what a call needs.
 //!
 //! - [`control`]: turns what a caller presents into a [`Credential`], and that into a [`Principal`].

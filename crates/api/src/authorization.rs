@@ -1,4 +1,4 @@
-//! Compares the roles of a caller with what its call needs (docs/access-control.md#roles). All refusals are made here.
+//! Compares the roles of a caller with what its call needs (docs/operate/access-control.md#roles). All refusals are made here.
 
 use std::convert::Infallible;
 use std::sync::Arc;

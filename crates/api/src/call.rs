@@ -27,7 +27,7 @@ use super::versions::{Range, Version};
 pub const SERVER_VERSION: &str = "1.32.0";
 
 /// The clients whose versions are checked, and the first major version that is not supported. Clients with other names
-/// are not checked (docs/behaviour.md#client-versions).
+/// are not checked (docs/reference/behaviour.md#client-versions).
 pub(crate) const SUPPORTED_CLIENTS: [(&str, &str); 8] = [
     ("Nexus-go-sdk", "<2.0.0"),
     ("temporal-cli", "<2.0.0"),
@@ -99,7 +99,7 @@ pub struct Metadata {
     pub client_version: SmolStr,
     /// The server versions that the client supports. Empty means all.
     pub supported_server_versions: SmolStr,
-    /// Whether the client knows that a close event may name a next run (docs/behaviour.md#waiting-for-the-close-event).
+    /// Whether the client knows that a close event may name a next run (docs/reference/behaviour.md#waiting-for-the-close-event).
     pub follows_next_run_id: bool,
     pub deadline: Option<Instant>,
     /// Whether a page of the web UI makes the call for a person. Unlike the name of a client, no header can claim this.
@@ -191,12 +191,12 @@ impl Metadata {
     }
 
     /// Whether events that are not stored yet are left out: the command line and the web UI show what has happened, not
-    /// attempts (docs/behaviour.md#reading-history).
+    /// attempts (docs/reference/behaviour.md#reading-history).
     pub(crate) fn shows_stored_events_only(&self) -> bool {
         matches!(self.client_name.as_str(), "steadfast-ui" | "temporal-cli" | "temporal-ui")
     }
 
-    /// Checks the versions of the client and of this server (docs/behaviour.md#client-versions).
+    /// Checks the versions of the client and of this server (docs/reference/behaviour.md#client-versions).
     ///
     /// # Errors
     /// INVALID_ARGUMENT for versions that cannot be parsed, FAILED_PRECONDITION for unsupported ones.

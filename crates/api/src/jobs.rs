@@ -1,4 +1,4 @@
-//! ChangeJobs, ProcessJobs, PollJobs and ReadJobs: batches of operations on job queues (docs/job-protocol.md#grpc).
+//! ChangeJobs, ProcessJobs, PollJobs and ReadJobs: batches of operations on job queues (docs/reference/job-protocol.md#grpc).
 
 use std::sync::Arc;
 use std::time::Duration;

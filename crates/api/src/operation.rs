@@ -1,4 +1,4 @@
-//! The name of a call in the metrics (docs/metrics.md#calls).
+//! The name of a call in the metrics (docs/reference/metrics.md#calls).
 
 use prost::Message;
 use telemetry::metrics::Operation;

@@ -1,5 +1,5 @@
 //! What the RPCs about standalone activities and Nexus operations have in common: their checks, with the API's own
-//! error texts, and how they are described (docs/behaviour.md#standalone-activities).
+//! error texts, and how they are described (docs/reference/behaviour.md#standalone-activities).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Checks that several RPCs share, with the API's own error texts (docs/behaviour.md#limits).
+//! Checks that several RPCs share, with the API's own error texts (docs/reference/behaviour.md#limits).
 
 use base::error::WireError;
 use engine::Namespace;
@@ -219,7 +219,7 @@ pub fn search_attributes(
     Ok(())
 }
 
-/// Checks that the policies for used workflow ids fit together (docs/behaviour.md#workflow-id-policies).
+/// Checks that the policies for used workflow ids fit together (docs/reference/behaviour.md#workflow-id-policies).
 pub(crate) fn id_policies(reuse: i32, conflict: i32) -> Result<(), WireError> {
     let unset = conflict == Conflict::Unspecified as i32;
     // Only this enumeration has a name for the legacy policy.

@@ -1,5 +1,5 @@
 //! The one table that maps each error to what the client gets: code, message and detail message
-//! (docs/behaviour.md#errors).
+//! (docs/reference/behaviour.md#errors).
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::num::NonZeroU32;

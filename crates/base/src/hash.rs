@@ -1,4 +1,4 @@
-//! Fast hash tables whose order the simulation can repeat (docs/simulation.md#a-seed-repeats-exactly).
+//! Fast hash tables whose order the simulation can repeat (docs/internals/simulation.md#a-seed-repeats-exactly).
 //!
 //! `hashbrown` seeds its tables with addresses, which differ in each process. These take their seeds from the random
 //! numbers of the operating system, as the tables of the standard library do.

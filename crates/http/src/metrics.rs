@@ -1,4 +1,4 @@
-//! Answers a scrape of `/metrics`: what the server has counted, and what its parts say now (docs/metrics.md).
+//! Answers a scrape of `/metrics`: what the server has counted, and what its parts say now (docs/reference/metrics.md).
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! The gRPC wire format: one length-prefixed message in, and one out. If a message is too large or malformed, the error
-//! has the text of the Go implementation (docs/behaviour.md#message-sizes).
+//! has the text of the Go implementation (docs/reference/behaviour.md#message-sizes).
 //!
 //! We use our own code and not a codec crate, for two reasons: clients compare some of these texts exactly, and history
 //! is sent as the stored bytes, without decoding them.

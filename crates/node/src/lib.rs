@@ -81,7 +81,7 @@ use crate::registry::task_queues::TaskQueueConfigs;
 use crate::shard::{ShardOptions, Shards};
 use crate::statistics::Statistics;
 
-/// The default of [`NodeOptions::poll_hold_max`] (docs/behaviour.md#long-polls).
+/// The default of [`NodeOptions::poll_hold_max`] (docs/reference/behaviour.md#long-polls).
 pub const POLL_HOLD_MAX: Duration = Duration::from_secs(60);
 /// The default of [`NodeOptions::cache_bytes_max`].
 pub const CACHE_BYTES_MAX: usize = 128 << 20;
@@ -339,7 +339,7 @@ impl Node {
 }
 
 /// How long a task poll may be held: the client's remaining time, at most `max`, minus a margin so that the empty answer
-/// arrives in time (docs/behaviour.md#long-polls). `None` means to send an empty answer at once.
+/// arrives in time (docs/reference/behaviour.md#long-polls). `None` means to send an empty answer at once.
 pub fn poll_hold(left: Duration, max: Duration) -> Option<Duration> {
     if left < POLL_TIME_MIN {
         return None;

@@ -80,7 +80,7 @@ pub async fn count_groups(
 /// Converts a list's query to a filter and an order. An empty order means the default one.
 ///
 /// # Errors
-/// INVALID_ARGUMENT with the documented texts (docs/behaviour.md#list-filters).
+/// INVALID_ARGUMENT with the documented texts (docs/reference/behaviour.md#list-filters).
 pub fn filter_and_order(
     query: &str,
     namespace: &Namespace,

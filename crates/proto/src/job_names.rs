@@ -4,7 +4,7 @@ use crate::steadfast::jobs::v1::JobState;
 
 const PREFIX: &str = "jobs://";
 
-/// The job queue that a task queue stands for, if any (docs/jobs-and-workflows.md).
+/// The job queue that a task queue stands for, if any (docs/guides/jobs-and-workflows.md).
 pub fn job_queue(task_queue: &str) -> Option<&str> {
     task_queue.strip_prefix(PREFIX)
 }

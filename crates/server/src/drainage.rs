@@ -1,5 +1,5 @@
 //! Checks from time to time whether a worker version that gets no new workflows still has open ones
-//! (docs/behaviour.md#worker-versioning). While no version drains, this sleeps.
+//! (docs/reference/behaviour.md#worker-versioning). While no version drains, this sleeps.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The program, and a server for other programs to embed ([`server`]).
 //!
 //! This crate puts the other ones together, and holds only wiring, loops and commands: the command line and its configuration, the loops
-//! of a cluster, and alerts. It may use all of them. `docs/architecture.md` is the map.
+//! of a cluster, and alerts. It may use all of them. `docs/internals/architecture.md` is the map.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]

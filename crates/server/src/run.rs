@@ -156,7 +156,7 @@ async fn serve(
 }
 
 /// Whether SIGHUP ends the process. Supervisors send it to ask for a reload, and a terminal sends it when it closes. A
-/// developer's server must not stay behind then (docs/tls.md#renewal).
+/// developer's server must not stay behind then (docs/operate/tls.md#renewal).
 fn ends_with_terminal(dev: &Dev) -> bool {
     dev.tls.options().is_none() && !dev.access.is_on() && std::fs::File::open("/dev/tty").is_ok()
 }

@@ -1,4 +1,4 @@
-//! What goes wrong, and when (docs/simulation.md#faults).
+//! What goes wrong, and when (docs/internals/simulation.md#faults).
 
 use std::sync::Arc;
 

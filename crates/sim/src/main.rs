@@ -1,5 +1,5 @@
 //! **sim runs a whole cluster from a seed**: three real servers on one thread, with simulated time, a simulated network and a
-//! simulated database (docs/simulation.md).
+//! simulated database (docs/internals/simulation.md).
 //!
 //! May depend on: everything. No other crate may depend on it.
 //!

@@ -1,4 +1,4 @@
-//! Replaces the clocks and the random numbers of the operating system (docs/simulation.md#a-seed-repeats-exactly).
+//! Replaces the clocks and the random numbers of the operating system (docs/internals/simulation.md#a-seed-repeats-exactly).
 //!
 //! The linker prefers these two functions to those of the C library. So the standard library, tokio and all other crates
 //! follow the simulation, and the server needs no code for it.

@@ -1,4 +1,4 @@
-//! Plays the scenarios with jobs, functions and limit rules (docs/simulation.md#scenarios) in the simulated world.
+//! Plays the scenarios with jobs, functions and limit rules (docs/internals/simulation.md#scenarios) in the simulated world.
 
 use std::fmt::Display;
 use std::sync::Arc;

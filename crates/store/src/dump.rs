@@ -1,4 +1,4 @@
-//! All that a store has at one moment, as a stream of parts (docs/moving.md).
+//! All that a store has at one moment, as a stream of parts (docs/migrate/between-stores.md).
 //!
 //! A dump does not open the store: it writes nothing, takes no shard, and joins no cluster. It leaves out what a store derives
 //! from its rows, and the search attributes for filters, which the server derives from a journal.

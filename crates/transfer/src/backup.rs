@@ -1,4 +1,4 @@
-//! Backups of a SQLite file (docs/backup.md#sqlite).
+//! Backups of a SQLite file (docs/operate/backup.md#sqlite).
 //!
 //! A backup is a database, so every tool for SQLite can read it. SQLite's own check does not notice a changed byte in a
 //! payload, so a checksum follows the last page. SQLite ignores it, and removes it if somebody changes the file.

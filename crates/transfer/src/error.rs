@@ -28,7 +28,7 @@ pub enum MoveError {
     )]
     Live(String),
     #[error(
-        "{0} has data already, if only from a server's start; name a new file or schema, or remove this one first (docs/moving.md#between-stores)"
+        "{0} has data already, if only from a server's start; name a new file or schema, or remove this one first (docs/migrate/between-stores.md#between-stores)"
     )]
     HasData(String),
     #[error("{0} has an import that did not finish; repeat that one")]

@@ -1,4 +1,4 @@
-//! The format of an export (docs/moving.md#the-format).
+//! The format of an export (docs/migrate/between-stores.md#the-format).
 //!
 //! The first line names the format and its version. Blocks follow: a length of four bytes, a [`Block`], and a SHA-256 over the
 //! checksum before it and the block. So a reader can trust each block before it has seen the rest. The last block says that it

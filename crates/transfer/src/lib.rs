@@ -1,4 +1,4 @@
-//! Moves data out of a store and into one, without a server (docs/moving.md, docs/backup.md).
+//! Moves data out of a store and into one, without a server (docs/migrate/between-stores.md, docs/operate/backup.md).
 //!
 //! - [`export`] and [`import`] move a whole store, in the [`mod@format`] of an export.
 //! - [`temporal`] takes namespaces over from a Temporal server.

@@ -1,4 +1,4 @@
-//! The audit log as a file. The page and the command line write the same bytes (docs/audit-log.md#export).
+//! The audit log as a file. The page and the command line write the same bytes (docs/operate/audit-log.md#export).
 
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome};
 use serde_json::json;

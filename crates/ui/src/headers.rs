@@ -1,4 +1,4 @@
-//! The headers with which browsers protect visitors (docs/sign-in.md#headers).
+//! The headers with which browsers protect visitors (docs/operate/sign-in.md#headers).
 
 use axum::http::{HeaderMap, HeaderValue};
 

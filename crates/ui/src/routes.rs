@@ -1,5 +1,5 @@
 //! Declares pages. There is no other way to add one, so each page and each form says what it needs
-//! (docs/sign-in.md#pages-and-roles).
+//! (docs/operate/sign-in.md#pages-and-roles).
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};

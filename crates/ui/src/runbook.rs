@@ -1,6 +1,7 @@
-//! The runbooks of `docs/runbooks`, and which of them helps with a problem.
+//! The runbooks of `docs/operate/runbooks`, and which of them helps with a problem.
 //!
 //! They are part of the program, so that links to them work without internet access and match the version that runs.
+//! A package has only the files of its crate, so `manual/` has symbolic links to the pages.
 
 use proto::steadfast::api::v1::{Condition, Explanation, Reason};
 
@@ -24,7 +25,7 @@ pub enum Runbook {
 /// The name of a runbook, and its Markdown.
 macro_rules! page {
     ($name:literal) => {
-        ($name, include_str!(concat!("../../../docs/runbooks/", $name, ".md")))
+        ($name, include_str!(concat!("../manual/runbooks/", $name, ".md")))
     };
 }
 

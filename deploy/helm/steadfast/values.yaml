@@ -1,4 +1,4 @@
-# docs/deployment.md#kubernetes explains the chart. It creates no Secret and no database.
+# docs/operate/deployment.md#kubernetes explains the chart. It creates no Secret and no database.
 
 image:
   repository: steadfast
@@ -44,7 +44,7 @@ tls:
   # Ports that need no client certificate: grpc, http, ui, metrics.
   clientCertOptional: [metrics]
 
-# The configuration file, with the keys of docs/configuration.md. It is a ConfigMap, so put secrets into extraEnv.
+# The configuration file, with the keys of docs/reference/configuration.md. It is a ConfigMap, so put secrets into extraEnv.
 config:
   log-level: info
   log-format: json

@@ -1,4 +1,4 @@
-"""Workflows and schedules add jobs, and jobs start and signal workflows (docs/jobs-and-workflows.md)."""
+"""Workflows and schedules add jobs, and jobs start and signal workflows (docs/guides/jobs-and-workflows.md)."""
 
 import asyncio
 import os

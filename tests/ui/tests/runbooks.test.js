@@ -82,7 +82,7 @@ test('all runbooks are served, and all their links and anchors lead somewhere', 
   for (const { pathname, hash } of links.filter((link) => link.hash)) {
     assert.ok(pages.get(pathname).includes(` id="${hash.slice(1)}"`), pathname + hash);
   }
-  for (const file of readdirSync(new URL('../../../docs/runbooks', import.meta.url))) {
+  for (const file of readdirSync(new URL('../../../docs/operate/runbooks', import.meta.url))) {
     assert.ok(file === 'README.md' || pages.has(`/runbooks/${file.replace('.md', '')}`), file);
   }
   assert.equal((await fetch(`${UI}/runbooks/nothing`)).status, 404);

@@ -64,7 +64,7 @@ const pack = (flows) => divide(flows, (flow) => !flow.some(hasDistantParent));
 const partsOf = (flows) => (flows.length > 1 ? [flows.flat()] : divide(flows[0].map((member) => [member]), () => true).map((call) => call.flat()));
 
 /**
- * Whether one `addMany` can add these. Otherwise they are staged (docs/job-protocol.md#large-flows).
+ * Whether one `addMany` can add these. Otherwise they are staged (docs/reference/job-protocol.md#large-flows).
  * @param {Member[][]} parts
  */
 const isOneCall = (parts) => parts.length === 1 && !parts[0].some(hasDistantParent);

@@ -1,5 +1,5 @@
 'use strict';
-// One run of the copy, over all its queues (docs/move-from-redis.md).
+// One run of the copy, over all its queues (docs/migrate/from-bullmq.md).
 const { Findings } = require('./findings');
 const { Flows } = require('./flows');
 const { QueueMove } = require('./queue-move');

@@ -1,5 +1,5 @@
 'use strict';
-// Turns what Redis has of a job into a job of the protocol (docs/job-protocol.md).
+// Turns what Redis has of a job into a job of the protocol (docs/reference/job-protocol.md).
 const { Job } = require('bullmq');
 const { rulesOf, text, whole } = require('../convert');
 const { CannotCopy } = require('./findings');

@@ -1,4 +1,4 @@
-//! What the web UI needs to know its visitors (docs/sign-in.md). `http/pages` connects it with requests and cookies.
+//! What the web UI needs to know its visitors (docs/operate/sign-in.md). `http/pages` connects it with requests and cookies.
 //!
 //! - [`sessions`]: who has signed in, in the registry. [`token`]: the secret in the browser's cookie.
 //! - [`guesses`]: slows down those who guess passwords, or sign in again and again. [`queue`]: lets known users pass them.

@@ -1,5 +1,5 @@
 //! Talks to a provider of OpenID Connect: discovery, and the authorization code flow with PKCE
-//! (docs/sign-in.md#single-sign-on).
+//! (docs/operate/sign-in.md#single-sign-on).
 
 use std::collections::VecDeque;
 use std::net::IpAddr;

@@ -1,6 +1,6 @@
 //! What the operators' commands on activities share. Older commands name a workflow, and its activities by id or type.
 //! Newer ones name one activity, which is standalone or belongs to a workflow
-//! (docs/behaviour.md#activity-operator-commands).
+//! (docs/reference/behaviour.md#activity-operator-commands).
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! What the eight RPCs that report on an activity have in common: they find the activity, and handle values that are
-//! too large (docs/behaviour.md#large-activity-reports).
+//! too large (docs/reference/behaviour.md#large-activity-reports).
 
 use std::sync::Arc;
 

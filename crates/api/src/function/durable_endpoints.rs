@@ -1,4 +1,4 @@
-//! StartEndpointRun, AppendEndpointStream and PollEndpointRun (docs/durable-endpoints.md).
+//! StartEndpointRun, AppendEndpointStream and PollEndpointRun (docs/guides/durable-endpoints.md).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Events, apps, function runs and limit rules (docs/events.md, docs/functions.md, docs/limits-per-key.md).
+//! Events, apps, function runs and limit rules (docs/guides/events.md, docs/guides/functions.md, docs/guides/limits-per-key.md).
 //!
 //! May use the node, `access`, and what the RPCs share.
 

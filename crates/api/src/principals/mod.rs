@@ -1,4 +1,4 @@
-//! The RPCs about principals and their roles (docs/access-control.md).
+//! The RPCs about principals and their roles (docs/operate/access-control.md).
 //!
 //! May use the node, `access`, and what the RPCs share.
 

@@ -1,4 +1,4 @@
-//! Quotas (docs/quotas.md): their RPCs, and what each call costs ([`claim`]).
+//! Quotas (docs/operate/quotas.md): their RPCs, and what each call costs ([`claim`]).
 //!
 //! May use the node, `access`, and what the RPCs share.
 

@@ -1,4 +1,4 @@
-//! Writes `docs/api-coverage.md` from the table of the API, and from the tests that call each RPC.
+//! Writes `docs/reference/api-coverage.md` from the table of the API, and from the tests that call each RPC.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -64,7 +64,7 @@ fn repository() -> PathBuf {
 /// The table in the documentation agrees with the table of the API, and a test calls every served RPC.
 #[test]
 fn the_documented_coverage_is_the_real_one() {
-    let path = repository().join("docs/api-coverage.md");
+    let path = repository().join("docs/reference/api-coverage.md");
     let (off, suite) = (not_served(), Suite::read());
     let rows: Vec<_> = served().into_iter().chain(not_served()).collect();
     let mut expected = String::new();

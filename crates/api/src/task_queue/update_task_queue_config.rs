@@ -13,7 +13,7 @@ use crate::{Call, WireError, api, validate};
 const QUEUES_MAX: usize = 1000;
 /// How many fairness keys of a queue may have their own weight.
 const WEIGHTS_MAX: usize = 1000;
-/// The length limit of a fairness key, in bytes (docs/behaviour.md#links-and-priorities).
+/// The length limit of a fairness key, in bytes (docs/reference/behaviour.md#links-and-priorities).
 const FAIRNESS_KEY_MAX: usize = 64;
 const REASON_MAX: usize = 1000;
 

@@ -1,4 +1,4 @@
-//! ExecuteMultiOperation: a start and an update in one call (docs/behaviour.md#update-with-start).
+//! ExecuteMultiOperation: a start and an update in one call (docs/reference/behaviour.md#update-with-start).
 
 use engine::Namespace;
 use engine::values::rejection::Rejection;

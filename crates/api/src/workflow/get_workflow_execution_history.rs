@@ -1,5 +1,5 @@
 //! GetWorkflowExecutionHistory: pages of events, the wait for new events, and the wait for the close event
-//! (docs/behaviour.md#reading-history).
+//! (docs/reference/behaviour.md#reading-history).
 
 use std::sync::Arc;
 

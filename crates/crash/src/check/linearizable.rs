@@ -1,5 +1,5 @@
 //! Checks that the calls to one workflow id are linearizable: each takes effect at one instant between its beginning and its
-//! end (docs/simulation.md#linearizability).
+//! end (docs/internals/simulation.md#linearizability).
 //!
 //! The final histories give the order of all changes, so the check need not search for one. The id has a **version** after
 //! each change. Each answer must fit a version that is not older than those of the calls that had ended before, and that

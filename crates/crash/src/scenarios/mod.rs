@@ -1,5 +1,5 @@
 //! Jobs, events, functions and limit rules under faults: clients, workers, an app, and the checks of what they have seen
-//! (docs/simulation.md#scenarios). The simulation and the kill loop play the same scenarios, each in its own [`World`].
+//! (docs/internals/simulation.md#scenarios). The simulation and the kill loop play the same scenarios, each in its own [`World`].
 //!
 //! A scenario makes a few requests, waits for their end, and records what must be true from then on.
 //!

@@ -1,4 +1,4 @@
-//! A workflow or an activity that waits for a limit rule (docs/limits-per-key.md).
+//! A workflow or an activity that waits for a limit rule (docs/guides/limits-per-key.md).
 
 use proto::steadfast::api::v1::{Condition, Level, Reason};
 

@@ -1,4 +1,4 @@
-//! Why an operation has changed nothing (docs/job-protocol.md#errors).
+//! Why an operation has changed nothing (docs/reference/job-protocol.md#errors).
 
 use proto::steadfast::jobs::v1::{self as api, JobState, Outcome, outcome};
 

@@ -1,4 +1,4 @@
-//! A workflow or a schedule adds a job, or withdraws it (docs/jobs-and-workflows.md). Its message becomes a batch.
+//! A workflow or a schedule adds a job, or withdraws it (docs/guides/jobs-and-workflows.md). Its message becomes a batch.
 //!
 //! Each job has a session of its own. So a repeated message adds no second job, and one that comes after the withdrawal adds
 //! none.

@@ -1,4 +1,4 @@
-//! Sessions: a change that is sent again takes effect only once, and gets the same outcome (docs/job-protocol.md#sessions).
+//! Sessions: a change that is sent again takes effect only once, and gets the same outcome (docs/reference/job-protocol.md#sessions).
 //!
 //! The session's row has the outcomes that the caller has not confirmed. It is written with the changes.
 

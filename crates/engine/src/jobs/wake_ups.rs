@@ -1,4 +1,4 @@
-//! Workers that were told of a job, and have not come for it yet (docs/job-protocol.md#idle-workers).
+//! Workers that were told of a job, and have not come for it yet (docs/reference/job-protocol.md#idle-workers).
 //!
 //! One job wakes one worker. If that one is blocked or gone, the next one is woken a moment later.
 

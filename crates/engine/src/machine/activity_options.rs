@@ -1,4 +1,4 @@
-//! Changes of single options of an activity (docs/behaviour.md#activity-operator-commands).
+//! Changes of single options of an activity (docs/reference/behaviour.md#activity-operator-commands).
 
 use proto::temporal::api::activity::v1::ActivityOptions;
 use proto::temporal::api::enums::v1::TaskQueueKind;

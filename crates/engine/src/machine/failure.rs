@@ -6,7 +6,7 @@ use proto::temporal::api::enums::v1::TimeoutType;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::failure::v1::{Failure, ServerFailureInfo, TimeoutFailureInfo};
 
-/// The identity in events that the server causes (docs/behaviour.md#workflow-id-policies).
+/// The identity in events that the server causes (docs/reference/behaviour.md#workflow-id-policies).
 pub(crate) const SERVER_IDENTITY: &str = "history-service";
 
 pub(crate) fn server_failure(message: &str, non_retryable: bool) -> Failure {
@@ -35,7 +35,7 @@ pub(crate) fn no_time_for_retry(details: Option<Payloads>) -> Failure {
     Failure { message: text.to_owned(), ..activity_timeout(TimeoutType::ScheduleToClose, details) }
 }
 
-/// A failure as it is stored between attempts. A large one is truncated (docs/behaviour.md#sizes). The details of
+/// A failure as it is stored between attempts. A large one is truncated (docs/reference/behaviour.md#sizes). The details of
 /// heartbeats are stored elsewhere.
 pub(crate) fn kept(failure: Failure, limit: usize) -> Failure {
     if failure.encoded_len() <= limit {

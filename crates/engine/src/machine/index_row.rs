@@ -20,7 +20,7 @@ pub struct IndexRow {
     /// When its first workflow task or attempt was due.
     pub execution_time: Timestamp,
     pub close_time: Option<Timestamp>,
-    /// How many events it has; 0 while it is open (docs/behaviour.md#lists-and-counts).
+    /// How many events it has; 0 while it is open (docs/reference/behaviour.md#lists-and-counts).
     pub history_length: i64,
     /// The size of its events in bytes; 0 while it is open.
     pub history_size: i64,

@@ -1,4 +1,4 @@
-//! How executions name job queues, and the payloads that they exchange with jobs (docs/jobs-and-workflows.md).
+//! How executions name job queues, and the payloads that they exchange with jobs (docs/guides/jobs-and-workflows.md).
 
 use bytes::Bytes;
 use proto::temporal::api::common::v1::{Payload, Payloads};

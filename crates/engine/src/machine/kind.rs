@@ -60,7 +60,7 @@ impl Kind {
     }
 }
 
-/// The error for an id that has no run, or not this one (docs/behaviour.md#errors).
+/// The error for an id that has no run, or not this one (docs/reference/behaviour.md#errors).
 pub fn missing(kind: u8, id: &str, run_id: Option<Uuid>) -> Rejection {
     let id = id.to_owned();
     match Kind::of(kind) {

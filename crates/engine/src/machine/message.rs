@@ -1,5 +1,5 @@
 //! Messages between executions. The sender repeats a message until the answer is recorded. The receiver recognises
-//! repeats by the content, so that a message takes effect once (docs/architecture.md#invariants). Sender and
+//! repeats by the content, so that a message takes effect once (docs/internals/architecture.md#invariants). Sender and
 //! receiver may be on different nodes, so messages and answers are protobuf.
 
 use bytes::Bytes;

@@ -14,7 +14,7 @@ use crate::values::rejection::Rejection;
 /// Decodes a workflow task's token.
 ///
 /// # Errors
-/// The token is empty or invalid (docs/behaviour.md#task-tokens).
+/// The token is empty or invalid (docs/reference/behaviour.md#task-tokens).
 pub fn workflow_task(bytes: &Bytes) -> Result<WorkflowTaskToken, Rejection> {
     let own = decode(bytes, |token: &WorkflowTaskToken| {
         token.namespace_id.len() == 16 && token.run_id.len() == 16 && token.scheduled_event_id > 0

@@ -21,7 +21,7 @@ pub struct Now {
     pub set_back_to: Timestamp,
     /// The seed for the ids that this step draws. It must differ from step to step.
     pub seed: u64,
-    /// The `task_id` of the next event: strictly increasing over a shard (docs/behaviour.md#history-events).
+    /// The `task_id` of the next event: strictly increasing over a shard (docs/reference/behaviour.md#history-events).
     pub task_id: i64,
 }
 

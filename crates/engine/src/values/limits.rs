@@ -1,4 +1,4 @@
-//! The limits of docs/behaviour.md#limits, with the names of the settings in Temporal's server.
+//! The limits of docs/reference/behaviour.md#limits, with the names of the settings in Temporal's server.
 
 use std::time::Duration;
 
@@ -110,7 +110,7 @@ pub struct Limits {
     pub event_chain_max: u32,
 }
 
-/// The longest timeout of a workflow task. Longer ones are shortened (docs/behaviour.md#workflow-timeouts).
+/// The longest timeout of a workflow task. Longer ones are shortened (docs/reference/behaviour.md#workflow-timeouts).
 pub const WORKFLOW_TASK_TIMEOUT_MAX: Duration = Duration::from_secs(120);
 
 impl Limits {

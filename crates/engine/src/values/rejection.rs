@@ -1,6 +1,6 @@
 //! Why a rule refuses a request. A rejection is for the caller, and changes nothing.
 //!
-//! The texts are those of the API (docs/behaviour.md#errors). The server's `error.rs` chooses the code and the detail
+//! The texts are those of the API (docs/reference/behaviour.md#errors). The server's `error.rs` chooses the code and the detail
 //! message for each.
 
 use proto::temporal::api::failure::v1::Failure;

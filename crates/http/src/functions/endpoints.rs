@@ -1,4 +1,4 @@
-//! Durable endpoints (docs/durable-endpoints.md): the checkpoints of the app, and the result for its client.
+//! Durable endpoints (docs/guides/durable-endpoints.md): the checkpoints of the app, and the result for its client.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The jobs that one connection has handed to workers which report when they begin (docs/job-protocol.md#idle-workers). It has no I/O.
+//! The jobs that one connection has handed to workers which report when they begin (docs/reference/job-protocol.md#idle-workers). It has no I/O.
 //!
 //! The report nearly always comes at once, and then no shard hears of it. Only if it does not arrive, the lock is marked as untouched. The
 //! worker keeps the lock, because its report may be lost, and its handler may run.

@@ -1,4 +1,4 @@
-//! The protocol of job queues (docs/job-protocol.md): one operation in a request, or many on a WebSocket. Both become calls of the
+//! The protocol of job queues (docs/reference/job-protocol.md): one operation in a request, or many on a WebSocket. Both become calls of the
 //! API's job methods, which check roles and quotas, and find the right node.
 //!
 //! - [`call`]: an operation from JSON, to the API, and back. [`socket`]: one WebSocket. [`pipeline`]: the order of its calls.

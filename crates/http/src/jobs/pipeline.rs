@@ -1,4 +1,4 @@
-//! The order in which the calls of one connection begin (docs/job-protocol.md#order). It has no I/O.
+//! The order in which the calls of one connection begin (docs/reference/job-protocol.md#order). It has no I/O.
 //!
 //! For each queue set, one batch of changes is under way. Changes that arrive meanwhile form the next one. So they keep their order
 //! when a batch is sent again, and the busier a connection is, the larger its batches get.

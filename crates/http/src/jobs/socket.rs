@@ -1,4 +1,4 @@
-//! One WebSocket of the job protocol (docs/job-protocol.md#websocket).
+//! One WebSocket of the job protocol (docs/reference/job-protocol.md#websocket).
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The API over HTTP with JSON (docs/behaviour.md#http-api). A request is converted into the message of its RPC and
+//! The API over HTTP with JSON (docs/reference/behaviour.md#http-api). A request is converted into the message of its RPC and
 //! passed to the same table as gRPC calls. The reply is converted into JSON. There is no code for single RPCs: paths
 //! come from the annotations in the API's definition.
 //!

@@ -1,4 +1,4 @@
-//! The Nexus protocol on the HTTP port (docs/behaviour.md#nexus-over-http): requests to handlers, by endpoint or by
+//! The Nexus protocol on the HTTP port (docs/reference/behaviour.md#nexus-over-http): requests to handlers, by endpoint or by
 //! task queue, and completions of operations that ran elsewhere. May use `grpc`.
 
 mod completion;

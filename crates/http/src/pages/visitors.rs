@@ -1,4 +1,4 @@
-//! Finds out who asks for a page, and signs visitors in and out (docs/sign-in.md). Only the pages read the cookie of a
+//! Finds out who asks for a page, and signs visitors in and out (docs/operate/sign-in.md). Only the pages read the cookie of a
 //! session: it opens neither the API nor the Nexus routes.
 
 use std::net::IpAddr;

@@ -19,7 +19,7 @@ const CERT: &str = "--tls-cert-file";
 const KEY: &str = "--tls-key-file";
 const CLIENT_CA: &str = "--tls-client-ca-file";
 
-/// TLS for all ports of a server (docs/tls.md). The server reads the files again when they change.
+/// TLS for all ports of a server (docs/operate/tls.md). The server reads the files again when they change.
 #[derive(Debug, Clone)]
 pub struct TlsOptions {
     /// The server's certificate and then its intermediates, in PEM.

@@ -1,4 +1,4 @@
-//! The server's certificate, and the CAs of its clients. They change while the server runs (docs/tls.md).
+//! The server's certificate, and the CAs of its clients. They change while the server runs (docs/operate/tls.md).
 //! `connections/handshake.rs` uses them.
 //!
 //! - [`files`]: reads and checks the files.

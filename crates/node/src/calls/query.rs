@@ -1,4 +1,4 @@
-//! How a query reaches a worker (docs/behaviour.md#queries). If a workflow task is pending, the query goes with it.
+//! How a query reaches a worker (docs/reference/behaviour.md#queries). If a workflow task is pending, the query goes with it.
 //! Otherwise the query is a task of its own. It goes first to the worker that has the run cached, and if that worker
 //! does not answer, to any worker.
 
@@ -35,7 +35,7 @@ impl Node {
     /// Serves a validated QueryWorkflow request. Waits for a worker's answer until the deadline.
     ///
     /// # Errors
-    /// Those in docs/behaviour.md#queries, and [`CallError::DeadlineExceeded`].
+    /// Those in docs/reference/behaviour.md#queries, and [`CallError::DeadlineExceeded`].
     pub async fn query(
         &self,
         namespace: &Arc<Namespace>,

@@ -1,4 +1,4 @@
-//! Updates (docs/behaviour.md#updates, docs/behaviour.md#update-with-start). The node sends an update to its run, and
+//! Updates (docs/reference/behaviour.md#updates, docs/reference/behaviour.md#update-with-start). The node sends an update to its run, and
 //! follows it until it reaches the stage that the caller wants, or until the wait ends.
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Says what is wrong with a cluster, and what to do (docs/runbooks/failing-node.md). The page of the nodes and the alerts use the
+//! Says what is wrong with a cluster, and what to do (docs/operate/runbooks/failing-node.md). The page of the nodes and the alerts use the
 //! same rules. Pure.
 
 use std::collections::BTreeSet;

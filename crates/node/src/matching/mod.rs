@@ -233,8 +233,8 @@ impl Matching {
     }
 
     /// Offers a workflow task. It goes to its sticky queue if a worker polls that queue and the run stays with that
-    /// worker's version, otherwise to the normal queue (docs/behaviour.md#sticky-queues,
-    /// docs/behaviour.md#worker-versioning).
+    /// worker's version, otherwise to the normal queue (docs/reference/behaviour.md#sticky-queues,
+    /// docs/reference/behaviour.md#worker-versioning).
     pub(crate) fn offer_workflow_task(
         &self,
         key: &ExecutionKey,

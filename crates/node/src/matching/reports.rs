@@ -1,4 +1,4 @@
-//! What a node tells a peer about its part of some task queues (docs/cluster.md#what-no-node-knows-alone).
+//! What a node tells a peer about its part of some task queues (docs/operate/cluster.md#what-no-node-knows-alone).
 
 use std::time::Duration;
 

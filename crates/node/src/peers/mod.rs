@@ -1,4 +1,4 @@
-//! How a node reaches the other nodes of its cluster (docs/cluster.md).
+//! How a node reaches the other nodes of its cluster (docs/operate/cluster.md).
 //!
 //! This module knows no request but the two about the nodes themselves. All others are defined beside the code that sends them,
 //! and `cluster/serve.rs` passes each to the code that answers it.
@@ -157,7 +157,7 @@ impl Peers {
     }
 
     /// Returns when all that this node has read from memory so far is known to have been up to date
-    /// (docs/cluster.md#answers-rest-on-the-lease). That is at once, unless its commits are late.
+    /// (docs/operate/cluster.md#answers-rest-on-the-lease). That is at once, unless its commits are late.
     ///
     /// # Errors
     /// The store is unavailable, or other nodes have taken this one's place.
@@ -186,7 +186,7 @@ impl Peers {
         let _ = timeout(LAST_CALLS_TIME, self.calls.closed()).await;
     }
 
-    /// Whether this node gives its shards away, because it has lost other nodes (docs/cluster.md#a-node-that-is-cut-off).
+    /// Whether this node gives its shards away, because it has lost other nodes (docs/operate/cluster.md#a-node-that-is-cut-off).
     pub fn is_cut_off(&self) -> bool {
         self.is_cut_off.load(Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! How much of the server each namespace and each caller may use (docs/quotas.md). The quotas are in the
+//! How much of the server each namespace and each caller may use (docs/operate/quotas.md). The quotas are in the
 //! [registry](crate::registry); what is used of them is only in memory. `crates/api/src/quota/claim.rs` says what each call costs.
 //!
 //! - [`ledger`], [`meter`]: the rules.

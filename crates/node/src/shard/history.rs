@@ -15,7 +15,7 @@ use super::cell::Cell;
 use super::tail::TailBatch;
 use super::{CallError, HistoryCursor, HistoryPage, HistoryRequest, TaskHistory, events};
 
-/// Records that have events on one page (docs/behaviour.md#page-sizes).
+/// Records that have events on one page (docs/reference/behaviour.md#page-sizes).
 const BATCHES_MAX: usize = 256;
 /// Bytes of a page, unless a single event has more: clients take answers of 4 MB. A record may have many times
 /// as much, so that a page can end within one.

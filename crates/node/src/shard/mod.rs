@@ -131,7 +131,7 @@ pub struct HistoryRequest {
     /// Newest first.
     pub reverse: bool,
     /// Append the events of a transient workflow task to the last page: true for all clients but the
-    /// `temporal` command line and the pages (docs/behaviour.md#reading-history).
+    /// `temporal` command line and the pages (docs/reference/behaviour.md#reading-history).
     pub transient: bool,
     /// How long to wait for the next event, if the run is open and has none at the cursor.
     pub wait_until: Option<Instant>,

@@ -266,7 +266,7 @@ impl Shards {
     /// id is of.
     ///
     /// A cancel or terminate request that names a `first_execution_run_id` goes to the current run whatever
-    /// `run_id` says (docs/behaviour.md#cancel-terminate-delete).
+    /// `run_id` says (docs/reference/behaviour.md#cancel-terminate-delete).
     ///
     /// # Errors
     /// [`Rejection::WorkflowNotFound`] without any run, [`Rejection::RunNotFound`] without this one, what
@@ -578,7 +578,7 @@ impl Shards {
     }
 
     /// Each answer of a shard passes through here. It may come from memory, so it only counts if no other node has taken the
-    /// shard meanwhile (docs/cluster.md#answers-rest-on-the-lease).
+    /// shard meanwhile (docs/operate/cluster.md#answers-rest-on-the-lease).
     async fn confirmed<T>(&self, answer: Result<T, CallError>) -> Result<T, CallError> {
         match &answer {
             Ok(_) | Err(CallError::Rejected(_)) => self.confirm().await?,

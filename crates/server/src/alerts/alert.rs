@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub(super) struct Alert {
     /// The same for as long as the cause is the same, also after a restart.
     pub id: String,
-    /// The kind of cause, such as `ActivityFails` (docs/alerts.md#what-the-server-reports).
+    /// The kind of cause, such as `ActivityFails` (docs/operate/alerts.md#what-the-server-reports).
     pub reason: String,
     pub severity: Severity,
     /// `None` if the alert is about the whole server.

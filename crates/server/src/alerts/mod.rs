@@ -1,4 +1,4 @@
-//! The server's own alerts, by webhook and by e-mail (docs/alerts.md).
+//! The server's own alerts, by webhook and by e-mail (docs/operate/alerts.md).
 //!
 //! [`search`] collects facts, [`conditions`] says which of them are alerts, [`tracker`] decides who hears what and when,
 //! [`message`] writes it, and a [`receiver`] gets it. Only the first and the last do I/O. The loops in this file never

@@ -1,4 +1,4 @@
-//! Posts messages to a URL, signed as the Standard Webhooks specification says (docs/alerts.md#signatures).
+//! Posts messages to a URL, signed as the Standard Webhooks specification says (docs/operate/alerts.md#signatures).
 
 use std::time::{Duration, SystemTime};
 

@@ -168,7 +168,7 @@ fn database(flags: &StoreFlags, tool: &str) -> Result<PathBuf, MoveError> {
     match place(flags, None)? {
         Place::File(path) => Ok(path),
         Place::Postgres { .. } => Err(refused(&format!(
-            "this command is for SQLite, but --store names PostgreSQL; use {tool} (docs/backup.md#postgresql)"
+            "this command is for SQLite, but --store names PostgreSQL; use {tool} (docs/operate/backup.md#postgresql)"
         ))),
     }
 }

@@ -1,4 +1,4 @@
-//! What a node does because it is one of several (docs/cluster.md). [`node::peers`] is how it reaches the others.
+//! What a node does because it is one of several (docs/operate/cluster.md). [`node::peers`] is how it reaches the others.
 //!
 //! - [`plan`]: decides whom to fence and which shards move. [`ownership`]: carries that out.
 //! - [`pings`]: finds out which peers answer.

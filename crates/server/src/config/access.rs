@@ -1,4 +1,4 @@
-//! The flags of access control (docs/access-control.md).
+//! The flags of access control (docs/operate/access-control.md).
 
 use std::net::IpAddr;
 use std::time::Duration;

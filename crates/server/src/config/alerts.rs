@@ -1,4 +1,4 @@
-//! The flags for the server's own alerts (docs/alerts.md).
+//! The flags for the server's own alerts (docs/operate/alerts.md).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The flags of a node in a cluster (docs/cluster.md#settings).
+//! The flags of a node in a cluster (docs/operate/cluster.md#settings).
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! The flags of commands that call a server. They and their variables have the names of Temporal's command line, so
-//! that one environment serves both programs (docs/tls.md#the-command-line).
+//! that one environment serves both programs (docs/operate/tls.md#the-command-line).
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! The settings that all nodes of a cluster should have in common (docs/cluster.md#settings).
+//! The settings that all nodes of a cluster should have in common (docs/operate/cluster.md#settings).
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -1,4 +1,4 @@
-//! The flags of sign-in to the web UI (docs/sign-in.md).
+//! The flags of sign-in to the web UI (docs/operate/sign-in.md).
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The flags for TLS on the server's ports (docs/tls.md).
+//! The flags for TLS on the server's ports (docs/operate/tls.md).
 
 use std::path::PathBuf;
 

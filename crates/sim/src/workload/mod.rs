@@ -1,4 +1,4 @@
-//! Clients and workers (docs/simulation.md#the-workload).
+//! Clients and workers (docs/internals/simulation.md#the-workload).
 //!
 //! - [`sdk`]: calls. [`worker`]: tasks. [`plan`]: the code of the workflows.
 //! - [`shared_ids`]: requests that compete for a few workflow ids.

@@ -1,4 +1,4 @@
-//! Compares the final histories with the ledger (docs/simulation.md#checks).
+//! Compares the final histories with the ledger (docs/internals/simulation.md#checks).
 
 use std::collections::BTreeMap;
 

@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// After this time without an answer from its host, a connection is lost.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// A connection URL as PostgreSQL's own tools take it, with a few more parameters (docs/postgresql.md#the-url). `Display` and
+/// A connection URL as PostgreSQL's own tools take it, with a few more parameters (docs/operate/postgresql.md#the-url). `Display` and
 /// `Debug` leave the password out.
 #[derive(Clone)]
 pub struct PostgresAddress {

@@ -31,7 +31,7 @@ pub enum PostgresError {
     #[error("the tables have version {0}; `steadfast migrate` brings them to version {VERSION}")]
     Older(u32),
     #[error(
-        "the schema belongs to the cluster \"{0}\"; correct --cluster-name, name another schema with ?schema=NAME, or rename the cluster (docs/cluster.md#settings)"
+        "the schema belongs to the cluster \"{0}\"; correct --cluster-name, name another schema with ?schema=NAME, or rename the cluster (docs/operate/cluster.md#settings)"
     )]
     OtherCluster(String),
 }

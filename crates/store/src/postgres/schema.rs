@@ -167,7 +167,7 @@ CREATE TABLE owned_rows (
 ) WITH (fillfactor = 85, autovacuum_vacuum_scale_factor = 0.02);
 ";
 
-const PERMISSIONS: &str = "connect as the owner, or see docs/postgresql.md#permissions";
+const PERMISSIONS: &str = "connect as the owner, or see docs/operate/postgresql.md#permissions";
 
 /// What a schema has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

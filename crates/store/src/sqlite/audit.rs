@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX, next_time};
 
-/// The subject of the entry that stands for the lost part of a damaged series (docs/audit-log.md#export).
+/// The subject of the entry that stands for the lost part of a damaged series (docs/operate/audit-log.md#export).
 const LOST: &str = "(lost: the database is damaged)";
 
 /// The time of the newest entry.

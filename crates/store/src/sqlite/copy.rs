@@ -1,4 +1,4 @@
-//! Copies a database while a server uses it, and puts a copy in the place of a database (docs/backup.md).
+//! Copies a database while a server uses it, and puts a copy in the place of a database (docs/operate/backup.md).
 
 use std::fs;
 use std::io::{self, ErrorKind};

@@ -1,4 +1,4 @@
-//! The audit log: who changed what, and what access control refused (docs/audit-log.md).
+//! The audit log: who changed what, and what access control refused (docs/operate/audit-log.md).
 //!
 //! - [`event`]: what an entry says, and its stored form. [`action`]: the actions that are no RPCs.
 //! - [`text`]: bounds texts that callers have chosen, and makes them harmless.

@@ -1,4 +1,4 @@
-//! The metrics of one server (docs/metrics.md). Names and labels are those of Temporal's server wherever they mean the same.
+//! The metrics of one server (docs/reference/metrics.md). Names and labels are those of Temporal's server wherever they mean the same.
 //!
 //! Counting takes a lock of the namespace and adds to a few numbers. Nothing runs between two scrapes. What the server
 //! knows anyway, such as a backlog, is not counted here: `http/metrics.rs` reads it at each scrape.
@@ -8,7 +8,7 @@
 //! - [`process`]: what the operating system knows about the process.
 //! - [`names`]: all metrics. [`exposition`]: the text format of Prometheus.
 //!
-//! To add a metric, give it a line in [`names`] and a row in docs/metrics.md. Then count it in the module of its
+//! To add a metric, give it a line in [`names`] and a row in docs/reference/metrics.md. Then count it in the module of its
 //! subject, or read its value in `http/metrics.rs`.
 //!
 //! May use the engine's values.

@@ -1,5 +1,5 @@
 //! All metrics. A name without the prefix `steadfast_` or `process_` is one of Temporal's server, or one that users' dashboards
-//! have already. docs/metrics.md has the labels.
+//! have already. docs/reference/metrics.md has the labels.
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Metric {
@@ -262,11 +262,11 @@ mod tests {
 
     #[test]
     fn the_documentation_has_a_row_for_each_metric() {
-        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
         let page = std::fs::read_to_string(page).unwrap();
         for Metric { name, kind, .. } in ALL {
             let row = format!("| `{name}` | {} |", format!("{kind:?}").to_lowercase());
-            assert!(page.contains(&row), "docs/metrics.md lacks {row}");
+            assert!(page.contains(&row), "docs/reference/metrics.md lacks {row}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Counts by names that callers choose, such as workflow types and task queues (docs/metrics.md#limits).
+//! Counts by names that callers choose, such as workflow types and task queues (docs/reference/metrics.md#limits).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! OpenTelemetry traces (docs/traces.md).
+//! OpenTelemetry traces (docs/operate/traces.md).
 //!
 //! The frontend begins a [`ServerSpan`] for each call that the [`Sampler`] takes. Its [`CallTrace`] travels in the call's
 //! context, and the shard, the commit and the dispatch add their spans to it. A span that has ended waits in a bounded

@@ -1,4 +1,4 @@
-//! Limits per key for workflows and activities (docs/limits-per-key.md).
+//! Limits per key for workflows and activities (docs/guides/limits-per-key.md).
 
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};

@@ -14,15 +14,17 @@ use crate::view::View;
 
 const INDEX_PATH: &str = "/runbooks";
 /// The runbooks build on this page, so it is served with them.
-const STUCK_WORKFLOWS: &str = include_str!("../../../../docs/stuck-workflows.md");
+const STUCK_WORKFLOWS: &str = include_str!("../../manual/why-is-it-stuck.md");
 const STUCK_WORKFLOWS_PATH: &str = "/runbooks/reference/stuck-workflows";
 /// The folder of the runbooks in the source.
-const FOLDER: &str = "docs/runbooks";
+const FOLDER: &str = "docs/operate/runbooks";
 
 pub(crate) fn routes() -> Routes {
     Routes::new()
         .page(INDEX_PATH, Need::SignedIn, |view| show(view, FOLDER, Runbook::INDEX))
-        .page(STUCK_WORKFLOWS_PATH, Need::SignedIn, |view| show(view, "docs", STUCK_WORKFLOWS))
+        .page(STUCK_WORKFLOWS_PATH, Need::SignedIn, |view| {
+            show(view, "docs/start", STUCK_WORKFLOWS)
+        })
         .page("/runbooks/{name}", Need::SignedIn, named)
 }
 
@@ -131,7 +133,7 @@ fn resolved(folder: &str, relative: &str) -> String {
 
 /// The path of the page that shows a file of the source.
 fn served(file: &str) -> Option<String> {
-    if file == "docs/stuck-workflows.md" {
+    if file == "docs/start/why-is-it-stuck.md" {
         return Some(STUCK_WORKFLOWS_PATH.to_owned());
     }
     match file.strip_prefix(FOLDER)?.strip_prefix('/')?.strip_suffix(".md")? {
@@ -152,9 +154,11 @@ mod tests {
             r#"<a href="/runbooks/upgrade#roll-back">it</a>"#
         );
         assert_eq!(shown("README.md"), r#"<a href="/runbooks">it</a>"#);
-        assert!(shown("../stuck-workflows.md").contains(STUCK_WORKFLOWS_PATH));
-        let other = shown("../behaviour.md#queries");
-        assert!(other.contains("<code>docs/behaviour.md</code>") && !other.contains("href"));
+        assert!(shown("../../start/why-is-it-stuck.md").contains(STUCK_WORKFLOWS_PATH));
+        let other = shown("../../reference/behaviour.md#queries");
+        assert!(
+            other.contains("<code>docs/reference/behaviour.md</code>") && !other.contains("href")
+        );
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Sign-in with single sign-on, a password or an API key, and sign-out (docs/sign-in.md).
+//! Sign-in with single sign-on, a password or an API key, and sign-out (docs/operate/sign-in.md).
 
 use axum::http::StatusCode;
 use axum::http::header::{SET_COOKIE, WWW_AUTHENTICATE};

@@ -1,4 +1,4 @@
-//! What an app attaches to a run: metadata, of which scores are one kind, and spans (docs/defer-and-scores.md). None of it changes what
+//! What an app attaches to a run: metadata, of which scores are one kind, and spans (docs/guides/defer-and-scores.md). None of it changes what
 //! the run does, so none of it can fail the run.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Reads the first checkpoint of a durable endpoint (docs/durable-endpoints.md). It has the request of the client, from which the run
+//! Reads the first checkpoint of a durable endpoint (docs/guides/durable-endpoints.md). It has the request of the client, from which the run
 //! gets its name, its event, and the address of its calls.
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A limit per key for workflows or activities (docs/limits-per-key.md).
+//! A limit per key for workflows or activities (docs/guides/limits-per-key.md).
 
 use std::time::Duration;
 

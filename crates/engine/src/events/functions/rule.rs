@@ -1,4 +1,4 @@
-//! A rule by which events start or signal workflows (docs/events.md#workflows).
+//! A rule by which events start or signal workflows (docs/guides/events.md#workflows).
 
 use proto::steadfast::api::v1::EventRule;
 use serde_json::Value;

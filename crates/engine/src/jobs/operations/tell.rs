@@ -1,4 +1,4 @@
-//! What a job tells executions: its requester, and the workflow of its `then` (docs/jobs-and-workflows.md). Each message is
+//! What a job tells executions: its requester, and the workflow of its `then` (docs/guides/jobs-and-workflows.md). Each message is
 //! written with the change that causes it.
 
 use proto::steadfast::jobs::v1::{Event, JobKey, JobState, Json, Requester, Then};

@@ -1,5 +1,5 @@
 //! The worker deployment machine: a deployment's versions, which of them is current and which is ramping, and what that
-//! means for the tasks of a queue (docs/behaviour.md#worker-versioning). It is pure: its callers pass the time, and
+//! means for the tasks of a queue (docs/reference/behaviour.md#worker-versioning). It is pure: its callers pass the time, and
 //! what it must know about pollers and backlogs.
 //!
 //! A deployment's state is one small record that is stored as a whole. There is one file per verb that changes it.
@@ -36,7 +36,7 @@ pub use self::version::{
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
-/// How many deployments a namespace may have (docs/behaviour.md#counts).
+/// How many deployments a namespace may have (docs/reference/behaviour.md#counts).
 pub const DEPLOYMENTS_MAX: usize = 100;
 /// How many versions a deployment may have.
 pub const VERSIONS_MAX: usize = 100;

@@ -8,7 +8,7 @@
 //! them apart. A poller that asks when the limit allows a task gets it at once. The caller decides what tasks and
 //! pollers are: small references, not payloads.
 //!
-//! Rules: docs/behaviour.md#sticky-queues, docs/behaviour.md#task-queues.
+//! Rules: docs/reference/behaviour.md#sticky-queues, docs/reference/behaviour.md#task-queues.
 
 mod backlog;
 mod connection_end;

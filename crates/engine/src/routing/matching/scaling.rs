@@ -1,4 +1,4 @@
-//! Advice to a worker about the number of its pollers (docs/behaviour.md#task-queues).
+//! Advice to a worker about the number of its pollers (docs/reference/behaviour.md#task-queues).
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 //!
 //! May depend on: `proto`, `serde_json`.
 //!
-//! Rules: docs/behaviour.md#search-attributes. Names are those that users see. There are no separate column names.
+//! Rules: docs/reference/behaviour.md#search-attributes. Names are those that users see. There are no separate column names.
 
 pub mod value;
 
@@ -129,7 +129,7 @@ pub fn is_reserved(name: &str) -> bool {
     system(name).is_some() || RESERVED.contains(&name) || name.starts_with(RESERVED_PREFIX)
 }
 
-/// How much may be set at once (docs/behaviour.md#sizes). A value that equals its limit is allowed.
+/// How much may be set at once (docs/reference/behaviour.md#sizes). A value that equals its limit is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Attributes of one execution.

@@ -2,7 +2,7 @@
 //!
 //! May depend on: `filter`, `logos`, which finds the tokens, and the crate's search attributes.
 //!
-//! Rules: docs/behaviour.md#list-filters. The steps are [`tokens`], [`syntax`] (what was written), and [`convert`]
+//! Rules: docs/reference/behaviour.md#list-filters. The steps are [`tokens`], [`syntax`] (what was written), and [`convert`]
 //! (what it means, by the types of the fields). The grammar is our own: `STARTS_WITH` is
 //! not SQL, the error texts are part of the API, and no query, however long, may cause deep recursion.
 

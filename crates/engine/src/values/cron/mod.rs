@@ -2,7 +2,7 @@
 //!
 //! May depend on: `jiff`, for the offsets of time zones.
 //!
-//! Rules: docs/behaviour.md#cron. They are those of robfig/cron v3's standard parser: five fields
+//! Rules: docs/reference/behaviour.md#cron. They are those of robfig/cron v3's standard parser: five fields
 //! or a descriptor, an optional `CRON_TZ=` or `TZ=` in front, UTC without one.
 
 pub mod duration;

@@ -3,7 +3,7 @@
 //!
 //! May depend on: `proto`. Time comes in as nanoseconds since the Unix epoch.
 //!
-//! Rules: docs/behaviour.md#retry-policies, docs/behaviour.md#activity-timeouts, docs/behaviour.md#activity-retries.
+//! Rules: docs/reference/behaviour.md#retry-policies, docs/reference/behaviour.md#activity-timeouts, docs/reference/behaviour.md#activity-retries.
 
 pub mod timeouts;
 
@@ -30,7 +30,7 @@ pub const DEFAULT_MAXIMUM_INTERVAL_FACTOR: u32 = 100;
 const TIMEOUT_PREFIX: &str = "TemporalTimeout:";
 
 /// Why a policy is refused. `Display` is the message on the wire, with INVALID_ARGUMENT
-/// (docs/behaviour.md#retry-policies).
+/// (docs/reference/behaviour.md#retry-policies).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PolicyError {
     /// The first interval is negative or malformed.
@@ -53,12 +53,12 @@ pub enum PolicyError {
     TimeoutType(String),
 }
 
-/// The policy of an activity without one: retried without limit (docs/behaviour.md#retry-policies).
+/// The policy of an activity without one: retried without limit (docs/reference/behaviour.md#retry-policies).
 pub fn default_policy() -> RetryPolicy {
     with_defaults(&RetryPolicy::default())
 }
 
-/// The policy with defaults in every unset field, as it is stored (docs/behaviour.md#retry-policies).
+/// The policy with defaults in every unset field, as it is stored (docs/reference/behaviour.md#retry-policies).
 pub fn with_defaults(policy: &RetryPolicy) -> RetryPolicy {
     let mut full = policy.clone();
     if is_unset(full.initial_interval.as_ref()) {
@@ -80,7 +80,7 @@ fn is_unset(wire: Option<&proto::Duration>) -> bool {
 }
 
 /// Checks a policy that has its defaults, in the order of Temporal's server. A limit of one attempt means no retry.
-/// Then nothing else is checked (docs/behaviour.md#retry-policies).
+/// Then nothing else is checked (docs/reference/behaviour.md#retry-policies).
 pub fn validate(policy: &RetryPolicy) -> Result<(), PolicyError> {
     if policy.maximum_attempts == 1 {
         return Ok(());
@@ -133,7 +133,7 @@ fn timeout_name(timeout: TimeoutType) -> &'static str {
     }
 }
 
-/// Whether a failure allows another attempt (docs/behaviour.md#activity-retries). Of the timeouts, only start-to-close
+/// Whether a failure allows another attempt (docs/reference/behaviour.md#activity-retries). Of the timeouts, only start-to-close
 /// and heartbeat do, unless a `TemporalTimeout:` entry excludes them.
 pub fn is_retryable(failure: &Failure, non_retryable_error_types: &[String]) -> bool {
     let listed = |name: &str| non_retryable_error_types.iter().any(|entry| entry == name);
@@ -165,7 +165,7 @@ pub fn next_retry_delay(failure: &Failure) -> Option<Duration> {
 }
 
 /// The time between attempt `attempt` (counted from 1) and the next: `initial × coefficient^(attempt − 1)`, at most the
-/// policy's maximum. There is no jitter (docs/behaviour.md#activity-retries).
+/// policy's maximum. There is no jitter (docs/reference/behaviour.md#activity-retries).
 ///
 /// `next_retry_delay` replaces the interval. The callers decide whether it also replaces the maximum: see
 /// [`decide_activity`] and [`decide_workflow`].
@@ -236,7 +236,7 @@ pub struct Attempt<'a> {
     pub expires_at_ns: Option<i64>,
 }
 
-/// Whether an activity is retried after `failure` at `now_ns`, in the order of docs/behaviour.md#activity-retries. The
+/// Whether an activity is retried after `failure` at `now_ns`, in the order of docs/reference/behaviour.md#activity-retries. The
 /// failed attempt started at `started_ns`. Attempts always start some time apart, whatever the policy and the failure
 /// say.
 ///
@@ -268,7 +268,7 @@ pub fn decide_activity(
 }
 
 /// Whether a workflow is retried after `failure` at `now_ns`. As for activities, but the policy's maximum also limits a
-/// `next_retry_delay` (docs/behaviour.md#activity-retries). The next run starts after `pause_min` or later.
+/// `next_retry_delay` (docs/reference/behaviour.md#activity-retries). The next run starts after `pause_min` or later.
 pub fn decide_workflow(
     attempt: Attempt<'_>,
     pause_min: Duration,

@@ -1,4 +1,4 @@
-//! An activity's four timeouts: checked, derived from one another, and limited (docs/behaviour.md#activity-timeouts).
+//! An activity's four timeouts: checked, derived from one another, and limited (docs/reference/behaviour.md#activity-timeouts).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Completion callbacks, which report how the activity ended (docs/behaviour.md#completion-callbacks). One to another
+//! Completion callbacks, which report how the activity ended (docs/reference/behaviour.md#completion-callbacks). One to another
 //! execution of this server is a message, and is sent until it is answered. One to an external address is a call, and is
 //! repeated until the address accepts it.
 

@@ -1,4 +1,4 @@
-//! DescribeActivityExecution (docs/behaviour.md#standalone-activities).
+//! DescribeActivityExecution (docs/reference/behaviour.md#standalone-activities).
 
 use proto::temporal::api::activity::v1::{ActivityExecutionInfo, CallbackInfo, callback_info};
 use proto::temporal::api::callback::v1::CallbackInfo as Delivery;

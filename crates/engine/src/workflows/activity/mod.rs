@@ -1,6 +1,6 @@
 //! Standalone activities, the job queue. They have no workflow. The rules of retries, timeouts, heartbeats and
-//! cancellation are those of activities in workflows (docs/behaviour.md#activities,
-//! docs/behaviour.md#standalone-activities).
+//! cancellation are those of activities in workflows (docs/reference/behaviour.md#activities,
+//! docs/reference/behaviour.md#standalone-activities).
 //!
 //! An activity that succeeds has three records: created, started, closed. It has no history. Its durable state is one
 //! protobuf message ([`state::Core`]), which is also its snapshot. `apply.rs` alone changes the state.

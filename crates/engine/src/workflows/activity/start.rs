@@ -1,4 +1,4 @@
-//! StartActivityExecution (docs/behaviour.md#standalone-activities).
+//! StartActivityExecution (docs/reference/behaviour.md#standalone-activities).
 
 use bytes::Bytes;
 use proto::temporal::api::workflowservice::v1::StartActivityExecutionRequest;

@@ -1,5 +1,5 @@
 //! What becomes due with time: a start delay or retry interval ends, or one of the four timeouts passes
-//! (docs/behaviour.md#timed-out-activities).
+//! (docs/reference/behaviour.md#timed-out-activities).
 
 use proto::temporal::api::enums::v1::{ActivityExecutionStatus, RetryState, TimeoutType};
 

@@ -1,5 +1,5 @@
 //! Batch operations: one operation on many executions, which a query finds or the request names
-//! (docs/behaviour.md#batch-operations). The server lists the targets and calls the API for each of them.
+//! (docs/reference/behaviour.md#batch-operations). The server lists the targets and calls the API for each of them.
 //!
 //! - [`mod@validate`]: checks requests.
 //! - [`operation`]: the API request for each target.

@@ -1,4 +1,4 @@
-//! What a worker's answer means to the workflow that waits for it (docs/behaviour.md#nexus-operations).
+//! What a worker's answer means to the workflow that waits for it (docs/reference/behaviour.md#nexus-operations).
 
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;

@@ -1,5 +1,5 @@
 //! Completion callbacks: the allowed addresses, and the token that identifies the receiver
-//! (docs/behaviour.md#completion-callbacks).
+//! (docs/reference/behaviour.md#completion-callbacks).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;

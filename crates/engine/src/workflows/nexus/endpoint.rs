@@ -1,4 +1,4 @@
-//! The rules for an endpoint (docs/behaviour.md#nexus-endpoints). An error lists everything that is wrong.
+//! The rules for an endpoint (docs/reference/behaviour.md#nexus-endpoints). An error lists everything that is wrong.
 
 use prost::Message as _;
 use proto::temporal::api::nexus::v1::EndpointSpec;

@@ -1,5 +1,5 @@
 //! Failures: those of the Nexus protocol, those of the API, and which of them are final
-//! (docs/behaviour.md#nexus-operations).
+//! (docs/reference/behaviour.md#nexus-operations).
 
 use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::enums::v1::NexusHandlerErrorRetryBehavior as Behavior;

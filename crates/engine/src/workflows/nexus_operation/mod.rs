@@ -1,4 +1,4 @@
-//! Standalone Nexus operations. They have no workflow (docs/behaviour.md#standalone-nexus-operations). The rules of
+//! Standalone Nexus operations. They have no workflow (docs/reference/behaviour.md#standalone-nexus-operations). The rules of
 //! requests, retries, timeouts and cancellation are those of a workflow's operations ([`crate::workflows::nexus`]).
 //!
 //! An operation has two records (created, closed), or three if its result comes later. It has no history. `apply.rs`

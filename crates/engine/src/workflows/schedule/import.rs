@@ -1,4 +1,4 @@
-//! Makes a schedule from what the API of a Temporal server shows of it (docs/moving.md#from-temporal).
+//! Makes a schedule from what the API of a Temporal server shows of it (docs/migrate/between-stores.md#from-temporal).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Schedules: when to start which workflow, and what happens if the last one still runs (docs/behaviour.md#schedules).
+//! Schedules: when to start which workflow, and what happens if the last one still runs (docs/reference/behaviour.md#schedules).
 //!
 //! A schedule is an execution like a run, but has no history.
 //!

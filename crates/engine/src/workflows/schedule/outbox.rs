@@ -68,7 +68,7 @@ fn envelope(state: &State, queued: &OutboxEntry) -> Option<Envelope> {
     })
 }
 
-/// `None` unless the task queue stands for a job queue (docs/jobs-and-workflows.md#a-schedule-adds-a-job).
+/// `None` unless the task queue stands for a job queue (docs/guides/jobs-and-workflows.md#a-schedule-adds-a-job).
 fn job_request(
     state: &State,
     queued: &OutboxEntry,

@@ -1,4 +1,4 @@
-//! The overlap policies: what happens to a start while another action runs (docs/behaviour.md#overlap-policies).
+//! The overlap policies: what happens to a start while another action runs (docs/reference/behaviour.md#overlap-policies).
 
 use proto::temporal::api::enums::v1::ScheduleOverlapPolicy as Overlap;
 

@@ -1,4 +1,4 @@
-//! The ways in which a closing run opens the next one: continue-as-new, retry, cron (docs/behaviour.md#chains-of-runs).
+//! The ways in which a closing run opens the next one: continue-as-new, retry, cron (docs/reference/behaviour.md#chains-of-runs).
 //! The close of one run and the start of the next are in one commit.
 
 use std::time::Duration;
@@ -139,7 +139,7 @@ pub(crate) fn open_next(
         // A success replaces the last result; a failure keeps it for the run to come.
         last_completion_result: result.or(old.last_completion_result),
         continued_failure: failure,
-        // Callbacks follow a retry, not a cron (docs/behaviour.md#cron).
+        // Callbacks follow a retry, not a cron (docs/reference/behaviour.md#cron).
         completion_callbacks: if is_retry { waiting_callbacks(step) } else { Vec::new() },
         ..beginning
     };

@@ -10,7 +10,7 @@ use crate::machine::failure::SERVER_IDENTITY;
 use crate::values::ids::EventId;
 
 /// Prepares a run for a close from outside: a started workflow task fails with FORCE_CLOSE_COMMAND, and buffered events
-/// become history (docs/behaviour.md#buffered-events). A task that is only scheduled stays as it is.
+/// become history (docs/reference/behaviour.md#buffered-events). A task that is only scheduled stays as it is.
 pub(crate) fn fail_started_task_for_close(step: &mut Step<'_>) {
     if step.task_started() {
         started_task::fail(step, Cause::ForceCloseCommand, None, SERVER_IDENTITY, "");
@@ -30,7 +30,7 @@ pub(crate) fn keep_abandoned_children(step: &mut Step<'_>) {
 }
 
 impl Step<'_> {
-    /// Terminates a run that exceeds its history limits, and drops what this step recorded (docs/behaviour.md#sizes).
+    /// Terminates a run that exceeds its history limits, and drops what this step recorded (docs/reference/behaviour.md#sizes).
     /// Returns the reason if it did.
     pub(super) fn enforce_history_limits(&mut self) -> Option<&'static str> {
         if self.event_count == 0 || !self.was_open || !self.state.is_open() {
@@ -62,7 +62,7 @@ impl Step<'_> {
     }
 
     /// Fails a started workflow task when too many events wait for its end, so that the workflow sees them
-    /// (docs/behaviour.md#sizes).
+    /// (docs/reference/behaviour.md#sizes).
     pub(crate) fn enforce_buffer_limits(&mut self) {
         let (state, limits) = (&*self.state, self.env.limits);
         let size_max = if self.env.memory_is_full {

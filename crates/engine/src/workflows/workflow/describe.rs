@@ -1,4 +1,4 @@
-//! DescribeWorkflowExecution, from the state alone (docs/behaviour.md#describing-a-workflow).
+//! DescribeWorkflowExecution, from the state alone (docs/reference/behaviour.md#describing-a-workflow).
 
 use proto::temporal::api::activity::v1::ActivityOptions;
 use proto::temporal::api::common::v1::WorkflowExecution;

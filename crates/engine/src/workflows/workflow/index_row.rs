@@ -44,7 +44,7 @@ pub fn row(state: &State, namespace: &Namespace) -> IndexRow {
     }
 }
 
-/// A run's search attributes with those that the server derives (docs/behaviour.md#search-attributes).
+/// A run's search attributes with those that the server derives (docs/reference/behaviour.md#search-attributes).
 pub(crate) fn search_attributes(state: &State) -> SearchAttributes {
     let mut all = SearchAttributes::clone(&state.core.search_attributes);
     let behavior = versioning_attributes(state, &mut all);
@@ -83,7 +83,7 @@ pub(crate) fn search_attributes(state: &State) -> SearchAttributes {
 }
 
 /// What is paused in an open run: the run itself, and activities, by type
-/// (docs/behaviour.md#activity-operator-commands, docs/behaviour.md#pausing-workflows).
+/// (docs/reference/behaviour.md#activity-operator-commands, docs/reference/behaviour.md#pausing-workflows).
 fn pause_info(state: &State) -> Option<Vec<String>> {
     if !state.is_open() {
         return None;
@@ -152,7 +152,7 @@ fn pinned_version(state: &State) -> String {
 }
 
 /// After five failed attempts of a workflow task, a search attribute says why
-/// (docs/behaviour.md#failed-workflow-tasks).
+/// (docs/reference/behaviour.md#failed-workflow-tasks).
 fn reported_problems(state: &State) -> Option<Vec<String>> {
     let problem = state.core.workflow_task_problem.as_ref()?;
     (state.is_open() && reports_problems(&state.core))

@@ -1,4 +1,4 @@
-//! Activities on a task queue `jobs://QUEUE` (docs/jobs-and-workflows.md). Each attempt is a job in that queue. A message adds
+//! Activities on a task queue `jobs://QUEUE` (docs/guides/jobs-and-workflows.md). Each attempt is a job in that queue. A message adds
 //! the job in place of an offer, and the queue's news take the place of a worker's reports.
 
 use proto::steadfast::jobs::v1::JobKey;

@@ -86,7 +86,7 @@ pub(crate) fn ahead(inherited: Option<&TimeSkippingStatePropagation>) -> Duratio
 }
 
 /// The run timeout in effect: an execution timeout limits it, and replaces a missing one
-/// (docs/behaviour.md#workflow-timeouts). Zero means none.
+/// (docs/reference/behaviour.md#workflow-timeouts). Zero means none.
 pub(crate) fn run_timeout(run: Duration, execution: Duration) -> Duration {
     match (run.is_zero(), execution.is_zero()) {
         (true, _) => execution,

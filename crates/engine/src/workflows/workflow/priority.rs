@@ -1,5 +1,5 @@
 //! Priorities: what a task's own priority leaves open comes from the workflow's. Events keep what was asked for; the
-//! two are merged when a task is offered or a child is started (docs/behaviour.md#links-and-priorities).
+//! two are merged when a task is offered or a child is started (docs/reference/behaviour.md#links-and-priorities).
 
 use proto::temporal::api::common::v1::Priority as Wire;
 

@@ -1,4 +1,4 @@
-//! Decides where a query goes (docs/behaviour.md#queries).
+//! Decides where a query goes (docs/reference/behaviour.md#queries).
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::values::ids::EventId;
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
-/// Another query waits for the workflow task (docs/behaviour.md#queries).
+/// Another query waits for the workflow task (docs/reference/behaviour.md#queries).
 const BUFFER_FULL: &str = "consistent query buffer is full, this may be caused by too many queries and workflow \
                            not able to process query fast enough";
 

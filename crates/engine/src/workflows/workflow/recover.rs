@@ -1,5 +1,5 @@
 //! What a loaded run still has to do: everything that waits for a worker is offered, everything
-//! undelivered is sent. Derived from the state, so nothing can be missing (docs/architecture.md#invariants).
+//! undelivered is sent. Derived from the state, so nothing can be missing (docs/internals/architecture.md#invariants).
 
 use super::state::activity::Activity;
 use super::state::{State, TaskFailures};

@@ -69,7 +69,7 @@ pub(crate) fn begin(step: &mut Step<'_>, worker: Worker<'_>) -> Option<WorkflowT
     answer(step.state, worker.sticky).map(|task| WorkflowTask { messages, ..task })
 }
 
-/// Reasons to advise continue-as-new (docs/behaviour.md#sizes).
+/// Reasons to advise continue-as-new (docs/reference/behaviour.md#sizes).
 fn suggest_continue_as_new(step: &Step<'_>) -> Vec<i32> {
     let (core, limits) = (&step.state.core, step.env.limits);
     let mut reasons = Vec::new();
@@ -118,7 +118,7 @@ pub(crate) fn answer(state: &State, sticky: bool) -> Option<WorkflowTask> {
     })
 }
 
-/// The eager first task once more, while nothing has happened since (docs/behaviour.md#first-workflow-task).
+/// The eager first task once more, while nothing has happened since (docs/reference/behaviour.md#first-workflow-task).
 pub(crate) fn first_task_again(state: &State) -> Option<WorkflowTask> {
     let (task, started) = state.started_workflow_task()?;
     (task.attempt == 1 && started.event_id == 3).then(|| answer(state, false)).flatten()

@@ -10,7 +10,7 @@ use super::record::{TakenRequest, TakenUpdate};
 use super::state::{RequestIdSeen, State};
 use crate::values::ids::EventId;
 
-/// Messages from other workflows that are handed on (docs/behaviour.md#signals).
+/// Messages from other workflows that are handed on (docs/reference/behaviour.md#signals).
 const MESSAGES_MAX: usize = 256;
 /// Requests of clients that are handed on, and as many updates.
 const CLIENTS_MAX: usize = 256;

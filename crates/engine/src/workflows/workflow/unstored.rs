@@ -1,6 +1,6 @@
 //! Events that exist but are not in the journal yet: a started workflow task's
 //! (docs/internals/workflows.md#a-started-workflow-task-is-not-written), and those of a transient or speculative one
-//! (docs/behaviour.md#failed-workflow-tasks).
+//! (docs/reference/behaviour.md#failed-workflow-tasks).
 
 use proto::temporal::api::history::v1::HistoryEvent;
 

@@ -1,4 +1,4 @@
-//! How far updates are, and what happens to them when their run closes or is reset (docs/behaviour.md#updates).
+//! How far updates are, and what happens to them when their run closes or is reset (docs/reference/behaviour.md#updates).
 
 use std::sync::Arc;
 
@@ -69,7 +69,7 @@ pub fn told_outcome(history: &[u8]) -> Option<Outcome> {
 }
 
 /// The event that a reset writes into the new run for an update in the discarded tail of history
-/// (docs/behaviour.md#reset). Called for each event of the tail, in order. `None` for events of other kinds.
+/// (docs/reference/behaviour.md#reset). Called for each event of the tail, in order. `None` for events of other kinds.
 ///
 /// - An accepted update begins again: it is admitted once more, with the request that its event carries, and
 ///   its origin is REAPPLY. Whether it was completed in the tail does not matter; that event is not carried

@@ -1,5 +1,5 @@
 //! Rules of worker versioning for a run: which worker may start its tasks, when it moves to another
-//! version, and what the runs that come from it inherit (docs/behaviour.md#worker-versioning).
+//! version, and what the runs that come from it inherit (docs/reference/behaviour.md#worker-versioning).
 
 use proto::temporal::api::enums::v1::{
     ContinueAsNewVersioningBehavior as ContinuedBehavior, TaskQueueType,

@@ -1,4 +1,4 @@
-//! Tells a worker that its activity is canceled, without waiting for a heartbeat (docs/behaviour.md#worker-commands).
+//! Tells a worker that its activity is canceled, without waiting for a heartbeat (docs/reference/behaviour.md#worker-commands).
 
 use std::time::Duration;
 

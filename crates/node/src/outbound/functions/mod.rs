@@ -1,4 +1,4 @@
-//! The server's side of functions (docs/functions.md): which apps there are, and how their functions are called.
+//! The server's side of functions (docs/guides/functions.md): which apps there are, and how their functions are called.
 //!
 //! - [`apps`]: apps and rules for events, in the registry.
 //! - [`caller`]: makes the calls that runs offer. [`outages`]: holds them back while an app cannot be reached.

@@ -1,4 +1,4 @@
-//! The header `x-inngest-signature`: a time, and an HMAC over the body and that time (docs/functions.md#keys).
+//! The header `x-inngest-signature`: a time, and an HMAC over the body and that time (docs/guides/functions.md#keys).
 
 use std::collections::BTreeMap;
 

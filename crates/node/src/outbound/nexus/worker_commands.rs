@@ -1,5 +1,5 @@
 //! Brings a worker command to its worker, as a Nexus task on the task queue that the worker has for that
-//! (docs/behaviour.md#worker-commands).
+//! (docs/reference/behaviour.md#worker-commands).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The configuration file (docs/configuration.md).
+//! The configuration file (docs/reference/configuration.md).
 //!
 //! Its keys are the flags of `steadfast start`. Each setting becomes a flag on the command line, unless that flag or its
 //! variable is given. So a new flag needs no code here, and all sources pass the same checks.

@@ -1,4 +1,4 @@
-//! Keeps the tables of settings in docs/configuration.md equal to the flags.
+//! Keeps the tables of settings in docs/reference/configuration.md equal to the flags.
 
 use std::fs;
 use std::path::Path;
@@ -23,7 +23,7 @@ fn the_page_lists_all_settings() {
     let tables = topics.iter().map(|(topic, rows)| format!("\n### {topic}\n\n{header}\n{rows}"));
     let expected: String = tables.collect();
 
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/configuration.md");
     let page = fs::read_to_string(&path).unwrap();
     let (head, body) = page.split_once(MARK).unwrap();
     if std::env::var_os("UPDATE_DOCS").is_some() {

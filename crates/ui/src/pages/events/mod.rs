@@ -1,4 +1,4 @@
-//! Events, and the rules by which they reach workflows (docs/events.md).
+//! Events, and the rules by which they reach workflows (docs/guides/events.md).
 
 mod event;
 mod list;

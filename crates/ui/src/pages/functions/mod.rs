@@ -1,4 +1,4 @@
-//! Apps, their functions, and the runs of these (docs/functions.md).
+//! Apps, their functions, and the runs of these (docs/guides/functions.md).
 
 mod apps;
 mod attached;

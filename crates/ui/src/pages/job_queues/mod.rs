@@ -1,4 +1,4 @@
-//! Job queues (docs/jobs.md).
+//! Job queues (docs/guides/jobs.md).
 
 mod add;
 mod calls;

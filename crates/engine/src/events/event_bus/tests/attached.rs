@@ -1,4 +1,4 @@
-//! docs/defer-and-scores.md
+//! docs/guides/defer-and-scores.md
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Failed, Running};
 use proto::steadfast::api::v1::FunctionSpan;

@@ -1,4 +1,4 @@
-//! docs/durable-endpoints.md
+//! docs/guides/durable-endpoints.md
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Completed, Failed, Running};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! docs/events.md#sending
+//! docs/guides/events.md#sending
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! docs/flow-control.md
+//! docs/guides/flow-control.md
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! The bus's side of docs/limits-per-key.md. Requests may be lost, late or repeated.
+//! The bus's side of docs/guides/limits-per-key.md. Requests may be lost, late or repeated.
 
 use proto::steadfast::api::v1::LimitRule;
 use proto::steadfast::api::v1::limit_rule::Subject;

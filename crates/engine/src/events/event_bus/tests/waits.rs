@@ -1,4 +1,4 @@
-//! docs/events.md#event-or-wait-first
+//! docs/guides/events.md#event-or-wait-first
 
 use proto::steadfast::api::v1::FunctionRunStatus::{Canceled, Completed, Running};
 use proto::steadfast::api::v1::ListEventsRequest;

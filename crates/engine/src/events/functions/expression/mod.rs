@@ -1,4 +1,4 @@
-//! Expressions in CEL over one or two events (docs/expressions.md).
+//! Expressions in CEL over one or two events (docs/reference/expressions.md).
 //!
 //! A library parses them. The evaluation is our own, because Inngest's dialect gives values to missing fields and to operands of mixed
 //! types, and because a loop must stop when its [`Work`] is used up.

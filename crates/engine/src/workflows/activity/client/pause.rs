@@ -1,4 +1,4 @@
-//! PauseActivityExecution without a workflow (docs/behaviour.md#activity-operator-commands).
+//! PauseActivityExecution without a workflow (docs/reference/behaviour.md#activity-operator-commands).
 
 use proto::temporal::api::workflowservice::v1::PauseActivityExecutionRequest;
 

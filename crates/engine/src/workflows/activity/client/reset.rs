@@ -1,5 +1,5 @@
 //! ResetActivityExecution without a workflow. The attempts begin with the first again: at once, or when the present
-//! attempt ends (docs/behaviour.md#activity-operator-commands).
+//! attempt ends (docs/reference/behaviour.md#activity-operator-commands).
 
 use proto::temporal::api::workflowservice::v1::ResetActivityExecutionRequest;
 

@@ -1,5 +1,5 @@
 //! UpdateActivityExecutionOptions without a workflow. It changes single fields, or restores the options of the start
-//! (docs/behaviour.md#activity-operator-commands).
+//! (docs/reference/behaviour.md#activity-operator-commands).
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! RespondActivityTaskFailed, by token or by id: another attempt follows, or the activity ends
-//! (docs/behaviour.md#activity-retries).
+//! (docs/reference/behaviour.md#activity-retries).
 
 use std::time::Duration;
 

@@ -38,7 +38,7 @@ pub(in crate::workflows::activity) fn start(
     Ok(Reply::ActivityTask(Box::new(task(step.state))))
 }
 
-/// An ordinary activity task, but without a workflow (docs/behaviour.md#standalone-activities).
+/// An ordinary activity task, but without a workflow (docs/reference/behaviour.md#standalone-activities).
 fn task(state: &State) -> PollActivityTaskQueueResponse {
     let core = &state.core;
     let start = &state.core.start;

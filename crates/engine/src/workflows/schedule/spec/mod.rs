@@ -1,5 +1,5 @@
 //! Schedule specs: their canonical form, which clients see, and the times that match them
-//! (docs/behaviour.md#schedule-specs).
+//! (docs/reference/behaviour.md#schedule-specs).
 //!
 //! A time matches if it matches a calendar or an interval, and no exclusion. All times are whole seconds. Jitter then
 //! adds a delay, which depends only on the time and the schedule.

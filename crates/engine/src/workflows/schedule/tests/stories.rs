@@ -1,4 +1,4 @@
-//! Stories of schedules (docs/behaviour.md#schedules).
+//! Stories of schedules (docs/reference/behaviour.md#schedules).
 
 use proto::temporal::api::enums::v1::{
     ScheduleOverlapPolicy as Overlap, WorkflowExecutionStatus as Status,

@@ -1,4 +1,4 @@
-//! PauseActivity and PauseActivityExecution (docs/behaviour.md#activity-operator-commands): no further attempt is
+//! PauseActivity and PauseActivityExecution (docs/reference/behaviour.md#activity-operator-commands): no further attempt is
 //! offered. A worker may finish the attempt that it has.
 
 use proto::temporal::api::workflowservice::v1::PauseActivityRequest;

@@ -1,4 +1,4 @@
-//! PauseWorkflowExecution (docs/behaviour.md#pausing-workflows): the run accepts requests, but gives no tasks to
+//! PauseWorkflowExecution (docs/reference/behaviour.md#pausing-workflows): the run accepts requests, but gives no tasks to
 //! workers. A worker may complete the workflow task that it has.
 
 use proto::temporal::api::enums::v1::WorkflowTaskFailedCause as Cause;

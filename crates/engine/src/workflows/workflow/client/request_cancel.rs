@@ -1,4 +1,4 @@
-//! RequestCancelWorkflowExecution (docs/behaviour.md#cancel-terminate-delete): recorded once. A repeated request, and
+//! RequestCancelWorkflowExecution (docs/reference/behaviour.md#cancel-terminate-delete): recorded once. A repeated request, and
 //! one for a closed run, succeed without effect.
 
 use proto::temporal::api::common::v1::WorkflowExecution;

@@ -1,4 +1,4 @@
-//! ResetWorkflowExecution (docs/behaviour.md#reset): a run that begins with another one's events up to a workflow
+//! ResetWorkflowExecution (docs/reference/behaviour.md#reset): a run that begins with another one's events up to a workflow
 //! task, which fails, and goes on from there.
 //!
 //! The new run's journal begins with the copied events, in the records of the old one; what the fold of them
@@ -40,7 +40,7 @@ use crate::workflows::workflow::step::{Extras, Step};
 use crate::workflows::workflow::taken_requests;
 use crate::workflows::workflow::transition::NewRun;
 
-/// Who terminates a run to make room for its reset (docs/behaviour.md#reset).
+/// Who terminates a run to make room for its reset (docs/reference/behaviour.md#reset).
 const RESETTER: &str = "history-resetter";
 /// The claim of a workflow task that nobody claimed.
 const NO_REQUEST: &str = "emptyUuid";

@@ -1,4 +1,4 @@
-//! ResetActivity and ResetActivityExecution (docs/behaviour.md#activity-operator-commands): the next attempt is the
+//! ResetActivity and ResetActivityExecution (docs/reference/behaviour.md#activity-operator-commands): the next attempt is the
 //! first one again. What waits is handed out, at once or within a jitter; a worker that has an attempt is told with its
 //! heartbeat.
 

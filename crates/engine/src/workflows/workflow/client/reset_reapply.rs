@@ -1,5 +1,5 @@
 //! What happened after the point of a reset and is not to be lost: signals, updates, changes of options, results of
-//! children and of Nexus operations (docs/behaviour.md#reset). Cancel requests and closes are not taken over.
+//! children and of Nexus operations (docs/reference/behaviour.md#reset). Cancel requests and closes are not taken over.
 
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes as A;

@@ -1,4 +1,4 @@
-//! ResetStickyTaskQueue: the run goes back to its normal queue (docs/behaviour.md#sticky-queues).
+//! ResetStickyTaskQueue: the run goes back to its normal queue (docs/reference/behaviour.md#sticky-queues).
 
 use crate::machine::Reply;
 use crate::values::rejection::Rejection;

@@ -1,4 +1,4 @@
-//! SignalWorkflowExecution (docs/behaviour.md#signals).
+//! SignalWorkflowExecution (docs/reference/behaviour.md#signals).
 
 use proto::temporal::api::common::v1::{Link, WorkflowExecution};
 use proto::temporal::api::history::v1::WorkflowExecutionSignaledEventAttributes;
@@ -40,7 +40,7 @@ pub(crate) fn admit_any(step: &Step<'_>) -> Result<(), Rejection> {
     if !state.is_open() {
         return Err(Rejection::AlreadyCompleted);
     }
-    // The retry of a close that failed because of buffered events must succeed (docs/behaviour.md#signals).
+    // The retry of a close that failed because of buffered events must succeed (docs/reference/behaviour.md#signals).
     if state.volatile.close_contended && step.task_started() {
         return Err(Rejection::BusyWorkflow(
             "workflow operation can not be applied because workflow is closing".to_owned(),

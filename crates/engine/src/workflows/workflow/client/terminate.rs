@@ -1,4 +1,4 @@
-//! TerminateWorkflowExecution (docs/behaviour.md#cancel-terminate-delete).
+//! TerminateWorkflowExecution (docs/reference/behaviour.md#cancel-terminate-delete).
 
 use proto::temporal::api::common::v1::{Link, Payloads};
 use proto::temporal::api::history::v1::WorkflowExecutionTerminatedEventAttributes;
@@ -30,7 +30,7 @@ pub(crate) fn terminate(
     Ok(Reply::Done)
 }
 
-/// Checks that the run belongs to the chain that the caller names, if any (docs/behaviour.md#cancel-terminate-delete).
+/// Checks that the run belongs to the chain that the caller names, if any (docs/reference/behaviour.md#cancel-terminate-delete).
 pub(super) fn check_chain(step: &Step<'_>, first_execution_run_id: &str) -> Result<(), Rejection> {
     let ours = step.state.first_execution_run_id();
     if first_execution_run_id.is_empty() || first_execution_run_id == ours {

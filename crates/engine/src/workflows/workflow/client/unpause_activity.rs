@@ -1,4 +1,4 @@
-//! UnpauseActivity and UnpauseActivityExecution (docs/behaviour.md#activity-operator-commands): waiting attempts are
+//! UnpauseActivity and UnpauseActivityExecution (docs/reference/behaviour.md#activity-operator-commands): waiting attempts are
 //! offered, at once or within a jitter. An activity that is not paused stays as it is.
 
 use proto::temporal::api::workflowservice::v1::UnpauseActivityRequest;

@@ -1,4 +1,4 @@
-//! UnpauseWorkflowExecution (docs/behaviour.md#pausing-workflows): a workflow task follows, and activities are offered
+//! UnpauseWorkflowExecution (docs/reference/behaviour.md#pausing-workflows): a workflow task follows, and activities are offered
 //! again.
 
 use proto::temporal::api::history::v1::WorkflowExecutionUnpausedEventAttributes;

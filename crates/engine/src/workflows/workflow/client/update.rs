@@ -1,5 +1,5 @@
 //! UpdateWorkflowExecution: an update is admitted, in memory only, and a workflow task brings it to a worker
-//! (docs/behaviour.md#updates).
+//! (docs/reference/behaviour.md#updates).
 
 use std::sync::Arc;
 
@@ -121,7 +121,7 @@ fn refuse_unready(step: &Step<'_>) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Checks the limits of docs/behaviour.md#counts. Zero means no limit.
+/// Checks the limits of docs/reference/behaviour.md#counts. Zero means no limit.
 fn check_limits(state: &State, request: &Request, limits: &Limits) -> Result<(), Rejection> {
     let count_max = limits.updates_in_flight_max;
     if count_max > 0 && state.updates_in_flight() >= count_max {

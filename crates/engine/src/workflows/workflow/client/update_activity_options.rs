@@ -1,4 +1,4 @@
-//! UpdateActivityOptions and UpdateActivityExecutionOptions (docs/behaviour.md#activity-operator-commands): changes the
+//! UpdateActivityOptions and UpdateActivityExecutionOptions (docs/reference/behaviour.md#activity-operator-commands): changes the
 //! queue, timeouts, retry policy and priority of pending activities, by field, or restores all of them.
 
 use proto::temporal::api::activity::v1::ActivityOptions;

@@ -1,4 +1,4 @@
-//! UpdateWorkflowExecutionOptions (docs/behaviour.md#worker-versioning): changes the worker version and the priority of
+//! UpdateWorkflowExecutionOptions (docs/reference/behaviour.md#worker-versioning): changes the worker version and the priority of
 //! a run, by field, and how it skips time. No workflow task follows.
 
 use proto::temporal::api::common::v1::{Priority, TimeSkippingConfig};

@@ -28,7 +28,7 @@ pub(super) fn carry_out(
         )));
     };
     if timer.fires_at.is_none() {
-        // The timer fired while the worker decided to cancel it. The firing is taken back (docs/behaviour.md#commands).
+        // The timer fired while the worker decided to cancel it. The firing is taken back (docs/reference/behaviour.md#commands).
         step.change(ChangeKind::BufferedTimerDropped(a.timer_id.clone()));
     }
     step.write_with(

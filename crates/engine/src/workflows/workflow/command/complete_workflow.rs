@@ -22,7 +22,7 @@ pub(super) fn carry_out(
         ));
     };
     // Temporal's server reports this error with an activity's cause, and so does this one
-    // (docs/behaviour.md#commands-that-fail-the-task).
+    // (docs/reference/behaviour.md#commands-that-fail-the-task).
     check_blob(
         step,
         Cause::BadScheduleActivityAttributes,

@@ -1,4 +1,4 @@
-//! CONTINUE_AS_NEW_WORKFLOW_EXECUTION (docs/behaviour.md#continue-as-new).
+//! CONTINUE_AS_NEW_WORKFLOW_EXECUTION (docs/reference/behaviour.md#continue-as-new).
 
 use prost::Message;
 use proto::temporal::api::command::v1::ContinueAsNewWorkflowExecutionCommandAttributes;
@@ -131,7 +131,7 @@ fn check(
 }
 
 /// Type, queue, timeouts, retry policy and cron schedule default to the old run's; memo, search attributes and header
-/// come only from the command (docs/behaviour.md#continue-as-new).
+/// come only from the command (docs/reference/behaviour.md#continue-as-new).
 fn fill_in(step: &Step<'_>, a: &mut ContinueAsNewWorkflowExecutionCommandAttributes) {
     let start = &step.state.core.start;
     if a.workflow_type.as_ref().is_none_or(|t| t.name.is_empty()) {

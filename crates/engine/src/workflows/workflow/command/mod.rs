@@ -1,5 +1,5 @@
 //! What each command of a completed workflow task does: one file per command. A bad command fails the task with the
-//! cause and the text of docs/behaviour.md#commands-that-fail-the-task.
+//! cause and the text of docs/reference/behaviour.md#commands-that-fail-the-task.
 
 mod cancel_timer;
 mod cancel_workflow;
@@ -165,7 +165,7 @@ where
 }
 
 /// Refuses a close command while events are buffered, so that the workflow can process them first
-/// (docs/behaviour.md#buffered-events).
+/// (docs/reference/behaviour.md#buffered-events).
 fn refuse_unhandled(context: &Context) -> Result<(), BadCommand> {
     if !context.unhandled {
         return Ok(());
@@ -173,7 +173,7 @@ fn refuse_unhandled(context: &Context) -> Result<(), BadCommand> {
     Err(BadCommand::new(Cause::UnhandledCommand, ""))
 }
 
-/// An oversized blob fails the task and ends the workflow (docs/behaviour.md#commands-that-fail-the-task).
+/// An oversized blob fails the task and ends the workflow (docs/reference/behaviour.md#commands-that-fail-the-task).
 fn check_blob(step: &Step<'_>, cause: Cause, size: usize, field: &str) -> Result<(), BadCommand> {
     if size > step.env.limits.blob_size_error {
         return Err(BadCommand::ending_workflow(cause, format!("{field} exceeds size limit.")));

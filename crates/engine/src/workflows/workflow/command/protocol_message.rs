@@ -1,4 +1,4 @@
-//! PROTOCOL_MESSAGE, and the messages of a completion: what the worker says about updates (docs/behaviour.md#updates).
+//! PROTOCOL_MESSAGE, and the messages of a completion: what the worker says about updates (docs/reference/behaviour.md#updates).
 //! A command places a message among the events of the other commands. Messages without a command come after all of
 //! them.
 

@@ -1,4 +1,4 @@
-//! REQUEST_CANCEL_ACTIVITY_TASK (docs/behaviour.md#activity-cancellation).
+//! REQUEST_CANCEL_ACTIVITY_TASK (docs/reference/behaviour.md#activity-cancellation).
 
 use proto::temporal::api::command::v1::RequestCancelActivityTaskCommandAttributes;
 use proto::temporal::api::common::v1::Payloads;

@@ -1,4 +1,4 @@
-//! REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION (docs/behaviour.md#external-workflows).
+//! REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION (docs/reference/behaviour.md#external-workflows).
 
 use proto::temporal::api::command::v1::RequestCancelExternalWorkflowExecutionCommandAttributes;
 use proto::temporal::api::common::v1::WorkflowExecution;

@@ -1,4 +1,4 @@
-//! REQUEST_CANCEL_NEXUS_OPERATION (docs/behaviour.md#nexus-operations).
+//! REQUEST_CANCEL_NEXUS_OPERATION (docs/reference/behaviour.md#nexus-operations).
 
 use proto::temporal::api::command::v1::RequestCancelNexusOperationCommandAttributes;
 use proto::temporal::api::enums::v1::WorkflowTaskFailedCause as Cause;

@@ -57,7 +57,7 @@ pub(super) fn carry_out(
     Ok(())
 }
 
-/// The event, with defaults set and timeouts normalised (docs/behaviour.md#activity-timeouts).
+/// The event, with defaults set and timeouts normalised (docs/reference/behaviour.md#activity-timeouts).
 fn scheduled(
     step: &Step<'_>,
     context: &Context,
@@ -115,7 +115,7 @@ fn scheduled(
     })
 }
 
-/// Checks the priority in a command (docs/behaviour.md#links-and-priorities).
+/// Checks the priority in a command (docs/reference/behaviour.md#links-and-priorities).
 pub(super) fn check_priority(priority: Option<&Priority>) -> Result<(), &'static str> {
     match priority {
         Some(p) if p.priority_key < 0 => Err("priority key can't be negative"),

@@ -1,4 +1,4 @@
-//! SCHEDULE_NEXUS_OPERATION (docs/behaviour.md#nexus-operations).
+//! SCHEDULE_NEXUS_OPERATION (docs/reference/behaviour.md#nexus-operations).
 
 use std::collections::BTreeMap;
 

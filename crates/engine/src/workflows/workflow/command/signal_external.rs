@@ -1,4 +1,4 @@
-//! SIGNAL_EXTERNAL_WORKFLOW_EXECUTION (docs/behaviour.md#external-workflows).
+//! SIGNAL_EXTERNAL_WORKFLOW_EXECUTION (docs/reference/behaviour.md#external-workflows).
 
 use proto::temporal::api::command::v1::SignalExternalWorkflowExecutionCommandAttributes;
 use proto::temporal::api::enums::v1::WorkflowTaskFailedCause as Cause;

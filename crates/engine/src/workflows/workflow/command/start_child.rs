@@ -1,4 +1,4 @@
-//! START_CHILD_WORKFLOW_EXECUTION (docs/behaviour.md#child-workflows).
+//! START_CHILD_WORKFLOW_EXECUTION (docs/reference/behaviour.md#child-workflows).
 
 use prost::Message;
 use proto::temporal::api::command::v1::StartChildWorkflowExecutionCommandAttributes;

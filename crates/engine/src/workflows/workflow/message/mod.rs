@@ -1,5 +1,5 @@
 //! What a message from another execution does, and the answers to this execution's own messages
-//! (docs/architecture.md#invariants, docs/behaviour.md#other-workflows).
+//! (docs/internals/architecture.md#invariants, docs/reference/behaviour.md#other-workflows).
 
 mod action;
 mod answered;

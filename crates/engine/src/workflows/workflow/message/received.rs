@@ -96,7 +96,7 @@ fn parent_ready(step: &mut Step<'_>) {
     }
     step.change(ChangeKind::ParentReady(true));
     if step.state.core.cancel_requested {
-        // A run that was asked to cancel does not wait for its delay (docs/behaviour.md#first-workflow-task).
+        // A run that was asked to cancel does not wait for its delay (docs/reference/behaviour.md#first-workflow-task).
         step.schedule_workflow_task();
     } else {
         step.ensure_workflow_task();
@@ -195,7 +195,7 @@ fn take_cancel(step: &mut Step<'_>, from: Sender, reason: String) -> MessageAnsw
         return MessageAnswer::NotFound(());
     }
     // Cancelling a closed run, or one that is being cancelled, counts as success
-    // (docs/behaviour.md#external-workflows).
+    // (docs/reference/behaviour.md#external-workflows).
     if step.state.is_open() && !step.state.core.cancel_requested {
         let request = RequestCancel {
             reason,

@@ -1,5 +1,5 @@
-//! Nexus operations of a workflow, and its completion callbacks (docs/behaviour.md#completion-callbacks,
-//! docs/behaviour.md#nexus-operations). This module decides which requests handlers get. The server sends them, and
+//! Nexus operations of a workflow, and its completion callbacks (docs/reference/behaviour.md#completion-callbacks,
+//! docs/reference/behaviour.md#nexus-operations). This module decides which requests handlers get. The server sends them, and
 //! their answers come back as inputs. A request is sent at least once, always with the same request id.
 //!
 //! - [`ask`]: the requests. [`answered`]: their answers.

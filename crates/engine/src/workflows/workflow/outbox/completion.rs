@@ -1,4 +1,4 @@
-//! What an execution's completion callbacks report (docs/behaviour.md#completion-callbacks).
+//! What an execution's completion callbacks report (docs/reference/behaviour.md#completion-callbacks).
 
 use proto::temporal::api::common::v1::link::workflow_event::{
     EventReference, Reference, RequestIdReference,

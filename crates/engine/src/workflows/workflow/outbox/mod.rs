@@ -1,4 +1,4 @@
-//! Builds the messages in a run's outbox (docs/architecture.md#invariants, docs/behaviour.md#other-workflows).
+//! Builds the messages in a run's outbox (docs/internals/architecture.md#invariants, docs/reference/behaviour.md#other-workflows).
 
 mod completion;
 

@@ -21,7 +21,7 @@ pub struct Activity {
     pub scheduled: Arc<ActivityTaskScheduledEventAttributes>,
     /// When the event was recorded.
     pub first_scheduled_time: Timestamp,
-    /// The timeouts as normalised (docs/behaviour.md#activity-timeouts); zero is none.
+    /// The timeouts as normalised (docs/reference/behaviour.md#activity-timeouts); zero is none.
     pub timeouts: Timeouts,
     /// From 1.
     pub attempt: i32,
@@ -220,7 +220,7 @@ fn deadline(from: Timestamp, timeout: Duration) -> Option<Timestamp> {
 
 impl super::table::Entry for Activity {
     fn due(&self) -> Option<Timestamp> {
-        // A paused activity has no timeouts (docs/behaviour.md#timed-out-activities).
+        // A paused activity has no timeouts (docs/reference/behaviour.md#timed-out-activities).
         if self.closing || self.pause.is_some() {
             return None;
         }

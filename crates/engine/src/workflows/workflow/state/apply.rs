@@ -29,7 +29,7 @@ use super::{FirstTask, Problem, RequestIdSeen, ScheduledActivity, State};
 use crate::routing::matching::WorkerId;
 use crate::values::time::{Timestamp, duration};
 
-/// How many reset points are kept. The oldest are dropped first (docs/behaviour.md#counts).
+/// How many reset points are kept. The oldest are dropped first (docs/reference/behaviour.md#counts).
 const RESET_POINTS_MAX: usize = 20;
 
 impl State {
@@ -251,7 +251,7 @@ impl State {
     }
 
     /// The first failure clears stickiness, and does not count as an attempt: the next task is an ordinary one on the
-    /// normal queue (docs/behaviour.md#failed-workflow-tasks).
+    /// normal queue (docs/reference/behaviour.md#failed-workflow-tasks).
     fn workflow_task_failed(&mut self, counts: bool) {
         let was_sticky = self.core.sticky.take().is_some();
         self.core.workflow_task = None;

@@ -1,5 +1,5 @@
-//! What operators' commands do to the state: on activities (docs/behaviour.md#activity-operator-commands), and pauses
-//! of the whole run (docs/behaviour.md#pausing-workflows).
+//! What operators' commands do to the state: on activities (docs/reference/behaviour.md#activity-operator-commands), and pauses
+//! of the whole run (docs/reference/behaviour.md#pausing-workflows).
 
 use std::sync::Arc;
 

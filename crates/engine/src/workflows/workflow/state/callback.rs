@@ -1,5 +1,5 @@
 //! Completion callbacks, which report how this execution's chain or one of its updates ends
-//! (docs/behaviour.md#completion-callbacks).
+//! (docs/reference/behaviour.md#completion-callbacks).
 
 use std::sync::Arc;
 

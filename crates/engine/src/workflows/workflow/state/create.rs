@@ -70,7 +70,7 @@ impl State {
             buffered_signals: 0,
             first_task,
             parent_asked_at: time,
-            // The run's time begins when its first task may run (docs/behaviour.md#workflow-timeouts).
+            // The run's time begins when its first task may run (docs/reference/behaviour.md#workflow-timeouts).
             run_deadline: (!run_timeout.is_zero()).then(|| began.after(run_timeout)),
             execution_deadline,
             outbox_seq: 1,

@@ -270,7 +270,7 @@ pub enum FirstTask {
     Scheduled,
     /// It waits for a start delay, a cron time or a retry interval to pass.
     Delayed(Timestamp),
-    /// It waits until the parent has recorded this child's start (docs/behaviour.md#first-workflow-task).
+    /// It waits until the parent has recorded this child's start (docs/reference/behaviour.md#first-workflow-task).
     AwaitsParent,
 }
 
@@ -311,7 +311,7 @@ pub struct Start {
 #[derive(Clone, Debug, Default)]
 pub struct Volatile {
     /// A close command failed because of buffered events, and its retry must win: while that retry is
-    /// started, signals are refused (docs/behaviour.md#signals).
+    /// started, signals are refused (docs/reference/behaviour.md#signals).
     pub close_contended: bool,
     /// Updates that wait to be accepted or rejected, in the order in which they came.
     pub admitted: Vec<AdmittedUpdate>,
@@ -363,7 +363,7 @@ impl State {
     }
 
     /// When this run must be processed next: the earliest of all its timers and timeouts
-    /// (docs/architecture.md#invariants). `None` when only a request or a message can change it.
+    /// (docs/internals/architecture.md#invariants). `None` when only a request or a message can change it.
     pub fn next_deadline(&self) -> Option<Timestamp> {
         let callback = self.callbacks.first_due().map(|(at, _)| at);
         if !self.is_open() {
@@ -541,7 +541,7 @@ impl State {
     }
 
     /// Equality of everything durable: what a fold of the journal must reproduce
-    /// (docs/architecture.md#invariants).
+    /// (docs/internals/architecture.md#invariants).
     pub fn same_durable(&self, other: &Self) -> bool {
         let forget = |state: &Self| {
             let mut core = state.core.clone();

@@ -1,4 +1,4 @@
-//! Updates of a run (docs/behaviour.md#updates). What history knows of them is durable: that they are accepted, and
+//! Updates of a run (docs/reference/behaviour.md#updates). What history knows of them is durable: that they are accepted, and
 //! where their outcomes are. An update that is only admitted is known in memory: its caller sends it again.
 
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! The version of a run: what its workers said, what an override says, and where the run is moving
-//! (docs/behaviour.md#worker-versioning). A run without any of these has no [`Versioning`].
+//! (docs/reference/behaviour.md#worker-versioning). A run without any of these has no [`Versioning`].
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! The builds that workers of a run have named, as the search attribute `BuildIds` lists them, and the checksums of
-//! `BinaryChecksums` (docs/behaviour.md#search-attributes).
+//! `BinaryChecksums` (docs/reference/behaviour.md#search-attributes).
 
 use std::sync::Arc;
 

@@ -13,7 +13,7 @@ use crate::routing::matching::WorkerId;
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
 
-/// How long a speculative task waits for a worker on the normal queue before it is stored (docs/behaviour.md#updates).
+/// How long a speculative task waits for a worker on the normal queue before it is stored (docs/reference/behaviour.md#updates).
 const SPECULATIVE_SCHEDULE_TO_START: Duration = Duration::from_secs(5);
 
 /// A scheduled or started workflow task.
@@ -21,7 +21,7 @@ const SPECULATIVE_SCHEDULE_TO_START: Duration = Duration::from_secs(5);
 pub struct PendingWorkflowTask {
     /// Its scheduled event. For a transient task, the id that this event will get.
     pub scheduled_event_id: EventId,
-    /// From 1. Above 1 the task is transient: its events are not in history (docs/behaviour.md#failed-workflow-tasks).
+    /// From 1. Above 1 the task is transient: its events are not in history (docs/reference/behaviour.md#failed-workflow-tasks).
     pub attempt: i32,
     pub scheduled_time: Timestamp,
     /// When the first of a chain of heartbeats was scheduled.
@@ -37,7 +37,7 @@ pub struct PendingWorkflowTask {
     /// the start becomes history when the task completes.
     pub started: Option<TaskStarted>,
     /// The task exists only for updates and only in memory. It becomes history when something must be stored, and
-    /// leaves no trace when it brings nothing (docs/behaviour.md#updates).
+    /// leaves no trace when it brings nothing (docs/reference/behaviour.md#updates).
     pub speculative: bool,
 }
 

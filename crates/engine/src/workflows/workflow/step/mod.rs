@@ -163,7 +163,7 @@ impl<'a> Step<'a> {
     }
 
     /// Records an event from outside: at once, or in the buffer while a workflow task is started
-    /// (docs/behaviour.md#buffered-events). In the buffer of a closed run it waits for a reset to take it over. Returns
+    /// (docs/reference/behaviour.md#buffered-events). In the buffer of a closed run it waits for a reset to take it over. Returns
     /// its id, or 0 when it waits.
     pub(crate) fn external(
         &mut self,
@@ -243,7 +243,7 @@ impl<'a> Step<'a> {
     }
 
     /// Writes all buffered events to history. Results of activities and children come last. The ids are assigned now,
-    /// and a result refers to the new id of its started event (docs/behaviour.md#buffered-events). Returns whether
+    /// and a result refers to the new id of its started event (docs/reference/behaviour.md#buffered-events). Returns whether
     /// there were any.
     pub(crate) fn flush_buffer(&mut self) -> bool {
         if self.state.buffered.is_empty() {
@@ -378,7 +378,7 @@ fn is_result(event: &HistoryEvent) -> bool {
     )
 }
 
-/// Whether a worker that does not know this event may ignore it (docs/behaviour.md#history-events).
+/// Whether a worker that does not know this event may ignore it (docs/reference/behaviour.md#history-events).
 fn worker_may_ignore(attributes: &Attributes) -> bool {
     use Attributes as A;
     matches!(

@@ -196,7 +196,7 @@ impl Step<'_> {
     }
 
     /// Start-to-close of an attempt: from the fourth on, with a back-off from 5 s doubling to 10 min
-    /// (docs/behaviour.md#failed-workflow-tasks).
+    /// (docs/reference/behaviour.md#failed-workflow-tasks).
     fn workflow_task_timeout(&mut self, attempt: i32) -> Duration {
         let default = self.state.core.start.workflow_task_timeout;
         if attempt <= 3 {

@@ -1,5 +1,5 @@
 //! Reads each record without the state's own fold, and checks what the fold cannot check about itself: ids, references,
-//! and that nothing happens twice (docs/architecture.md#invariants).
+//! and that nothing happens twice (docs/internals/architecture.md#invariants).
 
 use std::collections::{BTreeMap, BTreeSet};
 

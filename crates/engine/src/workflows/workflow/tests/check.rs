@@ -1,4 +1,4 @@
-//! What must hold after every step (docs/architecture.md#invariants).
+//! What must hold after every step (docs/internals/architecture.md#invariants).
 
 use bytes::Bytes;
 use proto::steadfast::api::v1::ActivityAttempt;

@@ -1,7 +1,7 @@
 //! Stories of the workflow machine (`testdata/workflow/*.txt`) and random worlds (`fuzz.rs`).
 //!
 //! A story is a file of inputs in the domain's words, each with its result. `UPDATE=1` rewrites all stories; check the
-//! diff against docs/behaviour.md before you keep it. Every step is also checked against the invariants (`check.rs`,
+//! diff against docs/reference/behaviour.md before you keep it. Every step is also checked against the invariants (`check.rs`,
 //! `audit.rs`).
 
 mod audit;

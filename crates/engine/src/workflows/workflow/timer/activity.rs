@@ -1,5 +1,5 @@
 //! What happens to activities with time: a retry's interval passes, or one of the four timeouts
-//! (docs/behaviour.md#timed-out-activities).
+//! (docs/reference/behaviour.md#timed-out-activities).
 
 use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::{RetryState, TimeoutType};

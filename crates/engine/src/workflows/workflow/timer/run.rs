@@ -1,4 +1,4 @@
-//! The timeouts of the run and of the chain (docs/behaviour.md#workflow-timeouts).
+//! The timeouts of the run and of the chain (docs/reference/behaviour.md#workflow-timeouts).
 
 use proto::temporal::api::enums::v1::{RetryState, TimeoutType};
 use proto::temporal::api::failure::v1::failure::FailureInfo;

@@ -1,5 +1,5 @@
 //! The timeouts of a workflow task: start-to-close, and schedule-to-start on a sticky queue
-//! (docs/behaviour.md#failed-workflow-tasks, docs/behaviour.md#sticky-queues).
+//! (docs/reference/behaviour.md#failed-workflow-tasks, docs/reference/behaviour.md#sticky-queues).
 
 use proto::temporal::api::enums::v1::TimeoutType;
 use proto::temporal::api::history::v1::WorkflowTaskTimedOutEventAttributes;

@@ -1,4 +1,4 @@
-//! What the reports on an activity share: they find the activity and close it (docs/behaviour.md#activity-events).
+//! What the reports on an activity share: they find the activity and close it (docs/reference/behaviour.md#activity-events).
 
 use prost::Message;
 use proto::temporal::api::common::v1::{Payloads, WorkerVersionStamp};

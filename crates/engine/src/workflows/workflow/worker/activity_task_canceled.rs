@@ -1,4 +1,4 @@
-//! RespondActivityTaskCanceled and its by-id form (docs/behaviour.md#activity-cancellation).
+//! RespondActivityTaskCanceled and its by-id form (docs/reference/behaviour.md#activity-cancellation).
 
 use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::history::v1::ActivityTaskCanceledEventAttributes;

@@ -1,4 +1,4 @@
-//! RespondActivityTaskCompleted and its by-id form (docs/behaviour.md#activity-events).
+//! RespondActivityTaskCompleted and its by-id form (docs/reference/behaviour.md#activity-events).
 
 use prost::Message;
 use proto::temporal::api::history::v1::ActivityTaskCompletedEventAttributes;

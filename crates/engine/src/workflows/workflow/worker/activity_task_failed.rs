@@ -1,5 +1,5 @@
 //! RespondActivityTaskFailed and its by-id form: another attempt follows, or the activity ends
-//! (docs/behaviour.md#activity-retries).
+//! (docs/reference/behaviour.md#activity-retries).
 
 use std::time::Duration;
 
@@ -76,7 +76,7 @@ pub(crate) fn decide(step: &Step<'_>, id: EventId, failure: &Failure) -> Decisio
     };
     let decision = retry::decide_activity(attempt, started.0, failure, now.0);
     // A paused activity does not run out of attempts or time: it waits until it is unpaused
-    // (docs/behaviour.md#activity-operator-commands).
+    // (docs/reference/behaviour.md#activity-operator-commands).
     match decision {
         Decision::NoRetry(RetryState::MaximumAttemptsReached | RetryState::Timeout)
             if activity.pause.is_some() =>

@@ -1,5 +1,5 @@
-//! RecordActivityTaskHeartbeat and its by-id form (docs/behaviour.md#activity-cancellation,
-//! docs/behaviour.md#large-activity-reports).
+//! RecordActivityTaskHeartbeat and its by-id form (docs/reference/behaviour.md#activity-cancellation,
+//! docs/reference/behaviour.md#large-activity-reports).
 
 use prost::Message;
 use proto::temporal::api::common::v1::Payloads;

@@ -1,5 +1,5 @@
 //! A worker claims an activity task. The attempt is recorded before the worker gets it, so that no attempt is given out
-//! twice (docs/architecture.md#invariants).
+//! twice (docs/internals/architecture.md#invariants).
 
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::workflowservice::v1::PollActivityTaskQueueResponse;
@@ -76,7 +76,7 @@ pub(crate) fn record(
     }));
 }
 
-/// What the worker gets (docs/behaviour.md#activity-events).
+/// What the worker gets (docs/reference/behaviour.md#activity-events).
 fn task(state: &State, id: EventId) -> Option<PollActivityTaskQueueResponse> {
     let activity = state.activities.get(&id)?;
     let started = activity.started.as_ref()?;

@@ -1,4 +1,4 @@
-//! RespondWorkflowTaskCompleted: the worker's commands become events (docs/behaviour.md#workflow-tasks).
+//! RespondWorkflowTaskCompleted: the worker's commands become events (docs/reference/behaviour.md#workflow-tasks).
 //!
 //! The steps follow the order of [`complete`]. What each command does is in `command/`.
 
@@ -115,7 +115,7 @@ pub(crate) fn complete(
             follow_up(step, next, &request.identity, &mut reply);
             if heartbeat && request.force_create_new_workflow_task {
                 // After a heartbeat, the next task keeps the first schedule time
-                // (docs/behaviour.md#workflow-task-completion).
+                // (docs/reference/behaviour.md#workflow-task-completion).
                 keep_original_time(step, original_scheduled_time);
             }
         } else {
@@ -160,7 +160,7 @@ fn start_eagerly(
 }
 
 /// Whether a speculative task leaves no events: it brought only rejections, and the worker has learnt nothing that it
-/// cannot be told again (docs/behaviour.md#updates).
+/// cannot be told again (docs/reference/behaviour.md#updates).
 fn leaves_no_trace(step: &Step<'_>, request: &RespondWorkflowTaskCompletedRequest) -> bool {
     let core = &step.state.core;
     if !core.workflow_task.as_ref().is_some_and(|t| t.speculative)
@@ -190,7 +190,7 @@ fn settled_directive(state: &State) -> (Behavior, Option<Version>, bool) {
 }
 
 /// Checks the order of the commands. If it is wrong, the task stays started and nothing is written
-/// (docs/behaviour.md#commands-that-fail-the-task).
+/// (docs/reference/behaviour.md#commands-that-fail-the-task).
 fn check_sequence(request: &RespondWorkflowTaskCompletedRequest) -> Result<(), Rejection> {
     for message in &request.messages {
         protocol_message::check(message)?;
@@ -256,7 +256,7 @@ fn record_completed(
     }))
 }
 
-/// Sticky attributes set stickiness. Without them it is cleared (docs/behaviour.md#sticky-queues).
+/// Sticky attributes set stickiness. Without them it is cleared (docs/reference/behaviour.md#sticky-queues).
 fn set_sticky(
     step: &mut Step<'_>,
     request: &RespondWorkflowTaskCompletedRequest,
@@ -335,7 +335,7 @@ fn keep_original_time(step: &mut Step<'_>, original: Option<Timestamp>) {
     }
 }
 
-/// Fails the task because of a bad command. Some also end the workflow (docs/behaviour.md#commands-that-fail-the-task).
+/// Fails the task because of a bad command. Some also end the workflow (docs/reference/behaviour.md#commands-that-fail-the-task).
 fn bad_command(step: &mut Step<'_>, bad: BadCommand, identity: &str) -> Result<Reply, Rejection> {
     let transient = step.state.core.workflow_task.as_ref().is_some_and(|t| t.is_transient());
     let unhandled = bad.cause == Cause::UnhandledCommand;

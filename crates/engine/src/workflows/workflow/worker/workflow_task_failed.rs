@@ -1,5 +1,5 @@
 //! RespondWorkflowTaskFailed, and what follows every failed or timed-out workflow task
-//! (docs/behaviour.md#failed-workflow-tasks).
+//! (docs/reference/behaviour.md#failed-workflow-tasks).
 
 use proto::temporal::api::enums::v1::WorkflowTaskFailedCause as Cause;
 use proto::temporal::api::workflowservice::v1::RespondWorkflowTaskFailedRequest;

@@ -29,13 +29,13 @@ pub(crate) fn start(step: &mut Step<'_>, claim: &StartWorkflowTask) -> Result<Re
         }
     }
     // If a run's task keeps failing, new events since the last attempt make the next one a first attempt, which is in
-    // history (docs/behaviour.md#failed-workflow-tasks).
+    // history (docs/reference/behaviour.md#failed-workflow-tasks).
     let has_news = task.scheduled_event_id != step.state.core.next_event_id;
     let transient = task.is_transient();
     let offered = claim.directive.as_ref();
     let transition = versioning::workflow_task_for(step, claim.version.as_ref(), offered)?;
     if claim.sticky && step.state.core.sticky.is_none() {
-        // The run's tasks are on its normal queue again (docs/behaviour.md#sticky-queues).
+        // The run's tasks are on its normal queue again (docs/reference/behaviour.md#sticky-queues).
         return Err(Rejection::TaskGone);
     }
     if let Some(task) = &mut step.state.core.workflow_task {

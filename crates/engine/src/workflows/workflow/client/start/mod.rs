@@ -1,5 +1,5 @@
 //! StartWorkflowExecution, SignalWithStartWorkflowExecution and the start of a child: what the current run of the
-//! workflow id means for a new one (docs/behaviour.md#workflow-id-policies, docs/behaviour.md#signal-with-start).
+//! workflow id means for a new one (docs/reference/behaviour.md#workflow-id-policies, docs/reference/behaviour.md#signal-with-start).
 
 mod new_run;
 
@@ -300,7 +300,7 @@ fn began_earlier_chain(state: &State, parts: &StartParts, now: &Now) -> Option<S
 }
 
 /// Whether an update that comes with a start goes to the current run: because the run knows the update, or because of
-/// the policy (docs/behaviour.md#update-with-start).
+/// the policy (docs/reference/behaviour.md#update-with-start).
 fn updates_existing(state: &State, parts: &StartParts) -> bool {
     let known = parts.update.as_ref().and_then(|update| update::known(state, update));
     let same_start = *state.core.start.request_id == *parts.start.request_id;
@@ -485,7 +485,7 @@ fn attach(step: &mut Step<'_>, parts: StartParts) -> Result<Reply, Rejection> {
         signal::admit(step)?;
         let attributes = signal::attributes(&request, None);
         signal::record(step, attributes, request.links);
-        // Unlike a plain signal, this one ends a start delay (docs/behaviour.md#first-workflow-task).
+        // Unlike a plain signal, this one ends a start delay (docs/reference/behaviour.md#first-workflow-task).
         let is_delayed = matches!(step.state.core.first_task, FirstTask::Delayed(_));
         if is_delayed && !waits_for_its_time(step.state) {
             step.schedule_workflow_task();
@@ -527,7 +527,7 @@ fn waits_for_its_time(state: &State) -> bool {
     !start.cron_schedule.is_empty() || start.initiator == Initiator::Retry as i32
 }
 
-/// Ends the current run to make room for another (docs/behaviour.md#workflow-id-policies).
+/// Ends the current run to make room for another (docs/reference/behaviour.md#workflow-id-policies).
 fn terminate_existing(
     state: &mut State,
     new_run_id: Uuid,

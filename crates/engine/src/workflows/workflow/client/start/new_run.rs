@@ -1,5 +1,5 @@
 //! The first record of a run that a client, a schedule or a parent asks for: when its first task runs, and what its
-//! started event says (docs/behaviour.md#history-events, docs/behaviour.md#first-workflow-task).
+//! started event says (docs/reference/behaviour.md#history-events, docs/reference/behaviour.md#first-workflow-task).
 
 use std::time::Duration;
 
@@ -134,7 +134,7 @@ fn started_attributes(
         env.limits,
     );
     // A value that is not set stays absent, and a zero stays a zero. A child's run timeout is always set
-    // (docs/behaviour.md#history-events).
+    // (docs/reference/behaviour.md#history-events).
     let shown = |asked: bool, span: Duration| (asked || !span.is_zero()).then(|| wire(span));
     let initiator = if request.cron_schedule.is_empty() {
         ContinueAsNewInitiator::Unspecified
