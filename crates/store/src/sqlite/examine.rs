@@ -110,6 +110,7 @@ fn check_writable(_: &Path) -> Result<(), StoreError> {
 
 /// A usual connection would create the log and its index, and delete them at the end.
 fn connect(path: &Path) -> rusqlite::Result<Connection> {
+    super::library::configure();
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     if !metadata(beside(path, "-wal")).is_ok_and(|log| log.len() > 0) {
         return Connection::open_with_flags(immutable(path), flags | OpenFlags::SQLITE_OPEN_URI);

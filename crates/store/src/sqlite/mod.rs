@@ -15,6 +15,7 @@ mod disk;
 mod dump;
 mod examine;
 mod files;
+mod library;
 mod list;
 mod open;
 mod plan;

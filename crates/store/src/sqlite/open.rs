@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
-use super::schema;
+use super::{library, schema};
 use crate::error::StoreError;
 
 /// Small, because a commit writes whole pages, and usually changes only a few bytes on each of many pages. Measured
@@ -267,6 +267,7 @@ pub(super) fn lock(path: &Path) -> Result<ProcessLock, StoreError> {
 }
 
 fn prepare(path: &Path) -> rusqlite::Result<Result<Connection, StoreError>> {
+    library::configure();
     let mut conn = Connection::open_with_flags(
         path,
         OpenFlags::SQLITE_OPEN_READ_WRITE
@@ -291,6 +292,7 @@ fn prepare(path: &Path) -> rusqlite::Result<Result<Connection, StoreError>> {
     }
     // SQLite opens the log only on the first read.
     conn.pragma_query_value(None, "schema_version", |_| Ok(()))?;
+    library::sync_only_data(&conn);
     Ok(Ok(conn))
 }
 
@@ -339,12 +341,16 @@ pub(super) fn connect(path: &Path, purpose: Purpose) -> rusqlite::Result<Connect
     configure(&mut conn, purpose)?;
     // SQLite opens the log only on the first read.
     conn.pragma_query_value(None, "schema_version", |_| Ok(()))?;
+    if matches!(purpose, Purpose::Write | Purpose::Checkpoint) {
+        library::sync_only_data(&conn);
+    }
     Ok(conn)
 }
 
 /// Opens a connection for a tool that reads the whole file. It may write, so that SQLite removes the log's files again if no
 /// server has them.
 pub(super) fn visit(path: &Path) -> rusqlite::Result<Connection> {
+    library::configure();
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let conn = Connection::open_with_flags(path, flags)?;
     conn.busy_timeout(BUSY_TIMEOUT)?;
