@@ -360,7 +360,7 @@ fn greeting(dev: &Dev, database: &str, addresses: &Addresses) -> String {
         "Steadfast {version} (API of Temporal {SERVER_VERSION})\n\n\
          {ui}\
          gRPC:      {grpc}\n\
-         HTTP:      {http} (/healthz, /readyz, /metrics)\n\
+         HTTP:      {http} (jobs, events and functions; /healthz, /readyz, /metrics)\n\
          Database:  {database}\n\
          Access:    {access}\n"
     )

@@ -11,7 +11,7 @@ after(() => s.close());
 
 test('what needs attention comes first', async () => {
   const { page, close } = await open(s.path());
-  assert.match(await text(page), /Nothing needs attention.*No workflow is running/s);
+  assert.match(await text(page), /No work yet.*steadfast init first-workflow.*TEMPORAL_ADDRESS=127.*--kind job.*STEADFAST_URL=http/s);
   await s.start('c', { queue: 'invoices', type: 'Invoice' });
   await reloadUntil(page, '#problems', /invoices/);
   assert.equal(await text(page, 'h1'), '1 thing needs attention');

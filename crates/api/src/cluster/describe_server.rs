@@ -32,5 +32,7 @@ pub(crate) async fn handle(
         commit_p99: commits.quantile(0.99).map(wire),
         ui_address: frontend.addresses.ui.map_or_else(String::new, |address| address.to_string()),
         ui_url: frontend.addresses.ui_url.clone().unwrap_or_default(),
+        grpc_address: frontend.addresses.grpc.to_string(),
+        http_address: frontend.addresses.http.to_string(),
     })
 }

@@ -3,6 +3,7 @@
 // What pages say to it:
 //   data-live (with an id)    this part is read again and changed in place. In a `tbody`, rows change but never move
 //   data-version-at, data-version   an address with a short text that differs if the page has changed
+//   data-first-steps          the page is empty. When it is no longer, all of it is replaced
 //   data-load (with an id)    this part is read once from that address, because it takes longer than the rest
 //   data-copy, data-copy-from, data-copy-figure   copies this text, a file, or the figure around the button
 //   data-count                a time that counts: "ago", "in" or "since"
@@ -155,7 +156,8 @@ async function update(everything = false) {
   if (!response.ok || response.redirected) return;
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
   let kept = false;
-  const parts = everything ? [$("main"), $(".top .end")] : $$("[data-live][id]");
+  const hasBegun = $("[data-first-steps]") && !$("[data-first-steps]", page);
+  const parts = everything || hasBegun ? [$("main"), $(".top .end")] : $$("[data-live][id]");
   for (const part of parts) {
     const fresh = part.id ? page.getElementById(part.id) : $(".top .end", page);
     if (!fresh || !part.isConnected) continue;

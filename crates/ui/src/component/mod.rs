@@ -6,6 +6,7 @@ pub(crate) mod condition;
 pub(crate) mod count;
 pub(crate) mod execution_failure;
 pub(crate) mod failed_call;
+pub(crate) mod first_steps;
 pub(crate) mod form;
 pub(crate) mod name;
 pub(crate) mod payload;
@@ -38,6 +39,16 @@ pub(crate) fn coloured_icon(name: &str, class: &str) -> Markup {
 pub(crate) fn copy(text: &str, label: &str) -> Markup {
     html! {
         button.copy type="button" title="Copy" aria-label={ "Copy " (label) } data-copy=(text) { (icon("i-copy")) }
+    }
+}
+
+/// Lines of code, with a button that copies them.
+pub(crate) fn code_block(text: &str) -> Markup {
+    html! {
+        figure {
+            pre { (text) }
+            button.copy type="button" title="Copy" aria-label="Copy these lines" data-copy-figure { (icon("i-copy")) }
+        }
     }
 }
 

@@ -5,26 +5,31 @@ use futures_util::future::join4;
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse, ListTaskQueuesRequest,
-    Reason, StatisticsPoint, WorkflowTypeStatistics,
+    GetStatisticsRequest, GetStatisticsResponse, ListFunctionsRequest, ListProblemsResponse,
+    ListTaskQueuesRequest, Reason, StatisticsPoint, WorkflowTypeStatistics,
 };
 
-use proto::temporal::api::workflowservice::v1::ListWorkerDeploymentsRequest;
 use proto::temporal::api::workflowservice::v1::list_worker_deployments_response::WorkerDeploymentSummary;
+use proto::temporal::api::workflowservice::v1::{
+    ListActivityExecutionsRequest, ListWorkerDeploymentsRequest, ListWorkflowExecutionsRequest,
+};
 
 use crate::account::READ;
 use crate::api::Failure;
 use crate::component::chart::{Event, Line, axis, bars, line};
+use crate::component::first_steps::{FirstSteps, Template};
 use crate::component::workflows_address;
 use crate::component::{name, problem};
 use crate::frame::{Page, Place};
 use crate::listing::filter::quoted;
+use crate::pages::job_queues;
 use crate::pages::task_queues::oldest;
 use crate::pages::task_queues::queue::{Queue, queues, rate};
 use crate::routes::Routes;
 use crate::view::View;
 use crate::words::{counted, number, span, span_text, time};
 
+const NO_WORK: &str = "No work yet";
 /// How long the charts go back.
 const SHOWN: SignedDuration = SignedDuration::from_hours(3);
 const WEEK: SignedDuration = SignedDuration::from_hours(7 * 24);
@@ -57,6 +62,10 @@ async fn overview(view: View) -> Result<Response, Failure> {
     // The page is useful without the numbers.
     let statistics = statistics.unwrap_or_default();
     let queues = queues(listed.unwrap_or_default().task_queues);
+    let has_no_workflows = found.running_count == 0 && statistics.workflow_types.is_empty();
+    if has_no_workflows && found.problems.is_empty() && has_no_other_work(&view).await {
+        return Ok(first_steps(&view).await);
+    }
     let new_build = new_build(&view, &deployments.unwrap_or_default().worker_deployments);
     let main = html! {
         div.row id="title" data-live { h1 { (title) } " " span.soft { (rest) @if let Some(at) = old { " As of " (view.when(at)) "." } } }
@@ -85,6 +94,39 @@ async fn overview(view: View) -> Result<Response, Failure> {
         }
     };
     Ok(Page::new(Place::Overview, title, main).show(&view).await)
+}
+
+async fn has_no_other_work(view: &View) -> bool {
+    let functions =
+        ListFunctionsRequest { namespace: view.namespace.clone(), ..Default::default() };
+    let activities = ListActivityExecutionsRequest {
+        namespace: view.namespace.clone(),
+        page_size: 1,
+        ..Default::default()
+    };
+    let workflows = ListWorkflowExecutionsRequest {
+        namespace: view.namespace.clone(),
+        page_size: 1,
+        ..Default::default()
+    };
+    view.call(functions).await.is_ok_and(|found| found.apps.is_empty())
+        && view.call(activities).await.is_ok_and(|found| found.executions.is_empty())
+        && view.call(workflows).await.is_ok_and(|found| found.executions.is_empty())
+        && job_queues::first_page(view).await.is_ok_and(|queues| queues.is_empty())
+}
+
+/// The overview of a namespace in which nothing has run.
+async fn first_steps(view: &View) -> Response {
+    let steps = FirstSteps::read(view).await;
+    let main = html! {
+        div.row id="title" data-live { h1 { (NO_WORK) } " " span.soft { "Each of these takes two commands." } }
+        div.flow id="problems" data-live {
+            (steps.shown("A workflow: steps that go on after any crash, for minutes or months", Template::Workflow))
+            (steps.shown("A job: one task in the background, with retries", Template::Job))
+            (steps.shown("A function: steps that an event starts", Template::Function))
+        }
+    };
+    Page::new(Place::Overview, NO_WORK, main).show(view).await
 }
 
 fn title(problems: usize) -> String {

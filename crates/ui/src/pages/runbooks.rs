@@ -6,7 +6,7 @@ use pulldown_cmark::{Alignment, Event, Options, Parser, Tag, TagEnd};
 
 use super::failed_call::unknown;
 use crate::account::Need;
-use crate::component::icon;
+use crate::component::code_block;
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
 use crate::runbook::{Runbook, title};
@@ -61,7 +61,7 @@ fn rendered(folder: &str, markdown: &str) -> Markup {
                 events.push(Event::End(TagEnd::Heading(level)));
             }
             Event::Start(Tag::CodeBlock(_)) => {
-                events.push(raw(code(plain(&until(TagEnd::CodeBlock)).trim_end())));
+                events.push(raw(code_block(plain(&until(TagEnd::CodeBlock)).trim_end())));
             }
             Event::Start(Tag::Link { dest_url, .. }) => {
                 events.push(raw(link(folder, &dest_url, &plain(&until(TagEnd::Link)))));
@@ -93,15 +93,6 @@ fn plain(events: &[Event<'_>]) -> String {
 fn anchor(heading: &str) -> String {
     let kept = heading.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
     kept.collect::<String>().to_lowercase().replace(' ', "-")
-}
-
-fn code(text: &str) -> Markup {
-    html! {
-        figure {
-            pre { (text) }
-            button.copy type="button" title="Copy" aria-label="Copy these lines" data-copy-figure { (icon("i-copy")) }
-        }
-    }
 }
 
 /// A link, or the name of the file if the server does not have it.

@@ -7,6 +7,7 @@ use proto::steadfast::api::v1::{Event, ListEventsRequest, ListEventsResponse};
 
 use super::{event, outcome};
 use crate::api::Failure;
+use crate::component::first_steps::{FirstSteps, Template};
 use crate::component::form::Typed;
 use crate::component::{name, none};
 use crate::frame::{Page, Place};
@@ -58,7 +59,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             } @else if is_search {
                 (none("No such event", html! { a href=(path) { "Show the latest events" } }))
             } @else {
-                (none("No events yet", html! { "Send one with an SDK of Inngest, or to " code { "POST /e/KEY" } " on the HTTP port." }))
+                (FirstSteps::read(&view).await.shown("No events yet", Template::Function))
             }
         }
         @if let Some(older) = older { p.row.pad { a.btn href=(older) { "Older" } } }

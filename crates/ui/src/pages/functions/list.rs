@@ -8,7 +8,8 @@ use proto::steadfast::api::v1::{
 
 use crate::api::Failure;
 use crate::component::count::ago;
-use crate::component::{name, none};
+use crate::component::first_steps::{FirstSteps, Template};
+use crate::component::name;
 use crate::frame::{Page, Place};
 use crate::values::Values;
 use crate::view::View;
@@ -31,7 +32,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
         }
         div.flow id="functions" data-live {
             @if apps.is_empty() {
-                (none("No functions yet", "An app that uses an SDK of Inngest registers its functions here."))
+                (FirstSteps::read(&view).await.shown("No functions yet", Template::Function))
             } @else {
                 table.cards {
                     thead { tr {

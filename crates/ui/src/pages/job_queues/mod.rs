@@ -8,6 +8,7 @@ mod queue;
 mod queues;
 mod state;
 
+pub(crate) use self::queues::first_page;
 use crate::account::{READ, WRITE};
 use crate::routes::Routes;
 

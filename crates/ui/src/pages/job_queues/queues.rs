@@ -9,7 +9,8 @@ use super::calls::read;
 use super::state::{count_of, neglected_since};
 use crate::api::Failure;
 use crate::component::count::since;
-use crate::component::{name, none};
+use crate::component::first_steps::{FirstSteps, Template};
+use crate::component::name;
 use crate::frame::{Page, Place};
 use crate::values::Values;
 use crate::view::View;
@@ -21,7 +22,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let main = html! {
         h1 { "Job queues" }
         @if queues.is_empty() {
-            (none("No job queues yet", html! { "A queue exists as soon as BullMQ or a script adds a job to it." }))
+            div id="first" data-live { (FirstSteps::read(&view).await.shown("No job queues yet", Template::Job)) }
         } @else {
             table.cards {
                 thead { tr { th { "Queue" } th.r { "Waiting" } th.r { "Active" } th.r { "Delayed" } th.r { "Parents" } th.r { "Failed" } th.r { "Completed" } } }
@@ -33,6 +34,10 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         }
     };
     Ok(Page::new(Place::JobQueues, "Job queues", main).show(&view).await)
+}
+
+pub(crate) async fn first_page(view: &View) -> Result<Vec<Queue>, Failure> {
+    Ok(read!(view, Kind::Queues(ListPage::default()) => Queues).queues)
 }
 
 fn row(view: &View, queue: &Queue) -> Markup {

@@ -18,8 +18,8 @@ use super::refused_filter::{self, Refusal};
 use super::saved_views;
 use super::table::{Extra, table};
 use super::{add, download, find, syntax};
-use crate::account::WRITE;
 use crate::api::Failure;
+use crate::component::first_steps::{FirstSteps, Template};
 use crate::component::form::{Typed, hidden};
 use crate::component::{icon, none, problem};
 use crate::frame::{Page, Place, lacks_worker};
@@ -345,14 +345,7 @@ async fn missing(view: &View, list: &List) -> Markup {
         }
     }
     if filter.conditions.is_empty() {
-        let command = "temporal workflow start --type OrderPayment --task-queue payments";
-        let start = view.link(["start-workflow"]);
-        let how = html! {
-            @if view.may(WRITE) {
-                "Start one from your code, " a href=(start) { "here" } ", or from the command line:" pre { (command) }
-            }
-        };
-        return none("No workflows yet", &how);
+        return FirstSteps::read(view).await.shown("No workflows yet", Template::Workflow);
     }
     let others = html! { a href=(list.filtered(&Filter::default()).address(&path)) { "Show all workflows" } };
     let hint = refused_filter::other_type(view, list, &filter).await;
