@@ -8,7 +8,10 @@ pub(crate) mod access_command;
 mod alerts;
 pub(crate) mod audit;
 mod cluster;
+#[cfg(test)]
+mod commands_page;
 mod file;
+pub(crate) mod init;
 mod log_level;
 mod mistake;
 pub(crate) mod moving;
@@ -50,17 +53,19 @@ use self::traces::TraceFlags;
 use crate::server::{AccessOptions, CodecOptions};
 use ::access::SignInOptions;
 
-/// A durable-execution server that speaks Temporal's API.
+/// A durable-execution server for workflows, background jobs and event-driven functions.
+///
+/// Keep the client that you have: Temporal's SDKs, BullMQ, or Inngest's SDKs.
 #[derive(Debug, Parser)]
 #[command(
     name = "steadfast",
     version,
-    about,
     max_term_width = 100,
     args_override_self = true,
     mut_subcommands = file::with_flag,
     after_help = "\
 Examples:
+  steadfast init hello       write a project with a first workflow; or with --kind job or function
   steadfast dev              serve on 127.0.0.1:7233, with the web UI on http://127.0.0.1:8233
   steadfast why order-1      why does this workflow not progress?
   steadfast doctor           are the data file, the settings and the clock in order?"

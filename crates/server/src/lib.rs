@@ -13,6 +13,8 @@ mod cluster;
 mod config;
 mod drainage;
 pub mod dynamic_config;
+#[cfg(test)]
+mod manual;
 mod output;
 mod run;
 pub mod server;

@@ -9,6 +9,7 @@ mod alerts;
 mod audit;
 mod connect;
 mod doctor;
+mod init;
 mod migrate;
 mod missing;
 mod moving;
@@ -75,6 +76,9 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode), String> {
     let is_plain = std::env::var_os("NO_COLOR").is_some() || !stdout().is_terminal();
     let look = page::Look { colours: !is_plain };
     match tool {
+        Tool::Init(flags) => {
+            Ok((init::init(flags).map_err(|error| error.to_string())?, ExitCode::SUCCESS))
+        }
         Tool::Why(why) => Ok((wait_for(why::why(why, look))??, ExitCode::SUCCESS)),
         Tool::Access(asked) => Ok((wait_for(access::access(asked, look))??, ExitCode::SUCCESS)),
         Tool::Quota(asked) => Ok((wait_for(quota::quota(asked, look))??, ExitCode::SUCCESS)),

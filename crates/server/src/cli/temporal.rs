@@ -172,7 +172,7 @@ impl Line {
 }
 
 /// A word as shells read it.
-fn quoted(word: &str) -> Option<String> {
+pub(super) fn quoted(word: &str) -> Option<String> {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:@%+,=".contains(letter);
     match word {
         _ if word.contains(is_unprintable) => None,

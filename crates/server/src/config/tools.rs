@@ -9,6 +9,13 @@ use super::{Dev, PostgresFlag, Remote, Security};
 /// Commands for people.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Tool {
+    /// Write a small project with a workflow, a job or a function, and a test.
+    #[command(after_help = "\
+Examples:
+  steadfast init hello                            a workflow in TypeScript, in the new folder hello
+  steadfast init hello --kind job --language python
+  hello/run                                       installs its packages, and runs it")]
+    Init(super::init::Init),
     /// Say why a workflow does not progress, or how it ended, and what to do.
     #[command(after_help = "\
 Examples:

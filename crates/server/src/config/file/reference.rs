@@ -1,12 +1,7 @@
 //! Keeps the tables of settings in docs/reference/configuration.md equal to the flags.
 
-use std::fs;
-use std::path::Path;
-
 use super::key::{Key, Type};
 use crate::config::CommandLine;
-
-const MARK: &str = "<!-- generated -->\n";
 
 #[test]
 fn the_page_lists_all_settings() {
@@ -22,15 +17,7 @@ fn the_page_lists_all_settings() {
     let header = "| key and flag | variable | type | meaning |\n|---|---|---|---|";
     let tables = topics.iter().map(|(topic, rows)| format!("\n### {topic}\n\n{header}\n{rows}"));
     let expected: String = tables.collect();
-
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/configuration.md");
-    let page = fs::read_to_string(&path).unwrap();
-    let (head, body) = page.split_once(MARK).unwrap();
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        fs::write(&path, format!("{head}{MARK}{expected}")).unwrap();
-        return;
-    }
-    assert_eq!(body, expected, "run this test with UPDATE_DOCS=1 and read the difference");
+    crate::manual::assert_generated("configuration.md", &expected);
 }
 
 fn row(key: Key<'_>) -> String {

@@ -1,0 +1,118 @@
+//! `steadfast init`: writes a small project. It overwrites nothing.
+
+mod template;
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{OpenOptionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use self::template::{Project, name};
+use super::page::printable;
+use super::temporal::quoted;
+use crate::config::init::{Init, Kind};
+
+/// The script that installs, runs and tests a project.
+const SCRIPT: &str = "run";
+/// A link to this program. The script uses it if `steadfast` is not on the path, as after `npx` or `uvx`.
+const PROGRAM_LINK: &str = ".steadfast/steadfast";
+/// A folder with only these entries counts as empty: people make them before they install this program.
+const HARMLESS: [&str; 4] = [".git", ".venv", "venv", ".DS_Store"];
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum InitError {
+    #[error("there is no {kind} template for {language}; use --language typescript or python")]
+    NoTemplate { kind: String, language: String },
+    #[error(
+        "the folder {0:?} is not empty, so nothing was written; name a new one, as in: steadfast init hello"
+    )]
+    NotEmpty(PathBuf),
+    #[error("{path:?} cannot be a project's folder, so nothing was written: {cause}")]
+    Folder { path: PathBuf, cause: io::Error },
+    #[error("{path:?} cannot be written, so the project was removed again: {cause}")]
+    File { path: PathBuf, cause: io::Error },
+}
+
+/// Writes the project, and returns what to tell the user.
+pub(super) fn init(flags: &Init) -> Result<String, InitError> {
+    let Init { folder, kind, language } = flags;
+    let project = template::project(*language, *kind)
+        .ok_or_else(|| InitError::NoTemplate { kind: name(*kind), language: name(*language) })?;
+    prepare(folder)?;
+    write(folder, &project).inspect_err(|_| remove(folder, &project))?;
+    // Without the link, the script says that it needs `steadfast` on the path.
+    let _ = link_program(folder);
+    Ok(next_steps(flags))
+}
+
+/// Creates the folder, or checks that it is empty.
+fn prepare(folder: &Path) -> Result<(), InitError> {
+    let failed = |cause| InitError::Folder { path: folder.to_owned(), cause };
+    let mut entries = match fs::read_dir(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return fs::create_dir_all(folder).map_err(failed);
+        }
+        entries => entries.map_err(failed)?,
+    };
+    let is_harmless = |entry: io::Result<fs::DirEntry>| {
+        entry.is_ok_and(|entry| HARMLESS.iter().any(|name| entry.file_name() == *name))
+    };
+    if entries.all(is_harmless) { Ok(()) } else { Err(InitError::NotEmpty(folder.to_owned())) }
+}
+
+fn write(folder: &Path, project: &Project) -> Result<(), InitError> {
+    project.iter().try_for_each(|(name, text)| {
+        let path = folder.join(name);
+        let mode = if *name == SCRIPT { 0o777 } else { 0o666 };
+        write_new(&path, text, mode).map_err(|cause| InitError::File { path, cause })
+    })
+}
+
+fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(mode)
+        .open(path)?
+        .write_all(text.as_bytes())
+}
+
+/// Removes what there is of a project, so that the next try finds an empty folder.
+fn remove(folder: &Path, project: &Project) {
+    for name in project.keys().map(Path::new) {
+        let _ = fs::remove_file(folder.join(name));
+        for parent in name.ancestors().skip(1).filter(|parent| *parent != Path::new("")) {
+            let _ = fs::remove_dir(folder.join(parent));
+        }
+    }
+}
+
+fn link_program(folder: &Path) -> io::Result<()> {
+    let link = folder.join(PROGRAM_LINK);
+    link.parent().map_or(Ok(()), fs::create_dir_all)?;
+    symlink(std::env::current_exe()?, link)
+}
+
+fn next_steps(Init { folder, kind, language }: &Init) -> String {
+    let script = folder.join(SCRIPT).to_string_lossy().into_owned();
+    let script = quoted(&script).unwrap_or_else(|| printable(&script));
+    let what = match kind {
+        Kind::Workflow => "a workflow, its worker",
+        Kind::Job => "a job, its worker",
+        Kind::Function => "a function, its app",
+    };
+    let missing = template::runtimes(*language).iter().find(|(program, _)| !is_on_path(program));
+    let warning = missing.map_or_else(String::new, |(program, source)| {
+        format!("It needs {program}, which is not on the PATH. First install {source}\n")
+    });
+    format!(
+        "The project has {what} and a test. Its README.md explains the files.\n{warning}\
+         Run it, or add the word \"test\" to test it. This starts a server if none is running:\n\n  {script}\n"
+    )
+}
+
+fn is_on_path(program: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).any(|folder| folder.join(program).is_file())
+}

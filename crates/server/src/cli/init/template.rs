@@ -1,0 +1,45 @@
+//! The projects that `steadfast init` writes. Each consists of three folders of `templates/`, laid over each other: `common`,
+//! `LANGUAGE/common` and `LANGUAGE/KIND`.
+
+use std::collections::BTreeMap;
+
+use clap::ValueEnum;
+
+use crate::config::init::{Kind, Language};
+
+/// The path and the text of each file in `templates/`.
+const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/templates.rs"));
+
+/// The texts of a project's files, by their paths in it.
+pub(super) type Project = BTreeMap<&'static str, &'static str>;
+
+/// `None` if the language has no such template.
+pub(super) fn project(language: Language, kind: Kind) -> Option<Project> {
+    let (language, kind) = (name(language), name(kind));
+    let own = format!("{language}/{kind}/");
+    layer(&own).next()?;
+    let layers = ["common/", &format!("{language}/common/"), &own];
+    Some(layers.into_iter().flat_map(layer).collect())
+}
+
+fn layer(folder: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
+    FILES.iter().filter_map(move |(path, text)| Some((path.strip_prefix(folder)?, *text)))
+}
+
+/// The name of a flag's value, which is also that of its folder.
+pub(super) fn name(value: impl ValueEnum) -> String {
+    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+}
+
+/// The programs that a project needs, and where to get each.
+pub(super) fn runtimes(language: Language) -> &'static [(&'static str, &'static str)] {
+    match language {
+        Language::TypeScript => &[("npm", "Node.js 20 or newer: https://nodejs.org")],
+        Language::Python => &[("python3", "Python 3.10 or newer: https://www.python.org")],
+        Language::Go => &[("go", "Go: https://go.dev/dl")],
+        Language::Java => &[
+            ("java", "a JDK 17 or newer: https://adoptium.net"),
+            ("mvn", "Maven: https://maven.apache.org"),
+        ],
+    }
+}

@@ -1,0 +1,44 @@
+//! The flags of `steadfast init`.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Init {
+    /// Where to write the project: a new folder, or an empty one.
+    #[arg(default_value = ".")]
+    pub folder: PathBuf,
+
+    /// What the project does.
+    #[arg(short, long, alias = "template", ignore_case = true, default_value = "workflow")]
+    pub kind: Kind,
+
+    /// Its language. Go and Java have only a workflow.
+    #[arg(short, long, alias = "lang", ignore_case = true, default_value = "typescript")]
+    pub language: Language,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Kind {
+    /// A workflow with an activity, for Temporal's SDK.
+    #[value(alias = "workflows", alias = "temporal")]
+    Workflow,
+    /// A background job and its worker. In TypeScript, it uses BullMQ.
+    #[value(alias = "jobs", alias = "bullmq")]
+    Job,
+    /// A function that an event starts, for Inngest's SDK.
+    #[value(alias = "functions", alias = "inngest")]
+    Function,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Language {
+    #[value(name = "typescript", alias = "ts", alias = "node")]
+    TypeScript,
+    #[value(alias = "py", alias = "python3")]
+    Python,
+    #[value(alias = "golang")]
+    Go,
+    Java,
+}

@@ -1,0 +1,165 @@
+//! The table of the dynamic settings. A test writes docs/reference/dynamic-settings.md from it.
+
+use proto::steadfast::api::v1::Quota;
+use serde_json::Value;
+
+use super::Settings;
+use super::value::{Expected, read};
+
+pub(super) struct Key {
+    /// Versions of Temporal's server differ in some names.
+    pub names: &'static [&'static str],
+    pub set: fn(&mut Settings, &Value) -> Result<(), Expected>,
+    #[cfg(test)]
+    pub get: fn(&Settings) -> String,
+    #[cfg(test)]
+    pub meaning: &'static str,
+}
+
+/// Each row has the names, the field of [`Settings`], a function if more than an assignment is needed, and the meaning.
+macro_rules! keys {
+    ($([$($name:literal),+] => $($field:ident).+ $(, by $set:ident)?: $meaning:literal)*) => {
+        &[$(Key {
+            names: &[$($name),+],
+            set: keys!(@set $($field).+ $(, $set)?),
+            #[cfg(test)]
+            get: |settings| format!("{:?}", settings.$($field).+),
+            #[cfg(test)]
+            meaning: $meaning,
+        }),*]
+    };
+    (@set $($field:ident).+) => { |settings, value| read(value).map(|read| settings.$($field).+ = read) };
+    (@set $($field:ident).+, $set:ident) => { $set };
+}
+
+pub(super) const KEYS: &[Key] = keys! {
+    ["limit.maxIDLength"] => limits.id_length_max:
+        "Bytes of an id or a name."
+    ["limit.blobSize.error"] => limits.blob_size_error, by set_blob_size:
+        "Bytes of a payload. If you set it, it is also the limit for the data, the result and the progress of a job."
+    ["limit.memoSize.error"] => limits.memo_size_error:
+        "Bytes of a memo."
+    ["limit.historySize.error"] => limits.history_size_error:
+        "Bytes of a run's history. Above it, the run is terminated."
+    ["limit.historyCount.error"] => limits.history_count_error:
+        "Events of a run. Above it, the run is terminated."
+    ["limit.historySize.suggestContinueAsNew"] => limits.history_size_suggest:
+        "Bytes of a history from which on the server suggests continue-as-new."
+    ["limit.historyCount.suggestContinueAsNew"] => limits.history_count_suggest:
+        "Events from which on the server suggests continue-as-new."
+    ["limit.numPendingActivities.error"] => limits.pending_activities_max:
+        "Pending activities of a run."
+    ["limit.numPendingChildExecutions.error"] => limits.pending_children_max:
+        "Pending child workflows of a run."
+    ["limit.numPendingSignals.error"] => limits.pending_signals_max:
+        "Pending signals that a run sends to other workflows."
+    ["limit.numPendingCancelRequests.error"] => limits.pending_cancel_requests_max:
+        "Pending requests of a run to cancel other workflows."
+    ["limit.mutableStateActivityFailureSize.error"] => limits.activity_failure_size_max:
+        "Bytes of an activity's failure that a run keeps until the next attempt."
+    ["frontend.searchAttributesNumberOfKeysLimit", "limit.searchAttributesNumberOfKeysLimit"] => limits.search_attributes_keys_max:
+        "Search attributes of a run."
+    ["frontend.searchAttributesSizeOfValueLimit", "limit.searchAttributesSizeOfValueLimit"] => limits.search_attribute_value_max:
+        "Bytes of one search attribute."
+    ["frontend.searchAttributesTotalSizeLimit", "limit.searchAttributesTotalSizeLimit"] => limits.search_attributes_total_max:
+        "Bytes of all search attributes of a run."
+    ["history.maximumSignalsPerExecution"] => limits.signals_per_execution_max:
+        "Signals that a run receives."
+    ["history.maximumBufferedEventsBatch"] => limits.buffered_events_max:
+        "Events that wait while a workflow task runs. With more, the task fails."
+    ["history.maximumBufferedEventsSizeInBytes"] => limits.buffered_size_max:
+        "Bytes of these events."
+    ["history.defaultWorkflowTaskTimeout"] => limits.workflow_task_timeout_default:
+        "The timeout of a workflow task if the start names none."
+    ["history.workflowTaskHeartbeatTimeout"] => limits.workflow_task_heartbeat_max:
+        "How long empty completions may keep a workflow task alive."
+    ["history.workflowIdReuseMinimalInterval"] => limits.chain_interval_min:
+        "The shortest time between two runs of a chain, by a retry or by continue-as-new."
+    ["history.maxInFlightUpdates"] => limits.updates_in_flight_max:
+        "Updates of a run that have no outcome yet. 0 is no limit."
+    ["history.maxInFlightUpdatePayloads"] => limits.updates_in_flight_size_max:
+        "Bytes of a run's updates that are not accepted yet. 0 is no limit."
+    ["history.maxTotalUpdates"] => limits.updates_total_max:
+        "Updates of a run. 0 is no limit."
+    ["history.maxTotalUpdates.suggestContinueAsNewThreshold"] => limits.updates_suggest_threshold:
+        "The share of that limit from which on the server suggests continue-as-new. 0 means never."
+    ["history.discardSpeculativeWorkflowTaskMaximumEventsCount"] => limits.speculative_events_max:
+        "A speculative workflow task with more events is stored even if it had no result."
+    ["history.enableWorkflowTaskCompletionPagination"] => limits.completion_pages_enabled:
+        "The completion of a workflow task may come in pages."
+    ["history.workflowTaskCompletionBufferSizeLimit"] => limits.completion_size_max:
+        "Bytes of the commands of all pages but the last. 0 is no limit."
+    ["history.longPollExpirationInterval"] => history_wait:
+        "How long a request for new events of a history waits."
+    ["matching.longPollExpirationInterval"] => poll_hold_max:
+        "How long a worker's poll waits for a task."
+    ["matching.wv.VersionDrainageStatusVisibilityGracePeriod"] => drainage.grace:
+        "The time before the first check whether a worker version has drained."
+    ["matching.wv.VersionDrainageStatusRefreshInterval"] => drainage.interval:
+        "The time between later checks."
+    ["worker.batcherRPS"] => limits.batch_rate_max:
+        "Calls a second of one batch operation."
+    ["worker.batcherConcurrency"] => limits.batch_concurrency:
+        "Calls at a time of one batch operation."
+    ["frontend.MaxConcurrentBatchOperationPerNamespace"] => limits.batches_running_max:
+        "Batch operations that run at a time in a namespace."
+    ["frontend.MaxExecutionCountBatchOperationPerNamespace"] => limits.batch_executions_max:
+        "Executions that the request for a batch operation may name."
+    ["frontend.WorkflowTimeSkippingEnabled"] => limits.time_skipping_enabled:
+        "Runs may skip time."
+    ["frontend.WorkflowTimeSkippingMaxSkipPerSession"] => limits.time_skips_per_session_max:
+        "The default number of skips after which a run stops skipping time."
+    ["frontend.WorkerCommandsEnabled"] => limits.worker_commands_enabled:
+        "Workers are told to poll for worker commands."
+    ["system.enableCancelActivityWorkerCommand"] => limits.cancel_commands_enabled:
+        "A worker command tells a worker that its activity is canceled."
+    ["system.enableActivityEagerExecution"] => limits.eager_activities_enabled:
+        "A worker may get an activity in the answer to its workflow task."
+    ["frontend.httpAllowedHosts"] => http_allowed_hosts:
+        "The `Host` headers that the HTTP API accepts, as a list. `*` stands for any text."
+    ["frontend.namespaceRPS", "frontend.globalNamespaceRPS"] => namespace_quota, by set_rate:
+        "Requests a second of each namespace, while no quota is set for `*`. 0 changes nothing."
+    ["component.nexusoperations.limit.operation.concurrency", "nexusoperation.limit.operation.concurrencyPerWorkflow.max"] => limits.pending_nexus_operations_max:
+        "Pending Nexus operations of a run."
+    ["component.nexusoperations.callback.endpoint.template", "nexusoperation.callback.endpoint.template"] => callback_url, by set_callback_url:
+        "The URL at which this server receives completion callbacks. `{{.NamespaceName}}` stands for the namespace."
+    ["component.callbacks.allowedAddresses", "callback.allowedAddresses"] => limits.callback_addresses:
+        "Where completion callbacks may go: a list of objects with a `Pattern`, such as `*.example.com:443`, and `AllowInsecure`."
+    ["system.maxCallbacksPerWorkflow", "callback.maxPerExecution"] => limits.callbacks_max:
+        "Completion callbacks of one execution."
+    ["activity.enableCallbacks"] => limits.activity_callbacks_enabled:
+        "Activities without a workflow may have callbacks, too."
+    ["functions.retryInterval"] => limits.function_retry_interval:
+        "The pause before each retry of a function's step. Without it, the pauses grow."
+    ["functions.drainTimeout"] => drain_timeout:
+        "How long calls of apps may take to end before a stop or a hand-over."
+    ["functions.eventChainMax"] => limits.event_chain_max, by set_event_chain_max:
+        "A function's run starts after a pause if more runs in a row have led to its event."
+};
+
+fn set_blob_size(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
+    let size = read(value)?;
+    settings.limits.blob_size_error = size;
+    settings.limits.job_value_size_max = size;
+    Ok(())
+}
+
+fn set_event_chain_max(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
+    settings.limits.event_chain_max = u32::try_from(read::<i64>(value)?).unwrap_or(u32::MAX);
+    Ok(())
+}
+
+fn set_callback_url(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
+    let template = value.as_str().ok_or("an address")?;
+    settings.callback_url = Some(template.replace("{{.NamespaceName}}", "{namespace}"));
+    Ok(())
+}
+
+fn set_rate(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
+    // In Temporal's server, 0 switches the global limit off, and leaves the other one.
+    if let rate @ 1.. = read::<i64>(value)? {
+        let quota = Quota { requests_per_second: rate as f64, ..Quota::default() };
+        settings.namespace_quota = Some(quota);
+    }
+    Ok(())
+}

@@ -1,0 +1,90 @@
+//! Reads the values of the dynamic settings from JSON.
+
+use std::time::Duration;
+
+use engine::values::cron::duration;
+use engine::values::limits::AllowedAddress;
+use serde_json::Value;
+
+/// What a setting needs in place of the value that it got, such as "a number".
+pub(super) type Expected = &'static str;
+
+pub(super) fn read<T: Setting>(value: &Value) -> Result<T, Expected> {
+    T::read(value)
+}
+
+pub(super) trait Setting: Sized {
+    fn read(value: &Value) -> Result<Self, Expected>;
+}
+
+macro_rules! numbers {
+    ($($number:ty),*) => {$(
+        impl Setting for $number {
+            fn read(value: &Value) -> Result<Self, Expected> {
+                let number = value.as_i64().filter(|number| *number >= 0);
+                number.and_then(|number| number.try_into().ok()).ok_or("a number")
+            }
+        }
+    )*};
+}
+numbers!(usize, u32, i32, i64);
+
+/// A share, from 0 to 1.
+impl Setting for f64 {
+    fn read(value: &Value) -> Result<Self, Expected> {
+        value.as_f64().filter(|share| (0.0..=1.0).contains(share)).ok_or("a share")
+    }
+}
+
+impl Setting for bool {
+    fn read(value: &Value) -> Result<Self, Expected> {
+        value.as_bool().ok_or("true or false")
+    }
+}
+
+/// Text such as `"1m30s"`, or a number of seconds.
+impl Setting for Duration {
+    fn read(value: &Value) -> Result<Self, Expected> {
+        let of_text = || {
+            let nanos = duration::parse(value.as_str()?)?;
+            u64::try_from(nanos).ok().map(Self::from_nanos)
+        };
+        value.as_u64().map(Self::from_secs).or_else(of_text).ok_or("a time such as \"10s\"")
+    }
+}
+
+impl<T: Setting> Setting for Option<T> {
+    fn read(value: &Value) -> Result<Self, Expected> {
+        T::read(value).map(Some)
+    }
+}
+
+/// Hosts.
+impl Setting for Vec<String> {
+    fn read(value: &Value) -> Result<Self, Expected> {
+        list(value, |entry| entry.as_str().map(str::to_owned)).ok_or("a list of hosts")
+    }
+}
+
+/// `[{"Pattern": "*.example.com:443", "AllowInsecure": false}]`.
+impl Setting for Vec<AllowedAddress> {
+    fn read(value: &Value) -> Result<Self, Expected> {
+        list(value, address).ok_or("a list of {Pattern, AllowInsecure}")
+    }
+}
+
+fn list<T>(value: &Value, entry: fn(&Value) -> Option<T>) -> Option<Vec<T>> {
+    value.as_array()?.iter().map(entry).collect()
+}
+
+fn address(entry: &Value) -> Option<AllowedAddress> {
+    // As in Temporal's server, the case of names does not matter.
+    let field = |name: &str| {
+        let mut fields = entry.as_object()?.iter();
+        fields.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+    };
+    Some(AllowedAddress {
+        pattern: field("Pattern")?.as_str()?.to_owned(),
+        allow_insecure: field("AllowInsecure") == Some(&Value::Bool(true)),
+    })
+}
