@@ -1,0 +1,53 @@
+# shellcheck shell=bash
+# Starts programs for ./run, and ends them when it ends.
+
+children=()
+
+fail() {
+    echo "run: $*" >&2
+    exit 1
+}
+
+is_running() { kill -0 "$1" 2>/dev/null; }
+
+# spawn COMMAND...: starts it in a process group of its own, so that its children can be ended with it. Its id is in $!.
+spawn() {
+    set -m
+    "$@" </dev/null &
+    set +m
+    children=("$!" ${children[@]+"${children[@]}"})
+}
+
+# supervise COMMAND...: runs it to its end, and returns its exit code.
+supervise() {
+    spawn "$@"
+    wait "$!"
+}
+
+# wait_for_end PID SECONDS: fails if the process still runs after this time.
+wait_for_end() {
+    local tenths
+    for ((tenths = 0; tenths < $2 * 10; tenths++)); do
+        is_running "$1" || return 0
+        sleep 0.1
+    done
+    return 1
+}
+
+# Ends the newest first, so that a worker can still report to its server.
+stop_all() {
+    local child
+    for child in ${children[@]+"${children[@]}"}; do
+        kill -TERM -- "-$child" || continue
+        wait_for_end "$child" 10 || true
+        kill -KILL -- "-$child" || true
+        wait "$child" || true
+    done 2>/dev/null
+    children=()
+}
+
+# A second Ctrl-C must not cut the cleanup short.
+trap 'trap "" HUP INT TERM; stop_all' EXIT
+trap 'exit 129' HUP
+trap 'exit 130' INT
+trap 'exit 143' TERM

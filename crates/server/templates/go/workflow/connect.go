@@ -1,0 +1,35 @@
+package hello
+
+import (
+	"cmp"
+	"crypto/tls"
+	"log/slog"
+	"os"
+
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/log"
+)
+
+// TaskQueue is where the starter and the worker meet.
+const TaskQueue = "greetings"
+
+// Connect reads TEMPORAL_ADDRESS, TEMPORAL_NAMESPACE, TEMPORAL_API_KEY and TEMPORAL_TLS.
+func Connect() (client.Client, error) {
+	warnings := slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})
+	options := client.Options{
+		HostPort:  cmp.Or(os.Getenv("TEMPORAL_ADDRESS"), "127.0.0.1:7233"),
+		Namespace: os.Getenv("TEMPORAL_NAMESPACE"),
+		Logger:    log.NewStructuredLogger(slog.New(warnings)),
+	}
+	if key := os.Getenv("TEMPORAL_API_KEY"); key != "" {
+		options.Credentials = client.NewAPIKeyStaticCredentials(key)
+	}
+	// Without the variable, the SDK uses TLS if there is a key.
+	switch os.Getenv("TEMPORAL_TLS") {
+	case "true":
+		options.ConnectionOptions.TLS = &tls.Config{}
+	case "false":
+		options.ConnectionOptions.TLSDisabled = true
+	}
+	return client.Dial(options)
+}

@@ -1,0 +1,3 @@
+export async function say(text: string): Promise<void> {
+  console.log(text);
+}
