@@ -1,4 +1,4 @@
-//! One command for all checks that a change must pass.
+//! One command for all checks that a change must pass, and one for all packages.
 //!
 //! CI runs `cargo xtask test`. `cargo xtask test quick` is for daily work. This crate may not have dependencies, so
 //! that it builds in a second.
@@ -6,6 +6,7 @@
 #![allow(clippy::print_stdout, clippy::print_stderr)] // This is a program for a terminal.
 
 mod circles;
+mod dist;
 mod layers;
 mod references;
 mod server;
@@ -18,10 +19,18 @@ use std::process::ExitCode;
 
 const USAGE: &str = "\
 cargo xtask test         what each change must pass: format, lints, Rust tests, the API's behaviour, SDKs, samples, released data
-cargo xtask test all     the same, and for each night: dependencies, cluster, go-java, and long runs from new seeds
+cargo xtask test all     the same, and for each night: dependencies, cluster, go-java, installs, and long runs from new seeds
 cargo xtask test quick   for daily work, under three minutes: format, lints, tidy, unit tests
 cargo xtask test cluster the suites that need a server, and the Rust SDK, with each request to another of three nodes on PostgreSQL
 cargo xtask test go-java the Go and Java SDKs and their samples, on one server and on three nodes
+cargo xtask test installs
+                         cargo install and pip install from a git URL, and cargo package; each compiles the server
+cargo xtask test release FILE
+                         the API's behaviour with this program, and the packages in target/packages, which must hold it
+cargo xtask dist [--target TRIPLE] [--binary FILE] [--out FOLDER] [--url BASE]
+                         builds the program, or takes FILE, and packs it into target/packages; BASE is where that will be served
+cargo xtask dist gather [--out FOLDER] [--url BASE]
+                         the install script, the formula, npm's launcher and the sums, for the packages of all platforms in FOLDER
 cargo xtask sim          a cluster under faults: --seeds N runs many seeds, --seed S shows one
 cargo xtask tidy         the project's own rules for its source";
 
@@ -34,6 +43,10 @@ fn main() -> ExitCode {
         ["test", "quick"] => test::quick(),
         ["test", "cluster"] => test::cluster(),
         ["test", "go-java"] => test::go_and_java(),
+        ["test", "installs"] => test::installs(),
+        ["test", "release", program] => test::release(program),
+        ["dist", "gather", arguments @ ..] => dist::gather(arguments),
+        ["dist", arguments @ ..] => dist::pack(arguments),
         ["sim", arguments @ ..] => sim::run(arguments),
         ["tidy"] => tidy::check(),
         _ => Err(USAGE.to_owned()),

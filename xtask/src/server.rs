@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -11,6 +11,8 @@ use crate::step::spawn;
 
 /// A feature that is off by default. The tests need it.
 const TIME_SKIPPING: &str = "frontend.WorkflowTimeSkippingEnabled=true";
+
+const DEBUG_BUILD: &str = "target/debug/steadfast";
 
 /// A running server. Dropping it ends it, and keeps its log and its database for whoever looks for the cause of a failure.
 pub(crate) struct Server {
@@ -40,9 +42,17 @@ impl Server {
 
     /// Starts the debug build, which checks its invariants after every step, and waits until it is healthy.
     pub(crate) fn start() -> Result<Self, String> {
+        Self::start_program(Path::new(DEBUG_BUILD))
+    }
+
+    pub(crate) fn start_program(program: &Path) -> Result<Self, String> {
         let mut server = Self::new()?;
         let file = server.folder.join("steadfast.db");
-        server.start_node(server.ports, &["dev", "--db-filename", &file.to_string_lossy()])?;
+        server.start_node(
+            program,
+            server.ports,
+            &["dev", "--db-filename", &file.to_string_lossy()],
+        )?;
         Ok(server)
     }
 
@@ -59,6 +69,7 @@ impl Server {
         for _ in 0..3 {
             let ports = free_ports()?;
             cluster.start_node(
+                Path::new(DEBUG_BUILD),
                 ports,
                 &["start", "--store", &url, "--cluster-port", "0", "--ui-url", &cluster.ui()],
             )?;
@@ -74,10 +85,15 @@ impl Server {
         Ok(cluster)
     }
 
-    fn start_node(&mut self, ports: Ports, arguments: &[&str]) -> Result<(), String> {
+    fn start_node(
+        &mut self,
+        program: &Path,
+        ports: Ports,
+        arguments: &[&str],
+    ) -> Result<(), String> {
         let log = fs::File::options().create(true).append(true).open(self.folder.join("log"));
         let log = log.map_err(|error| format!("{}: {error}", self.folder.display()))?;
-        let mut node = Command::new("target/debug/steadfast");
+        let mut node = Command::new(program);
         node.args(arguments).args(["--dynamic-config-value", TIME_SKIPPING]);
         for (flag, port) in ["--port", "--http-port", "--ui-port"].into_iter().zip(ports) {
             node.args([flag, &port.to_string()]);

@@ -42,14 +42,23 @@ fn with_own_servers() -> Vec<String> {
         ("released data and programs", "tests/promises/run"),
         ("the configuration file, the chart and the unit", "tests/deploy/run"),
         ("a rolling restart and bad starts of a cluster", "tests/cluster/run"),
+        ("the packages, installed as a user would", "tests/packages/run"),
+        ("the projects of `steadfast init`, and the tutorials", "tests/start/run"),
     ];
-    let run = |(name, path)| step::run_suite(name, Command::new(path), Output::OnlyInError);
+    let run = |(name, path)| step::run_suite(name, with_xtask(path), Output::OnlyInError);
     suites.into_iter().map(run).filter_map(Result::err).collect()
+}
+
+/// Tells a suite where this program is: `cargo xtask` would wait for the lints, which lock the folder of the build.
+fn with_xtask(path: &str) -> Command {
+    let mut suite = Command::new(path);
+    suite.envs(std::env::current_exe().map(|xtask| ("XTASK", xtask)));
+    suite
 }
 
 /// Everything, for a machine that has the night. All parts run, so that one run shows all that fail.
 pub(crate) fn all() -> Result<(), String> {
-    let parts = [each_change, dependencies, cluster, go_and_java, long_runs];
+    let parts = [each_change, dependencies, cluster, go_and_java, installs, long_runs];
     let failures = Vec::from_iter(parts.iter().filter_map(|part| part().err()));
     if failures.is_empty() { Ok(()) } else { Err(failures.join("\n")) }
 }
@@ -60,6 +69,32 @@ fn dependencies() -> Result<(), String> {
     }
     // Advisories need the network.
     step::run("the dependencies", cargo(&["deny", "check", "bans", "licenses", "sources"]))
+}
+
+/// The ways to get the server that compile it. They install the last commit.
+pub(crate) fn installs() -> Result<(), String> {
+    let mut suite = Command::new("tests/packages/run");
+    suite.args(["-v", "--durations", "3", "from_source.py"]);
+    step::run("installs from a git URL, and the crates' packages", suite)
+}
+
+/// What the program of a release must pass, after `cargo xtask dist` has packed it.
+pub(crate) fn release(program: &str) -> Result<(), String> {
+    let program = std::fs::canonicalize(program).map_err(|error| format!("{program}: {error}"))?;
+    let server = Server::start_program(&program)?;
+    // Some tests that start their own server read /proc.
+    let only_linux = if cfg!(target_os = "linux") { "" } else { " and not own_server" };
+    let marks = format!("not quirk and not pending{only_linux}");
+    let mut wire =
+        suite(&server, "tests/wire/run", &["-n", "4", "--dist", "worksteal", "-q", "-m", &marks]);
+    wire.env("STEADFAST_BINARY", &program);
+    let mut packages = with_xtask("tests/packages/run");
+    packages.env("STEADFAST_BINARY", &program).env("STEADFAST_PACKAGES", "target/packages");
+    let failures = failures_of([
+        ("the API's behaviour, on the wire", wire),
+        ("the packages, installed as a user would", packages),
+    ]);
+    conclude(server, &failures)
 }
 
 /// Looks for new faults, from seeds that no run has had. Each failure names its seed.
@@ -111,6 +146,9 @@ pub(crate) fn go_and_java() -> Result<(), String> {
         ]);
         conclude(server, &failures)?;
     }
+    let mut projects = Command::new("tests/start/run");
+    projects.arg("go-java");
+    step::run("the projects of `steadfast init` in Go and Java", projects)?;
     let mut go = Command::new("sh");
     go.args(["-c", "! gofmt -l . | grep . && go vet ./..."]).current_dir("samples/go");
     step::run("lints of the samples in Go", go)?;

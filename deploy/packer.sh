@@ -1,0 +1,22 @@
+# shellcheck shell=bash disable=SC2034
+# The start of each script that packs a built program: it reads the arguments PROGRAM TARGET FOLDER, and makes an empty folder `stage`.
+
+if [[ $# -ne 3 ]]; then
+    echo "usage: $0 PROGRAM TARGET FOLDER" >&2
+    exit 2
+fi
+program=$1 target=$2 folder=$3
+root="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
+
+# This also shows that the program runs.
+version="$("$program" --version)"
+version="${version#steadfast }"
+stage="$(mktemp -d)"
+trap 'rm -rf "$stage"' EXIT
+mkdir -p "$folder"
+umask 022
+
+# need PROGRAM MESSAGE
+need() {
+    command -v "$1" >/dev/null || { echo "$2" >&2 && exit 1; }
+}

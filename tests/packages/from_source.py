@@ -1,0 +1,57 @@
+"""The ways to get the server that compile it: `cargo xtask test installs`. The installs take the last commit.
+
+All builds share a folder, so that the dependencies compile once. Cargo compiles our own crates again for each source.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+import tomllib
+from installed import does_all_work
+from user import ROOT, one, passes
+
+pytestmark = pytest.mark.timeout(2 * 3600)
+
+
+def build(*command, cwd):
+    env = {"CARGO_TARGET_DIR": str(ROOT / "target/installs"), **os.environ}
+    passes(subprocess.run(command, cwd=cwd, env=env, capture_output=True, text=True, check=False))
+
+
+def is_as_good_as_a_build_in_the_checkout(user, app, program):
+    """Without SQLite's settings, a server would work, but sync the metadata of its log with each commit."""
+    assert shutil.which("strace"), "strace is needed: apt-get install strace"
+    trace = user.home / "trace"
+    does_all_work(user, app, "strace", "-f", "-y", "--seccomp-bpf", "-e", "trace=fsync,fdatasync", "-o", trace, program)
+    syncs = re.findall(r"(fsync|fdatasync)\(\d+<[^>]*\.db-wal>", trace.read_text())
+    # The first sync of a file is an fsync.
+    assert set(syncs[1:]) == {"fdatasync"}, syncs
+
+
+@pytest.fixture(scope="session")
+def bullmq_package(tmp_path_factory):
+    """Takes the place of the one from `cargo xtask dist`, which needs a built server."""
+    folder = tmp_path_factory.mktemp("bullmq")
+    build("npm", "pack", ROOT / "clients/bullmq", cwd=folder)
+    return one(folder, "*.tgz")
+
+
+def test_cargo_installs_from_git(user, app):
+    build("cargo", "install", "--locked", "--git", ROOT.as_uri(), "--root", user.home, "steadfast", cwd=user.folder)
+    is_as_good_as_a_build_in_the_checkout(user, app, user.home / "bin/steadfast")
+
+
+def test_pip_installs_from_git(user, app):
+    build(sys.executable, "-m", "venv", "venv", cwd=user.folder)
+    build(user.folder / "venv/bin/pip", "install", f"git+{ROOT.as_uri()}", cwd=user.folder)
+    is_as_good_as_a_build_in_the_checkout(user, app, user.folder / "venv/bin/steadfast")
+
+
+def test_each_crate_builds_from_its_package():
+    crates = [tomllib.loads(file.read_text())["package"] for file in [*ROOT.glob("crates/*/Cargo.toml"), ROOT / "xtask/Cargo.toml"]]
+    excluded = [f"--exclude={crate['name']}" for crate in crates if crate.get("publish") is False]
+    build("cargo", "package", "--workspace", "--locked", "--allow-dirty", *excluded, cwd=ROOT)

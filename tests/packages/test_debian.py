@@ -1,0 +1,37 @@
+"""The Debian package, which dpkg installs below a folder of the test."""
+
+import filecmp
+import re
+
+from installed import does_all_work
+from user import one, passes
+
+
+def test_the_package_installs_upgrades_and_keeps_the_data(user, packages, program, app):
+    root = user.home / "root"
+    for folder in ("var/lib/dpkg", "var/lib/steadfast", "etc"):
+        (root / folder).mkdir(parents=True)
+    for file in ("passwd", "group"):
+        (root / "etc" / file).touch()
+
+    def dpkg(*arguments):
+        passes(user.run("dpkg", "--root", root, "--log", root / "log", "--force-script-chrootless,not-root,depends,unsafe-io", *arguments))
+
+    dpkg("--install", one(packages, "*.deb"))
+    installed = root / re.search(r"ExecStart=/(\S+)", (root / "usr/lib/systemd/system/steadfast.service").read_text())[1]
+    assert filecmp.cmp(installed, program, shallow=False)
+    assert re.fullmatch(r"steadfast:.*:/var/lib/steadfast:/usr/sbin/nologin\n", (root / "etc/passwd").read_text())
+    secrets, settings = root / "etc/steadfast/steadfast.env", root / "etc/steadfast/steadfast.toml"
+    assert re.fullmatch(r"STEADFAST_ADMIN_PASSWORD=\w{32}\nSTEADFAST_ADMIN_KEY=\w{64}\n", first_secrets := secrets.read_text())
+    assert secrets.stat().st_mode & 0o777 == 0o600
+    does_all_work(user, app, installed)
+
+    data = root / "var/lib/steadfast/steadfast.db"
+    data.write_text("data")
+    settings.write_text("auth = false\n")
+    dpkg("--install", one(packages, "*.deb"))
+    assert settings.read_text() == "auth = false\n"
+
+    dpkg("--purge", "steadfast")
+    assert not installed.exists() and not settings.exists()
+    assert (data.read_text(), secrets.read_text()) == ("data", first_secrets)

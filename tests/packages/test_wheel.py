@@ -1,0 +1,35 @@
+"""The wheel, with pip and uvx."""
+
+import filecmp
+import shutil
+import sys
+import sysconfig
+from pathlib import Path
+
+from installed import does_all_work
+from user import ROOT, TOOLS, one, passes, refusal
+
+
+def test_pip_installs_the_program_and_a_test_finds_it(user, packages, program, app):
+    passes(user.run("python3", "-m", "venv", "--without-pip", "venv"))
+    passes(user.run(TOOLS / "pip", "--python", "venv/bin/python", "install", one(packages, "*.whl")))
+    assert filecmp.cmp(user.folder / "venv/bin/steadfast", program, shallow=False)
+    does_all_work(user, app, "venv/bin/steadfast")
+
+    test = shutil.copy(Path(__file__).with_name("sleeper.py"), user.folder)
+    assert passes(user.run("venv/bin/python", test, env={"PYTHONPATH": sysconfig.get_path("purelib")})).endswith("rested\n")
+
+
+def test_uvx_runs_the_server(user, packages, app):
+    does_all_work(user, app, "uvx", "--no-index", "--find-links", packages, "steadfast-server")
+
+
+def test_only_a_static_program_is_tagged_for_every_linux(user, packages, program):
+    is_static = sys.platform == "linux" and "INTERP" not in passes(user.run("readelf", "--program-headers", program))
+    name = one(packages, "*.whl").name
+    assert ("manylinux" in name, "musllinux" in name) == (is_static, is_static)
+
+
+def test_a_build_from_source_says_that_rust_is_missing(user):
+    build = [ROOT / "target/venv-wheel/bin/python", "-B", "-m", "hatchling", "build", "--target", "wheel", "--directory", user.folder]
+    assert refusal(user.run("sh", "-c", 'cd "$0" && exec "$@"', ROOT, *build)).startswith("Rust is needed")
