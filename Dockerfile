@@ -4,17 +4,20 @@
 # `release`, or `trained` for a program that needs less CPU (docs/reference/performance.md#a-trained-build).
 ARG BUILD=release
 
-# All stages have the same Debian release, because the program uses its C library.
+# The program is static, as in all packages for Linux.
 FROM rust:1.95-slim-bookworm AS toolchain
 WORKDIR /source
-RUN mkdir -p /out/data
+RUN rustup target add "$(uname -m)-unknown-linux-musl" \
+    && apt-get update \
+    && apt-get install -y --no-install-recommends musl-tools \
+    && mkdir -p /out/data
 
 FROM toolchain AS release
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
-    cargo build --locked --profile dist --package steadfast \
-    && cp target/dist/steadfast /out/
+    cargo build --locked --profile dist --package steadfast --target "$(uname -m)-unknown-linux-musl" \
+    && cp "target/$(uname -m)-unknown-linux-musl/dist/steadfast" /out/
 
 FROM toolchain AS trained
 # Debian's Node.js is too old for the BullMQ client.
@@ -25,15 +28,15 @@ RUN rustup component add llvm-tools \
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
-    bench/build-trained \
+    bench/build-trained --target "$(uname -m)-unknown-linux-musl" \
     && cp target/trained/steadfast /out/
 
 FROM $BUILD AS build
 
-# It has the C library and the public CAs, and no shell.
-FROM gcr.io/distroless/cc-debian12:nonroot
+# It has the public CAs, and neither a C library nor a shell.
+FROM gcr.io/distroless/static-debian13:nonroot
 LABEL org.opencontainers.image.title="Steadfast" \
-      org.opencontainers.image.description="A durable-execution server that speaks Temporal's API" \
+      org.opencontainers.image.description="A durable-execution server for workflows, jobs and functions" \
       org.opencontainers.image.licenses="MIT"
 COPY --from=build /out/steadfast /usr/local/bin/steadfast
 # A new volume takes the owner of this folder.
@@ -43,7 +46,7 @@ COPY LICENSE /usr/share/doc/steadfast/LICENSE
 USER 65532:65532
 WORKDIR /data
 ENV STEADFAST_IP=0.0.0.0
-# gRPC, HTTP, the cluster, the web UI.
+# Workflows (gRPC); jobs, events and functions (HTTP); the cluster; the web UI.
 EXPOSE 7233 7243 7253 8233
 ENTRYPOINT ["/usr/local/bin/steadfast"]
 CMD ["start"]

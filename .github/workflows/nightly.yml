@@ -12,7 +12,7 @@ permissions:
 jobs:
   all:
     runs-on: ubuntu-24.04
-    timeout-minutes: 300
+    timeout-minutes: 360
     env:
       RUSTUP_TOOLCHAIN: "1.95"
       CARGO_INCREMENTAL: "0"
@@ -23,11 +23,11 @@ jobs:
         with:
           go-version-file: samples/go/go.mod
       # The tests install the official command line and the linters of the deployment with it.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - name: Install what the runner lacks
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
           sudo apt-get update
-          sudo apt-get install -y --no-install-recommends postgresql prometheus redis-server
+          sudo apt-get install -y --no-install-recommends postgresql prometheus redis-server strace
           cargo install --locked cargo-deny
       - run: cargo xtask test all

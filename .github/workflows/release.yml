@@ -1,4 +1,4 @@
-# Builds the archives, the image and the chart (docs/operate/deployment.md#releases). A tag such as v0.1.0 publishes them. A run
+# Builds the packages, the image and the chart (docs/operate/deployment.md#releases). A tag such as v0.1.0 publishes them. A run
 # by hand on a branch only builds.
 name: release
 
@@ -44,20 +44,23 @@ jobs:
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
           cargo xtask test quick
 
-  # The archive has the program of the image, so that each architecture compiles once.
+  # The packages have the program of the image, so each architecture compiles once, and the tests run the file that users get.
   linux:
     needs: names
     strategy:
       matrix:
         include:
-          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-gnu }
-          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu }
+          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-musl }
+          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-musl }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 150
+    timeout-minutes: 180
     env:
       TARGET: ${{ matrix.target }}
+      RUSTUP_TOOLCHAIN: "1.95"
     steps:
       - uses: actions/checkout@v5
+      # The tests install the official command line with it.
+      - uses: mamba-org/setup-micromamba@v3
       - name: Build the image
         run: |
           docker build --build-arg BUILD=trained --tag "steadfast:$TARGET" \
@@ -73,12 +76,24 @@ jobs:
       - name: Pack
         run: |
           docker cp server:/usr/local/bin/steadfast "$RUNNER_TEMP/steadfast"
-          deploy/archive "$RUNNER_TEMP/steadfast" "$TARGET" out/dist
-          docker save --output "out/image-$TARGET.tar" "steadfast:$TARGET"
-      - uses: actions/upload-artifact@v5
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+          cargo xtask dist --binary "$RUNNER_TEMP/steadfast" --target "$TARGET"
+          docker save --output "$RUNNER_TEMP/image-$TARGET.tar" "steadfast:$TARGET"
+      - name: Test the program and its packages
+        run: cargo xtask test release "$RUNNER_TEMP/steadfast"
+      - uses: actions/upload-artifact@v6
         with:
-          name: ${{ matrix.target }}
-          path: out
+          name: image-${{ matrix.target }}
+          path: ${{ runner.temp }}/image-${{ matrix.target }}.tar
+      - uses: actions/upload-artifact@v6
+        with:
+          name: packages-${{ matrix.target }}
+          # Only the files of this platform.
+          path: |
+            target/packages/*.tar.gz
+            target/packages/*.whl
+            target/packages/*.deb
+            target/packages/steadfast-server-*-*-*.tgz
 
   macos:
     needs: names
@@ -88,29 +103,30 @@ jobs:
           - { runner: macos-15-intel, target: x86_64-apple-darwin }
           - { runner: macos-15, target: aarch64-apple-darwin }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 120
     env:
       TARGET: ${{ matrix.target }}
       RUSTUP_TOOLCHAIN: "1.95"
     steps:
       - uses: actions/checkout@v5
-      - name: Build
+      - uses: mamba-org/setup-micromamba@v3
+      - name: Build and pack
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-          cargo build --locked --profile dist --package steadfast
-      - name: Start it
-        run: |
-          target/dist/steadfast start --db-filename "$RUNNER_TEMP/steadfast.db" &
-          curl --fail --retry 30 --retry-delay 1 --retry-all-errors http://127.0.0.1:7243/readyz
-          kill $!
-      - name: Pack
-        run: deploy/archive target/dist/steadfast "$TARGET" out/dist
-      - uses: actions/upload-artifact@v5
+          cargo xtask dist --target "$TARGET"
+      - name: Test the program and its packages
+        run: cargo xtask test release "target/$TARGET/dist/steadfast"
+      - uses: actions/upload-artifact@v6
         with:
-          name: ${{ matrix.target }}
-          path: out
+          name: packages-${{ matrix.target }}
+          # Only the files of this platform.
+          path: |
+            target/packages/*.tar.gz
+            target/packages/*.whl
+            target/packages/*.deb
+            target/packages/steadfast-server-*-*-*.tgz
 
-  # Nothing is public until the tests have passed and all four builds have run.
+  # Nothing is public until all four programs and their packages have passed the tests.
   publish:
     if: github.ref_type == 'tag'
     needs: [names, test, linux, macos]
@@ -122,23 +138,36 @@ jobs:
       VERSION: ${{ needs.names.outputs.version }}
       IMAGE: ${{ needs.names.outputs.image }}
       GH_TOKEN: ${{ github.token }}
+      RUSTUP_TOOLCHAIN: "1.95"
     steps:
       - uses: actions/checkout@v5
-      - uses: actions/download-artifact@v6
+      - uses: actions/download-artifact@v7
         with:
+          pattern: image-*
           path: out
           merge-multiple: true
-      - name: Pack the chart, and write the checksums
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: packages-*
+          path: out/dist
+          merge-multiple: true
+      - name: Pack the chart, and write the files that are for all platforms
         run: |
           sed -i "s|^  repository: steadfast$|  repository: $IMAGE|" deploy/helm/steadfast/values.yaml
           helm package deploy/helm/steadfast --version "$VERSION" --app-version "$VERSION" --destination out/dist
-          cd out/dist
-          sha256sum steadfast-* >SHA256SUMS
+          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+          cargo xtask dist gather --out out/dist --url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/v$VERSION"
+          mv out/dist/registry out/
+          cp out/dist/steadfast-bullmq-*.tgz out/registry/
+      - uses: actions/upload-artifact@v6
+        with:
+          name: registry
+          path: out/registry
       - name: Push the image
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           images=()
-          for target in x86_64-unknown-linux-gnu aarch64-unknown-linux-gnu; do
+          for target in x86_64-unknown-linux-musl aarch64-unknown-linux-musl; do
             image="$IMAGE:$VERSION-${target%%-*}"
             docker load --input "out/image-$target.tar"
             docker tag "steadfast:$target" "$image"
@@ -148,3 +177,43 @@ jobs:
           docker buildx imagetools create --tag "$IMAGE:$VERSION" "${images[@]}"
       - name: Publish the release
         run: gh release create "v$VERSION" out/dist/* --verify-tag --notes "See CHANGELOG.md. The image is \`$IMAGE:$VERSION\`."
+
+  # Set the repository's variable PUBLISH_TO_PYPI to true when PyPI has this workflow as a trusted publisher.
+  pypi:
+    if: vars.PUBLISH_TO_PYPI == 'true'
+    needs: publish
+    runs-on: ubuntu-24.04
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: packages-*
+          path: out
+          merge-multiple: true
+      - run: mkdir dist && mv out/*.whl dist/
+      - uses: pypa/gh-action-pypi-publish@release/v1
+
+  # Without the secret NPM_TOKEN, this publishes nothing.
+  npm:
+    needs: publish
+    runs-on: ubuntu-24.04
+    env:
+      NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+    steps:
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          registry-url: https://registry.npmjs.org
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: packages-*
+          path: platforms
+          merge-multiple: true
+      - uses: actions/download-artifact@v7
+        with:
+          name: registry
+          path: registry
+      # The platforms go first. If one of their names belongs to somebody else, the launcher that depends on it is not published.
+      - if: env.NODE_AUTH_TOKEN != ''
+        run: for package in ./platforms/*.tgz ./registry/*.tgz; do npm publish "$package"; done

@@ -19,7 +19,7 @@ def test_the_workflow_passes_lint():
 
 
 def test_the_scripts_pass_lint():
-    passes(tool("shellcheck", "deploy/archive"))
+    passes(tool("shellcheck", "--external-sources", "--source-path", "SCRIPTDIR", "deploy/archive"))
 
 
 def test_the_images_build_gets_all_files_that_it_reads():
@@ -30,6 +30,7 @@ def test_the_images_build_gets_all_files_that_it_reads():
     for source in ROOT.glob("crates/*/src/**/*.rs"):
         paths = re.findall(r'include_(?:str|bytes)!\(\s*(?:concat!\(\s*)?"(\.\./[^"]+)"', source.read_text())
         needed += [(source.parent / path).resolve() for path in paths]
+    needed += [link.resolve() for link in ROOT.glob("crates/**/*") if link.is_symlink()]
     assert ROOT / "docs/operate/runbooks" in needed
     training = ["bench/build-trained", "bench/jobs", "bench/servers.py", "tests/functions/measure.js", "tests/functions/package.json"]
     training += [f"clients/bullmq/{name}" for name in ("package.json", "package-lock.json", "src", "test")]
