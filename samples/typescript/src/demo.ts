@@ -34,7 +34,7 @@ const SAMPLES: Sample[] = [
 ];
 
 /** A sample that takes longer has failed. */
-const LIMIT_MS = 60_000;
+const LIMIT_MS = Number(process.env.SAMPLES_LIMIT || 60) * 1000;
 
 /** Runs one sample. Returns its row in the summary, and whether it passed. */
 async function run(sample: Sample, setting: Setting, quiet: boolean) {
@@ -105,7 +105,8 @@ async function main(): Promise<void> {
   }
   const passed = results.filter((result) => result.passed).length;
   console.log(`\n${passed} passed, ${results.length - passed} failed`);
-  if (passed < results.length) process.exitCode = 1;
+  // A sample that has run out of time may still wait for something, which would keep this process alive.
+  if (passed < results.length) process.stdout.write('', () => process.exit(1));
 }
 
 // Ends through `exit`, so that the workers end too.

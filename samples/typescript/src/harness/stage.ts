@@ -21,6 +21,7 @@ export class Stage {
   kills = 0;
   private readonly workers: WorkerProcess[] = [];
   private readonly handles: WorkflowHandle[] = [];
+  private cleared = false;
 
   constructor(
     private readonly name: string,
@@ -54,8 +55,9 @@ export class Stage {
 
   /** Starts a worker process and waits until it polls. */
   async startWorker(env: Record<string, string> = {}): Promise<WorkerProcess> {
+    if (this.cleared) throw new Error('the sample has ended');
     const identity = `worker ${this.workers.length + 1}`;
-    const worker = await WorkerProcess.start({
+    const worker = new WorkerProcess({
       address: this.setting.address,
       namespace: this.setting.namespace,
       taskQueue: this.id(this.name),
@@ -66,7 +68,9 @@ export class Stage {
         if (line !== 'ready') this.printer.line(identity, this.short(line), retried ? 'yellow' : undefined);
       },
     });
+    // Before the wait, so that `clear` also ends a worker that is still starting.
     this.workers.push(worker);
+    await worker.printed('ready');
     this.printer.line(identity, `started, process ${worker.pid}`);
     return worker;
   }
@@ -144,6 +148,7 @@ export class Stage {
 
   /** Cleans up: ends this sample's workers, and its workflows that are still open. */
   async clear(): Promise<void> {
+    this.cleared = true;
     await Promise.all(this.workers.map((worker) => worker.kill()));
     await Promise.all(
       this.handles.map(async (handle) => {

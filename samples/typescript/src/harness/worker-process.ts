@@ -27,7 +27,7 @@ export class WorkerProcess {
   private waiting: (() => void)[] = [];
   private gone = false;
 
-  private constructor(settings: WorkerSettings) {
+  constructor(settings: WorkerSettings) {
     this.identity = settings.identity;
     const { address, namespace, taskQueue, identity } = settings;
     const options = { address, namespace, 'task-queue': taskQueue, identity };
@@ -52,13 +52,6 @@ export class WorkerProcess {
       settings.onLine(line);
       this.wake();
     });
-  }
-
-  /** Starts a worker and waits until it polls. */
-  static async start(settings: WorkerSettings): Promise<WorkerProcess> {
-    const worker = new WorkerProcess(settings);
-    await worker.printed('ready');
-    return worker;
   }
 
   get pid(): number | undefined {
