@@ -3,7 +3,7 @@
 
 check_runtime() {
     local needed="this project needs Node.js 20.3 or newer, with npm"
-    command -v node >/dev/null && command -v npm >/dev/null || fail "$needed: see https://nodejs.org"
+    { command -v node && command -v npm; } >/dev/null || fail "$needed: see https://nodejs.org"
     node -e 'const [a, b] = process.versions.node.split("."); process.exit(a * 1000 + +b >= 20003 ? 0 : 1)' ||
         fail "$needed, and this is $(node --version): see https://nodejs.org"
 }

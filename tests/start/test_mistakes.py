@@ -1,0 +1,107 @@
+"""A mistake gets one line, overwrites nothing, and leaves no process."""
+
+import re
+import shlex
+import shutil
+import socket
+from urllib.request import urlopen
+
+import pytest
+from own_server import free_port
+from projects import Project, init
+
+
+@pytest.fixture
+def project(tmp_path):
+    return Project.create(tmp_path, "python", "job").with_packages()
+
+
+def only_line(output):
+    (line,) = output.splitlines()
+    return line
+
+
+def refusal(*arguments):
+    result = init(*arguments)
+    assert result.returncode != 0 and result.stdout == ""
+    return only_line(result.stderr)
+
+
+def test_a_full_folder_stays_as_it_is(tmp_path):
+    (tmp_path / "README.md").write_text("mine")
+    assert "not empty" in refusal(tmp_path)
+    assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("README.md", "mine")]
+
+
+def test_a_file_in_the_folders_place_stays(tmp_path):
+    (tmp_path / "hello").write_text("mine")
+    assert "nothing was written" in refusal(tmp_path / "hello")
+    assert (tmp_path / "hello").read_text() == "mine"
+
+
+@pytest.mark.parametrize(("language", "kind"), [("go", "job"), ("java", "function")])
+def test_a_kind_that_the_language_lacks(tmp_path, language, kind):
+    assert f"no {kind} template" in refusal(tmp_path / "hello", "--language", language, "--kind", kind)
+    assert not list(tmp_path.iterdir())
+
+
+def test_the_next_command_is_quoted_for_a_folder_with_spaces(tmp_path):
+    (command,) = shlex.split(init("my app", cwd=tmp_path).stdout.splitlines()[-1])
+    assert (tmp_path / command).samefile(tmp_path / "my app/run")
+
+
+@pytest.mark.parametrize(("language", "needed"), [("typescript", "Node.js"), ("python", "Python"), ("go", "Go"), ("java", "JDK")])
+def test_a_missing_runtime(tmp_path, language, needed):
+    for program in ("bash", "dirname", "mkdir"):
+        (tmp_path / program).symlink_to(shutil.which(program))
+    line = only_line(Project.create(tmp_path, language, "workflow").run(code=1, PATH=str(tmp_path)))
+    assert needed in line and "https://" in line
+
+
+def test_a_missing_server_program(project):
+    (project.folder / ".steadfast/steadfast").unlink()
+    assert "not on the PATH" in only_line(project.run(code=1))
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1:7243", "http://", "http://a b"])
+def test_an_address_of_the_wrong_form(project, address):
+    assert "STEADFAST_URL must look like" in only_line(project.run(code=1, STEADFAST_URL=address))
+
+
+def test_an_address_at_which_the_script_cannot_start_a_server(project):
+    address = f"https://127.0.0.1:{free_port()}"
+    assert f"no server answers at {address}" in only_line(project.run(code=1, STEADFAST_URL=address))
+
+
+def test_a_server_that_cannot_start(project):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = str(taken.getsockname()[1])
+        line = only_line(project.run(code=1, TEMPORAL_ADDRESS=f"127.0.0.1:{port}"))
+    assert "the server did not start" in line and port in line
+
+
+def test_a_function_with_an_api_key_but_no_signing_key(tmp_path):
+    project = Project.create(tmp_path, "python", "function")
+    assert "--for signing" in only_line(project.run(code=1, TEMPORAL_API_KEY="key"))
+
+
+def test_a_worker_that_crashes(project):
+    project.edit("worker.py", "worker.run()", "raise SystemExit('out of order')")
+    output = project.run(code=1)
+    assert "out of order" in output and "the worker has ended" in output
+
+
+def test_a_result_that_never_comes(project):
+    project.edit("worker.py", "greetings", "another-queue")
+    assert "no result after 2 seconds" in project.run(code=1, RUN_TIMEOUT="2")
+
+
+def test_the_server_shows_the_result_afterwards(project):
+    assert "run server" in project.run()
+    with project.start("server") as server:
+        server.prints("Ctrl-C")
+        page = re.search(r"web UI: (http\S+)", server.output)[1]
+        with urlopen(f"{page}/jobs/1") as response:
+            assert "Greeted Ada" in response.read().decode()
+        assert page in project.run()
+        server.interrupt()

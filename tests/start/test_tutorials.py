@@ -1,0 +1,72 @@
+"""The tutorials show the projects' files, and their commands do what they say."""
+
+import json
+import re
+import shlex
+from urllib.request import urlopen
+
+import pytest
+from projects import RESULT, ROOT, TEMPLATES, Project, init, until
+
+FENCES = {"typescript": "ts", "python": "python"}
+BLOCK = re.compile(r"(?:`([^`\n]+)`:\n\n)?```(\w*)\n(.*?)```", re.DOTALL)
+
+
+def follow_first_steps(commands, parent, language, kind):
+    create, enter, run = commands.splitlines()
+    program, verb, *arguments = shlex.split(create, comments=True)
+    assert (program, verb, run) == ("steadfast", "init", "./run")
+    if language == "python":
+        arguments += create.split("for Python, add ")[1].split()
+    assert init(*arguments, cwd=parent).returncode == 0
+    return Project(parent / enter.removeprefix("cd "), language, kind).with_packages()
+
+
+def is_in_pause(project):
+    def get(path):
+        with urlopen(project.url + path) as response:
+            return json.load(response)
+
+    if project.kind == "workflow":
+        workflows = "/api/v1/namespaces/default/workflows"
+        ids = [found["execution"]["workflowId"] for found in get(workflows).get("executions", []) if "closeTime" not in found]
+        return any("TIMER_STARTED" in str(get(f"{workflows}/{workflow_id}/history")) for workflow_id in ids)
+    runs = [run for event in get("/v1/events")["data"] for run in get(f"/v1/events/{event['internal_id']}/runs")["data"]]
+    open_runs = [run["run_id"] for run in runs if run["status"] == "Running"]
+    return any(step["name"] == "pause" for run in open_runs for step in get(f"/v1/runs/{run}/jobs")["data"])
+
+
+def interrupt(project):
+    """Returns the line that the worker must print afterwards."""
+    if project.kind == "job":
+        with project.start("start") as script:
+            script.prints("Added job")
+            script.interrupt()
+        return "Hello, Ada!"
+    with project.start() as script:
+        script.prints("Hello, Ada!")
+        until(lambda: is_in_pause(project), "the pause")
+        assert "Goodbye" not in script.interrupt()
+    return "Goodbye, Ada!"
+
+
+@pytest.mark.parametrize(("language", "kind"), TEMPLATES)
+def test_a_reader_gets_what_the_tutorial_says(tmp_path, language, kind):
+    page = (ROOT / f"docs/start/first-{kind}.md").read_text()
+    blocks = BLOCK.findall(page)
+    assert {fence for _, fence, _ in blocks} == {"sh", *FENCES.values()}
+    first_steps, restart = [code for _, fence, code in blocks if fence == "sh"]
+    project = follow_first_steps(first_steps, tmp_path, language, kind)
+    for name, fence, code in blocks:
+        if fence == FENCES[language]:
+            assert code == (project.folder / name).read_text(), name
+
+    output = project.run()
+    assert RESULT in output and RESULT in page
+    assert len(output.splitlines()) < 10, output
+
+    expected = interrupt(project)
+    assert f"prints `{expected}`" in page
+    with project.start(*restart.removeprefix("./run").split()) as script:
+        script.prints(expected)
+        assert re.findall(r"\w+, Ada!", script.interrupt()) == [expected]
