@@ -8,9 +8,9 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 
 import pytest
-import tomllib
 from installed import does_all_work
 from user import ROOT, one, passes
 

@@ -6,11 +6,10 @@ import shutil
 import subprocess
 import sys
 import threading
+import tomllib
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-
-import tomllib
 
 ROOT = Path(__file__).resolve().parents[2]
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
