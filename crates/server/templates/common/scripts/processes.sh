@@ -20,8 +20,11 @@ spawn() {
 
 # supervise COMMAND...: runs it to its end, and returns its exit code.
 supervise() {
+    local code=0
     spawn "$@"
-    wait "$!"
+    wait "$!" || code=$?
+    stop_newest
+    return "$code"
 }
 
 # wait_for_end PID SECONDS: fails if the process still runs after this time.
@@ -34,16 +37,20 @@ wait_for_end() {
     return 1
 }
 
-# Ends the newest first, so that a worker can still report to its server.
-stop_all() {
-    local child
-    for child in ${children[@]+"${children[@]}"}; do
-        kill -TERM -- "-$child" || continue
+# Ends what `spawn` has started last, and forgets its id, which the system may give out again.
+stop_newest() {
+    local child=${children[0]}
+    if kill -TERM -- "-$child"; then
         wait_for_end "$child" 10 || true
         kill -KILL -- "-$child" || true
         wait "$child" || true
-    done 2>/dev/null
-    children=()
+    fi 2>/dev/null
+    children=("${children[@]:1}")
+}
+
+# The server is the oldest, so a worker can still report to it.
+stop_all() {
+    while [[ -n ${children[0]-} ]]; do stop_newest; done
 }
 
 # A second Ctrl-C must not cut the cleanup short.

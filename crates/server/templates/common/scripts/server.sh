@@ -32,8 +32,11 @@ connect() { exec 2>/dev/null 3<>"/dev/tcp/$1/$2"; }
 
 # answers HOST PORT
 answers() {
+    local code=1
     spawn connect "$1" "$2"
-    wait_for_end "$!" 5 && wait "$!"
+    if wait_for_end "$!" 5 && wait "$!"; then code=0; fi
+    stop_newest
+    return "$code"
 }
 
 # The address that the server has printed as "gRPC", "HTTP" or "Web UI".
