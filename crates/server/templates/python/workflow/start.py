@@ -1,4 +1,5 @@
 import asyncio
+import os
 from uuid import uuid4
 
 from settings import TASK_QUEUE, connect
@@ -7,7 +8,10 @@ from workflows import Greet
 
 async def main() -> None:
     client = await connect()
-    print("Result:", await client.execute_workflow(Greet.run, "Ada", id=f"greet-{uuid4()}", task_queue=TASK_QUEUE))
+    result = await client.execute_workflow(Greet.run, "Ada", id=f"greet-{uuid4()}", task_queue=TASK_QUEUE)
+    print("Result:", result, flush=True)
 
 
 asyncio.run(main())
+# With this SDK, a normal exit right after a call sometimes crashes Python.
+os._exit(0)
