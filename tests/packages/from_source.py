@@ -28,8 +28,8 @@ def is_as_good_as_a_build_in_the_checkout(user, app, program):
     trace = user.home / "trace"
     does_all_work(user, app, "strace", "-f", "-y", "--seccomp-bpf", "-e", "trace=fsync,fdatasync", "-o", trace, program)
     syncs = re.findall(r"(fsync|fdatasync)\(\d+<[^>]*\.db-wal>", trace.read_text())
-    # The first sync of a file is an fsync.
-    assert set(syncs[1:]) == {"fdatasync"}, syncs
+    # The writer and the thread for checkpoints each begin with one fsync.
+    assert syncs.count("fsync") <= 2 < syncs.count("fdatasync"), syncs
 
 
 @pytest.fixture(scope="session")

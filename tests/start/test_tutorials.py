@@ -50,6 +50,8 @@ def interrupt(project):
     return "Goodbye, Ada!"
 
 
+# Ctrl-C must come within the pause of the workflow or the function.
+@pytest.mark.timed(5)
 @pytest.mark.parametrize(("language", "kind"), TEMPLATES)
 def test_a_reader_gets_what_the_tutorial_says(tmp_path, language, kind):
     page = (ROOT / f"docs/start/first-{kind}.md").read_text()
