@@ -1,4 +1,4 @@
-"""`steadfast import --from-temporal` (docs/migrate/between-stores.md#from-temporal), from the reference server and with the Python SDK."""
+"""`steadfast import --from-temporal` (docs/migrate/from-temporal.md#import-from-a-running-server), with the Python SDK."""
 
 import os
 import subprocess
