@@ -33,6 +33,12 @@ def test_a_full_folder_stays_as_it_is(tmp_path):
     assert [(path.name, path.read_text()) for path in tmp_path.iterdir()] == [("README.md", "mine")]
 
 
+def test_a_full_folder_stays_when_the_path_leads_through_a_new_one(tmp_path):
+    (tmp_path / "README.md").write_text("mine")
+    assert "not empty" in refusal(tmp_path / "new/..")
+    assert (tmp_path / "README.md").read_text() == "mine"
+
+
 def test_a_file_in_the_folders_place_stays(tmp_path):
     (tmp_path / "hello").write_text("mine")
     assert "nothing was written" in refusal(tmp_path / "hello")

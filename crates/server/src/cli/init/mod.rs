@@ -2,8 +2,8 @@
 
 mod template;
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, ErrorKind, Write};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, symlink};
 use std::path::{Path, PathBuf};
 
@@ -39,7 +39,8 @@ pub(super) fn init(flags: &Init) -> Result<String, InitError> {
     let project = template::project(*language, *kind)
         .ok_or_else(|| InitError::NoTemplate { kind: name(*kind), language: name(*language) })?;
     prepare(folder)?;
-    write(folder, &project).inspect_err(|_| remove(folder, &project))?;
+    let mut created = Vec::new();
+    write(folder, &project, &mut created).inspect_err(|_| remove(folder, &created))?;
     // Without the link, the script says that it needs `steadfast` on the path.
     let _ = link_program(folder);
     Ok(next_steps(flags))
@@ -48,39 +49,40 @@ pub(super) fn init(flags: &Init) -> Result<String, InitError> {
 /// Creates the folder, or checks that it is empty.
 fn prepare(folder: &Path) -> Result<(), InitError> {
     let failed = |cause| InitError::Folder { path: folder.to_owned(), cause };
-    let mut entries = match fs::read_dir(folder) {
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            return fs::create_dir_all(folder).map_err(failed);
-        }
-        entries => entries.map_err(failed)?,
-    };
+    // First, because a path such as `new/..` only leads somewhere afterwards.
+    fs::create_dir_all(folder).map_err(failed)?;
+    let mut entries = fs::read_dir(folder).map_err(failed)?;
     let is_harmless = |entry: io::Result<fs::DirEntry>| {
         entry.is_ok_and(|entry| HARMLESS.iter().any(|name| entry.file_name() == *name))
     };
     if entries.all(is_harmless) { Ok(()) } else { Err(InitError::NotEmpty(folder.to_owned())) }
 }
 
-fn write(folder: &Path, project: &Project) -> Result<(), InitError> {
-    project.iter().try_for_each(|(name, text)| {
+/// Adds the name of each file that it creates to `created`.
+fn write(
+    folder: &Path,
+    project: &Project,
+    created: &mut Vec<&'static str>,
+) -> Result<(), InitError> {
+    for (name, text) in project {
         let path = folder.join(name);
+        let failed = |cause| InitError::File { path: path.clone(), cause };
         let mode = if *name == SCRIPT { 0o777 } else { 0o666 };
-        write_new(&path, text, mode).map_err(|cause| InitError::File { path, cause })
-    })
+        let mut file = create(&path, mode).map_err(failed)?;
+        created.push(name);
+        file.write_all(text.as_bytes()).map_err(failed)?;
+    }
+    Ok(())
 }
 
-fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
+fn create(path: &Path, mode: u32) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(mode)
-        .open(path)?
-        .write_all(text.as_bytes())
+    OpenOptions::new().write(true).create_new(true).mode(mode).open(path)
 }
 
 /// Removes what there is of a project, so that the next try finds an empty folder.
-fn remove(folder: &Path, project: &Project) {
-    for name in project.keys().map(Path::new) {
+fn remove(folder: &Path, created: &[&str]) {
+    for name in created.iter().map(Path::new) {
         let _ = fs::remove_file(folder.join(name));
         for parent in name.ancestors().skip(1).filter(|parent| *parent != Path::new("")) {
             let _ = fs::remove_dir(folder.join(parent));
