@@ -19,7 +19,8 @@ pub(super) fn configure() {
     static DONE: Once = Once::new();
     const OFF: c_int = 0;
     DONE.call_once(|| {
-        // SAFETY: this option takes one `int`. The store's other threads wait here before they open a connection.
+        // SAFETY: this option takes one `int`. The store's other threads wait here before they open a connection. A program
+        // with databases of its own must not open its first one at this moment (docs/guides/embedding.md).
         unsafe { ffi::sqlite3_config(ffi::SQLITE_CONFIG_MEMSTATUS, OFF) };
     });
 }
@@ -51,7 +52,7 @@ mod wal {
     }
 
     /// Lets the commits of `conn` call `fdatasync` in place of `fsync`, which also writes the file's times, so that the file
-    /// system must commit its journal. The connection must have read once. If anything is amiss, it keeps `fsync`.
+    /// system must commit its journal. Call it once, after the first read. If anything is amiss, it keeps `fsync`.
     pub(in crate::sqlite) fn sync_only_data(conn: &Connection) {
         // SAFETY: the connection is open, and only this thread uses it. The methods of SQLite's files are static.
         unsafe {
@@ -99,5 +100,21 @@ mod wal {
             (*wal).pMethods = shim.original;
             shim.original.xClose.map_or(ffi::SQLITE_OK, |original| original(wal))
         }
+    }
+
+    #[test]
+    fn commits_go_through_the_shim() {
+        let folder = std::env::temp_dir().join(format!("steadfast-shim-{}", uuid::Uuid::new_v4()));
+        std::fs::create_dir(&folder).unwrap();
+        let (conn, _lock) = crate::sqlite::open::open(&folder.join("a.db")).unwrap();
+        // SAFETY: the connection is open, and so is its WAL.
+        let methods = unsafe { &*(*open_wal(&conn)).pMethods };
+        let ours: unsafe extern "C" fn(*mut sqlite3_file, c_int) -> c_int = sync;
+        assert!(ptr::fn_addr_eq(methods.xSync.unwrap(), ours));
+        conn.execute_batch("CREATE TABLE t (a); INSERT INTO t VALUES (1)").unwrap();
+        // SAFETY: as above, and the methods are those of a shim.
+        assert!(unsafe { &*(*open_wal(&conn)).pMethods.cast::<Shim>() }.has_synced.get());
+        conn.close().unwrap();
+        std::fs::remove_dir_all(folder).unwrap();
     }
 }
