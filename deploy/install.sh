@@ -83,6 +83,17 @@ put_in_place() {
     mv -f "$partial" "$to/steadfast"
 }
 
+# Says what to do unless the command `steadfast` is the new program.
+advise_on_path() {
+    folder="$(CDPATH='' cd "$to" && pwd)"
+    setting="export PATH=\"$folder:\$PATH\""
+    if ! first="$(command -v steadfast)"; then
+        echo "Add its folder to your PATH: $setting"
+    elif [ "$(CDPATH='' cd "$(dirname "$first")" && pwd -P)" != "$(cd "$folder" && pwd -P)" ]; then
+        echo "Your PATH finds $first instead. Remove that, or run: $setting"
+    fi
+}
+
 main() {
     read_arguments "$@"
     candidates="$(targets)"
@@ -95,12 +106,9 @@ main() {
     check_sum
     put_in_place
     echo "Installed Steadfast $version as $to/steadfast."
-    case ":$PATH:" in
-    *":$to:"*) ;;
-    *) echo "Add its folder to your PATH: export PATH=\"$to:\$PATH\"" ;;
-    esac
+    advise_on_path
     echo "Start it with: steadfast dev"
 }
 
-# In the last line, so that a download that breaks off runs nothing.
-main "$@"
+# In the last line and in braces, so that a download that breaks off runs nothing.
+{ main "$@"; }

@@ -2,6 +2,7 @@
 
 import filecmp
 import json
+import re
 import shutil
 import signal
 import tarfile
@@ -21,7 +22,7 @@ def project(packages, programs, tmp_path_factory):
     """A user who has installed the files."""
     user = User(tmp_path_factory.mktemp("npm"), programs)
     (user.folder / "package.json").write_text("{}")
-    passes(user.run("npm", "install", "--save-dev", *packages.glob("steadfast-server-*.tgz")))
+    passes(user.run("npm", "install", "--save-optional", *packages.glob("steadfast-server-*.tgz")))
     return user
 
 
@@ -82,3 +83,19 @@ def test_the_server_ends_with_the_launcher(project, user, sent, code):
         server.process.send_signal(sent)
         assert server.process.wait(PATIENCE) == code
         eventually(lambda: not server.is_ready())
+
+
+def test_a_program_that_has_lost_its_mode_runs(project):
+    one(project.folder, "node_modules/steadfast-server-*/steadfast").chmod(0o644)
+    assert passes(project.run(COMMAND, "--version")) == f"steadfast {VERSION}\n"
+
+
+def test_the_manuals_command_skips_the_file_of_another_platform(user, packages):
+    (release := user.home / "release").mkdir()
+    (release / "package.json").write_text(json.dumps({"name": "steadfast-server-aix-ppc64", "version": VERSION, "os": ["aix"]}))
+    passes(user.run("npm", "pack", release, "--pack-destination", release))
+    (release / LAUNCHER).symlink_to(packages / LAUNCHER)
+    (user.folder / "package.json").write_text("{}")
+    [command] = re.findall(r"`(npm install [^`]*steadfast-server-[^`]*)`", (ROOT / "docs/start/install.md").read_text())
+    passes(user.run("sh", "-c", f"{command} && npm ci", env={"P": str(release)}))
+    assert one(user.folder, "node_modules/steadfast-*").name == "steadfast-server"

@@ -73,3 +73,21 @@ def test_no_package_is_made_of_a_wrong_program(program, tmp_path):
     other = "x86_64-apple-darwin" if program.read_bytes().startswith(b"\x7fELF") else "x86_64-unknown-linux-musl"
     assert f"not for {other}" in refused("--binary", program, "--target", other)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_a_script_that_breaks_off_in_its_last_line_runs_nothing(user, packages):
+    script = (packages / "install.sh").read_text().rstrip()
+    for end in range(script.rindex("\n"), len(script)):
+        result = user.run("sh", "-s", "--", "--help", input=script[:end])
+        assert result.stdout == "" and "install.sh:" not in result.stderr, script[:end].splitlines()[-1]
+
+
+def test_the_advice_on_the_path_leads_to_the_new_program(user, packages):
+    def install(**options):
+        return passes(user.run("sh", packages / "install.sh", "--to", "tools/", **options))
+
+    tools = user.folder.resolve() / "tools"
+    assert f'export PATH="{tools}:$PATH"' in install()
+    user.pretend("steadfast", "an older one")
+    assert f"finds {user.bin}/steadfast instead" in install(env={"PATH": f"{user.env['PATH']}:{tools}"})
+    assert "export PATH=" not in install(env={"PATH": f"{tools}:{user.env['PATH']}"})

@@ -7,7 +7,7 @@ import sysconfig
 from pathlib import Path
 
 from installed import does_all_work
-from user import ROOT, TOOLS, one, passes, refusal
+from user import ROOT, TOOLS, VERSION, one, passes, refusal
 
 
 def test_pip_installs_the_program_and_a_test_finds_it(user, packages, program, app):
@@ -33,3 +33,12 @@ def test_only_a_static_program_is_tagged_for_every_linux(user, packages, program
 def test_a_build_from_source_says_that_rust_is_missing(user):
     build = [ROOT / "target/venv-wheel/bin/python", "-B", "-m", "hatchling", "build", "--target", "wheel", "--directory", user.folder]
     assert refusal(user.run("sh", "-c", 'cd "$0" && exec "$@"', ROOT, *build)).startswith("Rust is needed")
+
+
+def test_a_bundle_without_metadata_finds_the_program(user, packages):
+    passes(user.run(TOOLS / "pip", "install", "--target", "bundle", one(packages, "*.whl")))
+    shutil.rmtree(one(user.folder, "bundle/*.dist-info"))
+    command = ["python3", "-m", "steadfast_server", "--version"]
+    assert passes(user.run(*command, env={"PYTHONPATH": "bundle"})) == f"steadfast {VERSION}\n"
+    (user.folder / "bundle/bin/steadfast").unlink()
+    assert "is missing" in refusal(user.run(*command, env={"PYTHONPATH": "bundle"}))
