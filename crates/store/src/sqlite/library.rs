@@ -30,7 +30,7 @@ pub(super) fn configure() {
 pub(super) fn sync_only_data(_: &rusqlite::Connection) {}
 
 #[cfg(target_os = "linux")]
-mod wal {
+pub(super) mod wal {
     use std::cell::Cell;
     use std::ffi::{CStr, OsStr, c_int};
     use std::fs::File;
@@ -102,19 +102,15 @@ mod wal {
         }
     }
 
-    #[test]
-    fn commits_go_through_the_shim() {
-        let folder = std::env::temp_dir().join(format!("steadfast-shim-{}", uuid::Uuid::new_v4()));
-        std::fs::create_dir(&folder).unwrap();
-        let (conn, _lock) = crate::sqlite::open::open(&folder.join("a.db")).unwrap();
-        // SAFETY: the connection is open, and so is its WAL.
-        let methods = unsafe { &*(*open_wal(&conn)).pMethods };
+    /// Whether the next commit of a connection with an open WAL calls `fdatasync`.
+    #[cfg(test)]
+    pub(in crate::sqlite) fn syncs_only_data(conn: &Connection) -> bool {
         let ours: unsafe extern "C" fn(*mut sqlite3_file, c_int) -> c_int = sync;
-        assert!(ptr::fn_addr_eq(methods.xSync.unwrap(), ours));
-        conn.execute_batch("CREATE TABLE t (a); INSERT INTO t VALUES (1)").unwrap();
-        // SAFETY: as above, and the methods are those of a shim.
-        assert!(unsafe { &*(*open_wal(&conn)).pMethods.cast::<Shim>() }.has_synced.get());
-        conn.close().unwrap();
-        std::fs::remove_dir_all(folder).unwrap();
+        // SAFETY: the WAL is open, and only a shim has our method.
+        unsafe {
+            let methods = (*open_wal(conn)).pMethods;
+            (*methods).xSync.is_some_and(|found| ptr::fn_addr_eq(found, ours))
+                && (*methods.cast::<Shim>()).has_synced.get()
+        }
     }
 }

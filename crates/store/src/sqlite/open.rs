@@ -433,3 +433,17 @@ mod tests {
         assert_eq!(again, Ok(()));
     }
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn commits_sync_only_the_data_of_the_wal() {
+    let folder = std::env::temp_dir().join(format!("steadfast-sync-{}", std::process::id()));
+    std::fs::create_dir_all(&folder).unwrap();
+    let path = folder.join("a.db");
+    let (first, _lock) = open(&path).unwrap();
+    for conn in [connect(&path, Purpose::Write).unwrap(), first] {
+        conn.execute_batch("CREATE TABLE t (a); DROP TABLE t").unwrap();
+        assert!(library::wal::syncs_only_data(&conn));
+    }
+    std::fs::remove_dir_all(folder).unwrap();
+}
