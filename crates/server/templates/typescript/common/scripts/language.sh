@@ -11,7 +11,7 @@ check_runtime() {
 install_and_compile() {
     if ! cmp -s package.json node_modules/.installed; then
         echo "Installing the packages (once) ..."
-        supervise npm install --include=dev --no-fund --no-audit --ignore-scripts --loglevel=error >/dev/null ||
+        supervise npm install --include=dev --no-fund --no-audit --no-update-notifier --ignore-scripts --loglevel=error >/dev/null ||
             fail "npm could not install the packages"
         cp package.json node_modules/.installed
     fi
