@@ -6,7 +6,7 @@ set -eu
 version='@VERSION@'
 from='@URL@'
 
-to="${HOME:-}/.local/bin"
+to="${HOME:+$HOME/.local/bin}"
 usage="usage: install.sh [--from URL_OR_FOLDER] [--to FOLDER]"
 
 fail() {
@@ -25,6 +25,7 @@ read_arguments() {
         shift 2
     done
     case "$version" in @*) fail "this is the template: run cargo xtask dist, and then target/packages/install.sh" ;; esac
+    [ -n "$to" ] || fail "HOME is not set, so say where the program goes: --to FOLDER"
     [ -n "$from" ] || [ -f "$0" ] || fail "say where the release is: --from URL_OR_FOLDER"
     from="${from:-$(dirname "$0")}"
 }
@@ -42,8 +43,14 @@ targets() {
     esac
 }
 
-# fetch NAME: copies a file of the release into the folder `work`.
-fetch() {
+# attempt WHAT COMMAND...: if the command fails, says WHAT and why. The cause is in no file, because the disk may be full.
+attempt() {
+    what=$1
+    shift
+    cause="$("$@" 2>&1)" || fail "$what: $(printf '%s\n' "$cause" | head -n 1)"
+}
+
+copy_from_release() {
     case "$from" in
     *://*)
         if command -v curl >/dev/null; then
@@ -55,8 +62,11 @@ fetch() {
         fi
         ;;
     *) cp "$from/$1" "$work/$1" ;;
-    esac 2>"$work/error" || fail "cannot get ${from%/}/$1: $(head -n 1 "$work/error")"
+    esac
 }
+
+# fetch NAME: copies a file of the release into the folder `work`.
+fetch() { attempt "cannot get ${from%/}/$1" copy_from_release "$1"; }
 
 # Sets `name` and `sum` to those of the archive for this machine.
 choose_archive() {
@@ -73,13 +83,15 @@ check_sum() {
     [ "${found%% *}" = "$sum" ] || fail "$name.tar.gz does not have the sum in SHA256SUMS, so nothing was installed"
 }
 
+unpack() { tar -xzOf "$work/$name.tar.gz" "$name/steadfast" >"$partial"; }
+
 # The last step is a rename within one folder, so an installed program is always whole.
 put_in_place() {
     [ ! -d "$to/steadfast" ] || fail "$to/steadfast is a folder: choose another place with --to"
     { mkdir -p "$to" && partial="$(mktemp "$to/.steadfast.XXXXXX")"; } 2>/dev/null || fail "cannot write to $to: choose another folder with --to"
-    tar -xzOf "$work/$name.tar.gz" "$name/steadfast" >"$partial" 2>"$work/error" || fail "cannot unpack $name.tar.gz: $(head -n 1 "$work/error")"
+    attempt "cannot unpack $name.tar.gz into $to" unpack
     chmod 755 "$partial"
-    "$partial" --version >"$work/error" 2>&1 || fail "the program does not run here: $(head -n 1 "$work/error")"
+    attempt "the program does not run here" "$partial" --version
     mv -f "$partial" "$to/steadfast"
 }
 

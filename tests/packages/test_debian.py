@@ -4,7 +4,7 @@ import filecmp
 import re
 
 from installed import does_all_work
-from user import one, passes
+from user import ROOT, WITHOUT_ROOM, one, passes
 
 
 def test_the_package_installs_upgrades_and_keeps_the_data(user, packages, program, app):
@@ -35,3 +35,12 @@ def test_the_package_installs_upgrades_and_keeps_the_data(user, packages, progra
     dpkg("--purge", "steadfast")
     assert not installed.exists() and not settings.exists()
     assert (data.read_text(), secrets.read_text()) == ("data", first_secrets)
+
+
+def test_a_full_disk_leaves_no_empty_secrets_for_the_next_try(user):
+    (user.home / "etc/steadfast").mkdir(parents=True)
+    (user.home / "etc/passwd").write_text("steadfast:x:999:999::/var/lib/steadfast:/usr/sbin/nologin\n")
+    configure, env = [ROOT / "deploy/debian/postinst", "configure"], {"DPKG_ROOT": str(user.home)}
+    assert user.run(*WITHOUT_ROOM, "sh", *configure, env=env).returncode != 0
+    passes(user.run("sh", *configure, env=env))
+    assert "STEADFAST_ADMIN_KEY=" in one(user.home, "etc/steadfast/*").read_text()

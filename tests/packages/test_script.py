@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 from installed import does_all_work
-from user import VERSION, one, passes, refusal, served, xtask
+from user import VERSION, WITHOUT_ROOM, one, passes, refusal, served, xtask
 
 
 def test_the_script_installs_from_its_own_folder(user, packages, program, app):
@@ -91,3 +91,12 @@ def test_the_advice_on_the_path_leads_to_the_new_program(user, packages):
     user.pretend("steadfast", "an older one")
     assert f"finds {user.bin}/steadfast instead" in install(env={"PATH": f"{user.env['PATH']}:{tools}"})
     assert "export PATH=" not in install(env={"PATH": f"{tools}:{user.env['PATH']}"})
+
+
+def test_a_full_disk_is_named_as_the_cause(user, packages):
+    assert "File too large" in refusal(user.run(*WITHOUT_ROOM, "sh", packages / "install.sh"))
+    assert list(user.home.iterdir()) == []
+
+
+def test_without_a_home_the_script_asks_for_a_folder(user, packages):
+    assert "--to FOLDER" in refusal(user.run("sh", packages / "install.sh", "--from", "nowhere", env={"HOME": ""}))

@@ -15,6 +15,8 @@ ROOT = Path(__file__).resolve().parents[2]
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 XTASK = [os.environ["XTASK"]] if "XTASK" in os.environ else ["cargo", "xtask"]
 TOOLS = ROOT / "target/venv-packages/bin"
+# Before a command, this makes each write to a file fail, as on a full disk.
+WITHOUT_ROOM = ["sh", "-c", 'trap "" XFSZ && ulimit -f 0 && exec "$@"', "sh"]
 
 
 def passes(result):
