@@ -22,7 +22,7 @@ macro_rules! numbers {
         impl Setting for $number {
             fn read(value: &Value) -> Result<Self, Expected> {
                 let number = value.as_i64().filter(|number| *number >= 0);
-                number.and_then(|number| number.try_into().ok()).ok_or("a number")
+                number.and_then(|number| number.try_into().ok()).ok_or("a whole number from 0")
             }
         }
     )*};

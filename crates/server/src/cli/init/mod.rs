@@ -64,7 +64,9 @@ fn write(
     project: &Project,
     created: &mut Vec<&'static str>,
 ) -> Result<(), InitError> {
-    for (name, text) in project {
+    // The script comes last, so that a project that was cut short cannot be run.
+    let (script, rest): (Vec<_>, Vec<_>) = project.iter().partition(|(name, _)| **name == SCRIPT);
+    for (name, text) in rest.into_iter().chain(script) {
         let path = folder.join(name);
         let failed = |cause| InitError::File { path: path.clone(), cause };
         let mode = if *name == SCRIPT { 0o777 } else { 0o666 };
@@ -98,6 +100,7 @@ fn link_program(folder: &Path) -> io::Result<()> {
 
 fn next_steps(Init { folder, kind, language }: &Init) -> String {
     let script = folder.join(SCRIPT).to_string_lossy().into_owned();
+    let script = if script.starts_with('-') { format!("./{script}") } else { script };
     let script = quoted(&script).unwrap_or_else(|| printable(&script));
     let what = match kind {
         Kind::Workflow => "a workflow, its worker",

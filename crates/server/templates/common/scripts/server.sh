@@ -51,7 +51,8 @@ start_server() {
     spawn exec_server "$@"
     server=$!
     until [[ -n $(address_of HTTP) ]]; do
-        is_running "$server" || fail "the server did not start: $(grep -m 1 -i error "$server_log" || tail -n 1 "$server_log")"
+        is_running "$server" || fail "the server did not start: $(grep -m 1 -i error "$server_log" || tail -n 1 "$server_log")" \
+            "(here, TEMPORAL_ADDRESS and STEADFAST_URL choose its ports)"
         ((SECONDS < deadline)) || fail "the server is not ready after a minute; its log is $PWD/$server_log"
         sleep 0.1
     done
