@@ -4,6 +4,8 @@
 mod amount;
 pub mod duration;
 pub mod mistyped;
+pub mod search;
+pub mod typed;
 
 pub use self::amount::{counted, number, size};
 

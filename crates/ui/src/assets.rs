@@ -19,8 +19,11 @@ pub(crate) static ICON: Asset = Asset {
     content_type: "image/svg+xml",
     text: include_str!("assets/icon.svg"),
 };
-pub(crate) static STYLE: Asset =
-    Asset { path: "/style.css", content_type: "text/css", text: include_str!("assets/style.css") };
+pub(crate) static STYLE: Asset = Asset {
+    path: "/style.css",
+    content_type: "text/css",
+    text: concat!(include_str!("assets/style.css"), include_str!("assets/jobs.css"), include_str!("assets/functions.css")),
+};
 pub(crate) static SCRIPT: Asset = Asset {
     path: "/script.js",
     content_type: "text/javascript",

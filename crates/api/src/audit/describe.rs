@@ -24,6 +24,7 @@ use proto::temporal::api::schedule::v1::{Schedule, SchedulePatch, schedule_actio
 use proto::temporal::api::workflowservice::v1 as api;
 use telemetry::audit::Detail;
 
+use super::describe_bulk::describe_bulk;
 use super::describe_jobs::describe_jobs;
 use super::description::Description;
 use crate::Frontend;
@@ -142,14 +143,17 @@ describers! { |r, to, frontend|
     own::RegisterAppRequest => to.of("App", name!(r.app)).text("signing key", r.app.as_ref().map_or("", |app| &app.signing_key));
     own::SyncAppRequest => to.of("App", "");
     own::DeleteAppRequest => to.of("App", &r.name);
+    own::PauseFunctionRequest => to.of("Function", &r.function_id).text("reason", &r.reason);
+    own::ResumeFunctionRequest => to.of("Function", &r.function_id);
     own::CancelFunctionRunRequest => to.detail.text("reason", &r.reason);
-    own::RerunFunctionRequest => to.of("FunctionRun", &r.function_run_id);
+    own::RerunFunctionRequest => to.of("FunctionRun", &r.function_run_id).text("from step", &r.from_step);
     own::StartEndpointRunRequest => to.of("FunctionRun", &r.function_run_id).text("signing key", &r.signing_key);
     own::SignalFunctionRunRequest => to.of("FunctionSignal", "");
     own::CreateCancellationRequest => to.of("Function", r.cancellation.as_ref().map_or("", |it| &it.function_id));
     own::DeleteCancellationRequest => to.of("Cancellation", &r.id);
 
     api::StartBatchOperationRequest => batch(to, r, &frontend.limits);
+    own::StartBulkActionRequest => describe_bulk(to, r);
     api::StopBatchOperationRequest => to.detail.text("reason", &r.reason);
 
     api::CreateWorkerDeploymentRequest => to.of(DEPLOYMENT, &r.deployment_name);

@@ -6,6 +6,7 @@
 //! May use the node, `access`, and what the RPCs share.
 
 mod describe;
+mod describe_bulk;
 mod describe_jobs;
 mod description;
 pub(crate) mod list_audit_entries;

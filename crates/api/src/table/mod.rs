@@ -15,6 +15,7 @@ use super::about::*;
 use super::activity::*;
 use super::audit::list_audit_entries;
 use super::batch::*;
+use super::bulk::*;
 use super::cluster::*;
 use super::deployment::*;
 use super::explain::*;
@@ -31,7 +32,7 @@ use super::schedule::*;
 use super::task_queue::*;
 use super::worker::*;
 use super::workflow::*;
-use super::{api, jobs, off};
+use super::{api, find, jobs, off};
 
 /// The number of RPCs in the API's definition. With it, a new RPC without a row does not compile.
 const ALL: usize = proto::WORKFLOW_SERVICE_METHODS.len()
@@ -146,6 +147,8 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(apps::sync,                                       Namespace,  nothing,             Write).asks_worker(),
         rpc(apps::delete,                                     Namespace,  nothing,             Write).runs_to_end(),
         rpc(apps::list,                                       Namespace,  nothing,             Read),
+        rpc(pause::pause,                                     Namespace,  nothing,             Write),
+        rpc(pause::resume,                                    Namespace,  nothing,             Write),
         rpc(function_runs::list,                              Namespace,  nothing,             Read),
         rpc(function_runs::describe,                          Namespace,  function_run_id,     ReadOrWork),
         rpc(function_runs::cancel,                            Namespace,  function_run_id,     Write),
@@ -172,8 +175,11 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(explain_execution::handle,                        Namespace,  explained,           Read).waits(),
         rpc(summarize_workflows::handle,                      Namespace,  nothing,             Read),
         rpc(list_problems::handle,                            Namespace,  nothing,             Read),
+        rpc(find::handle,                                     Namespace,  nothing,             Read),
 
         // Batch operations
+        rpc(preview_bulk_action::handle,                      Namespace,  nothing,             Read),
+        rpc(start_bulk_action::handle,                        Namespace,  job_id,              Write).runs_to_end(),
         rpc(start_batch_operation::handle,                    Namespace,  job_id,              Write).runs_to_end(),
         rpc(stop_batch_operation::handle,                     Namespace,  job_id,              Write).runs_to_end(),
         rpc(describe_batch_operation::handle,                 Namespace,  job_id,              Read),

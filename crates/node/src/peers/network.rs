@@ -72,6 +72,8 @@ pub const JOBS_LEVEL: u32 = 1;
 pub const EVENTS_LEVEL: u32 = 2;
 /// The level of a node that also knows durable endpoints, and the metadata and spans of function runs.
 pub const ENDPOINTS_LEVEL: u32 = 3;
+/// The level of a node that also knows bulk actions, paused functions, and runs that begin at a step.
+pub const BULK_LEVEL: u32 = 4;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -112,7 +114,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: ENDPOINTS_LEVEL,
+            level: BULK_LEVEL,
         }
         .encode_to_vec()
         .into()

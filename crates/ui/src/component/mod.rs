@@ -12,6 +12,7 @@ pub(crate) mod name;
 pub(crate) mod payload;
 pub(crate) mod problem;
 pub(crate) mod role;
+pub(crate) mod work_filter;
 
 use maud::{Markup, PreEscaped, Render, html};
 use proto::steadfast::api::v1::link::Target;
@@ -163,6 +164,11 @@ pub(crate) fn address(view: &View, link: &Link) -> Option<String> {
         Target::ScheduleId(id) => view.link(["schedules", id]),
         Target::Job(job) if job.id.is_empty() => view.link(["job-queues", &job.queue]),
         Target::Job(job) => view.link(["job-queues", &job.queue, "jobs", &job.id]),
+        Target::JobGroup(group) => Values::of([("id", &group.id[..])]).after(&view.link(["job-queues", &group.queue, "groups"])),
+        Target::FailedJobs(jobs) => Values::of([("state", "failed"), ("error", &jobs.id[..])]).after(&view.link(["job-queues", &jobs.queue])),
+        Target::FunctionId(id) => view.link(["functions", id]),
+        Target::FunctionRunId(id) => view.link(["function-runs", id]),
+        Target::Event(id) => view.link(["events", id]),
         Target::NexusEndpoint(_) => "/nexus-endpoints".to_owned(),
         Target::WorkerDeployment(name) => view.link(["worker-deployments", name]),
     })

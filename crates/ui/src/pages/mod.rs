@@ -7,9 +7,11 @@ mod activities;
 mod audit;
 mod batches;
 mod bulk;
+mod bulk_action;
 mod deployments;
 mod events;
 pub(crate) mod failed_call;
+mod find;
 mod functions;
 mod guard;
 mod job_queues;
@@ -50,6 +52,8 @@ pub(crate) fn routes(server: Server) -> Router {
         .merge(audit::routes())
         .merge(batches::routes())
         .merge(bulk::routes())
+        .merge(bulk_action::routes())
+        .merge(find::routes())
         .merge(job_queues::routes())
         .merge(events::routes())
         .merge(functions::routes())
