@@ -20,7 +20,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("client", &["proto"]),
     ("proto", &[]),
     ("prose", &[]),
-    ("filter", &[]),
+    ("filter", &["prose"]),
 ];
 
 /// From the bottom. A layer may only use those in earlier rows.

@@ -11,6 +11,7 @@ mod matches;
 
 use std::sync::Arc;
 
+pub use prose::search::Needle;
 use uuid::Uuid;
 
 pub use self::combine::{DEPTH_MAX, PARTS_MAX, VALUES_MAX};
@@ -55,6 +56,8 @@ pub enum Column {
     Division,
     /// A search attribute. A row with the same attribute of another type counts as a row without it.
     Attribute(Arc<str>, SearchAttributeType),
+    /// The workflow id after so many characters, for ids that are stored with a prefix; text.
+    IdAfter(u8),
 }
 
 /// The type of a search attribute.
@@ -154,6 +157,13 @@ pub enum Filter {
         column: Column,
         prefix: String,
     },
+    /// The rows whose text has this part, in any letter case, as a [`Needle`] finds it.
+    HasPart {
+        /// A column with text or a run id.
+        column: Column,
+        /// At most [`PART_BYTES_MAX`].
+        text: String,
+    },
     /// The rows whose text has any of these tokens, in upper or lower case.
     AnyToken {
         /// A column of type Text.
@@ -187,6 +197,9 @@ pub enum Kind {
     Set,
 }
 
+/// The longest text of [`Filter::HasPart`]. A database may need a regular expression for it.
+pub const PART_BYTES_MAX: usize = 1000;
+
 /// The limit for the values of all groups of a count.
 const GROUP_VALUES_MAX: usize = 5_000;
 
@@ -199,6 +212,7 @@ impl Column {
     pub fn kind(&self) -> Kind {
         match self {
             Self::WorkflowId
+            | Self::IdAfter(_)
             | Self::WorkflowType
             | Self::TaskQueue
             | Self::ParentWorkflowId
@@ -269,6 +283,7 @@ impl Filter {
             | Self::Between { column, .. }
             | Self::IsNull(column)
             | Self::StartsWith { column, .. }
+            | Self::HasPart { column, .. }
             | Self::AnyToken { column, .. }
             | Self::Contains { column, .. } => Some(column),
         }
@@ -301,6 +316,10 @@ impl Filter {
             Self::StartsWith { column, .. } => {
                 column.require(&[Kind::Text, Kind::Uuid], "StartsWith")
             }
+            Self::HasPart { text, .. } if text.len() > PART_BYTES_MAX => {
+                Err(Unsupported(format!("a part may have at most {PART_BYTES_MAX} bytes")))
+            }
+            Self::HasPart { column, .. } => column.require(&[Kind::Text, Kind::Uuid], "HasPart"),
             Self::AnyToken { column, .. } => column.require(&[Kind::Words], "AnyToken"),
             Self::Contains { column, .. } => column.require(&[Kind::Set], "Contains"),
         }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::{Column, Comparison, Filter, Value, phrase};
+use super::{Column, Comparison, Filter, Needle, Value, phrase};
 
 /// What a row has in one column.
 #[derive(Debug, Clone, PartialEq)]
@@ -48,6 +48,11 @@ impl Filter {
             Self::StartsWith { column, prefix } => match one(column)? {
                 Value::Text(text) => Some(text.starts_with(prefix)),
                 Value::Uuid(id) => Some(id.to_string().starts_with(prefix)),
+                _ => None,
+            },
+            Self::HasPart { column, text } => match one(column)? {
+                Value::Text(found) => Some(Needle::new(text).is_in(&found)),
+                Value::Uuid(id) => Some(Needle::new(text).is_in(&id.to_string())),
                 _ => None,
             },
             Self::AnyToken { column, tokens } => {

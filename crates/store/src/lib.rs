@@ -18,6 +18,7 @@ mod cursor;
 mod dump;
 mod error;
 mod group;
+mod id_search;
 mod inline_commits;
 mod item;
 mod membership;
@@ -34,8 +35,10 @@ pub use bytes::Bytes;
 pub use dump::{Dumped, Part, Sink};
 pub use error::StoreError;
 pub use filter::{
-    Column, Comparison, Filter, OrderBy, RowValue, SearchAttributeType, VALUES_MAX, Value,
+    Column, Comparison, Filter, OrderBy, PART_BYTES_MAX, RowValue, SearchAttributeType, VALUES_MAX,
+    Value,
 };
+pub use id_search::{IdSearch, Searched};
 #[allow(deprecated)]
 pub use inline_commits::InlineCommits;
 #[expect(deprecated, reason = "programs may use it")]
@@ -144,6 +147,17 @@ pub trait Store: Send + Sync {
         after: Option<&[u8]>,
         limit: usize,
     ) -> StoreFuture<Page>;
+
+    /// One step of a search for a part of an id. A [`list`](Store::list) reads until its page is full, however long that
+    /// takes. This looks at a limited number of rows, in the default order.
+    fn search_ids(&self, search: IdSearch) -> StoreFuture<Searched> {
+        if let Err(error) = search.cursor() {
+            return ready(Err(error));
+        }
+        let (rows, after) = (search.division_filter(), search.after.as_deref());
+        let page = self.list(search.namespace, &rows, &[], after, search.examined_max);
+        Box::pin(async move { search.among(page.await?.rows) })
+    }
 
     /// Counts a namespace's executions by the values of `group_by`, in ascending order of these values, with missing
     /// ones last. With an empty `group_by`, there is exactly one group. Divisions are treated as in

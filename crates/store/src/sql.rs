@@ -72,6 +72,7 @@ fn is_counted_filter(filter: &Filter) -> bool {
         | Filter::In { column, .. }
         | Filter::Between { column, .. }
         | Filter::IsNull(column)
+        | Filter::HasPart { column, .. }
         | Filter::StartsWith { column, .. } => is_counted_column(column),
         Filter::AnyToken { .. } | Filter::Contains { .. } => false,
     }

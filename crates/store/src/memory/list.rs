@@ -198,6 +198,7 @@ fn value<'a>(execution: &'a Execution, column: &Column) -> Option<Cow<'a, RowVal
     let text = |text: &str| Value::Text(text.to_owned());
     let value = match column {
         Column::WorkflowId => text(&key.id),
+        Column::IdAfter(skipped) => Value::Text(key.id.chars().skip((*skipped).into()).collect()),
         Column::RunId => Value::Uuid(key.run_id),
         Column::WorkflowType => text(&row.workflow_type),
         Column::Status => Value::Int(row.status.into()),

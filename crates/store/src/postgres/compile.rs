@@ -6,6 +6,7 @@
 use uuid::Uuid;
 
 use super::encoding::{encode, escape_owned};
+use super::part;
 use super::schema::INDEXED_BYTES;
 use super::statement::Parameters;
 use crate::sql::{OPEN, attribute_id, behind_prefix, operator, run_id};
@@ -28,6 +29,7 @@ enum Test<'f> {
     /// All of these comparisons.
     All(Vec<(Comparison, Value)>),
     OneOf(&'f [Value]),
+    HasPart(&'f str),
 }
 
 impl Compiler {
@@ -44,6 +46,7 @@ impl Compiler {
     pub(super) fn column(&mut self, column: &Column) -> String {
         match column {
             Column::WorkflowId => "e.workflow_id".into(),
+            Column::IdAfter(skipped) => format!("substr(e.workflow_id, {skipped} + 1)"),
             Column::RunId => "e.run_id".into(),
             Column::WorkflowType => "e.workflow_type".into(),
             Column::Status => "e.status".into(),
@@ -88,7 +91,7 @@ impl Compiler {
     }
 
     /// A condition that is true if the filter is true, or with `negated`, if it is false.
-    fn filter(&mut self, filter: &Filter, negated: bool) -> String {
+    pub(super) fn filter(&mut self, filter: &Filter, negated: bool) -> String {
         match filter {
             Filter::True => (!negated).to_string(),
             Filter::And(parts) => self.parts(parts, negated, !negated),
@@ -107,6 +110,7 @@ impl Compiler {
                 range.extend(behind_prefix(prefix).map(|end| (Comparison::Lt, Value::Text(end))));
                 self.test(column, &Test::All(range), negated)
             }
+            Filter::HasPart { column, text } => self.test(column, &Test::HasPart(text), negated),
             Filter::In { column, values } => self.test(column, &Test::OneOf(values), negated),
             Filter::Contains { column, values } => {
                 let values: Vec<_> = values.iter().cloned().map(Value::Text).collect();
@@ -184,6 +188,7 @@ impl Compiler {
                 };
                 format!("{expression} = ANY({array})")
             }
+            Test::HasPart(text) => part::in_column(&mut self.parameters, expression, text),
         }
     }
 
@@ -221,6 +226,7 @@ impl Compiler {
         let is_short = |value| stored(column, value).len() < INDEXED_BYTES;
         let mut all = Vec::new();
         match test {
+            Test::HasPart(text) => all.push(part::in_attribute(&mut self.parameters, text)),
             Test::OneOf(values) => {
                 all.push(format!(
                     "{indexed} = ANY({})",

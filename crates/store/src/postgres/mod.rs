@@ -12,10 +12,12 @@ mod dump;
 mod encoding;
 mod examine;
 mod failure;
+mod id_search;
 mod list;
 mod node;
 mod open;
 mod ownership;
+mod part;
 mod point;
 mod pool;
 mod row;
@@ -46,6 +48,7 @@ use self::pool::Pool;
 use self::writer::{Request, Writer};
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
+use crate::id_search::{IdSearch, Searched};
 use crate::item::{Counters, Item, Reply, reply};
 use crate::membership::{Membership, View};
 use crate::model::{
@@ -239,6 +242,14 @@ impl Store for PostgresStore {
     ) -> StoreFuture<Page> {
         match list::list(namespace, filter, order, after, limit) {
             Ok(list) => self.lists.read_in_turn(namespace, list),
+            Err(error) => ready(Err(error)),
+        }
+    }
+
+    fn search_ids(&self, search: IdSearch) -> StoreFuture<Searched> {
+        let namespace = search.namespace;
+        match id_search::read(search) {
+            Ok(read) => self.lists.read_in_turn(namespace, read),
             Err(error) => ready(Err(error)),
         }
     }

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use rusqlite::Connection;
 use rusqlite::functions::FunctionFlags;
-use rusqlite::types::Value as SqlValue;
+use rusqlite::types::{Value as SqlValue, ValueRef};
 use uuid::Uuid;
 
 use crate::cursor::Cursor;
 use crate::sql::{OPEN, attribute_id, behind_prefix, operator, run_id};
-use filter::{Column, Comparison, Filter, Kind, OrderBy, Value, phrase, ties_descend, words};
+use filter::{Column, Comparison, Filter, Kind, Needle, OrderBy, Value, phrase, ties_descend, words};
 
 /// Registers the functions that the SQL uses.
 pub(super) fn add_functions(conn: &Connection) -> rusqlite::Result<()> {
@@ -17,6 +17,21 @@ pub(super) fn add_functions(conn: &Connection) -> rusqlite::Result<()> {
     conn.create_scalar_function("uuid_text", 1, flags, |context| {
         let bytes: Option<[u8; 16]> = context.get(0).unwrap_or_default();
         Ok(bytes.map(|bytes| Uuid::from_bytes(bytes).to_string()))
+    })?;
+    conn.create_scalar_function("has_part", 2, flags, |context| {
+        let needle = context.get_or_create_aux(1, |text| text.as_str().map(Needle::new))?;
+        Ok(match context.get_raw(0) {
+            ValueRef::Text(text) => Some(needle.is_in(&String::from_utf8_lossy(text))),
+            ValueRef::Blob(run_id) => Uuid::from_slice(run_id).ok().map(|run_id| {
+                needle.is_in(run_id.hyphenated().encode_lower(&mut Uuid::encode_buffer()))
+            }),
+            _ => None,
+        })
+    })?;
+    // SQLite's own `substr` ends at a U+0000.
+    conn.create_scalar_function("text_after", 2, flags, |context| {
+        let (text, skipped) = (context.get_raw(0).as_str(), context.get::<u8>(1)?);
+        Ok(text.ok().map(|text| String::from_iter(text.chars().skip(skipped.into()))))
     })
 }
 
@@ -61,6 +76,7 @@ impl Sql {
     pub(super) fn column(&mut self, column: &Column) {
         match column {
             Column::WorkflowId => self.push("e.workflow_id"),
+            Column::IdAfter(skipped) => self.push(&format!("text_after(e.workflow_id, {skipped})")),
             Column::RunId => self.push("e.run_id"),
             Column::WorkflowType => self.push("e.workflow_type"),
             Column::Status => self.push("e.status"),
@@ -128,6 +144,13 @@ impl Sql {
                 self.push(" IS NULL)");
             }
             Filter::StartsWith { column, prefix } => self.starts_with(column, prefix),
+            Filter::HasPart { column, text } => {
+                self.push("has_part(");
+                self.column(column);
+                self.push(", ");
+                self.bind(text.clone());
+                self.push(")");
+            }
             Filter::AnyToken { column, tokens } => self.any_token(column, tokens),
             Filter::Contains { column, values } => {
                 let any = self.has_any(values.iter().cloned());

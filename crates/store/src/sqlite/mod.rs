@@ -15,6 +15,7 @@ mod disk;
 mod dump;
 mod examine;
 mod files;
+mod id_search;
 mod library;
 mod list;
 mod open;
@@ -55,6 +56,7 @@ use self::unreadable::Unreadable;
 use self::writer::Writer;
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
+use crate::id_search::{IdSearch, Searched};
 use crate::item::{Counters, Item, Reply, reply};
 use crate::model::{
     Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, Page, RecordRange, RowQuery,
@@ -336,6 +338,11 @@ impl Store for SqliteStore {
             Ok(list) => self.scan_namespace(namespace, move |conn| list.run(conn)),
             Err(error) => ready(Err(error)),
         }
+    }
+
+    fn search_ids(&self, search: IdSearch) -> StoreFuture<Searched> {
+        let (namespace, unreadable) = (search.namespace, self.unreadable.clone());
+        self.scan_namespace(namespace, move |conn| id_search::run(conn, &search, &unreadable))
     }
 
     fn count(

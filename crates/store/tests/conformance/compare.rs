@@ -245,7 +245,11 @@ fn filter(chance: &mut Chance, depth: u32) -> Filter {
             _ => Filter::Contains { column, values: chance.vec(3, text) },
         };
     }
-    match chance.below(10) {
+    match chance.below(11) {
+        10 => Filter::HasPart {
+            column,
+            text: chance.pick(&["", "A", "B", "É", "\0", "\x01", "00", "D-e"]).into(),
+        },
         0 => Filter::True,
         1 => Filter::IsNull(column),
         2 => Filter::StartsWith {

@@ -112,6 +112,8 @@ suite! {
         text_matches_by_words,
         keyword_lists_match_by_member,
         prefixes_are_taken_literally,
+        a_part_is_found_in_any_letter_case,
+        a_search_of_ids_sees_each_row_once,
         run_ids_compare_as_ids_and_as_text;
     filters:
         every_built_in_column_filters,

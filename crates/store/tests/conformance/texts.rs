@@ -1,7 +1,8 @@
 //! Filters over texts, keyword lists and ids.
 
 use steadfast_store::{
-    AttributeValue, Column, Comparison, Filter, SearchAttributeType, Store, Uuid, Value,
+    AttributeValue, Column, Comparison, Filter, IdSearch, PART_BYTES_MAX, Row, SearchAttributeType,
+    Store, StoreError, Uuid, Value,
 };
 
 use crate::support::*;
@@ -84,6 +85,95 @@ pub(crate) fn prefixes_are_taken_literally(store: &dyn Store) {
         assert_eq!(starting("\u{10FFFF}"), []);
         assert_eq!(starting("abc"), []);
     }
+}
+
+pub(crate) fn a_part_is_found_in_any_letter_case(store: &dyn Store) {
+    let shard = Shard::open(store);
+    let long = "Ü".repeat(PART_BYTES_MAX / 2);
+    let ids = ["order-1009", "MÜLLER", "οδός", "İzmir", "a%_\\.", "a\0b", "\x01\x01\x02", &long];
+    for (number, id) in (1..).zip(ids) {
+        let key = key(id, number);
+        shard.begin(&key, with(row(&key), &[("k", AttributeValue::Keyword(id.to_owned()))]));
+    }
+    let has = |column: &Column, text: &str| Filter::HasPart { column: column.clone(), text: text.into() };
+    let keyword = attribute("k", SearchAttributeType::Keyword);
+    for column in [&Column::WorkflowId, &Column::RootWorkflowId, &keyword] {
+        for (text, expected) in [
+            ("", &[1, 2, 3, 4, 5, 6, 7, 8][..]),
+            ("Order-1009", &[1]),
+            ("ER", &[1, 2]),
+            ("mül", &[2]),
+            ("mul", &[]),
+            ("ΔΌΣ", &[3]),
+            ("IZ", &[4]),
+            ("%", &[5]),
+            ("_\\.", &[5]),
+            ("t", &[]),
+            ("\0", &[6]),
+            ("\0B", &[6]),
+            ("\x01", &[7]),
+            ("\x01\x02", &[7]),
+            ("\x02\x01", &[]),
+            (&long.to_lowercase(), &[8]),
+        ] {
+            assert_eq!(matching(store, &has(column, text)), expected, "{column:?} {text:?}");
+            assert_eq!(matching(store, &not(has(column, text))).len(), ids.len() - expected.len());
+        }
+    }
+    assert_eq!(matching(store, &has(&Column::IdAfter(2), "L")), [2]);
+    assert_eq!(matching(store, &has(&Column::IdAfter(3), "LL")), []);
+    assert_eq!(matching(store, &has(&Column::RunId, &run(3).to_string()[20..])), [3]);
+    assert_eq!(matching(store, &not(has(&Column::ParentWorkflowId, "x"))), []);
+    for refused in [has(&Column::StartTime, "1"), has(&keyword, &format!("{long}x"))] {
+        let listed = wait(store.list(NAMESPACE, &refused, &[], None, 1));
+        assert!(matches!(listed, Err(StoreError::InvalidFilter { .. })));
+    }
+}
+
+pub(crate) fn a_search_of_ids_sees_each_row_once(store: &dyn Store) {
+    let shard = Shard::open(store);
+    for number in 1..=30_u8 {
+        let key = key(&format!("Order-{number}"), number.into());
+        let close_time = (number <= 15).then_some(100 + i64::from(number / 2));
+        let division = (number == 30).then(|| "other".into());
+        let (start_time, current) = (i64::from(number / 2), number != 12);
+        shard.begin(&key, Row { start_time, close_time, division, current, ..row(&key) });
+    }
+    let first = IdSearch {
+        namespace: NAMESPACE,
+        division: None,
+        text: "oRDER-1".into(),
+        skipped: 0,
+        in_run_ids: false,
+        after: None,
+        examined_max: 100,
+        found_max: 100,
+    };
+    let all = |mut search: IdSearch| {
+        let (mut found, mut examined) = (Vec::new(), 0);
+        loop {
+            let step = wait(store.search_ids(search.clone())).unwrap();
+            assert!(step.examined <= search.examined_max && step.rows.len() <= search.found_max);
+            found.extend(step.rows.iter().map(|(key, _)| key.run_id.as_u128()));
+            examined += step.examined;
+            search.after = step.next;
+            if search.after.is_none() {
+                return (found, examined);
+            }
+        }
+    };
+    for (examined_max, found_max) in [(100, 100), (1, 1), (4, 100), (29, 100), (100, 3)] {
+        let found = all(IdSearch { examined_max, found_max, ..first.clone() });
+        assert_eq!(found, (vec![19, 18, 17, 16, 15, 14, 13, 11, 10, 1], 29));
+    }
+    let other = |text: &str| IdSearch { division: Some("other".into()), text: text.into(), ..first.clone() };
+    assert_eq!(all(other("R-3")), (vec![30], 1));
+    assert_eq!(all(IdSearch { skipped: 5, ..other("R-3") }), (vec![], 1));
+    assert_eq!(all(IdSearch { text: "0000C".into(), in_run_ids: true, ..first.clone() }).0, [12]);
+    let step = wait(store.search_ids(IdSearch { examined_max: 15, ..first.clone() })).unwrap();
+    assert_eq!(step.reached, Some(107));
+    let forged = wait(store.search_ids(IdSearch { after: Some(vec![1]), ..first }));
+    assert_eq!(forged, Err(StoreError::InvalidCursor));
 }
 
 pub(crate) fn run_ids_compare_as_ids_and_as_text(store: &dyn Store) {
