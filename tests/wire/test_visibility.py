@@ -494,7 +494,7 @@ def test_bad_query(shelf, query, message):
             "invalid expression: 'IS' operator can only be used as 'IS NULL' or 'IS NOT NULL'",
         ),
         ("StartTime = 'x'", "invalid expression: unable to parse datetime 'x'"),
-        ("StartTime > '2026-01-01'", "invalid expression: unable to parse datetime '2026-01-01'"),
+        ("StartTime = '2026-01-01'", "invalid expression: unable to parse datetime '2026-01-01'"),
         (
             "ExecutionDuration = 'x'",
             "invalid expression: invalid duration value for search attribute ExecutionDuration: x",

@@ -119,8 +119,51 @@ fn with_execution_ids(filter: Filter) -> Filter {
         Filter::StartsWith { column: Column::WorkflowId, prefix } => {
             Filter::StartsWith { column: column.clone(), prefix: schedule::workflow_id(&prefix) }
         }
+        Filter::HasPart { column: Column::WorkflowId, text } => {
+            Filter::HasPart { column: Column::IdAfter(schedule::WORKFLOW_ID_PREFIX.len() as u8), text }
+        }
         part => part,
     })
+}
+
+/// Replaces the relative times and plain dates in a query with what they mean at `now`. Every query of a caller needs this
+/// before it is parsed.
+pub fn fix_times(query: &mut String, namespace: &Namespace, now: Timestamp) {
+    if let Some(fixed) = with_fixed_times(query, namespace, now) {
+        *query = fixed;
+    }
+}
+
+fn with_fixed_times(query: &str, namespace: &Namespace, now: Timestamp) -> Option<String> {
+    visibility::with_fixed_times(query, &|name| namespace.search_attributes.get(name).copied(), now)
+}
+
+/// When the first page of a list was read, if its query has a relative time. The tokens of such a list end with it, so that
+/// "in the last hour" is the same hour on all pages.
+pub struct FirstPage(Option<Timestamp>);
+
+impl FirstPage {
+    /// As [`fix_times`], for any page of a list. Takes the time off its token.
+    pub fn fix_times(query: &mut String, token: &mut Bytes, namespace: &Namespace, now: Timestamp) -> Self {
+        if with_fixed_times(query, namespace, now).is_none() {
+            return Self(None);
+        }
+        let mut time = now;
+        // What is too short stays, and is refused as a token.
+        if let Some((rest @ [_, ..], nanos)) = token.split_last_chunk() {
+            (time, *token) = (Timestamp(i64::from_be_bytes(*nanos)), token.slice(..rest.len()));
+        }
+        fix_times(query, namespace, time);
+        Self(Some(time))
+    }
+
+    /// The token for the caller.
+    pub fn token(&self, next: Bytes) -> Bytes {
+        match self.0 {
+            Some(time) if !next.is_empty() => [&next[..], &time.0.to_be_bytes()].concat().into(),
+            _ => next,
+        }
+    }
 }
 
 /// A query about executions of one kind, converted for the store. It has no order.
@@ -439,6 +482,19 @@ mod tests {
         let keyword = Column::Attribute("K".into(), SearchAttributeType::Keyword);
         assert_eq!(order, [by(keyword, true), by(Column::StartTime, false)]);
         assert_eq!(filter_and_order("", &namespace()), Ok((Filter::True, vec![])));
+    }
+
+    #[test]
+    fn all_pages_of_a_list_have_the_times_of_the_first() {
+        let page = |token: &Bytes, hour: i64| {
+            let (mut query, mut token) = ("StartTime > '-1h'".to_owned(), token.clone());
+            let now = Timestamp::from_millis(hour * 3_600_000);
+            let first = FirstPage::fix_times(&mut query, &mut token, &namespace(), now);
+            (query, token, first.token("next".into()))
+        };
+        let (query, _, next) = page(&Bytes::new(), 3);
+        assert_eq!(query, "StartTime > '1970-01-01T02:00:00Z'");
+        assert_eq!(page(&next, 9), (query, "next".into(), next.clone()));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 use engine::execution::Kind;
 use engine::values::time::{Timestamp, wire};
-use node::visibility::{self, Scoped};
+use node::visibility::{self, FirstPage, Scoped};
 use prost::Message;
 use proto::temporal::api::activity::v1::ActivityExecutionListInfo;
 use proto::temporal::api::common::v1::{ActivityType, SearchAttributes};
@@ -10,18 +10,21 @@ use store::{ExecutionKey, Row};
 use crate::{Call, WireError, api};
 
 pub(crate) async fn list(
-    Call { frontend, request, namespace, .. }: Call<api::ListActivityExecutionsRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::ListActivityExecutionsRequest>,
 ) -> Result<api::ListActivityExecutionsResponse, WireError> {
+    let (query, token) = (&mut request.query, &mut request.next_page_token);
+    let first_page = FirstPage::fix_times(query, token, &namespace, frontend.node.clock.now());
     let filter = Scoped::parse(&request.query, &namespace, Kind::Activity)?.filter;
     let store = frontend.node.store.as_ref();
     let listed = visibility::list(store, namespace.id, &request, (&filter, &[]), info);
     let (executions, next_page_token) = listed.await?;
-    Ok(api::ListActivityExecutionsResponse { executions, next_page_token })
+    Ok(api::ListActivityExecutionsResponse { executions, next_page_token: first_page.token(next_page_token) })
 }
 
 pub(crate) async fn count(
-    Call { frontend, request, namespace, .. }: Call<api::CountActivityExecutionsRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::CountActivityExecutionsRequest>,
 ) -> Result<api::CountActivityExecutionsResponse, WireError> {
+    visibility::fix_times(&mut request.query, &namespace, frontend.node.clock.now());
     let query = Scoped::parse(&request.query, &namespace, Kind::Activity)?;
     let group = |group_values, count| AggregationGroup { group_values, count };
     let counted = query.count(frontend.node.store.as_ref(), namespace.id, group);

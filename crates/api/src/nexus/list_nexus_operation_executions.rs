@@ -1,7 +1,7 @@
 use engine::execution::Kind;
 use engine::values::time::{Timestamp, wire};
 use engine::workflows::nexus_operation::Listed;
-use node::visibility::{self, Scoped};
+use node::visibility::{self, FirstPage, Scoped};
 use prost::Message;
 use proto::temporal::api::common::v1::SearchAttributes;
 use proto::temporal::api::nexus::v1::NexusOperationExecutionListInfo;
@@ -11,18 +11,21 @@ use store::{ExecutionKey, Row};
 use crate::{Call, WireError, api};
 
 pub(crate) async fn list(
-    Call { frontend, request, namespace, .. }: Call<api::ListNexusOperationExecutionsRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::ListNexusOperationExecutionsRequest>,
 ) -> Result<api::ListNexusOperationExecutionsResponse, WireError> {
+    let (query, token) = (&mut request.query, &mut request.next_page_token);
+    let first_page = FirstPage::fix_times(query, token, &namespace, frontend.node.clock.now());
     let filter = Scoped::parse(&request.query, &namespace, Kind::NexusOperation)?.filter;
     let store = frontend.node.store.as_ref();
     let listed = visibility::list(store, namespace.id, &request, (&filter, &[]), info);
     let (operations, next_page_token) = listed.await?;
-    Ok(api::ListNexusOperationExecutionsResponse { operations, next_page_token })
+    Ok(api::ListNexusOperationExecutionsResponse { operations, next_page_token: first_page.token(next_page_token) })
 }
 
 pub(crate) async fn count(
-    Call { frontend, request, namespace, .. }: Call<api::CountNexusOperationExecutionsRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::CountNexusOperationExecutionsRequest>,
 ) -> Result<api::CountNexusOperationExecutionsResponse, WireError> {
+    visibility::fix_times(&mut request.query, &namespace, frontend.node.clock.now());
     let query = Scoped::parse(&request.query, &namespace, Kind::NexusOperation)?;
     let group = |group_values, count| AggregationGroup { group_values, count };
     let counted = query.count(frontend.node.store.as_ref(), namespace.id, group);

@@ -2,7 +2,7 @@
 
 use base::error::WireError;
 use engine::search::saved_view;
-use node::visibility::filter_and_order;
+use node::visibility::{filter_and_order, fix_times};
 use proto::steadfast::api::v1 as own;
 
 use crate::Call;
@@ -21,7 +21,10 @@ pub(crate) async fn save(
     let check = |count| saved_view::check(&view, count, &frontend.limits).map_err(WireError::from);
     // A long query is refused before it is parsed.
     check(0)?;
-    filter_and_order(&view.query, &namespace)?;
+    // The view keeps its relative times.
+    let mut query = view.query.clone();
+    fix_times(&mut query, &namespace, frontend.node.clock.now());
+    filter_and_order(&query, &namespace)?;
     frontend.node.saved_views.save(namespace.id, &view, check).await?;
     Ok(own::SaveViewResponse {})
 }

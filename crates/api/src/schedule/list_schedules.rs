@@ -1,5 +1,5 @@
 use engine::workflows::schedule::{self, WORKFLOW_ID_PREFIX};
-use node::visibility;
+use node::visibility::{self, FirstPage};
 use proto::temporal::api::schedule::v1::ScheduleListEntry;
 use proto::temporal::api::workflowservice::v1::count_schedules_response::AggregationGroup;
 use store::{ExecutionKey, Row};
@@ -7,18 +7,21 @@ use store::{ExecutionKey, Row};
 use crate::{Call, WireError, api};
 
 pub(crate) async fn list(
-    Call { frontend, request, namespace, .. }: Call<api::ListSchedulesRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::ListSchedulesRequest>,
 ) -> Result<api::ListSchedulesResponse, WireError> {
+    let (query, token) = (&mut request.query, &mut request.next_page_token);
+    let first_page = FirstPage::fix_times(query, token, &namespace, frontend.node.clock.now());
     let filter = visibility::schedules(&request.query, &namespace)?.filter;
     let store = frontend.node.store.as_ref();
     let listed = visibility::list(store, namespace.id, &request, (&filter, &[]), entry);
     let (schedules, next_page_token) = listed.await?;
-    Ok(api::ListSchedulesResponse { schedules, next_page_token })
+    Ok(api::ListSchedulesResponse { schedules, next_page_token: first_page.token(next_page_token) })
 }
 
 pub(crate) async fn count(
-    Call { frontend, request, namespace, .. }: Call<api::CountSchedulesRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::CountSchedulesRequest>,
 ) -> Result<api::CountSchedulesResponse, WireError> {
+    visibility::fix_times(&mut request.query, &namespace, frontend.node.clock.now());
     let query = visibility::schedules(&request.query, &namespace)?;
     let group = |group_values, count| AggregationGroup { group_values, count };
     let counted = query.count(frontend.node.store.as_ref(), namespace.id, group);

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use engine::Namespace;
 use engine::execution::Kind;
-use node::visibility::{self, Scoped};
+use node::visibility::{self, FirstPage, Scoped};
 use proto::Lists;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
@@ -16,23 +16,27 @@ use store::{Column, Filter, OrderBy};
 use crate::{Call, Frontend, WireError, api};
 
 pub(crate) async fn list(
-    Call { frontend, request, namespace, .. }: Call<api::ListWorkflowExecutionsRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::ListWorkflowExecutionsRequest>,
 ) -> Result<api::ListWorkflowExecutionsResponse, WireError> {
+    let (query, token) = (&mut request.query, &mut request.next_page_token);
+    let first_page = FirstPage::fix_times(query, token, &namespace, frontend.node.clock.now());
     let (filter, order) = visibility::filter_and_order(&request.query, &namespace)?;
     let filter = frontend.node.unserved().resolve(namespace.id, filter).await?.filter;
     let listed = page(&frontend, &namespace, &request, filter, &order);
     let (executions, next_page_token) = listed.await?;
-    Ok(api::ListWorkflowExecutionsResponse { executions, next_page_token })
+    Ok(api::ListWorkflowExecutionsResponse { executions, next_page_token: first_page.token(next_page_token) })
 }
 
 pub(crate) async fn scan(
-    Call { frontend, request, namespace, .. }: Call<api::ScanWorkflowExecutionsRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::ScanWorkflowExecutionsRequest>,
 ) -> Result<api::ScanWorkflowExecutionsResponse, WireError> {
+    let (query, token) = (&mut request.query, &mut request.next_page_token);
+    let first_page = FirstPage::fix_times(query, token, &namespace, frontend.node.clock.now());
     let (filter, order) = visibility::filter_and_order(&request.query, &namespace)?;
     let filter = frontend.node.unserved().resolve(namespace.id, filter).await?.filter;
     let listed = page(&frontend, &namespace, &request, filter, &order);
     let (executions, next_page_token) = listed.await?;
-    Ok(api::ScanWorkflowExecutionsResponse { executions, next_page_token })
+    Ok(api::ScanWorkflowExecutionsResponse { executions, next_page_token: first_page.token(next_page_token) })
 }
 
 pub(crate) async fn list_open(
@@ -91,8 +95,9 @@ pub(crate) async fn list_archived(
 }
 
 pub(crate) async fn count(
-    Call { frontend, request, namespace, .. }: Call<api::CountWorkflowExecutionsRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::CountWorkflowExecutionsRequest>,
 ) -> Result<api::CountWorkflowExecutionsResponse, WireError> {
+    visibility::fix_times(&mut request.query, &namespace, frontend.node.clock.now());
     let query = Scoped::parse(&request.query, &namespace, Kind::Workflow)?;
     let resolved = frontend.node.unserved().resolve(namespace.id, query.filter).await?;
     let query = Scoped { filter: resolved.for_count()?, ..query };

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use filter::{
-    Column, Comparison, DEPTH_MAX, Filter, OrderBy, PARTS_MAX, SearchAttributeType, VALUES_MAX,
-    Value,
+    Column, Comparison, DEPTH_MAX, Filter, OrderBy, PART_BYTES_MAX, PARTS_MAX,
+    SearchAttributeType, VALUES_MAX, Value,
 };
 
 use super::fields::{attribute_type, resolve};
@@ -288,6 +288,10 @@ fn check_operator(named: &Named, operator: Operator) -> Result<(), FilterError> 
         (kind, Operator::StartsWith | Operator::NotStartsWith) => {
             kind == SearchAttributeType::Keyword
         }
+        // The status of a workflow is a number.
+        (kind, Operator::Contains | Operator::NotContains) => {
+            kind == SearchAttributeType::Keyword && named.column != Column::Status
+        }
         (_, Operator::Compare(_)) => true,
     };
     if allowed {
@@ -322,6 +326,9 @@ fn single(column: Column, operator: Operator, values: Vec<Value>) -> Result<Filt
         Operator::StartsWith | Operator::NotStartsWith => {
             return starts_with(column, operator, values);
         }
+        Operator::Contains | Operator::NotContains => {
+            return Ok(has_part(column, values)?.negate_if(operator == Operator::NotContains));
+        }
         Operator::Other(_) => return Ok(Filter::True),
     };
     // Only lists have several values.
@@ -336,6 +343,16 @@ fn is_in(column: Column, values: Vec<Value>) -> Filter {
         other => Some(other),
     };
     Filter::In { column, values: values.into_iter().filter_map(fitting).collect() }
+}
+
+fn has_part(column: Column, values: Vec<Value>) -> Result<Filter, FilterError> {
+    let text = values.into_iter().find_map(text).unwrap_or_default();
+    if text.len() > PART_BYTES_MAX {
+        return Err(FilterError::NotSupported(format!(
+            "'CONTAINS' with a text of more than {PART_BYTES_MAX} bytes"
+        )));
+    }
+    Ok(Filter::HasPart { column, text })
 }
 
 fn starts_with(
@@ -415,7 +432,7 @@ fn keyword_status(scope: Scope, column: Column, operator: Operator, values: &[Va
         Operator::Compare(op) => (any(&|name, text| op.holds(name.cmp(text))), false),
         Operator::StartsWith => (any(&|name, text| name.starts_with(text)), false),
         Operator::NotStartsWith => (any(&|name, text| name.starts_with(text)), true),
-        Operator::Other(_) => (vec![], false),
+        Operator::Contains | Operator::NotContains | Operator::Other(_) => (vec![], false),
     };
     Filter::In { column, values }.negate_if(negated)
 }

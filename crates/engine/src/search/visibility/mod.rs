@@ -1,6 +1,6 @@
 //! List filters: from the text of a query to a [`Filter`] that any store can apply.
 //!
-//! May depend on: `filter`, `logos`, which finds the tokens, and the crate's search attributes.
+//! May depend on: `filter`, `prose`, `logos`, which finds the tokens, and the crate's search attributes.
 //!
 //! Rules: docs/reference/behaviour.md#list-filters. The steps are [`tokens`], [`syntax`] (what was written), and [`convert`]
 //! (what it means, by the types of the fields). The grammar is our own: `STARTS_WITH` is
@@ -10,6 +10,7 @@ mod convert;
 mod fields;
 mod literals;
 mod syntax;
+mod times;
 mod token;
 mod tokens;
 
@@ -21,6 +22,7 @@ use std::collections::BTreeSet;
 use filter::{Column, Filter, OrderBy, SearchAttributeType};
 
 pub use self::fields::{attribute_name, attribute_type};
+pub use self::times::with_fixed_times;
 pub(crate) use self::tokens::QUERY_BYTES_MAX;
 
 /// What is listed.

@@ -5,7 +5,7 @@
 //! condition  = all { (OR | ||) all }
 //! all        = one { (AND | &&) one }
 //! one        = NOT one | ( condition ) | predicate
-//! predicate  = name compare value | name [NOT] (STARTS_WITH | LIKE | REGEXP) value
+//! predicate  = name compare value | name [NOT] (STARTS_WITH | CONTAINS | LIKE | REGEXP) value
 //!            | name [NOT] BETWEEN value AND value | name [NOT] IN ( value, … )
 //!            | name IS [NOT] (NULL | TRUE | FALSE)
 //! ```
@@ -68,6 +68,8 @@ pub(super) enum Operator {
     NotIn,
     StartsWith,
     NotStartsWith,
+    Contains,
+    NotContains,
     /// An operator of SQL that lists do not support.
     Other(&'static str),
 }
@@ -86,6 +88,8 @@ impl Operator {
             Self::NotIn => "NOT IN",
             Self::StartsWith => "STARTS_WITH",
             Self::NotStartsWith => "NOT STARTS_WITH",
+            Self::Contains => "CONTAINS",
+            Self::NotContains => "NOT CONTAINS",
             Self::Other(name) => name,
         }
     }
@@ -222,7 +226,7 @@ impl Parser<'_> {
             return Ok(Condition::Is { left, negated, is_null });
         }
         let negated = self.tokens.peek().is_word("NOT")
-            && ["BETWEEN", "IN", "LIKE", "REGEXP", "RLIKE", "STARTS_WITH"]
+            && ["BETWEEN", "IN", "LIKE", "REGEXP", "RLIKE", "STARTS_WITH", "CONTAINS"]
                 .iter()
                 .any(|word| self.tokens.nth(1).is_word(word));
         if negated {
@@ -259,6 +263,7 @@ impl Parser<'_> {
         let words = [
             ("IN", Operator::In, Operator::NotIn),
             ("STARTS_WITH", Operator::StartsWith, Operator::NotStartsWith),
+            ("CONTAINS", Operator::Contains, Operator::NotContains),
             ("LIKE", Operator::Other("LIKE"), Operator::Other("NOT LIKE")),
             ("REGEXP", Operator::Other("REGEXP"), Operator::Other("NOT REGEXP")),
             ("RLIKE", Operator::Other("REGEXP"), Operator::Other("NOT REGEXP")),
@@ -436,7 +441,7 @@ fn is_operator(tokens: &Tokens<'_>) -> bool {
 }
 
 fn is_operator_at(tokens: &Tokens<'_>, n: usize) -> bool {
-    let words = ["IS", "IN", "LIKE", "BETWEEN", "STARTS_WITH", "REGEXP", "NOT"];
+    let words = ["IS", "IN", "LIKE", "BETWEEN", "STARTS_WITH", "CONTAINS", "REGEXP", "NOT"];
     matches!(tokens.nth(n), Token::Comparison(_))
         || words.iter().any(|word| tokens.nth(n).is_word(word))
 }

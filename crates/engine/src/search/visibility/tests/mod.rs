@@ -46,6 +46,7 @@ fn show(expr: &Filter) -> String {
         Filter::StartsWith { column, prefix } => {
             format!("{} begins {prefix:?}", attribute_name(column))
         }
+        Filter::HasPart { column, text } => format!("{} part {text:?}", attribute_name(column)),
         Filter::AnyToken { column, tokens } => {
             format!("{} words {tokens:?}", attribute_name(column))
         }
@@ -112,6 +113,24 @@ fn where_we_differ_from_the_reference() {
     for (query, expected) in cases {
         assert_eq!(error(query, REFERENCE), expected, "{query}");
     }
+}
+
+#[test]
+fn a_keyword_contains_a_part() {
+    check(
+        REFERENCE,
+        &[
+            ("WorkflowId CONTAINS '1009'", "WorkflowId part \"1009\""),
+            ("MyKeyword not contains 'Ü'", "!MyKeyword part \"Ü\""),
+            ("RunId CONTAINS 'ab'", "RunId part \"ab\""),
+        ],
+    );
+    let long = format!("WorkflowId CONTAINS '{}'", "x".repeat(1001));
+    for query in ["MyText CONTAINS 'a'", "MyInt CONTAINS 1", "ExecutionStatus CONTAINS 'Failed'", &long] {
+        assert!(error(query, REFERENCE).contains("'CONTAINS'"), "{query}");
+    }
+    // The word is not reserved.
+    assert!(parse("Contains = 1", &|_| Some(SearchAttributeType::Int), REFERENCE).is_ok());
 }
 
 /// A row and the queries that match it, as observed on Temporal's server.
