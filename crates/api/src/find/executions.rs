@@ -1,0 +1,136 @@
+//! Finds workflows, standalone activities, schedules and function runs in the index.
+
+use engine::events::function_run::listed::Listed;
+use engine::execution::Kind;
+use engine::values::time::Timestamp;
+use engine::workflows::schedule::{self, WORKFLOW_ID_PREFIX};
+use futures_util::future::try_join_all;
+use node::shard::slot_of;
+use prost::Message as _;
+use proto::steadfast::api::v1::{FoundWork, FunctionRunStatus, WorkKind};
+use proto::temporal::api::common::v1::Memo;
+use proto::temporal::api::enums::v1::{ActivityExecutionStatus, WorkflowExecutionStatus};
+use store::{Column, ExecutionKey, Filter, IdSearch, Row, Value};
+use uuid::Uuid;
+
+use super::position::InIndex;
+use super::{FOUND_MAX, Haul, Search, word};
+use crate::WireError;
+
+const KINDS: [(WorkKind, Kind); 4] = [
+    (WorkKind::Workflow, Kind::Workflow),
+    (WorkKind::Activity, Kind::Activity),
+    (WorkKind::Schedule, Kind::Schedule),
+    (WorkKind::FunctionRun, Kind::FunctionRun),
+];
+/// How many rows one step looks at. SQLite's store begins a read again if it takes more than 20 ms.
+const STEP: usize = 5000;
+/// A shorter text would be in some run id by chance.
+const RUN_ID_PART_MIN: usize = 8;
+
+fn any_division() -> Filter {
+    let none = Filter::IsNull(Column::Division);
+    Filter::Or(vec![none.clone(), none.negate_if(true)])
+}
+
+/// The current runs of the likely ids, and the run that has one as its run id.
+pub(super) async fn look_up(search: &Search<'_>) -> Result<Vec<FoundWork>, WireError> {
+    let (store, namespace) = (&search.node.store, search.namespace.id);
+    let mut current = Vec::new();
+    for (_, kind) in KINDS.into_iter().filter(|(kind, _)| search.wants(*kind)) {
+        for id in &search.likely_ids {
+            let id = if kind == Kind::Schedule { schedule::workflow_id(id) } else { id.clone() };
+            current.push(store.current(slot_of(namespace, &id), namespace, kind.number(), &id));
+        }
+    }
+    let current = try_join_all(current).await?.into_iter().flatten().map(|key| key.run_id);
+    let values = Vec::from_iter(current.chain(Uuid::try_parse(search.text).ok()).map(Value::Uuid));
+    if values.is_empty() {
+        return Ok(Vec::new());
+    }
+    let count = values.len();
+    let filter = Filter::And(vec![Filter::In { column: Column::RunId, values }, any_division()]);
+    let page = store.list(namespace, &filter, &[], None, count).await?;
+    Ok(page.rows.iter().filter_map(|(key, row)| shown(search, key, row)).collect())
+}
+
+/// The kinds that may have the text, and how many rows they have.
+pub(super) async fn begin(search: &Search<'_>) -> Result<(Vec<InIndex>, u64), WireError> {
+    let counts = search.node.store.count(search.namespace.id, &any_division(), &[Column::Division]).await?;
+    let (mut positions, mut total) = (Vec::new(), 0);
+    for (work_kind, kind) in KINDS {
+        let division = [kind.division().map_or(Value::Null, |name| Value::Text(name.to_owned()))];
+        let count = counts.iter().find(|(group, _)| *group == division).map_or(0, |(_, count)| *count);
+        let is_possible = kind != Kind::FunctionRun || may_be_in_ulid(search.text);
+        if count > 0 && is_possible && search.wants(work_kind) {
+            positions.push(InIndex { kind: work_kind.into(), ..InIndex::default() });
+            total += count;
+        }
+    }
+    Ok((positions, total))
+}
+
+/// ULIDs have 26 digits and letters, but no I, L, O or U.
+fn may_be_in_ulid(text: &str) -> bool {
+    let is_digit = |byte: u8| byte.is_ascii_alphanumeric() && !b"ILOU".contains(&byte.to_ascii_uppercase());
+    text.len() <= 26 && text.bytes().all(is_digit)
+}
+
+pub(super) async fn go_on(search: &Search<'_>, at: &mut InIndex) -> Result<Haul, WireError> {
+    let known = KINDS.into_iter().find(|(kind, _)| i32::from(*kind) == at.kind);
+    let (_, kind) = known.ok_or_else(WireError::invalid_page_token)?;
+    let may_be_run_id = search.text.len() >= RUN_ID_PART_MIN
+        && search.text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    let mut haul = Haul::default();
+    loop {
+        let step = IdSearch {
+            namespace: search.namespace.id,
+            division: kind.division().map(str::to_owned),
+            text: search.text.to_owned(),
+            skipped: if kind == Kind::Schedule { WORKFLOW_ID_PREFIX.len() as u8 } else { 0 },
+            in_run_ids: may_be_run_id && matches!(kind, Kind::Workflow | Kind::Activity),
+            after: at.after.take(),
+            examined_max: STEP,
+            found_max: FOUND_MAX - haul.found.len(),
+        };
+        let searched = search.node.store.search_ids(step).await?;
+        let found = searched.rows.iter().filter_map(|(key, row)| shown(search, key, row));
+        haul.add(found, searched.examined, searched.reached.map(Timestamp));
+        (at.is_at_end, at.after) = (searched.next.is_none(), searched.next);
+        if at.is_at_end || search.is_over(&haul) {
+            return Ok(haul);
+        }
+    }
+}
+
+/// `None` for a schedule that was deleted, and for the kinds that a search does not have.
+fn shown(search: &Search<'_>, key: &ExecutionKey, row: &Row) -> Option<FoundWork> {
+    let (work_kind, kind) = KINDS.into_iter().find(|(_, kind)| kind.number() == key.kind)?;
+    let state = match kind {
+        Kind::Schedule => return shown_schedule(search, key, row),
+        Kind::Activity => ActivityExecutionStatus::try_from(row.status).unwrap_or_default().as_str_name(),
+        Kind::FunctionRun if Listed::of_memo(&row.memo).is_some_and(|listed| listed.is_stuck) => "stuck",
+        Kind::FunctionRun => FunctionRunStatus::try_from(row.status).unwrap_or_default().as_str_name(),
+        _ => WorkflowExecutionStatus::try_from(row.status).unwrap_or_default().as_str_name(),
+    };
+    let run_id = if kind == Kind::FunctionRun { String::new() } else { key.run_id.to_string() };
+    Some(FoundWork {
+        is_exact: search.is_exact(&key.id) || search.is_exact(&run_id),
+        run_id,
+        name: row.workflow_type.to_string(),
+        state: word(state),
+        create_time: Some(Timestamp(row.start_time).to_proto()),
+        ..search.found(work_kind, &key.id)
+    })
+}
+
+fn shown_schedule(search: &Search<'_>, key: &ExecutionKey, row: &Row) -> Option<FoundWork> {
+    let id = key.id.strip_prefix(WORKFLOW_ID_PREFIX).filter(|_| row.close_time.is_none())?;
+    let info = schedule::list_info(&Memo::decode(row.memo.clone()).unwrap_or_default()).unwrap_or_default();
+    Some(FoundWork {
+        name: info.workflow_type.unwrap_or_default().name,
+        state: if info.paused { "paused".to_owned() } else { String::new() },
+        create_time: Some(Timestamp(row.start_time).to_proto()),
+        ..search.found(WorkKind::Schedule, id)
+    })
+}

@@ -1,0 +1,170 @@
+//! Finds jobs and job schedulers in all queues.
+
+use std::collections::BTreeSet;
+
+use engine::execution::Kind;
+use engine::jobs::api::{self, Counts, Get, Job, JobState, ListSchedulers, Operation, Queue, Scheduler, operation, outcome};
+use engine::jobs::lookup::{self, Place};
+use engine::jobs::set_of;
+use engine::values::time::Timestamp;
+use futures_util::future::try_join_all;
+use proto::steadfast::api::v1::{FoundWork, WorkKind};
+
+use super::position::{InQueue, InQueues};
+use super::{FOUND_MAX, Haul, Search, word};
+use crate::WireError;
+
+/// How many sets or queues are read at the same time, and how many large queues take turns.
+const AT_A_TIME: usize = 16;
+/// Queues are begun together until they have so many jobs.
+const STEP: u64 = 2000;
+/// A number is the id of a job in most queues. So many of them are looked up, and a search finds the others.
+const PLACES_MAX: usize = 50;
+
+pub(super) async fn look_up(search: &Search<'_>) -> Result<Vec<FoundWork>, WireError> {
+    let has_any = |queue: &&Queue| size(search, queue, WorkKind::Job) + size(search, queue, WorkKind::JobScheduler) > 0;
+    let sets = BTreeSet::from_iter(search.queues.iter().filter(has_any).map(|queue| set_of(&queue.name)));
+    let mut places = Vec::new();
+    for sets in Vec::from_iter(sets).chunks(AT_A_TIME) {
+        let found = try_join_all(sets.iter().map(|set| places_in(search, set))).await?;
+        places.extend(found.into_iter().flatten());
+    }
+    places.sort_by_key(|place| !search.is_exact(&place.id));
+    places.truncate(PLACES_MAX);
+    Ok(try_join_all(places.iter().map(|place| get(search, place))).await?.concat())
+}
+
+async fn places_in(search: &Search<'_>, set: &str) -> Result<Vec<Place>, WireError> {
+    let (shards, ids) = (&search.node.shards, &search.likely_ids);
+    Ok(shards.look_up(search.namespace, (Kind::QueueSet, set), |found| lookup::places(ids, found)).await?)
+}
+
+async fn get(search: &Search<'_>, place: &Place) -> Result<Vec<FoundWork>, WireError> {
+    let id = place.id.clone();
+    let kind = match place.is_scheduler {
+        true => operation::Kind::Schedulers(ListSchedulers { id: Some(id), ..ListSchedulers::default() }),
+        false => operation::Kind::Get(Get { ids: vec![id], is_brief: true }),
+    };
+    Ok(read(search, &place.queue, kind).await?.0.found)
+}
+
+/// How many jobs and schedulers there are to look at.
+pub(super) fn count(search: &Search<'_>) -> u64 {
+    let both = |queue| size(search, queue, WorkKind::Job) + size(search, queue, WorkKind::JobScheduler);
+    search.queues.iter().map(both).sum()
+}
+
+/// How many of this kind there are to look at in a queue.
+fn size(search: &Search<'_>, queue: &Queue, kind: WorkKind) -> u64 {
+    let Counts { waiting, prioritized, delayed, waiting_children, active, completed, failed } =
+        queue.counts.unwrap_or_default();
+    match kind {
+        _ if !search.wants(kind) => 0,
+        WorkKind::Job => waiting + prioritized + delayed + waiting_children + active + completed + failed,
+        _ => queue.schedulers,
+    }
+}
+
+/// Searches the jobs or the schedulers. The newest of each queue come before the older ones of any, as far as a token has room.
+pub(super) async fn go_on(
+    search: &Search<'_>,
+    kind: WorkKind,
+    position: &mut Option<InQueues>,
+) -> Result<Haul, WireError> {
+    let mut haul = Haul::default();
+    let Some(mut at) = position.take() else { return Ok(haul) };
+    loop {
+        let turn = next_turn(search, kind, &mut at);
+        let steps = try_join_all(turn.iter().map(|queue| step(search, kind, queue))).await?;
+        for (queue, (found, cursor)) in turn.into_iter().zip(steps) {
+            haul.add(found.found, found.examined, found.reached);
+            at.open.extend(cursor.is_some().then_some(InQueue { cursor, ..queue }));
+        }
+        let is_left = |queue: &Queue| queue.name > at.last && size(search, queue, kind) > 0;
+        if at.open.is_empty() && !search.queues.iter().rev().any(is_left) {
+            return Ok(haul);
+        }
+        if search.is_over(&haul) {
+            *position = Some(at);
+            return Ok(haul);
+        }
+    }
+}
+
+/// The next queues that were not begun, or else the open one that has waited longest.
+fn next_turn(search: &Search<'_>, kind: WorkKind, at: &mut InQueues) -> Vec<InQueue> {
+    let first = search.queues.partition_point(|queue| queue.name <= at.last);
+    let (mut turn, mut weight) = (Vec::new(), 0);
+    for queue in &search.queues[first..] {
+        if weight >= STEP || turn.len() + at.open.len() >= AT_A_TIME {
+            break;
+        }
+        let size = size(search, queue, kind);
+        turn.extend((size > 0).then(|| InQueue { name: queue.name.clone(), cursor: None }));
+        weight += size;
+        at.last.clone_from(&queue.name);
+    }
+    if turn.is_empty() && !at.open.is_empty() {
+        turn.push(at.open.remove(0));
+    }
+    turn
+}
+
+async fn step(search: &Search<'_>, kind: WorkKind, at: &InQueue) -> Result<(Haul, Option<String>), WireError> {
+    let cursor = at.cursor.clone();
+    let kind = match kind {
+        WorkKind::Job => operation::Kind::Search(api::Search {
+            id_part: search.text.to_owned(),
+            is_brief: true,
+            limit: FOUND_MAX as u32,
+            cursor,
+            ..api::Search::default()
+        }),
+        _ => operation::Kind::Schedulers(ListSchedulers { by_id: true, cursor, ..ListSchedulers::default() }),
+    };
+    let (mut haul, cursor) = read(search, &at.name, kind).await?;
+    haul.found.retain(|work| search.needle.is_in(&work.id));
+    Ok((haul, cursor))
+}
+
+/// The jobs or schedulers that an operation returns, and its cursor.
+async fn read(search: &Search<'_>, queue: &str, kind: operation::Kind) -> Result<(Haul, Option<String>), WireError> {
+    let operation = Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
+    let (node, mut haul) = (search.node, Haul::default());
+    let outcome = node.shards.read_jobs(search.namespace, set_of(queue), &operation, node.clock.now()).await?;
+    let cursor = match outcome.kind {
+        Some(outcome::Kind::Jobs(page)) => {
+            let (examined, reached) = (page.examined() as usize, page.reached_at.map(Timestamp::from_millis));
+            haul.add(page.jobs.into_iter().map(|job| shown_job(search, queue, job)), examined, reached);
+            page.cursor
+        }
+        Some(outcome::Kind::Schedulers(page)) => {
+            let examined = page.schedulers.len();
+            haul.add(page.schedulers.into_iter().map(|it| shown_scheduler(search, queue, it)), examined, None);
+            page.cursor
+        }
+        // One damaged row must not hide what the other queues have.
+        other => {
+            tracing::warn!(namespace = %search.namespace.name, queue, ?other, "a job queue is not searched to its end");
+            None
+        }
+    };
+    Ok((haul, cursor))
+}
+
+fn shown_job(search: &Search<'_>, queue: &str, job: Job) -> FoundWork {
+    let is_retrying = job.state() == JobState::Delayed && job.error.is_some();
+    let found = search.found(WorkKind::Job, &job.id);
+    FoundWork {
+        job_queue: queue.to_owned(),
+        state: if is_retrying { "retrying".to_owned() } else { word(job.state().as_str_name()) },
+        create_time: Some(Timestamp::from_millis(job.added_at).to_proto()),
+        name: job.name,
+        ..found
+    }
+}
+
+fn shown_scheduler(search: &Search<'_>, queue: &str, scheduler: Scheduler) -> FoundWork {
+    let found = search.found(WorkKind::JobScheduler, &scheduler.id);
+    FoundWork { job_queue: queue.to_owned(), name: scheduler.job.unwrap_or_default().name, ..found }
+}
