@@ -111,15 +111,15 @@ test('a page token of another list leads to the first page', async () => {
   await close();
 });
 
-test('the search finds ids, their beginning, and filters', async () => {
+test('the search finds ids, a part of them, and filters', async () => {
   assert.equal(await found('order-107'), '/order-107');
   const described = await s.service.describeWorkflowExecution({ namespace: s.namespace, execution: { workflowId: 'order-107' } });
   const { runId } = described.workflowExecutionInfo.execution;
   assert.equal(await found(runId), `/order-107/${runId}`);
-  assert.equal(await found('order-14'), "?query=WorkflowId STARTS_WITH 'order-14'");
+  assert.equal(await found('order-14'), s.path('find?q=order-14'));
   assert.equal(await found("OrderTotal = 3 OR Country = 'X'"), "?query=OrderTotal = 3 OR Country = 'X'");
   const { page, close } = await open(address({ q: 'order-14' }));
-  assert.equal((await ids(page)).length, 10);
+  assert.equal(await page.locator('[data-found] tr').count(), 10);
   await close();
 });
 
@@ -170,8 +170,9 @@ test('workflows that wait for a worker are stuck, too', async () => {
   await h.start('order-2', { queue: 'payments' });
   const { page, close } = await open(h.path('workflows'));
   // Just after its start, the server gives workers time to connect again.
-  await reloadUntil(page, '[aria-label="Saved views"]', /Stuck\s+2/);
-  await page.click('[aria-label="Saved views"] >> text=Stuck 2');
+  await reloadUntil(page, '#counts', /Stuck\s+2/);
+  assert.equal(await page.locator('nav.tabs >> text=Stuck').count(), 1);
+  await page.click('#counts >> text=Stuck 2');
   assert.deepEqual((await ids(page)).sort(), ['order-1', 'order-2']);
   assert.match(await text(page, '#unserved'), /No worker is polling payments; 2 workflows are waiting/);
   await page.click('#unserved >> text=2 workflows');
@@ -187,7 +188,7 @@ test('stuck workflows have a tab, and are retried from there', async () => {
   await h.work(runActivity({ initialInterval: { nanos: 1e6 }, backoffCoefficient: 1 }));
   for (let i = 0; i < 6; i++) await h.workActivity({ failure: { message: '503', applicationFailureInfo: { type: 'Http' } } });
   const { page, close } = await open(h.path('workflows'));
-  await page.click('[aria-label="Saved views"] >> text=Stuck 1');
+  await page.click('#counts >> text=Stuck 1');
   assert.deepEqual(await ids(page), ['order-1']);
   assert.match(await page.innerText('#rows'), /Stuck\s+order-1.*reserveStock/s);
   await checkPage(h.path(`workflows${new URL(page.url()).search}`), 'workflows-stuck');

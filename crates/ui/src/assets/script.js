@@ -4,7 +4,9 @@
 //   data-live (with an id)    this part is read again and changed in place. In a `tbody`, rows change but never move
 //   data-version-at, data-version   an address with a short text that differs if the page has changed
 //   data-first-steps          the page is empty. When it is no longer, all of it is replaced
-//   data-load (with an id)    this part is read once from that address, because it takes longer than the rest
+//   data-load (with an id)    this part is read once from that address, because it takes longer than the rest.
+//                             If the answer has a data-load of its own, that is read, too
+//   data-go-on                the link in #progress with which a search goes on. data-found (with an id) has its rows
 //   data-copy, data-copy-from, data-copy-figure   copies this text, a file, or the figure around the button
 //   data-count                a time that counts: "ago", "in" or "since"
 //   data-on-change            a button that is pressed when a radio button of its form changes
@@ -20,10 +22,6 @@ if (isFirstVisit) {
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   document.cookie = `zone=${encodeURIComponent(zone)}; path=/; max-age=31536000; samesite=lax`;
 }
-
-// On a phone, the navigation is a strip that is wider than the screen.
-const currentPage = $(".nav [aria-current]")?.getBoundingClientRect();
-if (currentPage?.right > innerWidth) $(".nav").scrollLeft += currentPage.left - (innerWidth - currentPage.width) / 2;
 
 // ---- Times that count
 
@@ -62,6 +60,8 @@ const EVERY_PAGE = 5000;
 const FULL_AT_LEAST = 60000;
 let held = false;
 let offline = false;
+/// A search has gone on, so the page shows more than its address would.
+let hasGoneOn = false;
 let pause = EVERY;
 let timer;
 let fullAt = Date.now();
@@ -143,6 +143,8 @@ async function read(address) {
   return response;
 }
 
+const parsed = async (response) => new DOMParser().parseFromString(await response.text(), "text/html");
+
 async function update(everything = false) {
   const address = new URL(location.href);
   // Lists say how many rows are new since then.
@@ -154,7 +156,8 @@ async function update(everything = false) {
   credit = Math.max(-DEBT_MOST, credit - Math.min(cost, lastCost));
   lastCost = cost;
   if (!response.ok || response.redirected) return;
-  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  const page = await parsed(response);
+  if (hasGoneOn) return;
   let kept = false;
   const hasBegun = $("[data-first-steps]") && !$("[data-first-steps]", page);
   const parts = everything || hasBegun ? [$("main"), $(".top .end")] : $$("[data-live][id]");
@@ -187,7 +190,7 @@ async function look() {
 
 async function tick() {
   clearTimeout(timer);
-  if (!document.hidden && !held && $("[data-live]")) {
+  if (!document.hidden && !held && !hasGoneOn && $("[data-live]")) {
     try {
       const hasChanged = await look();
       pause = !$("[data-version-at]") ? EVERY_PAGE : hasChanged ? EVERY : Math.min(pause * 1.2, EVERY_MOST);
@@ -206,7 +209,7 @@ async function tick() {
 }
 timer = setTimeout(tick, pause);
 // The first page has its times in UTC, because the server did not know the visitor's zone.
-if (isFirstVisit) update(true).catch(() => {});
+const inZone = isFirstVisit ? update(true).catch(() => {}) : Promise.resolve();
 document.addEventListener("visibilitychange", () => { if (!document.hidden) { pause = EVERY; tick(); } });
 
 function hold() {
@@ -216,16 +219,53 @@ function hold() {
 }
 indicator?.addEventListener("click", (event) => { if (held) { event.preventDefault(); hold(); } });
 
-for (const part of $$("[data-load][id]")) {
-  read(part.dataset.load)
-    .then((response) => response.text())
-    .then((text) => {
-      const fresh = new DOMParser().parseFromString(text, "text/html").getElementById(part.id);
-      if (fresh) change(part, fresh);
-      loaded.add(part);
-    })
-    .catch(() => {});
+async function load(part) {
+  for (let address = part.dataset.load; address; ) {
+    const fresh = (await parsed(await read(address))).getElementById(part.id);
+    const next = fresh?.dataset.load;
+    loaded.delete(part);
+    if (fresh) change(part, fresh);
+    loaded.add(part);
+    address = next === address ? undefined : next;
+  }
 }
+for (const part of $$("[data-load][id]")) load(part).catch(() => {});
+
+// ---- Searches that go on
+
+/// With so many rows, a search waits until somebody asks for more.
+const FOUND_ENOUGH = 50;
+const foundCount = () => $$("[data-found] > *").length;
+
+/// Adds what the next page of a search has found.
+function addFound(page) {
+  if (!foundCount() && !inUse($("main"))) return change($("main"), $("main", page));
+  for (const fresh of $$("[data-found][id]", page).filter((rows) => rows.children.length)) {
+    const rows = document.getElementById(fresh.id);
+    // This page has no place for them, so the visitor must follow the link.
+    if (!rows) throw new Error("no place for the rows");
+    rows.append(...fresh.children);
+    rows.closest("[hidden]")?.removeAttribute("hidden");
+  }
+  // It says that nothing was found so far.
+  const none = $("main > .none");
+  if (none && !foundCount() && $("main > .none", page)) change(none, $("main > .none", page));
+  else none?.remove();
+  if ($("#progress", page)) change($("#progress"), $("#progress", page));
+  else $("#progress").remove();
+}
+
+async function goOn() {
+  for (let link; !held && foundCount() < FOUND_ENOUGH && (link = $("#progress a[data-go-on]")); ) {
+    hasGoneOn = true;
+    $("#progress").setAttribute("aria-busy", "true");
+    const response = await read(link.href);
+    if (!response.ok || response.redirected) break;
+    addFound(await parsed(response));
+  }
+}
+// After a failure, the link is still there.
+inZone.then(goOn).catch(() => {}).finally(() => $("#progress")?.removeAttribute("aria-busy"));
 
 // ---- Copying and selecting
 

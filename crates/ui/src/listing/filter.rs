@@ -118,7 +118,7 @@ fn without_comments(mut text: &str) -> String {
 }
 
 /// The bytes of the string or name with which `text` begins, with both quotes. A name in backticks has no escapes.
-fn quoted_length(text: &str, quote: char) -> usize {
+pub(super) fn quoted_length(text: &str, quote: char) -> usize {
     let mut inside = text.char_indices().skip(1);
     while let Some((at, character)) = inside.next() {
         if character == quote {
@@ -185,7 +185,7 @@ fn pieces(text: &str) -> Vec<(usize, std::ops::Range<usize>)> {
     found
 }
 
-fn is_of_word(character: char) -> bool {
+pub(super) fn is_of_word(character: char) -> bool {
     character.is_alphanumeric() || matches!(character, '_' | '$' | '.' | '-')
 }
 
@@ -198,8 +198,8 @@ pub(crate) struct Comparison {
     pub(crate) value: String,
 }
 
-const OPERATORS: [&str; 10] =
-    ["!=", "<=", ">=", "=", "<", ">", "STARTS_WITH", "IS NOT NULL", "IS NULL", "IN"];
+const OPERATORS: [&str; 11] =
+    ["!=", "<=", ">=", "=", "<", ">", "STARTS_WITH", "CONTAINS", "IS NOT NULL", "IS NULL", "IN"];
 
 impl Comparison {
     pub(crate) fn read(condition: &str) -> Option<Self> {
@@ -228,6 +228,7 @@ impl Comparison {
             ("<", _) => "is less than",
             ("<=", _) => "is at most",
             ("STARTS_WITH", _) => "begins with",
+            ("CONTAINS", _) => "contains",
             ("IS NULL", _) => "is not set",
             ("IS NOT NULL", _) => "is set",
             _ => "is one of",
@@ -240,7 +241,7 @@ fn ends_name(character: char) -> bool {
 }
 
 /// A text in quotes without them, or a plain value. `None` if more follows.
-fn unquoted(text: &str) -> Option<String> {
+pub(super) fn unquoted(text: &str) -> Option<String> {
     let Some(quote) = text.chars().next().filter(|first| matches!(first, '\'' | '"')) else {
         return Some(text.to_owned());
     };
@@ -278,7 +279,7 @@ pub(crate) fn looks_like_filter(text: &str) -> bool {
     match first.find(ends_name) {
         Some(end) if is_name(&first[..end]) => {
             let rest = first[end..].trim_start().to_uppercase();
-            let words = ["IN ", "IN(", "IS ", "NOT ", "BETWEEN ", "STARTS_WITH "];
+            let words = ["IN ", "IN(", "IS ", "NOT ", "BETWEEN ", "STARTS_WITH ", "CONTAINS ", "LIKE "];
             rest.starts_with(['=', '!', '<', '>'])
                 || words.iter().any(|word| rest.starts_with(word))
         }
@@ -381,6 +382,7 @@ mod tests {
             "NOT A = 1",
             "A in ('x')",
             "Nope = 1",
+            "WorkflowId contains '1009'",
         ];
         let ids = ["order-48213", "2026-03-17T03:10", "a b", "is it", "", "=x", "a/b?x=1"];
         for text in filters {

@@ -2,9 +2,11 @@
 //!
 //! - [`filter`]: the text of a filter.
 //! - [`list`]: what an address says about a list.
+//! - [`typed`]: a filter as people type it.
 
 pub(crate) mod filter;
 pub(crate) mod list;
+pub(crate) mod typed;
 
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -75,6 +77,9 @@ pub(crate) fn in_words(view: &View, condition: &str) -> Markup {
         Ok(time) => view.when(time),
         Err(_) => comparison.value.clone(),
     };
+    if comparison.verb() == "after" && value.starts_with("in the ") {
+        return html! { (name) " " b { (value) } };
+    }
     html! { (name) " " (comparison.verb()) @if !value.is_empty() { " " b { (value) } } }
 }
 

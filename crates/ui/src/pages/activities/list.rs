@@ -22,7 +22,9 @@ use crate::listing::filter::{Filter, looks_like_filter, quoted};
 use crate::listing::list::List;
 use crate::listing::{count_of, from_hex, pager, range, status_tab, to_hex};
 use crate::pages::action::Action;
+use crate::listing::typed::Reader;
 use crate::pages::bulk;
+use crate::pages::namespaces::attributes;
 use crate::payloads::AnyMessage;
 use crate::values::Values;
 use crate::view::View;
@@ -73,7 +75,7 @@ pub(super) async fn activities(view: View, values: Values) -> Result<Response, F
             div.field {
                 div.row.pad {
                     label.sr for="jf" { "Find an activity" }
-                    input.code id="jf" name="q" size="30" value=(list.query) placeholder="An id, its beginning, or a filter"
+                    input.code id="jf" name="q" size="30" value=(list.query) placeholder="An id, a part of one, or a filter"
                         autocomplete="off" spellcheck="false" aria-invalid=[error.as_ref().map(|_| "true")];
                     button.btn { "Find" }
                     @if !list.query.is_empty() { a.btn.bare href=(path) { "Show all" } }
@@ -237,8 +239,8 @@ async fn find(view: &View, path: &str, text: &str) -> String {
         return view.link(["activities", text]);
     }
     let query = match looks_like_filter(text) {
-        true => text.to_owned(),
-        false => format!("ActivityId STARTS_WITH {}", quoted(text)),
+        true => Reader::of(view, &attributes::list(view).await.unwrap_or_default()).mended(text),
+        false => format!("ActivityId CONTAINS {}", quoted(text)),
     };
     List { query, ..List::default() }.address(path)
 }

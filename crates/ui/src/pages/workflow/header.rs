@@ -223,6 +223,13 @@ fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup 
         }
         ActionKind::StartAgain => link(start_again(view, target, &action.value), "Start again…"),
         ActionKind::ChangeVersion => link(target.page(view, ["options"]), "Change version…"),
+        ActionKind::RetryJob
+        | ActionKind::PromoteJob
+        | ActionKind::ResumeJobQueue
+        | ActionKind::RetryFailedJobs
+        | ActionKind::ResumeFunction
+        | ActionKind::RerunFunction
+        | ActionKind::CancelFunctionRun => crate::component::problem::action_button(view, action),
         ActionKind::Unspecified => html! {},
     }
 }

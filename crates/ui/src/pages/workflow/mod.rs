@@ -2,7 +2,7 @@
 
 mod act;
 pub(crate) mod attempts;
-mod axis;
+pub(crate) mod axis;
 mod decoding;
 pub(crate) mod detail;
 mod download;
@@ -10,12 +10,12 @@ mod fields;
 mod header;
 mod history;
 pub(crate) mod load;
-
+mod related;
 mod side;
 mod state;
 mod steps;
 pub(crate) mod target;
-mod timeline;
+pub(crate) mod timeline;
 mod version;
 
 use axum::http::StatusCode;
@@ -152,6 +152,8 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
     let events = older.as_ref().unwrap_or(&workflow.events);
     let history = History::choose(events, &found.all, &options, workflow.explanation.as_ref());
     let length = workflow.info.history_length;
+    let (steps, related) =
+        tokio::join!(timeline_section(&view, &workflow, &options, &found), related::section(&view, &workflow));
     let main = html! {
         (header::header(&view, &workflow))
         (version::marker(&view, &workflow))
@@ -160,10 +162,10 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
             (why(&view, explanation, &buttons, Runbook::for_explanation(explanation)))
         }
         (header::facts(&view, &workflow))
-        (timeline_section(&view, &workflow, &options, &found).await)
+        (steps)
         div.cols.main {
             (history.show(&view, &workflow.target, &options, length, workflow.info.history_size_bytes))
-            div.flow { (side::side(&view, &workflow, &found)) (side::queries(&view, &workflow)) }
+            div.flow { (side::side(&view, &workflow, &found, &related)) (side::queries(&view, &workflow)) }
         }
     };
     let title = format!("{}: {}", look(workflow.condition()).word, workflow.target.id);

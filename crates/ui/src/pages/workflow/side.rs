@@ -33,7 +33,7 @@ fn data(
     html! { section { div.flow { (figures(title, &data.payloads, &address, room)) } } }
 }
 
-pub(super) fn side(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Markup {
+pub(super) fn side(view: &View, workflow: &Workflow, steps: &Steps<'_>, related: &Markup) -> Markup {
     let room = Room::new(ROOM);
     let input = workflow
         .started()
@@ -50,6 +50,7 @@ pub(super) fn side(view: &View, workflow: &Workflow, steps: &Steps<'_>) -> Marku
             @if let Some(failure) = last.and_then(failure_of) {
                 section { h2 { "Cause" } ul.tree { (execution_failure::causes(failure, 0)) } }
             }
+            (related)
             (relations(view, workflow, steps))
         }
     }

@@ -47,7 +47,7 @@ pub(super) fn span_of(step: &Step<'_>) -> Option<std::time::Duration> {
 }
 
 /// A shape at one moment.
-fn mark(x: f64, class: &str, path: &str, path_class: &str, title: &str) -> Markup {
+pub(crate) fn mark(x: f64, class: &str, path: &str, path_class: &str, title: &str) -> Markup {
     html! {
         svg x=(percent(x)) y="16" overflow="visible" class=(class) {
             path class=[(!path_class.is_empty()).then_some(path_class)] d=(path) {}
@@ -56,11 +56,11 @@ fn mark(x: f64, class: &str, path: &str, path_class: &str, title: &str) -> Marku
     }
 }
 
-const CROSS: &str = "m-3.5-3.5 7 7m0-7-7 7";
+pub(crate) const CROSS: &str = "m-3.5-3.5 7 7m0-7-7 7";
 const DIAMOND: &str = "M0-5 5 0 0 5-5 0z";
-const HOURGLASS: &str = "M-4-5H4L-4 5H4z";
+pub(crate) const HOURGLASS: &str = "M-4-5H4L-4 5H4z";
 
-fn bar(from: f64, to: f64, class: &str, title: &str) -> Markup {
+pub(crate) fn bar(from: f64, to: f64, class: &str, title: &str) -> Markup {
     html! {
         rect class=(class) x=(percent(from)) width=(percent((to - from).max(0.05))) y="11" height="10" {
             title { (title) }
@@ -505,7 +505,7 @@ fn key() -> Markup {
     html! { p.key { @for (name, shape) in entries { span { svg.track aria-hidden="true" { (shape) } (name) } } } }
 }
 
-fn key_mark(class: &str, path: &str, path_class: &str) -> Markup {
+pub(crate) fn key_mark(class: &str, path: &str, path_class: &str) -> Markup {
     html! {
         svg x="14" y="7" overflow="visible" class=(class) {
             path class=[(!path_class.is_empty()).then_some(path_class)] d=(path) {}

@@ -14,15 +14,19 @@ use crate::view::View;
 use crate::words::number;
 
 /// Attributes that every workflow has, and their names in the links.
-const SYSTEM: [(&str, &str); 7] = [
+const SYSTEM: [(&str, &str); 9] = [
+    ("id", "WorkflowId"),
     ("type", "WorkflowType"),
     ("status", "ExecutionStatus"),
     ("step", "SteadfastProblemActivity"),
     ("error", "SteadfastProblemError"),
     ("started", "StartTime"),
+    ("closed", "CloseTime"),
     ("queue", "TaskQueue"),
     ("build", "TemporalWorkerDeploymentVersion"),
 ];
+/// The usual spans of time.
+const SPANS: [&str; 5] = ["15 minutes", "hour", "24 hours", "7 days", "30 days"];
 /// More of them are in a menu.
 const CUSTOM_MAX: usize = 3;
 /// So many values of an attribute are offered.
@@ -76,16 +80,28 @@ pub(super) async fn form(view: &View, list: &List, attribute: &str, custom: &Att
         return html! {};
     }
     let path = view.link(["workflows"]);
-    let mut values = groups(view, &list.conditions(), &name(attribute)).await.unwrap_or_default();
+    let is_time = attribute.ends_with("Time") && !custom.contains_key(attribute)
+        || custom.get(attribute) == Some(&(IndexedValueType::Datetime as i32));
+    // Each workflow has an id and times of its own.
+    let mut values = match is_time || attribute == "WorkflowId" {
+        true => Vec::new(),
+        false => groups(view, &list.conditions(), &name(attribute)).await.unwrap_or_default(),
+    };
     values.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     let filter = Filter::read(&list.query);
     let with = |text: &str| {
         let condition = format!("{} = {}", name(attribute), quoted(text));
         list.filtered(&filter.and(condition)).address(&path)
     };
-    let is_time = attribute.ends_with("Time");
+    let within = |span: &str| {
+        let condition = format!("{} > 'in the last {span}'", name(attribute));
+        list.filtered(&filter.without_attribute(attribute).and(condition)).address(&path)
+    };
     html! {
         form.box.flow action=(path) {
+            @if is_time {
+                p.row { b { "In the last" } @for span in SPANS { a.tag href=(within(span)) { (span) } } }
+            }
             @if !values.is_empty() {
                 p.row {
                     b { (attribute) }
@@ -98,11 +114,13 @@ pub(super) async fn form(view: &View, list: &List, attribute: &str, custom: &Att
             div.row {
                 label for="operator" { (attribute) }
                 select id="operator" name="operator" {
-                    @for (operator, title) in operators(is_time) { option value=(operator) { (title) } }
+                    @for (operator, title) in operators(is_time) {
+                        option value=(operator) selected[attribute == "WorkflowId" && *operator == "CONTAINS"] { (title) }
+                    }
                 }
                 label.sr for="value" { "Value" }
                 input id="value" name="value" size="32" autocomplete="off" autofocus
-                    placeholder=[is_time.then_some("2026-03-17T02:00:00Z")];
+                    placeholder=[is_time.then_some("2026-03-17 02:00, or 3 hours ago")];
                 button.btn { "Add" }
                 a.btn.bare href=(list.address(&path)) { "Cancel" }
             }
@@ -119,6 +137,7 @@ fn operators(is_time: bool) -> &'static [(&'static str, &'static str)] {
             ("=", "is"),
             ("!=", "is not"),
             ("STARTS_WITH", "begins with"),
+            ("CONTAINS", "contains"),
             (">", "is more than"),
             ("<", "is less than"),
             ("IS NULL", "is not set"),

@@ -16,7 +16,7 @@ const STATUS: &str = "ExecutionStatus";
 const EXACT_MAX: i64 = 20_000;
 
 /// The statuses, as filters name them.
-const STATUSES: [&str; 8] = [
+pub(super) const STATUSES: [&str; 8] = [
     "Running",
     "Paused",
     "Completed",

@@ -3,7 +3,6 @@
 mod add;
 mod counts;
 mod download;
-mod find;
 mod page;
 mod refused_filter;
 mod save_view;

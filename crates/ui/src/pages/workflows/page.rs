@@ -17,7 +17,7 @@ use super::counts::{self, Counts};
 use super::refused_filter::{self, Refusal};
 use super::saved_views;
 use super::table::{Extra, table};
-use super::{add, download, find, syntax};
+use super::{add, download, syntax};
 use crate::api::Failure;
 use crate::component::first_steps::{FirstSteps, Template};
 use crate::component::form::{Typed, hidden};
@@ -25,9 +25,10 @@ use crate::component::{icon, none, problem};
 use crate::frame::{Page, Place, lacks_worker};
 use crate::listing::filter::{Filter, quoted};
 use crate::listing::list::List;
+use crate::listing::typed::Reader;
 use crate::listing::{STUCK, from_hex, in_words, pager, range, to_hex};
-use crate::pages::bulk;
 use crate::pages::namespaces::attributes::{self, Attributes};
+use crate::pages::{bulk, find};
 use crate::values::Values;
 use crate::view::View;
 use crate::words::number;
@@ -45,19 +46,31 @@ pub(super) struct Known {
     pub(super) counts: Option<Counts>,
     pub(super) views: Vec<SavedView>,
     pub(super) attributes: Attributes,
-    /// How many workflows of the namespace are stuck.
-    pub(super) stuck: Option<i64>,
 }
 
 pub(super) async fn workflows(view: View, values: Values) -> Result<Response, Failure> {
     let values = Typed::from(values);
     if values.has("q") {
-        return Ok(Redirect::to(&find::find(&view, values.get("q")).await).into_response());
+        return Ok(Redirect::to(&find::destination(&view, values.get("q")).await).into_response());
     }
     if values.has("add") && values.has("value") {
         return Ok(Redirect::to(&add::added(&view, &values).await).into_response());
     }
+    if let Some(address) = mended(&view, &values).await {
+        return Ok(Redirect::to(&address).into_response());
+    }
     show(view, values).await
+}
+
+/// The address with the filter as the server wants it, if it was typed in another way. Files, saved views and actions get that one.
+async fn mended(view: &View, values: &Values) -> Option<String> {
+    let typed = Some(values.get("query")).filter(|query| (1..=ADDRESS_MAX).contains(&query.len()))?;
+    let attributes = attributes::list(view).await.unwrap_or_default();
+    let reader = Reader::of(view, &attributes);
+    let query = reader.mended(typed);
+    // The next request must not lead to yet another address.
+    (query != typed && reader.mended(&query) == query)
+        .then(|| values.without(&["query"]).with("query", query).after(&view.link(["workflows"])))
 }
 
 /// `values` may say why a view cannot be saved.
@@ -67,7 +80,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
         let text = "this filter is too long for a page; use the command line or the API";
         return Err(Failure::new(Failure::INVALID_ARGUMENT, text));
     }
-    let (found, counts, views, attributes, problems) = tokio::join!(
+    let (found, counts, views, attributes, _) = tokio::join!(
         async {
             match list.sort.is_some() && !list.is_patient {
                 true => view.in_time(rows(&view, &list)).await,
@@ -80,8 +93,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
         view.known_problems()
     );
     let attributes = attributes.unwrap_or_default();
-    let stuck = problems.map(|found| found.stuck_count);
-    let known = Known { counts, views, attributes, stuck };
+    let known = Known { counts, views, attributes };
     let path = view.link(["workflows"]);
     let since = values.get("since").parse::<Timestamp>().ok();
     // The server has no index for some orders, or for an order with a filter.
@@ -121,7 +133,7 @@ pub(super) async fn show(view: View, values: Typed) -> Result<Response, Failure>
             h1 { "Workflows" }
             div.row.end { a.btn href=(view.link(["start-workflow"])) { "Start workflow…" } }
         }
-        (saved_views::tabs(&view, &path, &list, &known.views, known.stuck, total))
+        (saved_views::tabs(&view, &path, &list, &known.views, total))
         (saved_views::forms(&view, &list, &values, &known.views))
         (filter_form(&view, &path, &list, refusal.as_ref(), &known))
         @if values.has("syntax") { (syntax::help(&path, &list)) }
@@ -250,7 +262,7 @@ fn filter_form(
                 div.row {
                     label.sr for="f" { "Filter" }
                     input.code id="f" name="query" size="30" value=(list.query) spellcheck="false" autocomplete="off"
-                        placeholder="WorkflowType = 'OrderPayment' AND StartTime > '2026-03-17T02:00:00+01:00'"
+                        placeholder="WorkflowType = 'OrderPayment' AND StartTime > 'in the last hour'"
                         aria-invalid=[refusal.map(|_| "true")] aria-describedby=[refusal.map(|_| "f-err")];
                     button.btn.go { "Filter" }
                     a.btn.bare href=(list.values().with("syntax", "1").after(path)) { "Filter syntax" }
@@ -293,6 +305,7 @@ fn rows_form(
     let first = list.page * ROWS as usize;
     let limit =
         format!("At most {} workflows, the running ones first", number(download::ROWS_MAX as i64));
+    let selected = Reader::of(view, &known.attributes).with_fixed_times(&list.conditions());
     let older =
         (!found.next_page_token.is_empty()).then(|| list.older(to_hex(&found.next_page_token)));
     html! {
@@ -316,7 +329,7 @@ fn rows_form(
                 // Many columns scroll by themselves, so that the page does not.
                 None => div class=[(list.columns.len() > 1).then_some("tl")] { (table(view, path, list, rows, extra, &known.attributes)) },
             }
-            (bulk::bar(bulk::selection::WORKFLOWS, &list.conditions(), total.filter(|_| certain)))
+            (bulk::bar(bulk::selection::WORKFLOWS, &selected, total.filter(|_| certain)))
             @if !rows.is_empty() {
                 p.row.pad {
                     span.soft { (range(first, rows.len(), total.filter(|_| certain))) }

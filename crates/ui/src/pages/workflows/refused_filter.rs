@@ -3,8 +3,9 @@
 use maud::{Markup, html};
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
 
-use super::counts::groups;
+use super::counts::{STATUSES, groups};
 use crate::api::Failure;
+use crate::listing::STUCK;
 use crate::listing::filter::{Comparison, Filter, quoted};
 use crate::listing::list::List;
 use crate::pages::namespaces::attributes::Attributes;
@@ -64,6 +65,9 @@ impl Refusal {
                 format!("This is no filter: error at character {position}{}", &place[digits..]);
             return Self { text, suggestion: None };
         }
+        if let Some(advice) = advice(message) {
+            return Self { text: advice, suggestion: None };
+        }
         let mut characters = message.chars();
         let first =
             characters.next().map(|first| first.to_uppercase().to_string()).unwrap_or_default();
@@ -81,6 +85,23 @@ impl Refusal {
             }
         }
     }
+}
+
+/// The right form, where the server's message does not name one.
+fn advice(message: &str) -> Option<String> {
+    if let Some((_, time)) = message.split_once("unable to parse datetime ") {
+        return Some(format!(
+            "{time} is no time here. Compare with <, > or BETWEEN, and write '2026-03-17', '2026-03-17 02:00', \
+             '3 hours ago' or 'in the last hour'."
+        ));
+    }
+    if let Some((_, status)) = message.split_once("invalid ExecutionStatus value ") {
+        let statuses = STATUSES.join(", ");
+        return Some(format!("There is no status {status}. There are {statuses}. For stuck workflows, write {STUCK}."));
+    }
+    message.contains("LIKE' not supported").then(|| {
+        "There is no LIKE. Write CONTAINS 'text' or STARTS_WITH 'text', without a percent sign.".to_owned()
+    })
 }
 
 /// Finds out what the server refuses. `None` if it is neither the filter nor the order.

@@ -5,8 +5,7 @@ use proto::steadfast::api::v1::SavedView;
 
 use crate::account::WRITE;
 use crate::component::form::{Typed, buttons, hidden};
-use crate::component::{icon, name};
-use crate::listing::STUCK;
+use crate::component::name;
 use crate::listing::list::{List, Sort};
 use crate::view::View;
 use crate::words::number;
@@ -22,28 +21,20 @@ fn is_shown(saved: &List, list: &List) -> bool {
     List { children: list.children, ..saved.clone() } == list.first_page()
 }
 
-/// The saved views as tabs, after the two that always exist. `stuck_count` is how many workflows are stuck, and `total`
-/// how many the list has.
+/// The saved views as tabs, after the one that always exists. `total` is how many workflows the list has.
 pub(super) fn tabs(
     view: &View,
     path: &str,
     list: &List,
     saved: &[SavedView],
-    stuck_count: Option<i64>,
     total: Option<i64>,
 ) -> Markup {
-    // A child that is stuck keeps its parent waiting.
-    let stuck = List { query: STUCK.to_owned(), children: true, ..List::default() };
     let current = |view: &List| is_shown(view, list).then_some("page");
     let shown = |count: Option<i64>| html! { @if let Some(count) = count { " " span.soft { (number(count)) } } };
     let is_saved = saved.iter().any(|saved| is_shown(&self::list(saved), list));
     html! {
         nav.tabs aria-label="Saved views" {
-            a href=(path) aria-current=[current(&List::default())] { "All" }
-            @let stuck_count = stuck_count.filter(|count| *count > 0);
-            a.(if stuck_count.is_some() { "is-warn" } else { "is-off" }) href=(stuck.address(path)) aria-current=[current(&stuck)] {
-                (icon("s-stuck")) " Stuck" (shown(stuck_count))
-            }
+            a href=(path) aria-current=[current(&List::default())] { "All workflows" }
             @for saved in saved {
                 @let view = self::list(saved);
                 a href=(view.address(path)) aria-current=[current(&view)] {

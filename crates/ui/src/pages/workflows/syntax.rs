@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use crate::listing::list::List;
 
 /// Examples, and what each finds.
-const EXAMPLES: [(&str, &str); 12] = [
+const EXAMPLES: [(&str, &str); 15] = [
     (
         "WorkflowType = 'OrderPayment' AND ExecutionStatus = 'Failed'",
         "Both must hold. Texts have quotes.",
@@ -16,7 +16,10 @@ const EXAMPLES: [(&str, &str); 12] = [
     ),
     ("ExecutionStatus IN ('Failed', 'TimedOut')", "One of several values."),
     ("WorkflowId STARTS_WITH 'order-48'", "The beginning of a text."),
-    ("StartTime > '2026-03-17T02:00:00+01:00'", "Times have a date, a time and a zone."),
+    ("WorkflowId CONTAINS '1009'", "A part of a text, in any letter case."),
+    ("StartTime > 'in the last hour'", "Also '-15m', '2 days ago' or 'yesterday'."),
+    ("StartTime > '2026-03-17 02:00'", "A date, or a date and a time, in your time zone."),
+    ("StartTime > '2026-03-17T02:00:00+01:00'", "A time in another zone."),
     ("CloseTime BETWEEN '2026-03-17T00:00:00Z' AND '2026-03-18T00:00:00Z'", "Between two values."),
     ("ExecutionDuration > '1h30m'", "Spans: 90s, 10m, 1h30m, 10d."),
     ("CloseTime IS NULL", "Those that have not ended. IS NOT NULL is the opposite."),

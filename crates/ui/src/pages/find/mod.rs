@@ -1,0 +1,15 @@
+//! The search box: takes any id, a part of one, or a filter.
+
+mod links;
+mod page;
+mod results;
+
+use crate::account::READ;
+use crate::routes::Routes;
+
+pub(crate) use self::links::{linked, linked_by_keys};
+pub(crate) use self::page::destination;
+
+pub(crate) fn routes() -> Routes {
+    Routes::new().page("/namespaces/{namespace}/find", READ, page::show)
+}
