@@ -6,6 +6,7 @@
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
 
+mod body;
 mod callers;
 mod codec;
 mod connection;

@@ -11,6 +11,7 @@ mod hand_overs;
 mod pipeline;
 mod socket;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::{Caller, Frontend};
@@ -21,8 +22,9 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
+use base::gzip::UnpackError;
 use base::offload;
-use engine::jobs::api::{Batch, Operation, Refusal, outcome};
+use engine::jobs::api::{Batch, Operation, Refusal, operation, outcome};
 use engine::jobs::request::OWN_SESSION;
 use net::wire;
 use serde_json::value::RawValue;
@@ -67,16 +69,16 @@ async fn of_queue(
         let message = format!("a request may have {} bytes", wire::RECEIVE_MAX);
         return refused(&Refusal { code: "too-large".to_owned(), message });
     };
+    let body = match crate::body::decoded(&headers, body).await {
+        Ok(body) => body,
+        Err(error @ UnpackError::TooLarge(_)) => {
+            return refused(&Refusal { code: "too-large".to_owned(), message: error.to_string() });
+        }
+        Err(error) => return refused(&invalid(error)),
+    };
     let key = headers.get("idempotency-key").map(|key| String::from_utf8_lossy(key.as_bytes()));
     let session = key.map(|key| format!("{OWN_SESSION}{name} {queue:?} {key}")).unwrap_or_default();
-    let parse = move || {
-        let arguments =
-            (!body.trim_ascii().is_empty()).then(|| serde_json::from_slice::<&RawValue>(&body));
-        kind_of(&name, arguments.transpose().map_err(invalid)?)
-    };
-    let size =
-        headers.get(header::CONTENT_LENGTH).and_then(|size| size.to_str().ok()?.parse().ok());
-    let kind = match offload::JSON.run(size.unwrap_or(usize::MAX), parse).await {
+    let kind = match offload::JSON.run(body.len(), move || read(&name, &body)).await {
         Ok(kind) => Some(kind),
         Err(refusal) => return refused(&refusal),
     };
@@ -85,6 +87,41 @@ async fn of_queue(
         Some(outcome::Kind::Refusal(refusal)) => refused(&refusal),
         outcome => json(StatusCode::OK, &outcome),
     }
+}
+
+/// Reads the operation with this name from a body. An empty body gives no arguments.
+fn read(name: &str, body: &[u8]) -> Result<operation::Kind, Refusal> {
+    if body.trim_ascii().is_empty() {
+        return kind_of(name, None);
+    }
+    let mended;
+    let arguments: &RawValue = match serde_json::from_slice(body) {
+        Ok(arguments) => arguments,
+        Err(_) => {
+            mended = crate::body::mended(body).map_err(invalid)?;
+            serde_json::from_str(&mended).map_err(invalid)?
+        }
+    };
+    kind_of(name, Some(arguments)).map_err(|refusal| {
+        match wrong_field(name, arguments, &refusal) {
+            Some(field) => invalid(format!("field {field:?}: {}", refusal.message)),
+            None => refusal,
+        }
+    })
+}
+
+/// The first argument that is refused for its value. The parser only says what it expected.
+fn wrong_field(name: &str, arguments: &RawValue, refusal: &Refusal) -> Option<String> {
+    /// In bytes. Larger arguments are not worth a second reading.
+    const SIZE_MAX: usize = 64 << 10;
+    let text = Some(arguments.get()).filter(|text| text.len() <= SIZE_MAX)?;
+    let fields: BTreeMap<String, &RawValue> = serde_json::from_str(text).ok()?;
+    let cause = refusal.message.split(" at line ").next().filter(|it| it.starts_with("invalid "))?;
+    let is_wrong = |field: &(String, &RawValue)| {
+        let alone = serde_json::value::to_raw_value(&BTreeMap::from([field.clone()]));
+        alone.is_ok_and(|it| kind_of(name, Some(&*it)).is_err_and(|it| it.message.starts_with(cause)))
+    };
+    fields.into_iter().find(is_wrong).map(|(field, _)| field)
 }
 
 fn refused(refusal: &Refusal) -> Response {

@@ -123,17 +123,18 @@ fn scalar(kind: &Kind, text: &str) -> Result<Value, String> {
         Kind::Uint64 | Kind::Fixed64 => Value::U64(number(text)?),
         Kind::Float => Value::F32(number(text)?),
         Kind::Double => Value::F64(number(text)?),
-        Kind::Bytes => match super::json::bytes(text) {
+        Kind::Bytes => match super::typed::bytes(text) {
             Some(bytes) => Value::Bytes(bytes.into()),
             None => return Err(format!("\"{text}\" is not in base64")),
         },
         Kind::Enum(known) => Value::EnumNumber(match text.parse() {
             Ok(number) => number,
-            Err(_) => super::json::enum_value(known, text)?.number(),
+            Err(_) => super::typed::enum_value(known, text)?.number(),
         }),
         // Times, durations and similar messages have a text form.
         Kind::Message(known) => {
-            let text = serde_json::Value::String(text.to_owned());
+            let mut text = serde_json::Value::String(text.to_owned());
+            super::typed::canonical(&mut text, known)?;
             let message = DynamicMessage::deserialize(known.clone(), text);
             Value::Message(message.map_err(|error| error.to_string())?)
         }

@@ -5,18 +5,17 @@ use api::message_count::MessageCount;
 use base::descriptors;
 use base::error::WireError;
 use base64::Engine as _;
-use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE, URL_SAFE_NO_PAD};
+use base64::engine::general_purpose::STANDARD;
 use prost::Message;
 use prost_reflect::{
-    DynamicMessage, EnumDescriptor, EnumValueDescriptor, FieldDescriptor, Kind, MapKey,
+    DynamicMessage, FieldDescriptor, Kind, MapKey,
     MessageDescriptor, ReflectMessage, Value as Field,
 };
 use serde_json::{Map, Value};
 
 use super::format::Format;
+use super::typed::{self, PAYLOAD, PAYLOADS, bytes, enum_value};
 
-const PAYLOAD: &str = "temporal.api.common.v1.Payload";
-const PAYLOADS: &str = "temporal.api.common.v1.Payloads";
 const ANY: &str = "google.protobuf.Any";
 /// Marks JSON that comes from a message.
 const MESSAGE_TYPE: &str = "_protoMessageType";
@@ -30,15 +29,25 @@ pub(super) fn read(
     if text.iter().all(u8::is_ascii_whitespace) {
         return Ok(DynamicMessage::new(message.clone()));
     }
-    engine::values::json_tree::check(text)
-        .map_err(|error| format!("the body is too large: {error}"))?;
-    // Anything after the message is ignored.
-    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<Value>();
-    let value = values.next().unwrap_or(Ok(Value::Null));
-    let mut value = value.map_err(|error| error.to_string())?;
+    let mut value = match first_value(text)? {
+        Ok(value) => value,
+        Err(_) => {
+            let mended = crate::body::mended(text)?;
+            first_value(mended.as_bytes())?.map_err(|error| error.to_string())?
+        }
+    };
     let count = &MessageCount::default();
     Reader { shorthand, count }.message(&mut value, message)?;
-    DynamicMessage::deserialize(message.clone(), value).map_err(|error| error.to_string())
+    DynamicMessage::deserialize(message.clone(), &value)
+        .map_err(|error| typed::mistake(&value, message).unwrap_or_else(|| error.to_string()))
+}
+
+/// Anything after the first value is ignored. The outer error says that the text is too large.
+fn first_value(text: &[u8]) -> Result<serde_json::Result<Value>, String> {
+    engine::values::json_tree::check(text)
+        .map_err(|error| format!("the body is too large: {error}"))?;
+    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<Value>();
+    Ok(values.next().unwrap_or(Ok(Value::Null)))
 }
 
 pub(super) fn write(message: &DynamicMessage, format: Format) -> Result<Vec<u8>, String> {
@@ -65,60 +74,6 @@ pub(super) fn write_error(error: &WireError, format: Format) -> Result<Vec<u8>, 
     write(&message.map_err(|error| error.to_string())?, format)
 }
 
-/// Decodes any variant of base64, with or without padding.
-pub(super) fn bytes(text: &str) -> Option<Vec<u8>> {
-    let padded = text.len().is_multiple_of(4);
-    let read = match (text.contains(['-', '_']), padded) {
-        (false, true) => STANDARD.decode(text),
-        (false, false) => STANDARD_NO_PAD.decode(text),
-        (true, true) => URL_SAFE.decode(text),
-        (true, false) => URL_SAFE_NO_PAD.decode(text),
-    };
-    read.ok()
-}
-
-/// A value of an enum by its full or its short name: `UseExisting` for `WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING`.
-///
-/// # Errors
-/// In words, with all valid names.
-pub(super) fn enum_value(
-    known: &EnumDescriptor,
-    name: &str,
-) -> Result<EnumValueDescriptor, String> {
-    if let Some(value) = known.get_value_by_name(name) {
-        return Ok(value);
-    }
-    let prefix = format!("{}_", upper_snake(known.name()));
-    let found = known.values().find(|value| {
-        let short = value.name().strip_prefix(&prefix).map(pascal);
-        short.as_deref() == Some(name)
-    });
-    found.ok_or_else(|| {
-        let names = known.values().map(|value| value.name().to_owned());
-        let names = Vec::from_iter(names.filter(|name| !name.ends_with("_UNSPECIFIED")));
-        format!("\"{name}\" is not a valid value; use one of {}", names.join(", "))
-    })
-}
-
-fn upper_snake(name: &str) -> String {
-    let mut snake = String::new();
-    for letter in name.chars() {
-        if letter.is_ascii_uppercase() && !snake.is_empty() {
-            snake.push('_');
-        }
-        snake.push(letter.to_ascii_uppercase());
-    }
-    snake
-}
-
-fn pascal(name: &str) -> String {
-    let words = name.split('_').map(|word| {
-        let (first, rest) = word.split_at(word.len().min(1));
-        first.to_owned() + &rest.to_ascii_lowercase()
-    });
-    words.collect()
-}
-
 /// Walks over JSON along the definition of its message, and changes the additions into the canonical form.
 #[derive(Clone, Copy)]
 struct Reader<'p> {
@@ -138,7 +93,11 @@ impl Reader<'_> {
                 *value = Value::Object(Map::from_iter([("payloads".to_owned(), list)]));
                 return Ok(());
             }
-            (name, _) if name.starts_with("google.protobuf.") => return Ok(()),
+            (name, value) if name.starts_with("google.protobuf.") => {
+                // The parser refuses what stays wrong, and then its field is named.
+                let _ = typed::canonical(value, message);
+                return Ok(());
+            }
             _ => {}
         }
         self.fields(value, message)
@@ -181,8 +140,10 @@ impl Reader<'_> {
         match kind {
             Kind::Message(message) => self.message(value, message),
             Kind::Enum(known) => {
-                if let Value::String(name) = value {
-                    *name = enum_value(known, name)?.name().to_owned();
+                if let Value::String(name) = value
+                    && let Ok(found) = enum_value(known, name)
+                {
+                    found.name().clone_into(name);
                 }
                 Ok(())
             }

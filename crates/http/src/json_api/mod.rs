@@ -5,6 +5,7 @@
 //! - [`definition`]: the definition, its annotated paths, and how a request finds its RPC.
 //! - [`fields`]: path and query parameters as fields of a message.
 //! - [`json`]: messages as JSON, with payloads in their short form.
+//! - [`typed`]: spans and times in words, and the field that is wrong.
 //! - [`mod@format`]: the form of JSON that a client sends and wants.
 //! - [`headers`]: the headers that are passed on.
 //! - [`openapi`]: the definition as OpenAPI documents.
@@ -19,6 +20,7 @@ mod json;
 mod openapi;
 #[cfg(test)]
 mod tests;
+mod typed;
 
 use std::sync::Arc;
 
@@ -74,7 +76,10 @@ async fn answer(
     let (service, method) = route.names();
     frontend.refuse_before_invoke(service, method, &metadata)?;
     let text = match route.has_body {
-        true => read_body(body).await?,
+        true => {
+            let decoded = crate::body::decoded(&head.headers, read_body(body).await?).await;
+            decoded.map_err(|error| WireError::invalid(error.to_string()))?
+        }
         false => Bytes::new(),
     };
     let query = head.uri.query().unwrap_or_default().to_owned();

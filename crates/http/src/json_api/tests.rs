@@ -139,6 +139,39 @@ fn what_follows_a_message_is_nobodys() {
     }
 }
 
+#[test]
+fn what_people_type_means_the_same_as_the_canonical_form() {
+    let input = message("workflowservice.v1.StartWorkflowExecutionRequest");
+    let read = |text: &str| json::read(text.as_bytes(), &input, true).unwrap();
+    for (typed, canonical) in [
+        (r#"{"workflowRunTimeout": "1.5 Hours"}"#, r#"{"workflowRunTimeout": "5400s"}"#),
+        (r#"{"workflowRunTimeout": "250ms"}"#, r#"{"workflowRunTimeout": "0.25s"}"#),
+        (r#"{"workflowIdConflictPolicy": "use_existing"}"#, r#"{"workflowIdConflictPolicy": 2}"#),
+        ("{“identity”: “it’s me”}", r#"{"identity": "it’s me"}"#),
+    ] {
+        assert_eq!(read(typed), read(canonical), "{typed}");
+    }
+}
+
+#[test]
+fn an_error_names_the_field_and_a_right_form() {
+    let input = message("workflowservice.v1.StartWorkflowExecutionRequest");
+    for (text, field, form) in [
+        (r#"{"input": {"amount": 7}}"#, "input", r#"each argument: [{"amount":7}]"#),
+        (r#"{"input": [1], "workflowRunTimeout": 60}"#, "workflowRunTimeout", r#""3600s""#),
+        (r#"{"retryPolicy": {"initialInterval": "x"}}"#, "retryPolicy.initialInterval", "10 min"),
+        (r#"{"retryPolicy": {"maximumAttempts": 1.5}}"#, "retryPolicy.maximumAttempts", "whole"),
+        (r#"{"taskQueue": "q"}"#, "taskQueue", r#"such as {"name": …}"#),
+        (r#"{"taskqueue": {}}"#, "taskqueue", r#"did you mean "taskQueue"?"#),
+        (r#"{"links": [{}, 1]}"#, "links[1]", "an object"),
+        (r#"{"workflowIdReusePolicy": "x"}"#, "workflowIdReusePolicy", "ALLOW_DUPLICATE"),
+    ] {
+        let error = json::read(text.as_bytes(), &input, true).unwrap_err();
+        assert!(error.starts_with(&format!("field \"{field}\": ")), "{error}");
+        assert!(error.contains(form), "{error}");
+    }
+}
+
 fn plain(data: &str) -> Value {
     json!({"metadata": {"encoding": "anNvbi9wbGFpbg=="}, "data": data})
 }
