@@ -71,7 +71,7 @@ pub fn check_name(name: &str) -> Result<(), Rejection> {
         return Ok(());
     }
     Err(Rejection::InvalidArgument(format!(
-        "A name must begin with a letter or a digit, and have at most {OWN_NAME_MAX} letters, digits and these characters: - _ . @ +"
+        "A name must begin with a letter or a digit, and have at most {OWN_NAME_MAX} letters from A to Z (without accents, so that no two names look alike), digits and these characters: - _ . @ +"
     )))
 }
 

@@ -177,6 +177,8 @@ mod tests {
         let name = "matching.longPollExpirationInterval";
         settings.set(name, &json!("2s")).unwrap();
         assert_eq!(settings.poll_hold_max, Duration::from_secs(2));
+        settings.set(name, &json!("3 Seconds")).unwrap();
+        assert_eq!(settings.poll_hold_max, Duration::from_secs(3));
 
         let before = settings.clone();
         let name = "frontend.enableServerVersionCheck";

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use base::hosts::is_loopback;
 use base::secret::Secret;
+use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, value_parser};
 use http::uri::Authority;
 use lettre::message::Mailbox;
 
@@ -29,12 +29,12 @@ pub(crate) struct AlertFlags {
     alert_webhook_secret: Option<Secret>,
 
     /// Send alerts to this address by e-mail. Repeatable.
-    #[arg(long, help_heading = HEADING, value_name = "ADDRESS")]
+    #[arg(long, help_heading = HEADING, value_name = "ADDRESS", value_parser = parse_mailbox)]
     #[arg(env = "STEADFAST_ALERT_EMAIL", value_delimiter = ',')]
     alert_email: Vec<Mailbox>,
 
     /// The sender of these e-mails.
-    #[arg(long, help_heading = HEADING, value_name = "ADDRESS")]
+    #[arg(long, help_heading = HEADING, value_name = "ADDRESS", value_parser = parse_mailbox)]
     #[arg(env = "STEADFAST_ALERT_EMAIL_FROM")]
     alert_email_from: Option<Mailbox>,
 
@@ -76,7 +76,7 @@ pub(crate) struct AlertFlags {
 
     /// Report a disk of which less than this is free. Default: 10.
     #[arg(long, help_heading = HEADING, value_name = "PERCENT", env = "STEADFAST_ALERT_DISK_FREE")]
-    #[arg(value_parser = value_parser!(u8).range(0..=100))]
+    #[arg(value_parser = parse_percent)]
     alert_disk_free: Option<u8>,
 
     /// Do not report problems with this reason, such as Failed or Backlog. Repeatable.
@@ -154,8 +154,41 @@ impl AlertFlags {
     }
 }
 
+fn parse_percent(text: &str) -> Result<u8, &'static str> {
+    let percent = prose::typed::percent::<u8>(text).filter(|percent| *percent <= 100);
+    percent.ok_or("must be a whole number from 0 to 100, such as 10 or 10%")
+}
+
+/// E-mail's own syntax wants quotes around a name with a comma, a colon or brackets. People leave them out.
+fn parse_mailbox(text: &str) -> Result<Mailbox, &'static str> {
+    let with_any_name = || {
+        let (name, address) = text.trim().strip_suffix('>')?.rsplit_once('<')?;
+        let name = Some(prose::typed::tidy(name)).filter(|name| !name.contains(['<', '>']))?;
+        Some(Mailbox::new(Some(name).filter(|name| !name.is_empty()), address.trim().parse().ok()?))
+    };
+    let mailbox = text.trim().parse::<Mailbox>().ok().or_else(with_any_name);
+    mailbox.ok_or("must be an address such as ops@example.com or Ops <ops@example.com>")
+}
+
 fn parse_reason(text: &str) -> Result<String, String> {
     let all = reasons();
-    let found = all.iter().find(|reason| reason.eq_ignore_ascii_case(text));
+    let found = all.iter().find(|reason| reason.eq_ignore_ascii_case(text.trim()));
     found.cloned().ok_or_else(|| format!("must be one of {}", all.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_sender_needs_no_quotes() {
+        for text in ["Ops, Zoë <o@example.com>", "“Ops, Zoë” <o@example.com> "] {
+            let Mailbox { name, email } = parse_mailbox(text).unwrap();
+            assert_eq!(name.as_deref(), Some("Ops, Zoë"));
+            assert_eq!(email.to_string(), "o@example.com");
+        }
+        for text in ["Ops", "A <a@example.com>, B <b@example.com>"] {
+            assert!(parse_mailbox(text).is_err(), "{text}");
+        }
+    }
 }

@@ -5,11 +5,10 @@ use std::time::Duration;
 use access::{ANONYMOUS, FIRST_ADMIN_AUTHOR, NEXUS_HANDLER};
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
-use jiff::civil::DateTime;
-use jiff::tz::TimeZone;
 use telemetry::audit::{VARIOUS, action};
 
 use super::Remote;
+use super::calling::parse_time;
 use super::span::parse_span;
 
 /// How long the audit log keeps its entries by default.
@@ -136,13 +135,4 @@ fn parse_action(text: &str) -> Result<String, String> {
         meant = vec!["TerminateWorkflowExecution", action::SIGN_IN];
     }
     Err(format!("give the whole name of an action, such as {}", meant.join(", ")))
-}
-
-fn parse_time(text: &str) -> Result<Timestamp, String> {
-    let local = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::system()).ok();
-    let ago = || Timestamp::now().checked_sub(parse_span(text).ok()?).ok();
-    let time = text.parse().ok().or_else(|| Some(local()?.timestamp())).or_else(ago);
-    time.ok_or_else(|| {
-        "give a span before now, such as 2h, or a time, such as 2026-03-17T04:00".to_owned()
-    })
 }

@@ -38,6 +38,7 @@ const RENAMED: [(&str, &str); 7] = [
 /// A level, or a filter by module such as `warn,steadfast_node::shard=debug`.
 pub(super) fn parse(text: &str) -> Result<String, String> {
     const LEVELS: [&str; 7] = ["trace", "debug", "info", "warn", "error", "never", "off"];
+    let text = Vec::from_iter(text.split(',').map(with_own_level)).join(",");
     // The filter takes a misspelt level for the name of a module, and then nothing else is logged.
     let is_known =
         |part: &str| part.contains('=') || LEVELS.contains(&part.to_ascii_lowercase().as_str());
@@ -46,12 +47,26 @@ pub(super) fn parse(text: &str) -> Result<String, String> {
         // At these levels, libraries log a line for each frame of each connection.
         "debug" => "info,steadfast=debug",
         "trace" => "info,steadfast=trace",
-        _ => text,
+        _ => &text,
     };
     match filter.parse::<Targets>() {
         Ok(_) if text.split(',').all(is_known) => Ok(Vec::from_iter(filter.split(',').map(with_present_path)).join(",")),
         _ => Err("must be debug, info, warn, error, never, or a filter by module such as warn,steadfast_node::shard=debug".to_owned()),
     }
+}
+
+/// Other programs have other names for the levels: `warning` becomes `warn`.
+fn with_own_level(directive: &str) -> String {
+    let directive = directive.trim();
+    let (module, level) = directive.split_at(directive.rfind('=').map_or(0, |at| at + 1));
+    let level = match level.to_ascii_lowercase().as_str() {
+        "warning" => "warn",
+        "information" | "notice" => "info",
+        "err" | "fatal" | "critical" => "error",
+        "none" | "silent" => "off",
+        _ => level,
+    };
+    format!("{module}{level}")
 }
 
 /// `steadfast::shard=debug` becomes `steadfast_node::shard=debug`.
@@ -67,6 +82,13 @@ fn with_present_path(directive: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn levels_have_the_names_of_other_programs_too() {
+        for (given, filter) in [("WARNING", "warn"), ("fatal, hyper=Warning", "error,hyper=warn")] {
+            assert_eq!(super::parse(given).as_deref(), Ok(filter));
+        }
+    }
+
     #[test]
     fn a_filter_finds_modules_in_other_crates() {
         let given = "warn,steadfast::shard::step=debug,steadfast::grpc=info,steadfast::alerts=info";

@@ -42,12 +42,15 @@ impl Setting for bool {
     }
 }
 
-/// Text such as `"1m30s"`, or a number of seconds.
+/// Text such as `"1m30s"` or `"2 Days"`, or a number of seconds.
 impl Setting for Duration {
     fn read(value: &Value) -> Result<Self, Expected> {
+        // Go's syntax comes first: it also has units in any order.
         let of_text = || {
-            let nanos = duration::parse(value.as_str()?)?;
-            u64::try_from(nanos).ok().map(Self::from_nanos)
+            let text = value.as_str()?;
+            let nanos = duration::parse(text).and_then(|nanos| u64::try_from(nanos).ok());
+            let span = nanos.map(Self::from_nanos).or_else(|| prose::typed::span(text).ok())?;
+            i64::try_from(span.as_nanos()).is_ok().then_some(span)
         };
         value.as_u64().map(Self::from_secs).or_else(of_text).ok_or("a time such as \"10s\"")
     }

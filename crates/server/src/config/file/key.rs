@@ -61,6 +61,10 @@ impl<'c> Key<'c> {
         self.is_repeatable() && self.value_name().starts_with("KEY=")
     }
 
+    pub(super) fn takes_percent(self) -> bool {
+        self.value_name() == "PERCENT"
+    }
+
     pub(super) fn takes_json(self) -> bool {
         self.value_name().ends_with("=JSON")
     }

@@ -52,6 +52,7 @@ pub(super) struct Mistake {
 /// # Errors
 /// The first mistake in the text.
 pub(super) fn parse(text: &str, start: &Command) -> Result<Vec<Setting>, Mistake> {
+    let text = &with_plain_quotes(text);
     let checker = start.clone().mut_args(|flag| flag.env(None));
     let keys = Key::all(start).collect();
     let mut reader = Reader { text, keys, checker, settings: Vec::new() };
@@ -74,6 +75,25 @@ pub(super) fn parse(text: &str, start: &Command) -> Result<Vec<Setting>, Mistake
         }
     }
     Ok(reader.settings)
+}
+
+/// Mends curly quotes and no-break spaces, but only in lines at which the parser stops. So a valid text stays as it is.
+fn with_plain_quotes(text: &str) -> String {
+    /// Each line costs a run of the parser.
+    const LINES_MAX: usize = 200;
+    let mut text = text.to_owned();
+    for _ in 0..LINES_MAX {
+        let Some(wrong) = DeTable::parse(&text).err().and_then(|error| error.span()) else { break };
+        let (before, after) = text.split_at(text.floor_char_boundary(wrong.start));
+        let start = before.rfind('\n').map_or(0, |at| at + 1);
+        let end = before.len() + after.find('\n').unwrap_or(after.len());
+        let line = prose::typed::plain_quotes(&text[start..end]).into_owned();
+        if line == text[start..end] {
+            break;
+        }
+        text.replace_range(start..end, &line);
+    }
+    text
 }
 
 /// The keys of the flags that an error asks for.
@@ -108,6 +128,7 @@ impl<'r> Reader<'r> {
                 integer(digits).map_or_else(|| digits.to_string(), |number| number.to_string())
             }
             (Type::String, DeValue::String(text)) => text.to_string(),
+            (Type::Integer, DeValue::String(text)) if key.takes_percent() => text.to_string(),
             (expected, _) => {
                 let expected = match expected {
                     Type::Boolean => "true or false, without quotes",
