@@ -2,7 +2,6 @@
 
 use maud::{Markup, html};
 use proto::temporal::api::common::v1::{Payload, Payloads};
-use serde::de::IgnoredAny;
 
 use super::failed_call::full_stop;
 use super::form::Typed;
@@ -117,12 +116,15 @@ impl Typed {
                 let error =
                     "This is empty, but later arguments are not. Write null to send nothing here.";
                 self.wrong(&id(index), error);
-            } else if let Err(error) = serde_json::from_str::<IgnoredAny>(&text) {
-                let error =
-                    format!("This is not JSON: {error}. A text needs quotes. Nothing was sent.");
-                self.wrong(&id(index), error);
+                continue;
             }
-            let mut payload = payload::json(text);
+            let mut payload = match prose::typed::json(&text) {
+                Ok(json) => payload::json(json.into_owned()),
+                Err(mistake) => {
+                    self.wrong(&id(index), mistake.sentence());
+                    continue;
+                }
+            };
             // A changed value is still of the type that it was, for example a protobuf message as JSON.
             let is_json = |it: &&Payload| {
                 it.metadata.get("encoding").is_some_and(|encoding| encoding.starts_with(b"json/"))

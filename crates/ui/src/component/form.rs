@@ -6,9 +6,9 @@ use std::str::FromStr;
 use axum::extract::{self, FromRequest};
 use axum::http::Method;
 use axum::response::{IntoResponse as _, Response};
-use jiff::civil::DateTime;
-use jiff::{SpanRelativeTo, Timestamp};
+use jiff::Timestamp;
 use maud::{Markup, Render, html};
+use prose::typed::{self, Mistake};
 use proto::Request;
 use uuid::Uuid;
 
@@ -98,20 +98,32 @@ impl Typed {
 
     /// A number, or `None` if the field is empty. Anything else is an error at the field.
     pub(crate) fn number<T: FromStr>(&mut self, name: &str) -> Option<T> {
-        self.read(name, "This must be a number.", |text| text.parse().ok())
+        self.read(name, "This must be a number, such as 1500.", typed::number)
     }
 
     /// A span such as `10 min` or `72h`, or `None` if the field is empty.
     pub(crate) fn span(&mut self, name: &str) -> Option<proto::Duration> {
-        self.read(name, "This must be a time span, such as 90 s, 10 min, 12 h or 3 days.", span)
+        self.understood(name, span)
     }
 
     /// A time in the visitor's zone, or `None` if the field is empty.
     pub(crate) fn time(&mut self, name: &str, view: &View) -> Option<Timestamp> {
-        self.read(name, "This must be a date and a time, such as 2026-03-17T04:00.", |text| {
-            let time = text.parse::<DateTime>().ok()?.to_zoned(view.zone.clone()).ok()?;
-            Some(time.timestamp())
-        })
+        self.understood(name, |text| typed::moment(text, view.now, &view.zone))
+    }
+
+    /// Valid JSON as it was typed, so that large numbers keep their digits, or `None` if the field is empty.
+    pub(crate) fn json(&mut self, name: &str) -> Option<String> {
+        self.understood(name, |text| typed::json(text).map(String::from))
+    }
+
+    /// As [`Typed::read`], for a parser that says itself what is wrong.
+    pub(crate) fn understood<T>(
+        &mut self,
+        name: &str,
+        parse: impl Fn(&str) -> Result<T, Mistake>,
+    ) -> Option<T> {
+        let read = Some(self.get(name)).filter(|text| !text.is_empty()).map(parse)?;
+        read.inspect_err(|mistake| self.wrong(name, mistake.sentence())).ok()
     }
 
     /// The value of a field, or `None` if it is empty. If `parse` cannot read it, that is an error at the field.
@@ -353,12 +365,10 @@ pub(crate) fn hidden<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) ->
     html! { @for (name, value) in pairs { input type="hidden" name=(name) value=(value); } }
 }
 
-/// A span as people write it: `90 s`, `1h30m`, `3 days`.
-fn span(text: &str) -> Option<proto::Duration> {
-    let span = text.parse::<jiff::Span>().ok()?;
-    let span = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-    let (seconds, nanos) = (span.as_secs(), span.subsec_nanos());
-    (seconds >= 0 && nanos >= 0).then_some(proto::Duration { seconds, nanos })
+fn span(text: &str) -> Result<proto::Duration, Mistake> {
+    // No span that is read is too long for these types.
+    let span = typed::span(text)?;
+    Ok(proto::Duration { seconds: span.as_secs() as i64, nanos: span.subsec_nanos() as i32 })
 }
 
 /// The text of a field for a span. [`Typed::span`] reads the same span from it.
@@ -398,11 +408,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_read_as_people_write_them() {
-        let seconds = |text| span(text).map(|span| span.seconds);
-        let read = ["90 s", "10 min", "1 h 30 min", "1h30m", "72h", "3 days", "PT5M"].map(seconds);
-        assert_eq!(read, [90, 600, 5400, 5400, 259_200, 259_200, 300].map(Some));
-        assert_eq!(["", "soon", "5", "-5 min", "1 month"].map(seconds), [None; 5]);
+    fn a_mistake_is_said_at_its_field() {
+        let mut typed = Typed::new([("delay", "5".to_owned()), ("data", "{a: 1}".to_owned())]);
+        assert_eq!((typed.span("delay"), typed.json("data")), (None, None));
+        assert!(typed.error("delay").is_some_and(|error| error.contains("has no unit")));
+        assert!(typed.error("data").is_some_and(|error| error.starts_with("This is not JSON")));
+        assert_eq!(typed.error(""), None);
     }
 
     #[test]
@@ -410,7 +421,7 @@ mod tests {
         for (seconds, nanos) in [(0, 0), (1, 0), (90, 0), (3600, 0), (86_400, 0), (2, 500_000_000)]
         {
             let given = proto::Duration { seconds, nanos };
-            assert_eq!(span(&span_field(Some(&given))), Some(given));
+            assert_eq!(span(&span_field(Some(&given))), Ok(given));
         }
     }
 }

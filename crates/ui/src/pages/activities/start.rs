@@ -29,7 +29,7 @@ fn refused(typed: &mut Typed, failure: &Failure) {
 
 fn minutes(typed: &mut Typed, name: &str) -> Option<proto::Duration> {
     let minutes = typed.read(name, "This must be a number.", |text| {
-        text.parse::<f64>().ok().filter(|number| (0.0..1e9).contains(number))
+        prose::typed::number::<f64>(text).filter(|number| (0.0..1e9).contains(number))
     })?;
     let seconds = minutes * 60.0;
     Some(proto::Duration { seconds: seconds as i64, nanos: (seconds.fract() * 1e9) as i32 })

@@ -121,7 +121,7 @@ pub(super) async fn change(view: View, mut typed: Typed) -> Result<Response, Fai
     let name = view.part(3);
     let Some(action) = Action::read(typed.get("do")) else { return show(view, typed).await };
     let percentage = typed.read("percentage", "This must be between 0 and 100.", |text| {
-        text.parse::<f32>().ok().filter(|percentage| (0.0..=100.0).contains(percentage))
+        prose::typed::percent::<f32>(text).filter(|percentage| (0.0..=100.0).contains(percentage))
     });
     if typed.is_fine()
         && let Err(failure) = apply(&view, action, &name, percentage, &typed).await

@@ -4,7 +4,6 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::SendEventsRequest;
 use serde_json::json;
-use serde_json::value::RawValue;
 
 use super::event;
 use crate::api::Failure;
@@ -46,10 +45,10 @@ async fn show(view: &View, typed: &Typed) -> Response {
 
 pub(super) async fn send(view: View, mut typed: Typed) -> Response {
     let (name, id) = (json!(typed.required("name")), json!(request_id(&typed)));
-    // The text goes on as it is, so that large numbers keep their digits.
-    let data =
-        typed.read("data", "This must be JSON.", |text| RawValue::from_string(text.into()).ok());
-    let data = data.as_ref().map_or("{}", |data| data.get());
+    let data = typed.json("data").unwrap_or_else(|| "{}".to_owned());
+    if !data.trim_start().starts_with('{') {
+        typed.wrong("data", r#"This must be a JSON object, such as {"order": 7}."#);
+    }
     let request = SendEventsRequest {
         namespace: view.namespace.clone(),
         json: format!(r#"{{"name":{name},"id":{id},"data":{data}}}"#),

@@ -34,9 +34,10 @@ async fn show(view: &View, typed: &Typed) -> Response {
 }
 
 pub(super) async fn add(view: View, mut typed: Typed) -> Response {
+    typed.required("data");
     let job = NewJob {
         name: typed.required("name"),
-        data: Some(Json { text: typed.required("data") }),
+        data: typed.json("data").map(|text| Json { text }),
         attempts: typed.number("attempts").unwrap_or_default(),
         delay_ms: span(typed.span("delay").as_ref()).as_millis().try_into().unwrap_or(u64::MAX),
         ..NewJob::default()

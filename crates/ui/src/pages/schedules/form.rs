@@ -12,7 +12,7 @@ use proto::temporal::api::workflowservice::v1::{CreateScheduleRequest, UpdateSch
 
 use super::page::OVERLAPS;
 use super::spec::lines;
-use super::{describe, started};
+use super::{describe, rules, started};
 use crate::api::Failure;
 use crate::component::form::{Typed, buttons, span_field, time_field};
 use crate::frame::{Page, Place};
@@ -169,14 +169,17 @@ async fn schedule(
 
 fn times(view: &View, typed: &mut Typed, spec: &mut ScheduleSpec) {
     let rules = typed.get("rules").replace("\r\n", "\n");
-    if lines(spec).is_some_and(|lines| lines != rules) {
+    if let Some(saved) = lines(spec).filter(|saved| *saved != rules) {
         spec.structured_calendar.clear();
         spec.interval.clear();
-        let rules = rules.lines().map(str::trim).filter(|rule| !rule.is_empty());
-        spec.cron_string = rules.map(str::to_owned).collect();
+        spec.cron_string = rules::cron_strings(typed, &saved);
     }
     if typed.get("zone") != spec.timezone_name {
-        typed.get("zone").clone_into(&mut spec.timezone_name);
+        spec.timezone_name = match typed.get("zone") {
+            // Temporal's API has this name, which is no zone of IANA.
+            "Local" => "Local".to_owned(),
+            _ => typed.understood("zone", prose::typed::zone_name).unwrap_or_default(),
+        };
         spec.timezone_data.clear();
     }
     let mut moment = |name, old: Option<&proto::Timestamp>| {
@@ -198,7 +201,7 @@ async fn page(view: &View, existing: Option<(&str, &Schedule)>, typed: &Typed) -
         None => ("New schedule".to_owned(), "Create".to_owned(), view.link(["schedules"])),
     };
     let spec = existing.and_then(|(_, schedule)| schedule.spec.as_ref());
-    let has_lines = spec.is_none_or(|spec| lines(spec).is_some());
+    let saved = spec.map_or(Some(String::new()), lines);
     let excluded = spec.map_or(0, |spec| spec.exclude_structured_calendar.len());
     let arguments = existing.map_or(&[][..], |(_, schedule)| arguments(schedule));
     let arguments = view.decoded(arguments).await;
@@ -211,8 +214,9 @@ async fn page(view: &View, existing: Option<(&str, &Schedule)>, typed: &Typed) -
             div.flow {
                 @if existing.is_none() { (typed.text("id", "Schedule id", "")) }
                 @else { input type="hidden" name="token" value=(typed.get("token")); }
-                @if has_lines {
+                @if let Some(saved) = &saved {
                     (typed.area("rules", "When", 4, rules_help()))
+                    (rules::questions(view, typed, saved))
                 } @else {
                     p.note { "The times of this schedule cannot be shown here. They stay as they are." }
                 }
@@ -241,7 +245,7 @@ async fn page(view: &View, existing: Option<(&str, &Schedule)>, typed: &Typed) -
 
 fn rules_help() -> Markup {
     html! {
-        "One rule on each line: " code { "@every 15m" } ", or minute, hour, day, month and weekday, such as "
-        code { "30 5 * * 1-5" } " for Monday to Friday at 05:30."
+        "One rule on each line: " code { "every 15 minutes" } ", " code { "Monday to Friday at 05:30" }
+        ", or minute, hour, day, month and weekday, such as " code { "30 5 * * 1-5" } "."
     }
 }

@@ -6,6 +6,7 @@ mod list;
 mod month;
 mod page;
 mod row;
+mod rules;
 mod runs;
 mod spec;
 

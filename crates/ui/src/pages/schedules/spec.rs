@@ -8,7 +8,7 @@ use proto::temporal::api::schedule::v1::{
     IntervalSpec, Range, ScheduleSpec, StructuredCalendarSpec,
 };
 
-const MONTHS: [&str; 12] = [
+pub(super) const MONTHS: [&str; 12] = [
     "January",
     "February",
     "March",
@@ -24,7 +24,7 @@ const MONTHS: [&str; 12] = [
 ];
 
 /// The first day of the week is Monday, as in most calendars. The API counts from Sunday.
-const DAYS: [&str; 7] =
+pub(super) const DAYS: [&str; 7] =
     ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
 /// How many times of a day are listed one by one.
@@ -146,7 +146,7 @@ impl Sets {
     }
 }
 
-fn values(ranges: &[Range]) -> Vec<i32> {
+pub(super) fn values(ranges: &[Range]) -> Vec<i32> {
     /// Years are the largest values.
     const MAX: i32 = 3000;
     let mut values = Vec::new();
