@@ -5,14 +5,20 @@
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
 
 use base::clock::wall_time;
 use ring::digest::{Context, Digest, SHA256};
 use store::{Check, SqliteStore, StoreError};
 
+use super::counts::Counts;
 use super::error::MoveError;
 use super::new_file::NewFile;
+use super::place::size_of_database;
+use super::progress::{Progress, Total, Watched};
 
 /// The trailer has this text, then the SHA-256 of all before the trailer, then zeros.
 const TRAILER_START: &[u8] = b"steadfast backup 1\n";
@@ -20,23 +26,68 @@ const TRAILER_START: &[u8] = b"steadfast backup 1\n";
 const TRAILER_BYTES: usize = 1024;
 /// Where a database says whether it has a write-ahead log, and the value if so.
 const LOG_MODE: (usize, u8) = (18, 2);
+/// Between two looks at the size of a copy.
+const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+/// What the copy of a database has.
+#[derive(Debug)]
+pub struct Copied {
+    pub check: Check,
+    /// `None` if this version cannot read it, as before an upgrade.
+    pub counts: Option<Counts>,
+}
+
+impl Copied {
+    /// Whether the original has damaged executions.
+    pub fn is_damaged(&self) -> bool {
+        self.check.gaps + self.check.orphans + self.check.doubles > 0
+    }
+}
 
 /// Copies a database that a server may be using. Returns what the backup has.
 ///
 /// # Errors
 /// Then `file` is as it was before.
-pub fn back_up(database: &Path, file: &Path, may_overwrite: bool) -> Result<Check, MoveError> {
+pub fn back_up(
+    database: &Path,
+    file: &Path,
+    may_overwrite: bool,
+    progress: &dyn Progress,
+) -> Result<Copied, MoveError> {
     let new = NewFile::create(file, may_overwrite)?;
-    let copied = SqliteStore::copy(database, new.partial())?;
-    let check = copied.ok_or_else(|| MoveError::NoStore(database.display().to_string()))?;
-    seal(new.file()).map_err(MoveError::of_file(file))?;
+    let copy = copy(database, new.partial(), progress)?;
+    let copy = copy.ok_or_else(|| MoveError::NoStore(database.display().to_string()))?;
+    seal(new.file(), progress).map_err(MoveError::of_file(file))?;
     new.finish()?;
-    Ok(check)
+    Ok(copy)
+}
+
+/// `None` if there is no database.
+fn copy(from: &Path, to: &Path, progress: &dyn Progress) -> Result<Option<Copied>, StoreError> {
+    progress.begin("Copying and checking", Total::About(size_of_database(from)));
+    // SQLite copies in one statement, so only the size of the new file tells how far it is.
+    let copied = std::thread::scope(|scope| {
+        let (_copying, ended) = channel::<()>();
+        scope.spawn(move || {
+            while ended.recv_timeout(LOOK_AGAIN_AFTER) == Err(RecvTimeoutError::Timeout) {
+                progress.reach(size_of_database(to));
+            }
+        });
+        SqliteStore::copy(from, to)
+    });
+    let Some(check) = copied? else { return Ok(None) };
+    progress.begin("Counting", Total::Unmeasured);
+    let mut counts = Counts::default();
+    let counted = SqliteStore::dump(to, false, &mut |part| {
+        counts.add(&part);
+        ControlFlow::Continue(())
+    });
+    Ok(Some(Copied { check, counts: counted.is_ok().then_some(counts) }))
 }
 
 #[derive(Debug)]
 pub struct Restored {
-    pub check: Check,
+    pub copy: Copied,
     /// The new names of the files that were in the database's place.
     pub kept: Vec<PathBuf>,
 }
@@ -45,9 +96,14 @@ pub struct Restored {
 ///
 /// # Errors
 /// A server has the database, it has data and `may_replace` is false, or the backup is damaged. Nothing has changed then.
-pub fn restore(file: &Path, database: &Path, may_replace: bool) -> Result<Restored, MoveError> {
+pub fn restore(
+    file: &Path,
+    database: &Path,
+    may_replace: bool,
+    progress: &dyn Progress,
+) -> Result<Restored, MoveError> {
     let refused = |problem: &str| MoveError::Refused(format!("{} {problem}", file.display()));
-    let is_sound = File::open(file).and_then(|file| is_sound(&file));
+    let is_sound = File::open(file).and_then(|file| is_sound(&file, progress));
     if !is_sound.map_err(MoveError::of_file(file))? {
         return Err(refused("is damaged: its checksum is wrong; use another backup"));
     }
@@ -67,8 +123,8 @@ pub fn restore(file: &Path, database: &Path, may_replace: bool) -> Result<Restor
         )));
     }
     let new = NewFile::beside(place.file(), true)?;
-    let check = match SqliteStore::copy(file, new.partial()) {
-        Ok(Some(check)) => check,
+    let copy = match copy(file, new.partial(), progress) {
+        Ok(Some(copy)) => copy,
         Ok(None) => return Err(refused("is empty; use another backup")),
         Err(StoreError::Corrupt { cause, .. }) => {
             return Err(refused(&format!("is damaged, or is no backup: {cause}")));
@@ -79,12 +135,12 @@ pub fn restore(file: &Path, database: &Path, may_replace: bool) -> Result<Restor
     let now = jiff::Timestamp::from_nanosecond(wall_time().0.into()).unwrap_or_default();
     let suffix = now.strftime(".replaced-%Y%m%d-%H%M%S%.3f").to_string();
     let kept = place.replace(new.partial(), &suffix).map_err(MoveError::of_file(database))?;
-    Ok(Restored { check, kept })
+    Ok(Restored { copy, kept })
 }
 
 /// Appends the trailer.
-fn seal(mut file: &File) -> io::Result<()> {
-    file.write_all(&trailer(&checksum(file, u64::MAX)?))
+fn seal(mut file: &File, progress: &dyn Progress) -> io::Result<()> {
+    file.write_all(&trailer(&checksum(file, file.metadata()?.len(), progress)?))
 }
 
 fn trailer(sum: &Digest) -> Vec<u8> {
@@ -94,7 +150,7 @@ fn trailer(sum: &Digest) -> Vec<u8> {
 }
 
 /// False if the pages of a database are followed by anything but their trailer. SQLite checks all other files.
-fn is_sound(mut file: &File) -> io::Result<bool> {
+fn is_sound(mut file: &File, progress: &dyn Progress) -> io::Result<bool> {
     let mut header = Vec::new();
     file.take(100).read_to_end(&mut header)?;
     let length = file.metadata()?.len();
@@ -108,7 +164,7 @@ fn is_sound(mut file: &File) -> io::Result<bool> {
     let mut rest = Vec::new();
     file.seek(SeekFrom::Start(pages))?;
     file.take(TRAILER_BYTES as u64 + 1).read_to_end(&mut rest)?;
-    Ok(rest == trailer(&checksum(file, pages)?))
+    Ok(rest == trailer(&checksum(file, pages, progress)?))
 }
 
 /// By <https://www.sqlite.org/fileformat.html#the_database_header>. `None` if this is no such header.
@@ -122,10 +178,11 @@ fn bytes_of_pages(header: &[u8]) -> Option<u64> {
 }
 
 /// Over the first bytes of a file.
-fn checksum(mut file: &File, length: u64) -> io::Result<Digest> {
+fn checksum(mut file: &File, length: u64, progress: &dyn Progress) -> io::Result<Digest> {
     file.rewind()?;
-    let (mut rest, mut buffer, mut sum) =
-        (file.take(length), vec![0; 1 << 20], Context::new(&SHA256));
+    progress.begin("Computing the checksum", Total::Bytes(length));
+    let mut rest = Watched::new(file.take(length), |bytes| progress.reach(bytes));
+    let (mut buffer, mut sum) = (vec![0; 1 << 20], Context::new(&SHA256));
     loop {
         match rest.read(&mut buffer)? {
             0 => return Ok(sum.finish()),

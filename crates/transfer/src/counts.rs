@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use engine::events::event_bus::is_sent_event;
 use engine::execution::Kind;
+use engine::jobs::{is_job_row, is_queue_row};
 use node::registry::{Entry as _, namespaces};
 use store::Part;
 
@@ -12,17 +14,36 @@ use store::Part;
 pub struct Counts {
     /// How many are open and closed, by the number of their kind.
     executions: BTreeMap<u8, (u64, u64)>,
-    records: u64,
+    /// The kind of the execution whose rows come now.
+    owner: Option<Kind>,
+    pub job_queues: u64,
+    pub jobs: u64,
+    /// Without the server's own events.
+    pub events: u64,
+    pub records: u64,
     record_bytes: u64,
-    namespaces: u64,
+    pub namespaces: u64,
     other_entries: u64,
-    audit_entries: u64,
+    pub audit_entries: u64,
 }
 
 impl Counts {
+    /// How many executions of a kind are open and closed.
+    pub fn of(&self, kind: Kind) -> (u64, u64) {
+        self.executions.get(&kind.number()).copied().unwrap_or_default()
+    }
+
     pub fn add(&mut self, part: &Part) {
         match part {
-            Part::Note(..) | Part::Epoch(..) | Part::OwnedRow(..) => {}
+            Part::Note(..) | Part::Epoch(..) => {}
+            Part::OwnedRow(key, value) => match self.owner {
+                Some(Kind::QueueSet) => {
+                    self.job_queues += u64::from(is_queue_row(key));
+                    self.jobs += u64::from(is_job_row(key));
+                }
+                Some(Kind::EventBus) => self.events += u64::from(is_sent_event(key, value)),
+                _ => {}
+            },
             Part::Entry(key, _) => match key.strip_prefix(namespaces::Entry::PREFIX) {
                 // Nobody has created the system's namespace, so nobody expects it in the count.
                 Some(id) if id.parse() != Ok(namespaces::SYSTEM_ID) => self.namespaces += 1,
@@ -30,6 +51,7 @@ impl Counts {
             },
             Part::Audit(_) => self.audit_entries += 1,
             Part::Execution(execution) => {
+                self.owner = Kind::of(execution.key.kind);
                 let (open, closed) = self.executions.entry(execution.key.kind).or_default();
                 *(if execution.row.close_time.is_none() { open } else { closed }) += 1;
             }
@@ -53,8 +75,15 @@ impl fmt::Display for Counts {
                 Some(Kind::Schedule) => "schedules",
                 Some(Kind::NexusOperation) => "Nexus operations",
                 Some(Kind::BatchOperation) => "batch operations",
-                Some(Kind::QueueSet) => "sets of job queues",
-                Some(Kind::EventBus) => "event buses",
+                Some(Kind::QueueSet) => {
+                    line("job queues", &self.job_queues)?;
+                    line("jobs", &self.jobs)?;
+                    continue;
+                }
+                Some(Kind::EventBus) => {
+                    line("events", &self.events)?;
+                    continue;
+                }
                 Some(Kind::FunctionRun) => "function runs",
                 None => "of a newer version",
             };

@@ -12,6 +12,7 @@ use super::format::Writer;
 use super::new_file::NewFile;
 use super::notes::UNFINISHED;
 use super::place::Place;
+use super::progress::{Progress, Watched};
 
 /// Exports to a file, or to the standard output. With `is_live`, servers may use the store.
 ///
@@ -22,15 +23,23 @@ pub async fn export(
     file: Option<&Path>,
     is_live: bool,
     may_overwrite: bool,
+    progress: &dyn Progress,
 ) -> Result<Counts, MoveError> {
-    let Some(file) = file else { return write(place, is_live, stdout().lock()).await };
+    let Some(file) = file else { return write(place, is_live, stdout().lock(), progress).await };
     let new = NewFile::create(file, may_overwrite)?;
-    let counts = write(place, is_live, new.file()).await?;
+    let counts = write(place, is_live, new.file(), progress).await?;
     new.finish()?;
     Ok(counts)
 }
 
-async fn write(place: &Place, is_live: bool, out: impl Write) -> Result<Counts, MoveError> {
+async fn write(
+    place: &Place,
+    is_live: bool,
+    out: impl Write,
+    progress: &dyn Progress,
+) -> Result<Counts, MoveError> {
+    progress.begin("Exporting", place.size());
+    let out = Watched::new(out, |bytes| progress.reach(bytes));
     let (mut writer, mut counts, mut journal) =
         (Writer::new(out), Counts::default(), Journal::default());
     let mut written = Ok(());

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
-use std::io::{BufRead, BufReader, Seek as _, stdin};
+use std::io::{BufRead, BufReader, Read, Seek as _, stdin};
 use std::mem::take;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -24,6 +24,7 @@ use super::error::MoveError;
 use super::format::{FormatError, Reader};
 use super::notes::{OF_EXPORT, UNFINISHED};
 use super::place::Place;
+use super::progress::{Progress, Total, Watched};
 use super::target::Target;
 
 /// The blocks of an export. `None` follows the last one.
@@ -33,12 +34,22 @@ type Blocks = Receiver<Result<Option<Vec<Part>>, FormatError>>;
 ///
 /// # Errors
 /// If the store has been written by then, no server starts on it, and the next import empties it.
-pub async fn import(place: &Place, file: Option<&Path>) -> Result<Counts, MoveError> {
-    let input: Box<dyn BufRead + Send> = match file {
-        Some(path) => Box::new(checked(File::open(path).map_err(MoveError::of_file(path))?)?),
-        None => Box::new(BufReader::new(stdin())),
+pub async fn import(
+    place: &Place,
+    file: Option<&Path>,
+    progress: Arc<dyn Progress>,
+) -> Result<Counts, MoveError> {
+    let (input, total): (Box<dyn Read + Send>, _) = match file {
+        Some(path) => {
+            let file = File::open(path).map_err(MoveError::of_file(path))?;
+            let total = check(&file, &*progress)?;
+            (Box::new(file), total)
+        }
+        None => (Box::new(stdin()), Total::Unknown),
     };
-    let blocks = read(Reader::new(input)?);
+    progress.begin("Importing", total);
+    let input = BufReader::new(Watched::new(input, move |bytes| progress.reach(bytes)));
+    let blocks = read(Reader::new(Box::new(input) as Box<dyn BufRead + Send>)?);
     if has_leftovers(place).await? {
         place.clear(UNFINISHED).await?;
     }
@@ -52,15 +63,17 @@ pub async fn import(place: &Place, file: Option<&Path>) -> Result<Counts, MoveEr
 }
 
 /// Reads all of a file first, so that a damaged one changes nothing. A pipe can be read only once.
-fn checked(file: File) -> Result<BufReader<File>, FormatError> {
-    let is_file = file.metadata()?.is_file();
-    let mut input = BufReader::new(file);
-    if is_file {
-        let mut reader = Reader::new(&mut input)?;
-        while reader.next_block()?.is_some() {}
-        input.rewind()?;
+fn check(mut file: &File, progress: &dyn Progress) -> Result<Total, FormatError> {
+    let found = file.metadata()?;
+    if !found.is_file() {
+        return Ok(Total::Unknown);
     }
-    Ok(input)
+    let total = Total::Bytes(found.len());
+    progress.begin("Checking", total);
+    let mut reader = Reader::new(BufReader::new(Watched::new(file, |bytes| progress.reach(bytes))))?;
+    while reader.next_block()?.is_some() {}
+    file.rewind()?;
+    Ok(total)
 }
 
 /// Reads on a thread of its own: a pipe may be silent for long, and the store must renew its lease meanwhile.

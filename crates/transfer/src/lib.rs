@@ -19,8 +19,11 @@ pub mod import;
 mod new_file;
 pub mod notes;
 mod place;
+mod progress;
 mod target;
 pub mod temporal;
 
+pub use self::counts::Counts;
 pub use self::error::MoveError;
 pub use self::place::Place;
+pub use self::progress::{Progress, Total};

@@ -2,13 +2,14 @@
 
 use std::fmt;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use store::{PostgresAddress, PostgresError, PostgresStore, Sink, SqliteStore, StoreError, View};
 use tokio::time::sleep;
 
 use super::error::MoveError;
+use super::progress::Total;
 
 /// Between two looks at the members of a cluster.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(200);
@@ -34,6 +35,14 @@ impl fmt::Display for Place {
 }
 
 impl Place {
+    /// About how large an export is. It has no indexes and no free pages, so it is mostly smaller.
+    pub(crate) fn size(&self) -> Total {
+        match self {
+            Self::File(path) => Total::About(size_of_database(path)),
+            Self::Postgres { .. } => Total::Unknown,
+        }
+    }
+
     /// Gives all that the store has at one moment to `sink`, although servers may use it. Returns false if there is no store.
     pub(crate) async fn dump_live(&self, sink: Sink<'_>) -> Result<bool, MoveError> {
         match self {
@@ -119,4 +128,11 @@ impl Place {
             other => other.into(),
         }
     }
+}
+
+/// The bytes of a SQLite file with its log.
+pub(crate) fn size_of_database(path: &Path) -> u64 {
+    let mut log = path.as_os_str().to_owned();
+    log.push("-wal");
+    [path, Path::new(&log)].iter().filter_map(|file| file.metadata().ok()).map(|it| it.len()).sum()
 }
