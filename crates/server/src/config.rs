@@ -1,17 +1,23 @@
-//! The command line: `steadfast dev`, with the flags of the reference's `temporal server start-dev`, so that existing
+//! The command line: `steadfast dev`, with the flags of `temporal server start-dev`, so that existing
 //! scripts work, and the commands for people (`tools`).
 
 #![allow(rustdoc::bare_urls, reason = "the comments of flags are their help")]
 
+mod accepted;
 mod access;
 pub(crate) mod access_command;
 mod alerts;
+mod app_url;
 pub(crate) mod audit;
+pub(crate) mod calling;
 mod cluster;
 #[cfg(test)]
 mod commands_page;
+pub(crate) mod event_command;
 mod file;
+pub(crate) mod function_command;
 pub(crate) mod init;
+pub(crate) mod job_command;
 mod log_level;
 mod mistake;
 pub(crate) mod moving;
@@ -21,6 +27,7 @@ pub(crate) mod quota_command;
 mod remote;
 mod secret;
 mod shared;
+mod short_help;
 mod sign_in;
 mod span;
 #[cfg(test)]
@@ -28,6 +35,8 @@ mod tests;
 mod tls;
 mod tools;
 mod traces;
+mod values;
+pub(crate) mod work;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -36,9 +45,11 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::error::ErrorKind;
+use clap::parser::ValueSource;
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use engine::search::search_attributes::{self, SearchAttributeType};
 
+use self::accepted::Accepted;
 use self::access::AccessFlags;
 use self::alerts::AlertFlags;
 pub(crate) use self::cluster::ClusterFlags;
@@ -47,9 +58,11 @@ pub(crate) use self::mistake::explain;
 pub(crate) use self::output::TextOrJson;
 pub(crate) use self::postgres::PostgresFlag;
 pub(crate) use self::remote::{Remote, Security};
+pub(crate) use self::short_help::short_help;
 use self::tls::TlsFlags;
-pub(crate) use self::tools::{AlertsCommand, Doctor, Tool, Why};
+pub(crate) use self::tools::{AlertsCommand, Doctor, Tool};
 use self::traces::TraceFlags;
+use self::values::{parse_ip, parse_origin, parse_search_attribute, parse_setting, parse_truth_value};
 use crate::server::{AccessOptions, CodecOptions};
 use ::access::SignInOptions;
 
@@ -67,8 +80,8 @@ use ::access::SignInOptions;
 Examples:
   steadfast init hello       write a project with a first workflow; or with --kind job or function
   steadfast dev              serve on 127.0.0.1:7233, with the web UI on http://127.0.0.1:8233
-  steadfast why order-1      why does this workflow not progress?
-  steadfast doctor           are the data file, the settings and the clock in order?"
+  steadfast status           what needs attention?
+  steadfast why order-1      why does this workflow, job or run not progress?"
 )]
 pub(crate) struct CommandLine {
     /// What to do.
@@ -104,7 +117,7 @@ Examples:
   steadfast start --db-filename /var/lib/steadfast/steadfast.db
   steadfast start --config /etc/steadfast/steadfast.toml")]
     Start(Box<Dev>),
-    /// The reference's spelling of `dev`.
+    /// How Temporal's command line spells `dev`.
     #[command(hide = true, subcommand)]
     Server(ServerCommand),
     /// Serve for tests of workflows, in memory, with a clock that skips time. SDKs start it as `steadfast PORT`.
@@ -127,10 +140,10 @@ pub(crate) struct TestServer {
     pub enable_time_skipping: bool,
 }
 
-/// The reference's spelling of `dev`.
+/// How Temporal's command line spells `dev`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ServerCommand {
-    /// Like `steadfast dev`, but in memory unless a file is given, as in the reference. Test environments of SDKs start
+    /// Like `steadfast dev`, but in memory unless a file is given, as in Temporal's server. Test environments of SDKs start
     /// many servers at a time with this command, and each must be new.
     StartDev(Box<Dev>),
 }
@@ -148,11 +161,16 @@ impl CommandLine {
             arguments.insert(1, "test-server".into());
         }
         let mut command = Self::complete();
+        let typed = arguments.clone();
         let from_file = FromFile::extend(&command, &mut arguments)?;
         let matches = command.try_get_matches_from_mut(arguments);
         let matches = matches.map_err(|error| from_file.blame(error))?;
         mistake::check_files(&matches, &from_file)?;
-        let line = Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+        let mut line =
+            Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+        if let Command::Tool(Tool::Doctor(doctor)) = &mut line.command {
+            doctor.prints_json = doctor.dev.output == OutputFormat::Json && has_output_flag(typed);
+        }
         let places = line.dev_flags().map(Dev::places).unwrap_or_default();
         if let [one, other, ..] = places[..] {
             let text = format!("{one} and {other} exclude each other: choose one");
@@ -180,7 +198,7 @@ impl CommandLine {
 
     /// All commands and flags, with the values that they accept.
     pub(crate) fn complete() -> clap::Command {
-        with_truth_values(without_service_links(Self::command()))
+        in_any_case(with_truth_values(without_service_links(Self::command())))
     }
 }
 
@@ -198,6 +216,22 @@ impl Serve {
     }
 }
 
+/// Whether the arguments themselves have `--output`, and not only a variable or the configuration file.
+fn has_output_flag(arguments: Vec<OsString>) -> bool {
+    let matches = CommandLine::complete().ignore_errors(true).try_get_matches_from(arguments).ok();
+    let source = matches.and_then(|matches| matches.subcommand()?.1.value_source("output"));
+    source == Some(ValueSource::CommandLine)
+}
+
+/// Lets flags with a list of values accept them in any letter case.
+fn in_any_case(command: clap::Command) -> clap::Command {
+    let command = command.mut_args(|flag| match flag.get_possible_values().is_empty() {
+        true => flag,
+        false => flag.ignore_case(true),
+    });
+    command.mut_subcommands(in_any_case)
+}
+
 /// Ignores the variables that Kubernetes sets for a Service called `steadfast`, such as `STEADFAST_PORT=tcp://10.0.0.7:7233`.
 fn without_service_links(command: clap::Command) -> clap::Command {
     let command = command.mut_args(|flag| {
@@ -207,7 +241,7 @@ fn without_service_links(command: clap::Command) -> clap::Command {
     command.mut_subcommands(without_service_links)
 }
 
-/// Lets flags without a value also accept one, in all forms of the reference: `--headless`, `--headless=false`,
+/// Lets flags without a value also accept one, in all forms of Temporal's server: `--headless`, `--headless=false`,
 /// `--headless=0`.
 fn with_truth_values(command: clap::Command) -> clap::Command {
     let command = command.mut_args(|flag| match flag.get_action() {
@@ -236,7 +270,7 @@ pub(crate) enum LogFormat {
     Pretty,
 }
 
-/// What is written to stdout. The names are the reference's.
+/// What is written to stdout. The names are those of Temporal's server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
     /// A greeting with the addresses.
@@ -330,7 +364,7 @@ pub(crate) struct Dev {
         env = "STEADFAST_APP_URL",
         value_name = "URL",
         value_delimiter = ',',
-        value_parser = NonEmptyStringValueParser::new()
+        value_parser = app_url::parse
     )]
     pub app_urls: Vec<String>,
 
@@ -346,7 +380,7 @@ pub(crate) struct Dev {
     )]
     pub search_attributes: Vec<(String, SearchAttributeType)>,
 
-    /// A setting by the reference's name, as KEY=JSON. Repeatable. Unknown ones are ignored.
+    /// A setting by its name in Temporal's server, as KEY=JSON. Repeatable. Unknown ones are ignored.
     #[arg(long = "dynamic-config-value", value_name = "KEY=JSON", value_parser = parse_setting)]
     #[arg(env = "STEADFAST_DYNAMIC_CONFIG_VALUE")]
     pub dynamic_config_values: Vec<(String, serde_json::Value)>,
@@ -386,59 +420,9 @@ pub(crate) struct Dev {
     #[command(flatten)]
     pub traces: TraceFlags,
 
-    /// Flags of the reference that have no effect here.
+    /// Flags of Temporal's server that have no effect here.
     #[command(flatten)]
     pub accepted: Accepted,
-}
-
-/// Flags of the reference that are accepted, so that scripts work, but do nothing.
-#[derive(Debug, Clone, Default, Args)]
-#[command(next_help_heading = "Accepted and ignored")]
-pub(crate) struct Accepted {
-    /// The server sets SQLite up for durability, and does not change that.
-    #[arg(long, hide = true)]
-    sqlite_pragma: Vec<String>,
-    #[arg(long, hide = true)]
-    ui_asset_path: Option<String>,
-    #[arg(long, hide = true)]
-    ui_public_path: Option<String>,
-    #[arg(long, hide = true)]
-    ui_disable_news_fetch: bool,
-    #[arg(long, hide = true)]
-    color: Option<String>,
-    #[arg(long, hide = true)]
-    env: Option<String>,
-    #[arg(long, hide = true)]
-    env_file: Option<String>,
-    #[arg(long, hide = true)]
-    profile: Option<String>,
-    #[arg(long, hide = true)]
-    config_file: Option<String>,
-    #[arg(long, hide = true)]
-    time_format: Option<String>,
-    #[arg(long, hide = true)]
-    command_timeout: Option<String>,
-    #[arg(long, hide = true)]
-    client_connect_timeout: Option<String>,
-    #[arg(long, hide = true)]
-    no_json_shorthand_payloads: bool,
-    #[arg(long, hide = true)]
-    disable_config_file: bool,
-    #[arg(long, hide = true)]
-    disable_config_env: bool,
-}
-
-impl Accepted {
-    /// The given flags that ask for something that the server does not do.
-    pub(crate) fn without_effect(&self) -> Vec<&'static str> {
-        let given = [
-            ("--sqlite-pragma", !self.sqlite_pragma.is_empty()),
-            ("--ui-asset-path", self.ui_asset_path.is_some()),
-            ("--ui-public-path", self.ui_public_path.is_some()),
-        ];
-        let given = given.into_iter().filter(|(_, given)| *given);
-        given.map(|(flag, _)| flag).collect()
-    }
 }
 
 impl Dev {
@@ -553,64 +537,5 @@ impl Dev {
         attributes
             .map(|(name, kind)| (name.clone(), search_attributes::type_to_wire(*kind)))
             .collect()
-    }
-}
-
-fn parse_ip(text: &str) -> Result<IpAddr, String> {
-    match text {
-        "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
-        _ => text.parse().map_err(|_| "not an IP address".to_owned()),
-    }
-}
-
-/// A scheme and a host, without a slash at the end. The pages link to each other from the root, so a path cannot work.
-fn parse_origin(text: &str) -> Result<String, String> {
-    let origin = text.trim_end_matches('/').to_ascii_lowercase();
-    let host = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://"));
-    match host.map(str::parse::<http::uri::Authority>) {
-        Some(Ok(host)) if !host.as_str().contains('@') => Ok(origin),
-        _ => Err("must be http://HOST or https://HOST, with a port or without, and no path".into()),
-    }
-}
-
-fn parse_truth_value(text: &str) -> Result<bool, String> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "t" | "1" => Ok(true),
-        "false" | "f" | "0" => Ok(false),
-        _ => Err("must be true or false".to_owned()),
-    }
-}
-
-fn parse_search_attribute(text: &str) -> Result<(String, SearchAttributeType), String> {
-    let Some((name, kind)) = text.split_once('=') else {
-        return Err("must be KEY=TYPE".to_owned());
-    };
-    let found =
-        SearchAttributeType::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(kind));
-    let Some(kind) = found else {
-        let known: Vec<_> = SearchAttributeType::ALL.map(SearchAttributeType::name).to_vec();
-        return Err(format!("{kind} is not a type; types are {}", known.join(", ")));
-    };
-    if name.is_empty() {
-        return Err("must be KEY=TYPE".to_owned());
-    }
-    if search_attributes::is_reserved(name) {
-        return Err(format!("{name} is reserved by the system"));
-    }
-    Ok((name.to_owned(), kind))
-}
-
-fn parse_setting(text: &str) -> Result<(String, serde_json::Value), String> {
-    let Some((name, value)) = text.split_once('=') else {
-        return Err("must be KEY=JSON".to_owned());
-    };
-    if name.is_empty() {
-        return Err("must be KEY=JSON".to_owned());
-    }
-    match serde_json::from_str(value) {
-        Ok(value) => Ok((name.to_owned(), value)),
-        Err(error) => {
-            Err(format!("the value is not JSON: {error}; quote strings, as in {name}='\"1s\"'"))
-        }
     }
 }

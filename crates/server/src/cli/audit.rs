@@ -1,7 +1,5 @@
 //! `steadfast audit`: lists and exports the audit log. It prints page by page, so a log of any size fits.
 
-use std::io::{self, ErrorKind, Write, stderr, stdout};
-
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome, ListAuditEntriesRequest};
@@ -9,6 +7,8 @@ use ui::AuditFormat;
 
 use super::connect::Server;
 use super::page::{Look, printable};
+use super::session::{print, remark};
+use super::words::to_wire;
 use crate::config::audit::{Audit, Outcome, Output};
 
 /// How many entries people get, unless they ask for more.
@@ -32,26 +32,17 @@ pub(super) async fn audit(asked: &Audit, look: Look) -> Result<(), String> {
         if is_last {
             text += &printer.end();
         }
-        match print(&text) {
-            // The reader has enough, as `head` does.
-            Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(()),
-            Err(error) => return Err(format!("the output cannot be written: {error}")),
-            Ok(()) if !is_last => request.next_page_token = page.next_page_token,
-            Ok(()) => {
-                if has_more && asked.limit.is_none() {
-                    // If nobody reads it, there is nobody to tell.
-                    let _ = writeln!(stderr(), "There may be more entries: --limit 0 prints all.");
-                }
-                return Ok(());
-            }
+        if !print(&text)? {
+            return Ok(());
         }
+        if is_last {
+            if has_more && asked.limit.is_none() {
+                remark("There may be more entries: --limit 0 prints all.\n");
+            }
+            return Ok(());
+        }
+        request.next_page_token = page.next_page_token;
     }
-}
-
-fn print(text: &str) -> io::Result<()> {
-    let mut stdout = stdout().lock();
-    stdout.write_all(text.as_bytes())?;
-    stdout.flush()
 }
 
 fn request(asked: &Audit) -> ListAuditEntriesRequest {
@@ -60,18 +51,14 @@ fn request(asked: &Audit) -> ListAuditEntriesRequest {
         Some(Outcome::Refused) => AuditOutcome::Refused,
         None => AuditOutcome::Unspecified,
     };
-    let wire = |time: Timestamp| proto::Timestamp {
-        seconds: time.as_second(),
-        nanos: time.subsec_nanosecond().max(0),
-    };
     ListAuditEntriesRequest {
         namespace: asked.namespace.clone().filter(|name| name != "*").unwrap_or_default(),
         principal: asked.principal.clone().unwrap_or_default(),
         action: asked.action.clone().unwrap_or_default(),
         subject: asked.subject.clone().unwrap_or_default(),
         outcome: outcome.into(),
-        start_time: asked.since.map(wire),
-        end_time: asked.until.map(wire),
+        start_time: asked.since.map(to_wire),
+        end_time: asked.until.map(to_wire),
         oldest_first: asked.oldest_first,
         ..Default::default()
     }

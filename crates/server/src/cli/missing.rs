@@ -1,7 +1,8 @@
-//! What a person may have meant with a workflow id that does not exist.
+//! What a person may have meant with an id or a namespace that does not exist.
 
 use client::Client;
 use engine::explain::problem::quoted;
+use engine::explain::similar;
 use prose::mistyped::alike;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::workflowservice::v1::{
@@ -12,6 +13,8 @@ use proto::temporal::api::workflowservice::v1::{
 const SYSTEM: &str = "temporal-system";
 /// How many ids are named.
 const NAMED_MAX: usize = 3;
+/// How many namespaces are named when the given one does not exist.
+const NAMESPACES_NAMED_MAX: usize = 5;
 /// Among how many workflows a similar id is searched, for each beginning.
 const PAGE: i32 = 200;
 /// In how many other namespaces the id is searched.
@@ -56,13 +59,13 @@ pub(super) async fn schedules(client: &Client, namespace: &str, id: &str) -> Opt
     did_you_mean(id, found.iter().map(|found| &*found.schedule_id))
 }
 
-fn did_you_mean<'i>(id: &str, ids: impl Iterator<Item = &'i str>) -> Option<String> {
+pub(super) fn did_you_mean<'i>(id: &str, ids: impl Iterator<Item = &'i str>) -> Option<String> {
     let similar = alike(id, ids, NAMED_MAX);
     (!similar.is_empty()).then(|| format!("did you mean {}?", similar.join(" or ")))
 }
 
 /// The names of the namespaces that the caller may know.
-pub(super) async fn namespaces(client: &Client) -> Vec<String> {
+async fn namespaces(client: &Client) -> Vec<String> {
     let request = ListNamespacesRequest { page_size: 1000, ..Default::default() };
     let found = client.call(request).await.map_or_else(|_| Vec::new(), |all| all.namespaces);
     let names = found.into_iter().filter_map(|found| Some(found.namespace_info?.name));
@@ -78,4 +81,36 @@ async fn list(client: &Client, namespace: &str, query: &str) -> Vec<WorkflowExec
     };
     let found = client.call(request).await.map_or_else(|_| Vec::new(), |found| found.executions);
     found.into_iter().filter_map(|found| found.execution).collect()
+}
+
+/// Says that there is no such namespace, and which ones there are.
+pub(super) async fn namespace(client: &Client, name: &str) -> String {
+    format!("there is no namespace {name}{}", hint(name, &namespaces(client).await))
+}
+
+/// The name that was probably meant, or those that there are.
+fn hint(name: &str, names: &[String]) -> String {
+    if let Some((similar, _)) = similar(name, names.iter().map(|name| (name.as_str(), 1))) {
+        return format!("; did you mean {similar}?");
+    }
+    let more = names.len().saturating_sub(NAMESPACES_NAMED_MAX);
+    let named = names.iter().take(NAMESPACES_NAMED_MAX).map(String::as_str).collect::<Vec<_>>().join(", ");
+    match (names.len(), more) {
+        (0, _) => String::new(),
+        (_, 0) => format!("; there are: {named}"),
+        _ => format!("; there are: {named}, and {more} more"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_namespace_gets_a_hint() {
+        let names = ["default", "billing", "a", "b", "c", "d"].map(str::to_owned);
+        assert_eq!(hint("Biling", &names), "; did you mean billing?");
+        assert_eq!(hint("x", &names[..2]), "; there are: default, billing");
+        assert_eq!(hint("x", &names), "; there are: default, billing, a, b, c, and 1 more");
+    }
 }

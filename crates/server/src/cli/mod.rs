@@ -6,10 +6,20 @@
 
 mod access;
 mod alerts;
+mod any_id;
 mod audit;
+mod bar;
 mod connect;
+mod data;
 mod doctor;
+mod event;
+mod find;
+mod function;
 mod init;
+mod job;
+mod json;
+mod listing;
+mod many;
 mod migrate;
 mod missing;
 mod moving;
@@ -17,17 +27,28 @@ mod page;
 mod print;
 mod quota;
 mod runbook;
+mod session;
+mod status;
+mod summary;
+mod table;
 mod temporal;
 mod web_ui;
 mod why;
+mod words;
 
+use std::ffi::OsString;
 use std::io::{IsTerminal, Write, stderr, stdout};
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 
-use crate::config::{AlertsCommand, Command, CommandLine, Tool, explain};
+use self::session::Session;
+use crate::config::work::Work;
+use crate::config::{AlertsCommand, Command, CommandLine, Tool, explain, short_help};
 use crate::run;
+
+/// The exit code of a command that has worked, and has found something stuck or has failed for some of many. An error has 1.
+const NEEDS_ATTENTION: u8 = 2;
 
 /// Does what the command line says, and returns the exit code of the process.
 pub fn main() -> ExitCode {
@@ -35,8 +56,12 @@ pub fn main() -> ExitCode {
     let line = match CommandLine::read(arguments.clone()) {
         Ok(line) => line,
         Err(error) if is_help(&error) => {
-            let _ = error.print();
+            print_help(&error, &arguments);
             return ExitCode::SUCCESS;
+        }
+        // The parser takes a variable such as TEMPORAL_ADDRESS for an argument, and then shows no help by itself.
+        Err(error) if error.kind() == ErrorKind::MissingSubcommand && arguments.len() == 2 => {
+            return refuse(short_help(&arguments).to_string().trim_end());
         }
         Err(error) => return refuse(&explain(&error, &arguments)),
     };
@@ -66,6 +91,28 @@ fn is_help(error: &clap::Error) -> bool {
     )
 }
 
+fn print_help(error: &clap::Error, arguments: &[OsString]) {
+    let is_short = match error.kind() {
+        ErrorKind::DisplayHelp => arguments.iter().all(|word| word != "--help" && word != "help"),
+        kind => kind == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand,
+    };
+    if !is_short {
+        // If nobody reads it, there is nobody to tell.
+        let _ = error.print();
+        return;
+    }
+    let help = short_help(arguments);
+    let _ = match error.use_stderr() {
+        true => write!(stderr(), "{help}"),
+        false if look().colours => write!(stdout(), "{}", help.ansi()),
+        false => write!(stdout(), "{help}"),
+    };
+}
+
+fn look() -> page::Look {
+    page::Look { colours: std::env::var_os("NO_COLOR").is_none() && stdout().is_terminal() }
+}
+
 fn refuse(message: &str) -> ExitCode {
     let _ = writeln!(stderr(), "{message}");
     ExitCode::FAILURE
@@ -73,13 +120,12 @@ fn refuse(message: &str) -> ExitCode {
 
 /// The whole output of a tool, and its exit code.
 fn answer(tool: &Tool) -> Result<(String, ExitCode), String> {
-    let is_plain = std::env::var_os("NO_COLOR").is_some() || !stdout().is_terminal();
-    let look = page::Look { colours: !is_plain };
+    let look = look();
     match tool {
         Tool::Init(flags) => {
             Ok((init::init(flags).map_err(|error| error.to_string())?, ExitCode::SUCCESS))
         }
-        Tool::Why(why) => Ok((wait_for(why::why(why, look))??, ExitCode::SUCCESS)),
+        Tool::Work(asked) => Ok((String::new(), wait_for(work(asked, look))??)),
         Tool::Access(asked) => Ok((wait_for(access::access(asked, look))??, ExitCode::SUCCESS)),
         Tool::Quota(asked) => Ok((wait_for(quota::quota(asked, look))??, ExitCode::SUCCESS)),
         Tool::Audit(asked) => {
@@ -89,7 +135,11 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode), String> {
         Tool::Doctor(flags) => {
             let findings = wait_for(doctor::examine(flags))?;
             let is_urgent = findings.iter().any(doctor::Finding::is_urgent);
-            Ok((doctor::page(&findings, look), ExitCode::from(u8::from(is_urgent))))
+            let text = match flags.prints_json {
+                true => doctor::json(&findings),
+                false => doctor::page(&findings, look),
+            };
+            Ok((text, ExitCode::from(u8::from(is_urgent))))
         }
         Tool::Migrate(flag) => Ok((wait_for(migrate::migrate(flag))??, ExitCode::SUCCESS)),
         Tool::Moving(command) => wait_for(moving::moving(command))?,
@@ -101,6 +151,20 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode), String> {
             clap_complete::generate(*shell, &mut command, "steadfast", &mut script);
             Ok((String::from_utf8_lossy(&script).into_owned(), ExitCode::SUCCESS))
         }
+    }
+}
+
+/// These commands print as they go.
+async fn work(asked: &Work, look: page::Look) -> Result<ExitCode, String> {
+    let session = &Session::open(asked.calling(), look).await?;
+    match asked {
+        Work::Status(asked) => status::status(session, asked).await,
+        Work::Why(asked) => why::why(session, asked).await,
+        Work::Find(asked) => find::find(session, asked).await.map(|()| ExitCode::SUCCESS),
+        Work::Job(asked) => job::job(session, &asked.command).await,
+        Work::Event(asked) => event::event(session, &asked.command).await.map(|()| ExitCode::SUCCESS),
+        Work::Function(asked) => function::function(session, &asked.command).await,
+        Work::Batch(asked) => many::batch(session, &asked.command).await,
     }
 }
 

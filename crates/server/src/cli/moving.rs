@@ -1,17 +1,20 @@
 //! `steadfast export`, `import`, `backup` and `restore`.
 
-use std::fmt::Write as _;
-use std::io::{IsTerminal as _, Write as _, stderr, stdin, stdout};
+use std::io::{IsTerminal as _, stdin, stdout};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
-use prose::counted;
-use store::Check;
 use transfer::temporal::{Report, Source};
 use transfer::{MoveError, Place, backup, temporal};
 
+use super::bar::Bar;
 use super::connect::{connect_with_hint, failure};
+use super::json::{Json, document, object};
 use super::page::printable;
+use super::session::remark;
+use super::summary;
+use crate::config::TextOrJson;
 use crate::config::moving::{Backup, Export, Import, Moving, Restore, StoreFlags};
 
 /// The whole output, and the exit code.
@@ -26,17 +29,26 @@ pub(super) async fn moving(command: &Moving) -> Result<(String, ExitCode), Strin
     done.map_err(|error| printable(&error.to_string()))
 }
 
+fn chosen(output: TextOrJson, json: &Json, text: String) -> String {
+    if output == TextOrJson::Json { document(json) } else { text }
+}
+
 async fn export(asked: &Export) -> Result<String, MoveError> {
     let (place, file) = (place(&asked.store, None)?, named(asked.file.as_deref()));
     if file.is_none() && stdout().is_terminal() {
         return Err(refused("name a file for the export, or pipe it into `steadfast import`"));
     }
-    let counts = transfer::export::export(&place, file, asked.live, asked.overwrite).await?;
-    match file {
-        Some(file) => Ok(format!("Exported {place} to {}:\n{counts}", file.display())),
-        // The import at the other end of the pipe may still fail, and a report from here would read like its success.
-        None => Ok(String::new()),
+    if file.is_none() && asked.output == TextOrJson::Json {
+        return Err(refused("-o json needs a file for the export, which would take the standard output"));
     }
+    // An import at the other end of a pipe draws its own bar on the same line.
+    let is_piped = file.is_none() && !Path::new("/dev/stdout").is_file();
+    let bar = if is_piped { Bar::hidden() } else { Bar::new() };
+    let counts = transfer::export::export(&place, file, asked.live, asked.overwrite, &bar).await?;
+    // That import may still fail, and a report from here would read like its success.
+    let Some(file) = file.map(|file| file.display().to_string()) else { return Ok(String::new()) };
+    let json = object! { "store": place.to_string(), "file": file, "counts": summary::json(&counts) };
+    Ok(chosen(asked.output, &json, format!("Exported {place} to {file}:\n{counts}")))
 }
 
 async fn import(asked: &Import) -> Result<(String, ExitCode), MoveError> {
@@ -54,14 +66,21 @@ async fn import(asked: &Import) -> Result<(String, ExitCode), MoveError> {
     let text = if !asked.namespaces.is_empty() {
         return Err(refused("--namespace needs --from-temporal; an export moves as a whole"));
     } else if asked.accept_partial {
-        match temporal::accept_partial(&place).await? {
+        let was_unfinished = temporal::accept_partial(&place).await?;
+        let text = match was_unfinished {
             true => format!("Servers can now start on {place}.\n"),
             false => format!("{place} has no unfinished import.\n"),
-        }
+        };
+        chosen(asked.output, &object! { "store": place.to_string(), "wasUnfinished": was_unfinished }, text)
     } else if file.is_none() && stdin().is_terminal() {
         return Err(refused("name the file of an export, pipe one in, or pass --from-temporal"));
     } else {
-        format!("Imported into {place}:\n{}", transfer::import::import(&place, file).await?)
+        let bar = Arc::new(Bar::new());
+        let counts = transfer::import::import(&place, file, bar.clone()).await;
+        bar.end();
+        let (counts, file) = (counts?, file.map(|file| file.display().to_string()));
+        let json = object! { "store": place.to_string(), "file": file, "counts": summary::json(&counts) };
+        chosen(asked.output, &json, format!("Imported into {place}:\n{counts}"))
     };
     Ok((text, ExitCode::SUCCESS))
 }
@@ -74,72 +93,44 @@ async fn import_from_temporal(
     let client = connect_with_hint(&remote, "--address names another").await;
     let client = client.map_err(MoveError::Temporal)?;
     let source = Source::new(client, move |status| failure(&remote, status)).await?;
-    // If nobody reads it, there is nobody to tell.
-    let progress = |report: &Report| drop(writeln!(stderr(), "{} ...", totals(report)));
+    let progress = |report: &Report| remark(&format!("{} ...\n", summary::totals(report)));
     let reports = temporal::import(&source, &asked.namespaces, place, &progress).await?;
+    let is_complete = reports.iter().all(|report| report.problems.is_empty());
     let mut text = format!("Imported from {} into {place}:\n", asked.remote.address);
-    for report in &reports {
-        // Writing to a string cannot fail.
-        let _ = writeln!(text, "  {}", totals(report));
-        for (label, lines) in [("warning", &report.warnings), ("problem", &report.problems)] {
-            for line in lines.iter() {
-                let _ = writeln!(text, "    {label}: {}", printable(&line));
-            }
-        }
+    text.extend(reports.iter().map(summary::of_namespace));
+    if !is_complete {
+        text += "The import is not complete, so no server starts on this store. Solve the problems and run it again, or\n\
+                 accept them with `steadfast import --accept-partial`.\n";
     }
-    if reports.iter().all(|report| report.problems.is_empty()) {
-        return Ok((text, ExitCode::SUCCESS));
-    }
-    text += "The import is not complete, so no server starts on this store. Solve the problems and run it again, or\n\
-             accept them with `steadfast import --accept-partial`.\n";
-    Ok((text, ExitCode::FAILURE))
-}
-
-fn totals(report: &Report) -> String {
-    let Report { namespace, open, closed, known, schedules, .. } = report;
-    let known = if *known > 0 {
-        format!("; {} taken before", counted(*known, "run"))
-    } else {
-        String::new()
-    };
-    let (closed, schedules) = (counted(*closed, "closed run"), counted(*schedules, "schedule"));
-    printable(&format!("{namespace}: {}, {closed}, {schedules}{known}", counted(*open, "open run")))
+    let namespaces = Vec::from_iter(reports.iter().map(summary::json_of_namespace));
+    let json = object! { "store": place.to_string(), "isComplete": is_complete, "namespaces": namespaces };
+    Ok((chosen(asked.output, &json, text), ExitCode::from(u8::from(!is_complete))))
 }
 
 fn back_up(asked: &Backup) -> Result<String, MoveError> {
     let database = database(&asked.store, "pg_dump")?;
-    let check = backup::back_up(&database, &asked.file, asked.overwrite)?;
-    Ok(format!("Backed up {} to {}: {}", database.display(), asked.file.display(), content(&check)))
+    let copy = backup::back_up(&database, &asked.file, asked.overwrite, &Bar::new())?;
+    let (store, file) = (database.display().to_string(), asked.file.display().to_string());
+    let text = format!("Backed up {store} to {file}: {}", summary::of_copy(&copy));
+    let json = object! {
+        "store": store, "file": file, "isDamaged": copy.is_damaged(),
+        "counts": copy.counts.as_ref().map(summary::json),
+    };
+    Ok(chosen(asked.output, &json, text))
 }
 
 fn restore(asked: &Restore) -> Result<String, MoveError> {
     let database = database(&asked.store, "pg_restore")?;
-    let restored = backup::restore(&asked.file, &database, asked.replace)?;
-    let kept = restored
-        .kept
-        .iter()
-        .map(|file| format!("What was there before is in {}.\n", file.display()));
-    let content = content(&restored.check);
-    Ok(format!(
-        "Restored {} from {}: {content}{}",
-        database.display(),
-        asked.file.display(),
-        String::from_iter(kept)
-    ))
-}
-
-fn content(check: &Check) -> String {
-    let damage = match check.gaps + check.orphans + check.doubles {
-        0 => "",
-        _ => {
-            "warning: the copy is exact, but some executions in it are damaged; `steadfast doctor` says more.\n"
-        }
+    let backup::Restored { copy, kept } = backup::restore(&asked.file, &database, asked.replace, &Bar::new())?;
+    let (store, file) = (database.display().to_string(), asked.file.display().to_string());
+    let kept = Vec::from_iter(kept.iter().map(|file| file.display().to_string()));
+    let mut text = format!("Restored {store} from {file}: {}", summary::of_copy(&copy));
+    text.extend(kept.iter().map(|file| format!("What was there before is in {file}.\n")));
+    let json = object! {
+        "store": store, "file": file, "isDamaged": copy.is_damaged(),
+        "counts": copy.counts.as_ref().map(summary::json), "kept": kept,
     };
-    format!(
-        "{}, {}.\n{damage}",
-        counted(check.executions, "execution"),
-        counted(check.records, "record")
-    )
+    Ok(chosen(asked.output, &json, text))
 }
 
 /// `None` for the standard input or output.

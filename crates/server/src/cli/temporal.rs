@@ -1,4 +1,4 @@
-//! The commands of Temporal's command line that do what an explanation advises.
+//! The commands that do what an explanation advises: those of Temporal's command line, and for jobs and functions our own.
 
 use std::path::PathBuf;
 
@@ -17,11 +17,14 @@ pub(super) struct Target {
     pub job_queue: String,
     pub job_id: String,
     pub function_run_id: String,
+    pub function_id: String,
     /// `None` if Temporal's command line uses the same ones by itself.
     pub namespace: Option<String>,
     pub address: Option<String>,
     /// The words that make it use TLS as this command does.
     pub tls: Vec<String>,
+    /// Whether this program needs none of them. Unlike Temporal's, it sends a key to this machine in plain text.
+    pub is_plain_by_default: bool,
     /// What to start again.
     pub start: Option<Start>,
     /// The end of the workflow task to which a reset leads.
@@ -98,9 +101,44 @@ pub(super) fn command(action: &Action, target: &Target) -> Option<String> {
             .blank("--versioning-override-build-id", "BUILD"),
         ActionKind::UnpauseSchedule => Line::new("schedule toggle --unpause").flags(schedule),
         ActionKind::TriggerSchedule => Line::new("schedule trigger").flags(schedule),
-        ActionKind::Unspecified => return None,
+        _ => return own_command(action, target),
     };
     line.on(target).0
+}
+
+/// The command for an action on jobs or functions.
+fn own_command(action: &Action, target: &Target) -> Option<String> {
+    let job = action.job.as_ref();
+    let (queue, id) = job.map_or((&target.job_queue, &target.job_id), |job| (&job.queue, &job.id));
+    let name = action.name.as_str();
+    let named_or = |own: &'_ str| if name.is_empty() { own.to_owned() } else { name.to_owned() };
+    let run = named_or(&target.function_run_id);
+    match action.kind() {
+        ActionKind::RetryJob => own("job retry", &[queue, id], &[], target),
+        ActionKind::PromoteJob => own("job promote", &[queue, id], &[], target),
+        ActionKind::ResumeJobQueue => own("job resume", &[queue], &[], target),
+        ActionKind::RetryFailedJobs => own("job retry", &[queue], &[("--error", name)], target),
+        ActionKind::ResumeFunction => own("function resume", &[&named_or(&target.function_id)], &[], target),
+        ActionKind::RerunFunction => own("function rerun", &[&run], &[], target),
+        ActionKind::CancelFunctionRun => own("function cancel", &[&run], &[], target),
+        _ => None,
+    }
+}
+
+/// A command of this program. Flags without a value are left out.
+pub(super) fn own(name: &str, arguments: &[&str], flags: &[(&str, &str)], target: &Target) -> Option<String> {
+    let line = Line(Some(format!("steadfast {name}")));
+    let flags = flags.iter().copied();
+    let tls = if target.is_plain_by_default { Vec::new() } else { target.tls.clone() };
+    let target = &Target { tls, ..target.clone() };
+    match arguments.iter().any(|argument| argument.starts_with('-')) {
+        true => line.flags(flags).on(target).words(&["--"]).words(arguments).0,
+        false => line.words(arguments).flags(flags).on(target).0,
+    }
+}
+
+pub(super) fn describe_task_queue(name: &str, target: &Target) -> Option<String> {
+    Line::new("task-queue describe").flags([("--task-queue", name)]).on(target).0
 }
 
 /// The command that lists workflows, activities or schedules.
@@ -145,7 +183,9 @@ impl Line {
     fn flags<'v>(self, flags: impl IntoIterator<Item = (&'v str, &'v str)>) -> Self {
         let given = flags.into_iter().filter(|(_, value)| !value.is_empty());
         given.fold(self, |line, (flag, value)| match quoted(value) {
-            Some(value) => line.blank(flag, &value),
+            // After a space, the value would look like a flag.
+            Some(word) if value.starts_with('-') => Self(line.0.map(|line| format!("{line} {flag}={word}"))),
+            Some(word) => line.blank(flag, &word),
             None => Self(None),
         })
     }
@@ -156,8 +196,12 @@ impl Line {
             ("--namespace", target.namespace.as_deref().unwrap_or_default()),
             ("--address", target.address.as_deref().unwrap_or_default()),
         ]);
-        let add = |line: String, word: &String| Some(format!("{line} {}", quoted(word)?));
-        Self(line.0.and_then(|line| target.tls.iter().try_fold(line, add)))
+        line.words(&Vec::from_iter(target.tls.iter().map(String::as_str)))
+    }
+
+    fn words(self, words: &[&str]) -> Self {
+        let add = |line: String, word: &&str| Some(format!("{line} {}", quoted(word)?));
+        Self(self.0.and_then(|line| words.iter().try_fold(line, add)))
     }
 
     /// A flag with its value, or with a word for the user to replace.
@@ -216,6 +260,23 @@ mod tests {
         let expected = "temporal activity update-options --activity-id 5 --workflow-id order-1 \
                         --heartbeat-timeout DURATION";
         assert_eq!(command(&change, &target).as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn jobs_and_functions_get_our_own_commands() {
+        let target = Target { job_queue: "mail".to_owned(), job_id: "7".to_owned(), ..Target::default() };
+        for (kind, name, expected) in [
+            (ActionKind::RetryJob, "", "job retry mail 7"),
+            (ActionKind::PromoteJob, "", "job promote mail 7"),
+            (ActionKind::ResumeJobQueue, "", "job resume mail"),
+            (ActionKind::RetryFailedJobs, "no user #", "job retry mail --error 'no user #'"),
+            (ActionKind::RetryFailedJobs, "-ERR", "job retry mail --error=-ERR"),
+            (ActionKind::ResumeFunction, "--all", "function resume -- --all"),
+            (ActionKind::RerunFunction, "01K", "function rerun 01K"),
+            (ActionKind::CancelFunctionRun, "01K", "function cancel 01K"),
+        ] {
+            assert_eq!(command(&action(kind, name), &target), Some(format!("steadfast {expected}")));
+        }
     }
 
     #[test]

@@ -12,9 +12,7 @@ use crate::config::Remote;
 
 /// The address of the web UI without a path, if this machine can most likely open it.
 pub(super) async fn origin(client: &Client, remote: &Remote) -> Option<String> {
-    // The audit log would record a refusal, although the operator has asked for nothing of that kind.
-    let grants = client.call(DescribeCallerRequest {}).await.ok()?.grants;
-    grants.iter().find(|grant| grant.namespace == ALL && grant.role() != Role::Worker)?;
+    may_read_server(client).await.then_some(())?;
     let described = client.call(DescribeServerRequest::default()).await.ok()?;
     if !described.ui_url.is_empty() {
         return Some(described.ui_url);
@@ -29,6 +27,12 @@ pub(super) async fn origin(client: &Client, remote: &Remote) -> Option<String> {
     let (called, _) = server.rsplit_once(':')?;
     let name = remote.security.tls_server_name.as_deref().unwrap_or(called);
     Some(format!("https://{name}:{}", ui.port()))
+}
+
+/// A command asks this first. The audit log would record a refusal, although the operator has asked for nothing of that kind.
+pub(super) async fn may_read_server(client: &Client) -> bool {
+    let grants = client.call(DescribeCallerRequest {}).await.unwrap_or_default().grants;
+    grants.iter().any(|grant| grant.namespace == ALL && grant.role() != Role::Worker)
 }
 
 /// Where to reach the web UI that listens at `ui`, from where the gRPC port is at `server`.
@@ -46,6 +50,7 @@ fn host(ui: SocketAddr, server: &str) -> Option<String> {
 pub(super) fn path(namespace: &str, target: &Target) -> String {
     let ids: &[&str] = match target {
         Target { function_run_id: id, .. } if !id.is_empty() => &["function-runs", id],
+        Target { function_id: id, .. } if !id.is_empty() => &["functions", id],
         Target { job_queue, job_id, .. } if !job_id.is_empty() => {
             &["job-queues", job_queue, "jobs", job_id]
         }

@@ -1,9 +1,13 @@
 //! `steadfast why`: asks a server to explain an execution.
 
+use std::process::ExitCode;
+
 use client::Client;
-use engine::explain::similar;
+use engine::explain::plain;
 use jiff::tz::TimeZone;
-use proto::steadfast::api::v1::{Action, ActionKind, ExplainExecutionRequest, Explanation, Reason};
+use proto::steadfast::api::v1::{
+    Action, ActionKind, Condition, ExplainExecutionRequest, Explanation, Reason, Text,
+};
 use proto::temporal::api::common::v1::{Payload, WorkflowExecution};
 use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::errordetails::v1::NamespaceNotFoundFailure;
@@ -14,77 +18,165 @@ use proto::temporal::api::workflowservice::v1::{
 use tonic::{Code, Status};
 use ui::Runbook;
 
-use super::connect::{connect, failure};
-use super::page::{self, Look, printable};
+use super::json::{Json, given, object};
+use super::page::{self, printable};
+use super::session::Session;
 use super::temporal::{self, Start, Target};
-use super::{missing, runbook, web_ui};
-use crate::config::Why;
-
-/// How many namespaces are named when the given one does not exist.
-const NAMED_MAX: usize = 5;
+use super::words::{of_wire, rfc_3339, word};
+use super::{NEEDS_ATTENTION, any_id, missing, runbook, web_ui};
+use crate::config::work::Why;
 
 /// A longer input is not repeated in a command.
 const INPUT_MAX: usize = 500;
 
-pub(super) async fn why(asked: &Why, look: Look) -> Result<String, String> {
-    let client = connect(&asked.remote).await?;
+/// An explanation, with what it is about.
+struct Answer {
+    why: Explanation,
+    target: Target,
+    runbook: Option<Runbook>,
+    /// The address of the web UI.
+    origin: Option<String>,
+}
+
+pub(super) async fn why(session: &Session<'_>, asked: &Why) -> Result<ExitCode, String> {
+    let (why, mut target) = explained(session, asked).await?;
+    complete(&session.client, &session.namespace, &why, &mut target).await;
+    let runbook = match subject(&target).0 {
+        "activity" => Runbook::for_activity(&why),
+        "function" | "function-run" => Runbook::for_function(&why),
+        _ => Runbook::for_explanation(&why),
+    };
+    let origin = web_ui::origin(&session.client, session.remote).await;
+    let answer = Answer { why, target, runbook, origin };
+    session.answer(&answer.json(session), &answer.text(session))?;
+    Ok(ExitCode::from(if asked.check && answer.is_stuck() { NEEDS_ATTENTION } else { 0 }))
+}
+
+async fn explained(session: &Session<'_>, asked: &Why) -> Result<(Explanation, Target), String> {
     let id = |id: &Option<String>| id.clone().unwrap_or_default();
-    let request = ExplainExecutionRequest {
-        namespace: asked.namespace.clone(),
+    let mut target = Target {
         workflow_id: id(&asked.workflow_id),
+        run_id: id(&asked.run_id),
         activity_id: id(&asked.activity_id),
         schedule_id: id(&asked.schedule_id),
-        run_id: id(&asked.run_id),
         job_queue: id(&asked.job_queue),
         job_id: id(&asked.job_id),
         function_run_id: id(&asked.function_run),
+        function_id: id(&asked.function_id),
+        ..session.place.clone()
     };
-    // Temporal's command line reads the same environment variables.
-    let unless = |value: &str, variable: &str, default: &str| {
-        let own = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
-        (value != own).then(|| value.to_owned())
-    };
-    let mut target = Target {
-        workflow_id: request.workflow_id.clone(),
-        run_id: request.run_id.clone(),
-        activity_id: request.activity_id.clone(),
-        schedule_id: request.schedule_id.clone(),
-        job_queue: request.job_queue.clone(),
-        job_id: request.job_id.clone(),
-        function_run_id: request.function_run_id.clone(),
-        namespace: unless(&asked.namespace, "TEMPORAL_NAMESPACE", "default"),
-        address: unless(&asked.remote.address, "TEMPORAL_ADDRESS", "127.0.0.1:7233"),
-        tls: temporal::tls_flags(&asked.remote),
-        ..Target::default()
-    };
-    let answer = match client.call(request).await {
-        Ok(answer) => answer,
-        Err(status) => return Err(refusal(&client, asked, &target, &status).await),
-    };
-    let explanation = answer.explanation.unwrap_or_default();
-    complete(&client, &asked.namespace, &explanation, &mut target).await;
-    let command = |action: &Action| temporal::command(action, &target);
-    let mut text = page::explanation(&explanation, &TimeZone::system(), look, command);
-    let origin = web_ui::origin(&client, &asked.remote).await;
-    let help = match asked.activity_id {
-        Some(_) => Runbook::for_activity(&explanation),
-        None if asked.function_run.is_some() => Runbook::for_function(&explanation),
-        None => Runbook::for_explanation(&explanation),
-    };
-    if let Some(help) = help {
-        text += &format!("\nRunbook: {}\n  {}\n", help.title(), runbook::command(help));
-        text.extend(origin.iter().map(|origin| format!("  {origin}{}\n", help.path())));
+    let is_any_kind = asked.workflow_id.is_some()
+        && !asked.is_workflow
+        && asked.run_id.is_none()
+        && asked.activity_id.is_none();
+    let mut answer = ask(session, &target).await;
+    if is_any_kind
+        && answer.as_ref().is_err_and(is_missing)
+        && let Some(other) = any_id::target(session, &target.workflow_id).await?
+    {
+        answer = ask(session, &other).await;
+        target = other;
     }
-    if let Some(origin) = origin {
-        let page = origin + &web_ui::path(&asked.namespace, &target);
-        let has_command = explanation.next_steps.iter().any(|step| step.action.is_some());
-        let note = match has_command {
-            true => "Without the program temporal, use the buttons of this page:",
-            false => "The same with all steps, as a page:",
-        };
-        text += &format!("\n{note}\n  {page}\n");
+    match answer {
+        Ok(why) => Ok((why, target)),
+        Err(status) if is_missing(&status) && status.message().contains("not found") => {
+            Err(printable(&not_found(session, &target, is_any_kind).await))
+        }
+        // The server says which activity of a workflow or which job is not there.
+        Err(status) => Err(session.refusal(&status).await),
     }
-    Ok(text)
+}
+
+async fn ask(session: &Session<'_>, target: &Target) -> Result<Explanation, Status> {
+    let target = target.clone();
+    let request = ExplainExecutionRequest {
+        namespace: session.namespace.clone(),
+        workflow_id: target.workflow_id,
+        activity_id: target.activity_id,
+        schedule_id: target.schedule_id,
+        run_id: target.run_id,
+        job_queue: target.job_queue,
+        job_id: target.job_id,
+        function_run_id: target.function_run_id,
+        function_id: target.function_id,
+    };
+    Ok(session.client.call(request).await?.explanation.unwrap_or_default())
+}
+
+fn is_missing(status: &Status) -> bool {
+    status.code() == Code::NotFound && client::detail::<NamespaceNotFoundFailure>(status).is_none()
+}
+
+/// The kind and the id of what is explained.
+fn subject(target: &Target) -> (&'static str, &str) {
+    let ids = [
+        ("job", &target.job_id),
+        ("job-queue", &target.job_queue),
+        ("function-run", &target.function_run_id),
+        ("function", &target.function_id),
+        ("schedule", &target.schedule_id),
+        ("activity", &target.activity_id),
+    ];
+    let (kind, id) = ids.into_iter().find(|(_, id)| !id.is_empty()).unwrap_or(("workflow", &target.workflow_id));
+    (kind, id)
+}
+
+impl Answer {
+    /// One job or run that has failed has ended. A queue or a function that fails does not do its work.
+    fn is_stuck(&self) -> bool {
+        let is_failing = matches!(
+            (subject(&self.target).0, self.why.condition(), self.why.reason()),
+            ("job-queue", _, Reason::JobsFailed) | ("function", Condition::Failed, _)
+        );
+        self.why.condition() == Condition::Stuck || self.why.reason() == Reason::DeadFlow || is_failing
+    }
+
+    fn page(&self, session: &Session<'_>) -> Option<String> {
+        Some(self.origin.clone()? + &web_ui::path(&session.namespace, &self.target))
+    }
+
+    fn command(&self, action: &Action) -> Option<String> {
+        temporal::command(action, &self.target)
+    }
+
+    fn text(&self, session: &Session<'_>) -> String {
+        let mut text = page::explanation(&self.why, &session.zone, session.look, |it| self.command(it));
+        if let Some(help) = self.runbook {
+            text += &format!("\nRunbook: {}\n  {}\n", help.title(), runbook::command(help));
+            text.extend(self.origin.iter().map(|origin| format!("  {origin}{}\n", help.path())));
+        }
+        if let Some(page) = self.page(session) {
+            let mut actions = self.why.next_steps.iter().filter_map(|step| step.action.as_ref());
+            let is_ours = |action| self.command(action).is_some_and(|it| it.starts_with("steadfast "));
+            let note = match actions.all(is_ours) {
+                true => "The same with all steps, as a page:",
+                false => "Without the program temporal, use the buttons of this page:",
+            };
+            text += &format!("\n{note}\n  {page}\n");
+        }
+        text
+    }
+
+    fn json(&self, session: &Session<'_>) -> Json {
+        let Self { why, target, .. } = self;
+        let words = |text: &Option<Text>| text.as_ref().map(|text| plain(text, &TimeZone::UTC));
+        let evidence = why.evidence.iter().map(|it| {
+            object! { "level": word(it.level().as_str_name(), "LEVEL_"), "text": words(&it.text) }
+        });
+        let steps = why.next_steps.iter().map(|step| {
+            let command = step.action.as_ref().and_then(|action| self.command(action));
+            object! { "text": words(&step.text), "command": command }
+        });
+        let (kind, id) = subject(target);
+        object! {
+            "kind": kind, "id": id, "queue": given(&target.job_queue), "isStuck": self.is_stuck(),
+            "condition": word(why.condition().as_str_name(), "CONDITION_"),
+            "reason": why.reason().as_str_name(), "summary": words(&why.sentence),
+            "since": rfc_3339(of_wire(why.since)), "evidence": Vec::from_iter(evidence),
+            "nextSteps": Vec::from_iter(steps), "runbook": self.runbook.map(Runbook::name),
+            "url": self.page(session),
+        }
+    }
 }
 
 /// Reads from the workflow's history what the commands need. What cannot be read is left to the user.
@@ -150,69 +242,29 @@ fn argument(payload: &Payload) -> String {
     text.unwrap_or("JSON").to_owned()
 }
 
-/// Why the server did not explain it.
-async fn refusal(client: &Client, asked: &Why, target: &Target, status: &Status) -> String {
-    let namespace = &asked.namespace;
-    let text = match status.code() {
-        Code::NotFound if client::detail::<NamespaceNotFoundFailure>(status).is_some() => {
-            let names = missing::namespaces(client).await;
-            format!("there is no namespace {namespace}{}", hint(namespace, &names))
-        }
-        // The server says which activity of a workflow or which job is not there.
-        Code::NotFound if !status.message().contains("not found") => status.message().to_owned(),
-        Code::NotFound => {
-            let meant = match (&*target.workflow_id, &*target.schedule_id) {
-                ("", "") => None,
-                ("", id) => missing::schedules(client, namespace, id).await,
-                (id, _) => missing::workflow(client, namespace, id).await,
-            };
-            not_found(target, namespace, meant)
-        }
-        _ => failure(&asked.remote, status),
+/// Says what is not there, and what the user may have meant.
+async fn not_found(session: &Session<'_>, target: &Target, is_any_kind: bool) -> String {
+    let Session { client, namespace, .. } = session;
+    let (what, id) = match given(&target.workflow_id) {
+        Some(id) => ("workflow", id),
+        None => subject(target),
     };
-    printable(&text)
-}
-
-/// `meant` says what the user may have meant.
-fn not_found(target: &Target, namespace: &str, meant: Option<String>) -> String {
-    let ids = [
-        ("workflow", &target.workflow_id),
-        ("activity", &target.activity_id),
-        ("schedule", &target.schedule_id),
-    ];
-    let (what, id) = ids.into_iter().find(|(_, id)| !id.is_empty()).unwrap_or(ids[0]);
-    let run = match target.run_id.as_str() {
-        "" => String::new(),
-        run => format!(" with the run {run}"),
+    let mut meant = match what {
+        "workflow" => missing::workflow(client, namespace, id).await,
+        "schedule" => missing::schedules(client, namespace, id).await,
+        _ => None,
     };
-    let list = || temporal::list(what, target).map(|list| format!("see {list}"));
-    let known = meant.or_else(list).map_or_else(String::new, |known| format!("; {known}"));
-    format!("there is no {what} {id}{run} in the namespace {namespace}{known}")
-}
-
-/// The name that was probably meant, or those that there are.
-fn hint(name: &str, names: &[String]) -> String {
-    if let Some((similar, _)) = similar(name, names.iter().map(|name| (name.as_str(), 1))) {
-        return format!("; did you mean {similar}?");
+    if is_any_kind && meant.is_none() {
+        meant = any_id::similar(session, id).await;
     }
-    let more = names.len().saturating_sub(NAMED_MAX);
-    let named = names.iter().take(NAMED_MAX).map(String::as_str).collect::<Vec<_>>().join(", ");
-    match (names.len(), more) {
-        (0, _) => String::new(),
-        (_, 0) => format!("; there are: {named}"),
-        _ => format!("; there are: {named}, and {more} more"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_missing_namespace_gets_a_hint() {
-        let names = ["default", "billing", "a", "b", "c", "d"].map(str::to_owned);
-        assert_eq!(hint("Biling", &names), "; did you mean billing?");
-        assert_eq!(hint("x", &names[..2]), "; there are: default, billing");
-        assert_eq!(hint("x", &names), "; there are: default, billing, a, b, c, and 1 more");
-    }
+    let list = match what {
+        "workflow" | "activity" | "schedule" => temporal::list(what, target),
+        _ => session.command("find", &[id], &[]),
+    };
+    let known = meant.or(list.map(|list| format!("see {list}")));
+    let known = known.map(|known| format!("; {known}")).unwrap_or_default();
+    let run = given(&target.run_id).map(|run| format!(" with the run {run}")).unwrap_or_default();
+    let other = if is_any_kind { ", and nothing else has this id" } else { "" };
+    let what = what.replace('-', " ");
+    format!("there is no {what} {id}{run} in the namespace {namespace}{other}{known}")
 }

@@ -4,7 +4,14 @@ use std::collections::BTreeSet;
 
 use clap::{Arg, Command};
 
-use super::CommandLine;
+use super::{CommandLine, calling, remote};
+
+/// The flags that many commands have, by their heading in the help: the page lists them once, under this title.
+const SHARED: [(&str, &str); 3] = [
+    (remote::HEADING, "calling a server"),
+    (calling::FILTER, "filtering jobs and runs"),
+    (calling::MANY, "acting on many"),
+];
 
 #[test]
 fn the_page_lists_all_commands() {
@@ -19,7 +26,12 @@ fn the_page_lists_all_commands() {
     for command in shown(&all) {
         let (name, about) = (command.get_name(), command.get_about().unwrap());
         index += &format!("| [`{name}`](#steadfast-{name}) | {about}. |\n");
-        describe(command, &settings, &mut sections);
+        describe(command, &all, &settings, &mut sections);
+    }
+    let has_all = all.find_subcommand("job").unwrap().find_subcommand("retry").unwrap();
+    for (heading, title) in SHARED {
+        let flags = has_all.get_arguments().filter(|flag| flag.get_help_heading() == Some(heading));
+        index += &format!("\n## Flags for {title}\n{}", table(flags.map(row).collect()));
     }
     crate::manual::assert_generated("commands.md", &(index + &sections));
 }
@@ -33,7 +45,7 @@ fn variable(flag: &Arg) -> Option<&str> {
 }
 
 /// Adds the section of a command, and those of its own commands. `settings` has the variables of a server's flags.
-fn describe(command: &Command, settings: &BTreeSet<String>, page: &mut String) {
+fn describe(command: &Command, parent: &Command, settings: &BTreeSet<String>, page: &mut String) {
     let name = command.get_bin_name().unwrap();
     let level = "#".repeat(name.split(' ').count());
     let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
@@ -42,19 +54,36 @@ fn describe(command: &Command, settings: &BTreeSet<String>, page: &mut String) {
     let about = about.trim_end_matches('.');
     *page += &format!("\n{level} {name}\n\n{about}.\n\n```text\n{usage}{examples}\n```\n");
 
-    let is_listed = |flag: &&Arg| !flag.is_hide_set() && flag.get_id() != "help";
+    let is_inherited = |flag: &Arg| parent.get_arguments().any(|it| it.get_id() == flag.get_id());
+    let is_listed = |flag: &&Arg| !flag.is_hide_set() && !is_inherited(flag);
     let flags = Vec::from_iter(command.get_arguments().filter(is_listed));
     let is_setting = |flag: &Arg| variable(flag).is_some_and(|name| settings.contains(name));
     let has_all_settings = flags.iter().filter(|flag| is_setting(flag)).count() == settings.len();
     if has_all_settings {
         *page += "\nIt takes `--config` and all [settings of the server](configuration.md).\n";
     }
-    let own = flags.into_iter().filter(|flag| !(has_all_settings && is_setting(flag)));
-    let rows: String = own.map(row).collect();
-    if !rows.is_empty() {
-        *page += &format!("\n| argument | meaning |\n|---|---|\n{rows}");
+    *page += &links_to_shared(&flags, command.has_subcommands());
+    let is_shared = |flag: &Arg| SHARED.iter().any(|it| flag.get_help_heading() == Some(it.0));
+    let is_elsewhere = |flag: &Arg| is_shared(flag) || (has_all_settings && is_setting(flag));
+    *page += &table(flags.into_iter().filter(|flag| !is_elsewhere(flag)).map(row).collect());
+    shown(command).for_each(|inner| describe(inner, command, settings, page));
+}
+
+fn links_to_shared(flags: &[&Arg], has_commands: bool) -> String {
+    let has = |heading| flags.iter().any(|flag| flag.get_help_heading() == Some(heading));
+    let link = |title: &str| format!("[{title}](#flags-for-{})", title.replace(' ', "-"));
+    let links = Vec::from_iter(SHARED.iter().filter(|it| has(it.0)).map(|it| link(it.1)));
+    if links.is_empty() {
+        return String::new();
     }
-    shown(command).for_each(|inner| describe(inner, settings, page));
+    let lacks_address = has(remote::HEADING) && flags.iter().all(|flag| flag.get_id() != "address");
+    let except = if lacks_address { ", except `--address`" } else { "" };
+    let subject = if has_commands { "Its commands take" } else { "It takes" };
+    format!("\n{subject} the flags for {}{except}.\n", links.join(" and for "))
+}
+
+fn table(rows: String) -> String {
+    if rows.is_empty() { rows } else { format!("\n| argument | meaning |\n|---|---|\n{rows}") }
 }
 
 fn row(flag: &Arg) -> String {
@@ -69,10 +98,10 @@ fn row(flag: &Arg) -> String {
     let choices = flag.get_possible_values();
     let choices = Vec::from_iter(choices.iter().map(|choice| choice.get_name()));
     if !is_switch && !choices.is_empty() {
-        meaning += &format!(" Values: {}.", choices.join(", "));
+        meaning += &format!(" Values: `{}`.", choices.join("`, `"));
     }
     if let ([default], false) = (flag.get_default_values(), is_switch) {
-        meaning += &format!(" Default: {}.", default.display());
+        meaning += &format!(" Default: `{}`.", default.display());
     }
     if let Some(variable) = variable(flag) {
         meaning += &format!(" Variable: `{variable}`.");

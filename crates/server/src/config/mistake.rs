@@ -56,7 +56,9 @@ pub(crate) fn explain(error: &clap::Error, arguments: &[OsString]) -> String {
         return format!("{first}; did you mean {similar}?");
     }
     if error.kind() != ErrorKind::InvalidSubcommand {
-        return format!("{first}; see steadfast {} --help", command.get_name());
+        let inner = arguments.get(2).and_then(|name| command.find_subcommand(name));
+        let inner = inner.map(|inner| format!(" {}", inner.get_name())).unwrap_or_default();
+        return format!("{first}; see steadfast {}{inner} --help", command.get_name());
     }
     let similar = match error.get(ContextKind::SuggestedSubcommand) {
         Some(ContextValue::Strings(similar)) => similar.as_slice(),
@@ -140,6 +142,9 @@ mod tests {
                 "steadfast serve",
                 "steadfast dev starts a server, steadfast --help lists all commands",
             ),
+            ("steadfast statsu", "did you mean steadfast status?"),
+            ("steadfast job retri mail", "did you mean steadfast job retry?"),
+            ("steadfast job show mail", "see steadfast job show --help"),
             ("steadfast why", "see steadfast why --help"),
             ("steadfast completions klingon", "see steadfast completions --help"),
             ("steadfast server start-dev --port x", "see steadfast dev --help"),

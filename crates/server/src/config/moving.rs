@@ -5,19 +5,19 @@ use std::path::PathBuf;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
-use super::{PostgresFlag, Remote};
+use super::{PostgresFlag, Remote, TextOrJson};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Moving {
-    /// Write all data of a SQLite file or a PostgreSQL database into a file or a pipe, for `steadfast import`.
+    /// Write all data of a store into a file or a pipe, for `steadfast import`.
     #[command(after_help = "\
 Examples:
   steadfast export -f steadfast.db | steadfast import --store postgres://steadfast@db.internal/app
   steadfast export --store postgres://steadfast@db.internal/app app.export")]
     Export(Export),
-    /// Fill a new SQLite file or PostgreSQL schema from an export, or take namespaces over from a Temporal server.
+    /// Fill a new store from an export, or take namespaces over from a Temporal server.
     ///
-    /// No server may use the store meanwhile, and none starts on it until the import has finished.
+    /// A store is a SQLite file or a PostgreSQL schema. No server may use the store meanwhile, and none starts on it until the import has finished.
     #[command(after_help = "\
 Examples:
   steadfast import app.export -f steadfast.db
@@ -61,6 +61,10 @@ pub(crate) struct Export {
     /// Replace the file if it exists.
     #[arg(long)]
     pub overwrite: bool,
+
+    /// How to print the summary.
+    #[arg(short, long, value_enum, default_value = "text")]
+    pub output: TextOrJson,
 }
 
 #[derive(Debug, Args)]
@@ -88,6 +92,10 @@ pub(crate) struct Import {
     #[arg(long)]
     pub accept_partial: bool,
 
+    /// How to print the summary.
+    #[arg(short, long, value_enum, default_value = "text")]
+    pub output: TextOrJson,
+
     #[command(flatten)]
     pub remote: Remote,
 }
@@ -103,6 +111,10 @@ pub(crate) struct Backup {
     /// Replace the file if it exists.
     #[arg(long)]
     pub overwrite: bool,
+
+    /// How to print the summary.
+    #[arg(short, long, value_enum, default_value = "text")]
+    pub output: TextOrJson,
 }
 
 #[derive(Debug, Args)]
@@ -116,4 +128,8 @@ pub(crate) struct Restore {
     /// Restore although the database exists. It is kept under another name.
     #[arg(long)]
     pub replace: bool,
+
+    /// How to print the summary.
+    #[arg(short, long, value_enum, default_value = "text")]
+    pub output: TextOrJson,
 }

@@ -2,10 +2,10 @@
 
 use clap::ValueEnum;
 
-/// How a command prints the answer of a server.
+/// How a command prints its answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum TextOrJson {
     Text,
-    /// As the HTTP API has it.
+    /// For scripts.
     Json,
 }

@@ -7,7 +7,7 @@ use base::secret::Secret;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 
-const HEADING: &str = "Connection";
+pub(super) const HEADING: &str = "Connection";
 
 /// The server that a command calls.
 #[derive(Debug, Clone, Args)]

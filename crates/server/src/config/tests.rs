@@ -11,7 +11,7 @@ fn serve(line: &str) -> Result<(Dev, Option<TestServer>), clap::Error> {
 }
 
 #[test]
-fn the_references_command_line_is_understood() {
+fn the_command_line_of_temporals_server_is_understood() {
     let dev = parse(
         "steadfast server start-dev -f x.db -p 7300 --ip localhost --headless \
          --log-level error \
@@ -132,6 +132,16 @@ fn every_command_has_examples() {
         let name = command.get_name();
         assert!(examples.iter().any(|line| line.contains("steadfast ")), "{name}: {help}");
     }
+}
+
+#[test]
+fn the_flags_of_all_commands_agree_with_each_other() {
+    CommandLine::complete().debug_assert();
+}
+
+#[test]
+fn a_choice_may_have_any_letter_case() {
+    assert_eq!(parse("steadfast dev --log-format JSON").unwrap().log_format, LogFormat::Json);
 }
 
 #[test]

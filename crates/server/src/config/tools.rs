@@ -1,10 +1,11 @@
 //! The commands that do not serve: they answer questions of people.
 
-use clap::{Args, Subcommand};
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use clap::{Args, Subcommand, ValueEnum as _};
 use clap_complete::Shell;
 
 use super::quota_command::QuotaArguments;
-use super::{Dev, PostgresFlag, Remote, Security};
+use super::{Dev, OutputFormat, PostgresFlag, Security};
 
 /// Commands for people.
 #[derive(Debug, Subcommand)]
@@ -16,15 +17,8 @@ Examples:
   steadfast init hello --kind job --language python
   hello/run                                       installs its packages, and runs it")]
     Init(super::init::Init),
-    /// Say why a workflow does not progress, or how it ended, and what to do.
-    #[command(after_help = "\
-Examples:
-  steadfast why order-1                           a workflow
-  steadfast why order-1 --activity-id 5           one of its activities
-  steadfast why --schedule-id nightly             a schedule
-  steadfast why --job-queue emails --job-id 7     a job, or without its id the queue
-  steadfast why order-1 -n billing --address steadfast.internal:7233")]
-    Why(Box<Why>),
+    #[command(flatten)]
+    Work(Box<super::work::Work>),
     /// Show and change how much of a server each namespace and each caller may use.
     #[command(after_help = "\
 Examples:
@@ -50,6 +44,7 @@ Examples:
 Examples:
   steadfast doctor                                ./steadfast.db and the default ports
   steadfast doctor -f /data/app.db --port 7300    what `steadfast dev` with these flags would use")]
+    #[command(mut_args = with_output_of_doctor)]
     Doctor(Box<Doctor>),
     /// Create the tables in a PostgreSQL database, or bring them to the version of this program.
     ///
@@ -106,6 +101,19 @@ pub(crate) struct Doctor {
     pub dev: Dev,
     #[command(flatten)]
     pub security: Security,
+    /// Whether the command line itself has `-o json`. A variable or a file with that value is meant for the server.
+    #[arg(skip)]
+    pub prints_json: bool,
+}
+
+/// The server's `--output` has the same values, but another meaning.
+fn with_output_of_doctor(flag: clap::Arg) -> clap::Arg {
+    if flag.get_id() != "output" {
+        return flag;
+    }
+    let values = PossibleValuesParser::new(["text", "json", "jsonl", "none"]);
+    let help = "How to print the findings. Only json on the command line differs from text";
+    flag.help(help).value_parser(values.try_map(|name| OutputFormat::from_str(&name, true)))
 }
 
 /// What `steadfast alerts` does.
@@ -123,48 +131,4 @@ fn hide_unless_for_alerts(flag: clap::Arg) -> clap::Arg {
     let is_used =
         flag.get_help_heading() == Some(super::alerts::HEADING) || flag.get_id() == "ui_url";
     flag.hide(!is_used)
-}
-
-/// What `steadfast why` is about.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct Why {
-    /// The workflow.
-    #[arg(required_unless_present_any = ["activity_id", "schedule_id", "job_queue", "job_id", "function_run"])]
-    pub workflow_id: Option<String>,
-
-    /// Temporal's command line has this flag before the workflow id.
-    #[arg(short = 'w', long = "workflow-id", hide = true, requires = "workflow_id")]
-    _id_follows: bool,
-
-    /// One run of the workflow. Default: the latest.
-    #[arg(short, long)]
-    pub run_id: Option<String>,
-
-    /// An activity of the workflow, or one without a workflow.
-    #[arg(short, long)]
-    pub activity_id: Option<String>,
-
-    /// A schedule.
-    #[arg(short, long, conflicts_with_all = ["workflow_id", "run_id", "activity_id"])]
-    pub schedule_id: Option<String>,
-
-    /// A job queue.
-    #[arg(short = 'q', long, conflicts_with_all = ["workflow_id", "run_id", "activity_id", "schedule_id"])]
-    pub job_queue: Option<String>,
-
-    /// A job in that queue.
-    #[arg(short, long, requires = "job_queue")]
-    pub job_id: Option<String>,
-
-    /// The run of a function, by its id.
-    #[arg(short, long, value_name = "RUN_ID")]
-    #[arg(conflicts_with_all = ["workflow_id", "run_id", "activity_id", "schedule_id", "job_queue"])]
-    pub function_run: Option<String>,
-
-    /// The namespace.
-    #[arg(short, long, env = "TEMPORAL_NAMESPACE", default_value = "default")]
-    pub namespace: String,
-
-    #[command(flatten)]
-    pub remote: Remote,
 }

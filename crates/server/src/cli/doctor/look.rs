@@ -85,7 +85,7 @@ pub(super) struct Port {
     pub state: Result<(), ErrorKind>,
 }
 
-pub(super) async fn look(Doctor { dev, security }: &Doctor) -> Facts {
+pub(super) async fn look(Doctor { dev, security, .. }: &Doctor) -> Facts {
     // A server that listens on all addresses can be reached on this one.
     let ip = if dev.ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { dev.ip };
     let address = SocketAddr::new(ip, dev.port);

@@ -10,6 +10,7 @@ use std::fmt::Write;
 
 use ui::Runbook;
 
+use super::json::{document, given, object};
 use super::page::{Look, printable};
 use super::runbook;
 use crate::config::Doctor;
@@ -57,6 +58,21 @@ impl Finding {
 /// Examines what a server with these settings would use.
 pub(super) async fn examine(flags: &Doctor) -> Vec<Finding> {
     rules::findings(&look::look(flags).await)
+}
+
+pub(super) fn json(findings: &[Finding]) -> String {
+    let one = |finding: &Finding| {
+        let level = match finding.weight {
+            Weight::Urgent => "fix",
+            Weight::Note => "note",
+            Weight::Fine => "ok",
+        };
+        let runbook = finding.runbook.map(Runbook::name);
+        object! { "level": level, "text": finding.text, "todo": given(&finding.todo), "runbook": runbook }
+    };
+    let needs_attention = findings.iter().any(Finding::is_urgent);
+    let findings = Vec::from_iter(findings.iter().map(one));
+    document(&object! { "needsAttention": needs_attention, "findings": findings })
 }
 
 /// What must be done comes first.

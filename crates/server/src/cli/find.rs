@@ -1,0 +1,96 @@
+//! `steadfast find`: finds any work by its id, or by a part of it.
+
+use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, SearchProgress, WorkKind};
+
+use super::json::{Json, given, object};
+use super::listing::{Item, Listing};
+use super::session::Session;
+use super::table::Column::{self, Cut, Whole};
+use super::temporal;
+use super::words::{of_wire, rfc_3339, word};
+use crate::config::work::{Find, FoundKind};
+
+pub(super) async fn find(session: &Session<'_>, asked: &Find) -> Result<(), String> {
+    let mut request = FindWorkRequest {
+        namespace: session.namespace.clone(),
+        text: asked.text.clone(),
+        is_exact: asked.exact,
+        kinds: asked.kinds.iter().map(|kind| on_the_wire(*kind).into()).collect(),
+        ..Default::default()
+    };
+    let (mut listing, mut examined) = (Listing::new(session, asked.limit), 0);
+    loop {
+        let page = session.call(request.clone()).await?;
+        listing.add(&page.found)?;
+        if page.next_page_token.is_empty() || listing.wanted() == 0 {
+            let none = "No id matches. To search in data, see --text of job list, event list and function runs.";
+            return listing.end(!page.next_page_token.is_empty(), none);
+        }
+        let progress = page.progress.unwrap_or_default();
+        examined += progress.examined;
+        listing.searching(SearchProgress { examined, ..progress }, 0);
+        request.next_page_token = page.next_page_token;
+    }
+}
+
+fn on_the_wire(kind: FoundKind) -> WorkKind {
+    match kind {
+        FoundKind::Workflow => WorkKind::Workflow,
+        FoundKind::Activity => WorkKind::Activity,
+        FoundKind::Schedule => WorkKind::Schedule,
+        FoundKind::TaskQueue => WorkKind::TaskQueue,
+        FoundKind::Job => WorkKind::Job,
+        FoundKind::JobQueue => WorkKind::JobQueue,
+        FoundKind::JobScheduler => WorkKind::JobScheduler,
+        FoundKind::Function => WorkKind::Function,
+        FoundKind::FunctionRun => WorkKind::FunctionRun,
+        FoundKind::Event => WorkKind::Event,
+        FoundKind::EventName => WorkKind::EventName,
+    }
+}
+
+pub(super) fn kind_word(kind: WorkKind) -> String {
+    word(kind.as_str_name(), "WORK_KIND_")
+}
+
+/// The command that explains it, or else shows it.
+pub(super) fn command(session: &Session<'_>, found: &FoundWork) -> Option<String> {
+    let (id, queue) = (found.id.as_str(), found.job_queue.as_str());
+    let why = |flags: &[(&str, &str)]| session.command("why", &[], flags);
+    match found.kind() {
+        WorkKind::Workflow => session.command("why", &[id], &[]),
+        WorkKind::Activity => why(&[("--activity-id", id)]),
+        WorkKind::Schedule => why(&[("--schedule-id", id)]),
+        WorkKind::Job => why(&[("--job-queue", queue), ("--job-id", id)]),
+        WorkKind::JobQueue => why(&[("--job-queue", id)]),
+        WorkKind::Function => why(&[("--function-id", id)]),
+        WorkKind::FunctionRun => why(&[("--function-run", id)]),
+        WorkKind::JobScheduler => session.command("job schedulers", &[queue], &[]),
+        WorkKind::Event => session.command("event show", &[id], &[]),
+        WorkKind::EventName => session.command("event list", &[], &[("--name", id)]),
+        WorkKind::TaskQueue => temporal::describe_task_queue(id, &session.place),
+        WorkKind::Unspecified => None,
+    }
+}
+
+impl Item for FoundWork {
+    const COLUMNS: &'static [Column] =
+        &[Whole("KIND"), Whole("ID"), Whole("QUEUE"), Whole("STATE"), Cut("NAME"), Cut("CREATED")];
+
+    fn cells(&self, session: &Session<'_>) -> Vec<String> {
+        let Self { id, own_id, job_queue, state, name, .. } = self.clone();
+        let name = if own_id.is_empty() { name } else { format!("{own_id} ({name})") };
+        let time = session.short_time(of_wire(self.create_time));
+        vec![kind_word(self.kind()), id, job_queue, state, name, time]
+    }
+
+    fn json(&self, session: &Session<'_>) -> Json {
+        object! {
+            "kind": kind_word(self.kind()), "id": self.id, "runId": given(&self.run_id),
+            "ownId": given(&self.own_id), "queue": given(&self.job_queue),
+            "name": given(&self.name), "state": given(&self.state),
+            "createdAt": rfc_3339(of_wire(self.create_time)), "isExact": self.is_exact,
+            "command": command(session, self),
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! `steadfast function`.
+//!
+//! [`functions`] lists and finds functions, and [`runs`] lists and shows their runs. This file changes both.
+
+mod functions;
+mod runs;
+
+use std::process::ExitCode;
+
+use engine::events::functions::id_bits;
+use proto::steadfast::api::v1::bulk_action::Verb;
+use proto::steadfast::api::v1::{
+    BulkAction, CancelFunctionRunRequest, FunctionRunStatus, PauseFunctionRequest,
+    RerunFunctionRequest, ResumeFunctionRequest,
+};
+
+pub(super) use self::functions::all as all_functions;
+pub(super) use self::runs::status_word;
+use super::json::object;
+use super::listing::Listing;
+use super::many::{self, Report, work_filter};
+use super::session::Session;
+use crate::config::calling::Filter;
+use crate::config::function_command::{ChosenRuns, Ended, FunctionCommand};
+
+pub(super) async fn function(session: &Session<'_>, asked: &FunctionCommand) -> Result<ExitCode, String> {
+    match asked {
+        FunctionCommand::List => {
+            let none = "No app has registered a function. steadfast dev --app-url URL asks one.";
+            Listing::of(session, &functions::all(session, true).await?, none)?;
+        }
+        FunctionCommand::Runs(asked) => runs::list(session, asked).await?,
+        FunctionCommand::Show { id } if is_run(id) => runs::show(session, id).await?,
+        FunctionCommand::Show { id } => functions::show(session, id).await?,
+        FunctionCommand::Pause { function, reason } => pause(session, function, reason).await?,
+        FunctionCommand::Resume { function } => resume(session, function).await?,
+        FunctionCommand::Cancel { runs, stuck } => return cancel(session, runs, *stuck).await,
+        FunctionCommand::Replay { runs, status, from_step } => {
+            return replay(session, runs, *status, from_step).await;
+        }
+        FunctionCommand::Rerun { run, from_step } => rerun(session, run, from_step).await?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The id of a run is a ULID, and that of a function has a hyphen.
+fn is_run(id: &str) -> bool {
+    id_bits(id).is_some()
+}
+
+async fn pause(session: &Session<'_>, typed: &str, reason: &Option<String>) -> Result<(), String> {
+    let id = functions::id_of(session, typed).await?;
+    let (namespace, reason) = (session.namespace.clone(), reason.clone().unwrap_or_default());
+    session.call(PauseFunctionRequest { namespace, function_id: id.clone(), reason }).await?;
+    let sentence = format!("Paused the function {id}. The events that would start it wait.");
+    session.confirm(&object! { "id": id, "isPaused": true }, &sentence)
+}
+
+async fn resume(session: &Session<'_>, typed: &str) -> Result<(), String> {
+    let (namespace, id) = (session.namespace.clone(), functions::id_of(session, typed).await?);
+    session.call(ResumeFunctionRequest { namespace, function_id: id.clone() }).await?;
+    session.confirm(&object! { "id": id, "isPaused": false }, &format!("Resumed the function {id}."))
+}
+
+async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> Result<(), String> {
+    let request = RerunFunctionRequest {
+        namespace: session.namespace.clone(),
+        function_run_id: run.to_owned(),
+        from_step: from_step.clone().unwrap_or_default(),
+        request_id: uuid::Uuid::new_v4().to_string(),
+    };
+    let id = session.call(request).await?.function_run_id;
+    session.confirm(&object! { "id": id, "rerunOf": run }, &format!("Started the run {id}."))
+}
+
+async fn cancel(session: &Session<'_>, chosen: &ChosenRuns, only_stuck: bool) -> Result<ExitCode, String> {
+    let are_named = !chosen.ids.is_empty() && chosen.ids.iter().all(|id| is_run(id));
+    if !are_named || only_stuck || chosen.filter != Filter::default() || chosen.many.dry_run {
+        let action = BulkAction { verb: Verb::Cancel.into(), only_stuck, ..Default::default() };
+        return act(session, chosen, action).await;
+    }
+    let mut outcomes = Vec::new();
+    for id in &chosen.ids {
+        let request = CancelFunctionRunRequest {
+            namespace: session.namespace.clone(),
+            function_run_id: id.clone(),
+            reason: chosen.many.reason.clone().unwrap_or_default(),
+        };
+        outcomes.push((id.clone(), session.call(request).await.map(drop)));
+    }
+    Report::of_named(Verb::Cancel, outcomes)?.print(session)
+}
+
+async fn replay(
+    session: &Session<'_>,
+    chosen: &ChosenRuns,
+    status: Option<Ended>,
+    from_step: &Option<String>,
+) -> Result<ExitCode, String> {
+    let status = match status {
+        None => FunctionRunStatus::Unspecified,
+        Some(Ended::Completed) => FunctionRunStatus::Completed,
+        Some(Ended::Failed) => FunctionRunStatus::Failed,
+        Some(Ended::Canceled) => FunctionRunStatus::Canceled,
+    };
+    let action = BulkAction {
+        verb: Verb::Replay.into(),
+        run_status: status.into(),
+        from_step: from_step.clone().unwrap_or_default(),
+        ..Default::default()
+    };
+    act(session, chosen, action).await
+}
+
+async fn act(session: &Session<'_>, chosen: &ChosenRuns, mut action: BulkAction) -> Result<ExitCode, String> {
+    action.filter = Some(work_filter(&chosen.filter));
+    let scope = match chosen.ids.as_slice() {
+        [] => "of all functions".to_owned(),
+        ids if ids.iter().all(|id| is_run(id)) => {
+            action.ids = ids.to_vec();
+            "that you have named".to_owned()
+        }
+        [typed] => {
+            action.function_id = functions::id_of(session, typed).await?;
+            format!("of the function {}", action.function_id)
+        }
+        _ => return Err("name one function, or only runs".to_owned()),
+    };
+    many::act(session, action, &chosen.many, &scope).await
+}
