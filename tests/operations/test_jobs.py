@@ -22,7 +22,7 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.sync.client import connect
 from workflow_jobs import each_job_runs_once
 
-READING = set("get list search count describe queues groups logs children deduplication schedulers metrics events attend clients flow".split())
+READING = set("get list search count describe queues groups logs children deduplication schedulers metrics events attend clients flow errors".split())
 WORKING = set("take endWait complete fail postpone release awaitChildren extend recoverStalled progress log clearLogs".split())
 WORKING |= set("changeData holdBack advanceScheduler".split())
 
@@ -127,6 +127,12 @@ def test_bullmq_sends_its_key(secured, ours):
     for key, printed in [(ours.secret, "1"), ("steadfast_wrong", "permission-denied")]:
         options = {"url": f"http://{secured.http_address}", "namespace": ours.namespace, "apiKey": key}
         assert subprocess.check_output(["node", "-e", program, json.dumps(options)], cwd=TESTS, text=True).strip() == printed
+
+
+def test_a_caller_without_a_key_hears_what_is_missing(secured):
+    reply = call(secured, "q/describe")
+    assert reply.status == 403
+    assert "has no API key" in reply.json["message"] and "Authorization: Bearer" in reply.json["message"]
 
 
 def test_a_reader_creates_nothing(secured, ours):

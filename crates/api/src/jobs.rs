@@ -11,7 +11,7 @@ use engine::jobs::api::{Batch, Clients, Events, Operation, Outcome, operation, o
 use engine::jobs::request::OWN_SESSION;
 use engine::values::time::Timestamp;
 use engine::{Namespace, jobs};
-use node::peers::{ENDPOINTS_LEVEL, JOBS_LEVEL};
+use node::peers::{BULK_LEVEL, ENDPOINTS_LEVEL, JOBS_LEVEL};
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::JobsResponse;
 use tokio::time::sleep;
@@ -122,6 +122,10 @@ async fn carry_out(
         frontend.node.check_level(JOBS_LEVEL, "job queues")?;
         if batch.operations.iter().any(needs_flows_level) {
             frontend.node.check_level(FLOWS_LEVEL, "flows in parts and copied jobs")?;
+        }
+        // An older node would ignore the guard.
+        if batch.guard.is_some() {
+            frontend.node.check_level(BULK_LEVEL, "guards of job operations")?;
         }
         batch.payload_max = frontend.limits.blob_size_error as u64;
         let mut refusals = refusals.iter();

@@ -59,6 +59,7 @@ fn name_and_id(kind: &Kind) -> Option<(&'static str, Option<&String>)> {
         Kind::Promote(job) => ("promote", Some(&job.id)),
         Kind::ChangeDelay(job) => ("changeDelay", Some(&job.id)),
         Kind::ChangePriority(job) => ("changePriority", Some(&job.id)),
+        Kind::ChangeData(job) => ("changeData", Some(&job.id)),
         Kind::Retry(job) => ("retry", Some(&job.id)),
         Kind::Remove(job) => ("remove", Some(&job.id)),
         Kind::RemoveChildren(job) => ("removeChildren", Some(&job.id)),

@@ -33,7 +33,7 @@ impl Class {
             | HoldBack(_) | AdvanceScheduler(_) | EndDeduplication(_) => Self::Process,
             Events(_) | Attend(_) | Clients(_) => Self::Watch,
             Get(_) | List(_) | Search(_) | Count(_) | Describe(_) | Queues(_) | Groups(_) | Logs(_)
-            | Children(_) | Deduplication(_) | Schedulers(_) | Metrics(_) | Flow(_) => Self::Read,
+            | Children(_) | Deduplication(_) | Schedulers(_) | Metrics(_) | Flow(_) | Errors(_) => Self::Read,
         }
     }
 }

@@ -84,6 +84,12 @@ pub(super) fn may_be_active(job: &Job) -> bool {
     matches!(job.state(), JobState::Waiting | JobState::Prioritized | JobState::Active)
 }
 
+/// When a job has entered its line, as a position. `place` is the key of its entry, unless it has a lock.
+pub(super) fn position_of(place: &[u8], lock: Option<&Lock>) -> i64 {
+    let of_place = || keys::signed_at(place, place.len().saturating_sub(8));
+    lock.map_or_else(of_place, |lock| lock.position).saturating_abs()
+}
+
 /// Adds what only the lock of an active job says. So a worker can take a job without a write of its data.
 pub(super) fn show_lock(job: &mut Job, lock: &Lock) {
     if job.state() != JobState::Active {
@@ -336,6 +342,7 @@ impl Transaction<'_> {
         if job.finished_at.is_none() {
             self.tell_requester(job, || JobNewsKind::Removed(()))?;
         }
+        self.remove_retrying(job);
         let keys = self.keys(job.queue);
         self.remove(keys.job(job.number));
         job.stored.large_keys(keys, job.number).for_each(|key| self.remove(key));

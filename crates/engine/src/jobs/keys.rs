@@ -182,10 +182,30 @@ impl Keys {
         self.of(13).number(job).bytes(&[index]).done()
     }
 
+    /// By number: a `JobNumber` for each job that has failed an attempt, and has not ended.
+    pub(super) fn retrying(self) -> Key {
+        self.of(14)
+    }
+
+    /// `Errors` with nothing but `removed`, the latest first.
+    pub(super) fn removed_failures(self) -> Bytes {
+        self.of(15).done()
+    }
+
     /// `Metrics` with nothing but the minutes.
     pub(super) fn minutes(self, state: JobState) -> Bytes {
         self.of(12).bytes(&[state as u8]).done()
     }
+}
+
+/// Whether a row of a set is a job.
+pub fn is_job_row(key: &[u8]) -> bool {
+    matches!(key, [4, _, _, _, _, 1, ..])
+}
+
+/// Whether a row of a set is the head of a queue.
+pub fn is_queue_row(key: &[u8]) -> bool {
+    key.first() == Some(&1)
 }
 
 /// The number of a job whose id is its number. Longer numbers are ids like any other: JavaScript cannot count so far, so BullMQ

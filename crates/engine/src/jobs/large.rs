@@ -36,6 +36,10 @@ impl StoredJob {
         self.large_sizes.iter().map(|size| *size as usize).sum()
     }
 
+    pub(super) fn has_large_data(&self) -> bool {
+        is_elsewhere(&self.job.data)
+    }
+
     /// The keys of the rows with its large values. `number` is that of the job.
     pub(super) fn large_keys(&self, keys: Keys, number: u64) -> impl Iterator<Item = Bytes> {
         let large = (0..).zip(&self.large_sizes).filter(|(_, size)| **size > 0);

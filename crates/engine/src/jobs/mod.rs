@@ -7,16 +7,20 @@
 //! - [`keys`]: which rows there are. [`transaction`]: one operation on them.
 //! - [`job`]: a job, and its place in a line. [`large`]: its large values. [`operations`]: the rule of each operation.
 //! - [`notes`]: what sets tell each other. [`wake_ups`]: workers that were told of a job.
+//! - [`failures`]: what a queue remembers of failures. [`attendance`]: its clients.
 //! - [`request`]: jobs that workflows and schedules add.
-//! - [`read`]: the operations that need nothing but the store.
+//! - [`read`]: the operations that need nothing but the store. [`lookup`]: finds an id in all queues.
 //! - [`mod@validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
 //!
 //! May use `owned_rows`, `machine` and all below them.
 
+mod attendance;
 mod class;
+mod failures;
 mod job;
 mod keys;
 mod large;
+pub mod lookup;
 mod notes;
 mod operations;
 pub mod read;
@@ -32,6 +36,8 @@ mod waits;
 mod wake_ups;
 
 pub use class::Class;
+pub(crate) use failures::REMOVED_FAILURES_FOR;
+pub use keys::{is_job_row, is_queue_row};
 pub use proto::steadfast::jobs::v1 as api;
 pub use refusal::Refusal;
 pub use set::State;

@@ -17,6 +17,8 @@ pub enum Refusal {
     LockMismatch(String),
     #[error("job {0} is not {state}", state = .1.word())]
     WrongState(String, JobState),
+    #[error("job {0} has come into its state after the snapshot")]
+    HasMoved(String),
     #[error("a worker has job {0}")]
     Locked(String),
     #[error("job {0} has pending children")]
@@ -59,7 +61,7 @@ impl Refusal {
             Self::JobNotFound(_) => "job-not-found",
             Self::LockLost(_) => "lock-lost",
             Self::LockMismatch(_) => "lock-mismatch",
-            Self::WrongState(..) => "wrong-state",
+            Self::WrongState(..) | Self::HasMoved(_) => "wrong-state",
             Self::Locked(_) => "locked",
             Self::PendingChildren(_) => "pending-children",
             Self::FailedChildren(_) => "failed-children",

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    Batch, Client, Clients, EndWait, Nothing, Operation, Outcome, TrimEvents, outcome,
+    Batch, Client, EndWait, Nothing, Operation, Outcome, TrimEvents, outcome,
 };
 use uuid::Uuid;
 
@@ -19,7 +19,7 @@ use super::session::needs_receipt;
 use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, at_latest, later};
 use super::waits::{Awaited, Task, Waits};
 use super::wake_ups::WakeUps;
-use crate::machine::{Envelope, JobRequest, StartOutcome};
+use crate::machine::{Envelope, JobRequest, Observation, StartOutcome};
 use crate::owned_rows::driver::{Driver, Receipt};
 use crate::owned_rows::rules::Rules;
 use crate::owned_rows::{Advanced, Ticket};
@@ -33,11 +33,6 @@ const ROUND_USES: usize = if cfg!(test) { 64 } else { 1_000 };
 /// A batch takes no further job when its outcomes have so many bytes. Without this, a small batch could ask for gigabytes.
 const ANSWER_BYTES: usize = 16 << 20;
 const WAIT_MAX_MS: u64 = 60_000;
-/// How long a client counts after `attend`, and how many clients a set remembers.
-const ATTENDANCE_MS: i64 = 30_000;
-const CLIENTS_MAX: usize = 50_000;
-/// The size of the answer to `clients`.
-const CLIENTS_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct State {
@@ -52,7 +47,7 @@ pub struct State {
     /// The queues of the chores among the tasks. An empty name stands for the removal of what has expired.
     chores: BTreeSet<String>,
     /// By queue and id, each with the time at which it no longer counts.
-    clients: BTreeMap<(String, String, bool), (i64, Client)>,
+    pub(super) clients: BTreeMap<(String, String, bool), (i64, Client)>,
     /// When none of them counts any more.
     pub(super) attended_until: Option<i64>,
 }
@@ -63,6 +58,8 @@ struct Round<'r> {
     is_gone: &'r dyn Fn(Ticket) -> bool,
     /// The new events by the name of their queue, with its number and the id of the last event.
     events: BTreeMap<String, (Keys, EventId, EventBatch)>,
+    /// How many jobs have completed, and how many have failed for good.
+    ended: (u64, u64),
     advanced: Advanced<Vec<Outcome>>,
 }
 
@@ -145,7 +142,7 @@ impl State {
         self.driver.rows.set_durable(commits.0);
         self.driver.rows.uses = 0;
         let mut round =
-            Round { now, is_gone, events: BTreeMap::new(), advanced: Advanced::default() };
+            Round { now, is_gone, events: BTreeMap::new(), ended: (0, 0), advanced: Advanced::default() };
         let mut first_has_moved = false;
         self.remove_answered(&mut round);
         loop {
@@ -160,6 +157,11 @@ impl State {
             self.write_events(&mut round);
         }
         round.advanced.messages = self.driver.messages(round.now.time, envelope);
+        if round.ended != (0, 0) {
+            let [completed, failed] =
+                [round.ended.0, round.ended.1].map(|count| count.try_into().unwrap_or(u32::MAX));
+            round.advanced.observations.push(Observation::JobsEnded { completed, failed });
+        }
         // An operation may need several reads. The first task keeps what it has read, so that one always gets on.
         if first_has_moved
             || self.tasks.front().is_none_or(|task| task.needs_reads == 0)
@@ -408,11 +410,14 @@ impl State {
     fn read_ahead(&mut self, batch: &Batch, missed: usize, round: &mut Round<'_>) {
         let time = self.times(batch, round.now);
         // Workers read ahead by themselves.
-        let is_add =
-            |operation: &&Operation| matches!(operation.kind, Some(Kind::Add(_) | Kind::Note(_)));
-        for operation in batch.operations[missed..].iter().take_while(is_add).skip(1) {
-            // A note can have a page of jobs.
-            if matches!(operation.kind, Some(Kind::Note(_)))
+        let is_one_of_many = |operation: &&Operation| match operation.kind {
+            Some(Kind::Add(_) | Kind::Note(_)) => true,
+            Some(Kind::Retry(_) | Kind::Promote(_) | Kind::Remove(_)) => batch.guard.is_some(),
+            _ => false,
+        };
+        for operation in batch.operations[missed..].iter().take_while(is_one_of_many).skip(1) {
+            // A note can have a page of jobs, and a removal a tree.
+            if matches!(operation.kind, Some(Kind::Note(_) | Kind::Remove(_)))
                 && self.driver.rows.uses >= 4 * ROUND_USES
             {
                 return;
@@ -426,7 +431,9 @@ impl State {
     }
 
     fn changed(&mut self, queue: OpenQueue, round: &mut Round<'_>) {
-        let OpenQueue { name, head, events, is_removed, .. } = queue;
+        let OpenQueue { name, head, events, is_removed, ended_before, .. } = queue;
+        round.ended.0 += head.completed_total - ended_before.0;
+        round.ended.1 += head.failed_total - ended_before.1;
         if is_removed {
             round.events.remove(&name);
             return;
@@ -455,39 +462,6 @@ impl State {
             round.advanced.answers.push((task.ticket, vec![nothing]));
             self.tasks.extend(self.waits.pop(queue, Awaited::Job));
         }
-    }
-
-    fn attend(&mut self, queue: &str, client: Client, leaves: bool, now: i64) {
-        // Readers see the ids of workers, and must not replace a worker by using its id.
-        let key = (queue.to_owned(), client.id.clone(), client.is_worker);
-        let until = now + ATTENDANCE_MS;
-        if self.clients.remove(&key).is_none() && self.clients.len().is_multiple_of(64) {
-            self.clients.retain(|_, (until, _)| now < *until);
-        }
-        // Readers must leave room for workers.
-        let max = if client.is_worker { CLIENTS_MAX } else { CLIENTS_MAX / 2 };
-        if !leaves && self.clients.len() < max {
-            self.clients.insert(key, (until, client));
-            self.attended_until = Some(until);
-        }
-    }
-
-    fn clients_of(&self, queue: &str, now: i64) -> outcome::Kind {
-        let from = self.clients.range((queue.to_owned(), String::new(), false)..);
-        let of_queue = from.take_while(|((name, ..), _)| name == queue);
-        let present =
-            of_queue.filter(|(_, (until, _))| now < *until).map(|(_, (_, client))| client);
-        // Readers must not push workers out of the answer.
-        let (workers, readers): (Vec<_>, Vec<_>) = present.partition(|client| client.is_worker);
-        let mut bytes = 0;
-        let shown = workers.into_iter().chain(readers).take_while(|client| {
-            bytes += client.encoded_len();
-            bytes <= CLIENTS_BYTES_MAX
-        });
-        outcome::Kind::Clients(Clients {
-            clients: shown.cloned().collect(),
-            waiting_takes: self.waits.count_takers(queue) as u64,
-        })
     }
 }
 

@@ -54,6 +54,8 @@ pub(super) struct OpenQueue {
     /// The new events, encoded.
     pub(super) events: Vec<Bytes>,
     pub(super) is_removed: bool,
+    /// How many jobs had ever completed and failed before.
+    pub(super) ended_before: (u64, u64),
 }
 
 /// The times of a transaction, in milliseconds since the epoch.
@@ -183,6 +185,7 @@ impl<'t> Transaction<'t> {
     fn open(&mut self, name: &str, head: QueueHead, stored: Bytes) -> Queue {
         self.queues.push(OpenQueue {
             name: name.to_owned(),
+            ended_before: (head.completed_total, head.failed_total),
             head,
             stored,
             events: Vec::new(),

@@ -106,6 +106,10 @@ pub fn validate(operation: &Operation, set: &str, limits: &Limits) -> Checked {
                 .and(millis("lockMs", extend.lock_ms))?;
             extend.locks.iter().try_for_each(|lock| optional_name("newToken", &lock.new_token))
         }
+        Kind::Search(search) => holds(
+            search.snapshot.is_none() || search.state() != JobState::Unspecified,
+            "`snapshot` needs a `state`",
+        ),
         Kind::Get(get) => at_most("ids", get.ids.len(), NAMED_MAX),
         Kind::Events(list) => list.after.as_deref().map(event_id).transpose().map(drop),
         Kind::Attend(attend) => {

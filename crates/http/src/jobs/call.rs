@@ -63,11 +63,15 @@ impl Client {
     /// # Errors
     /// PERMISSION_DENIED if the server does not know the caller.
     pub(super) fn refuse_stranger(&self) -> Result<(), WireError> {
-        self.frontend.refuse_before_invoke(
-            STEADFAST_SERVICE,
-            own::ReadJobsRequest::METHOD,
-            &self.metadata,
-        )
+        let (method, metadata) = (own::ReadJobsRequest::METHOD, &self.metadata);
+        self.frontend.refuse_before_invoke(STEADFAST_SERVICE, method, metadata).map_err(|mut error| {
+            if let Some(why) = metadata.principal.unknown.filter(|_| error.code == Code::PermissionDenied) {
+                error.message = format!(
+                    "Request unauthorized: {why}. Send `Authorization: Bearer KEY`, or for BullMQ set STEADFAST_API_KEY, with a key from `steadfast access create-key`."
+                );
+            }
+            error
+        })
     }
 
     /// Whether its credential has expired or was revoked.

@@ -336,6 +336,7 @@ fn job_outcome(operation: &str) -> &'static str {
         "get" | "list" | "search" => "Jobs",
         "publish" | "events" | "attend" => "Events",
         "describe" => "Queue",
+        "errors" => "Errors",
         "queues" => "Queues",
         "groups" => "Groups",
         "logs" => "Logs",

@@ -6,6 +6,7 @@ use engine::Namespace;
 use engine::execution::{Kind, RowAnswer, RowRequest};
 use engine::jobs::api::{Batch, ListPage, Operation, Outcome, Queue, Queues, operation, outcome};
 use engine::jobs::{Class, read};
+use engine::owned_rows::{FoundRows, RowQuery};
 use engine::values::time::Timestamp;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::oneshot;
@@ -59,13 +60,27 @@ impl Shards {
         operation: &Operation,
         now: Timestamp,
     ) -> Result<Outcome, CallError> {
+        self.read_set(namespace, set, |found| read::read(operation, found, now)).await
+    }
+
+    /// Reads rows of a set, on any node, until `read` has all that it asks for.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub async fn read_set<T>(
+        &self,
+        namespace: &Arc<Namespace>,
+        set: &str,
+        read: impl Fn(&[FoundRows]) -> Result<T, RowQuery>,
+    ) -> Result<T, CallError> {
         let target = set_target(namespace, set);
         let (key, mut found) = (target.key(target.run_id.unwrap_or_default()), Vec::new());
         loop {
-            match read::read(operation, &found, now) {
+            let query = match read(&found) {
                 Ok(outcome) => return Ok(outcome),
-                Err(query) => found.extend(read_rows(self.store(), &key, vec![query]).await?),
-            }
+                Err(query) => query,
+            };
+            found.extend(read_rows(self.store(), &key, vec![query]).await?);
         }
     }
 

@@ -96,7 +96,7 @@ impl Jobs {
                 other => return session.unexpected(&other),
             }
             for ids in self.ids_in(queue).chunks(500) {
-                let get = Kind::Get(Get { ids: ids.to_vec() });
+                let get = Kind::Get(Get { ids: ids.to_vec(), is_brief: false });
                 match session.must(queue, get).await? {
                     outcome::Kind::Jobs(found) => {
                         jobs.extend(found.jobs.into_iter().map(|job| (Plan::of(&job).mark, job)))

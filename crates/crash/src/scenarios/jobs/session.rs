@@ -72,7 +72,7 @@ impl Session {
 
     /// Reads a job whose `add` the server has acknowledged.
     pub(super) async fn get(&mut self, queue: &str, id: &str) -> Option<Job> {
-        let get = operation::Kind::Get(Get { ids: vec![id.to_owned()] });
+        let get = operation::Kind::Get(Get { ids: vec![id.to_owned()], is_brief: false });
         match self.must(queue, get).await? {
             outcome::Kind::Jobs(mut found) if found.jobs.len() == 1 => found.jobs.pop(),
             _ => self.caller.fail(&self.name, format_args!("the job {id} of {queue} is lost")),

@@ -4,12 +4,25 @@ use proto::steadfast::jobs::v1::{
     ChangeData, ChangeDelay, ChangePriority, Event, JobState, Progress, Retry,
 };
 
-use crate::jobs::job::{OpenJob, Side};
+use crate::jobs::job::{OpenJob, Side, position_of};
+use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, Transaction, job_event};
-use crate::values::formats::queue_set::ChildChange;
+use crate::values::formats::queue_set::{ChildChange, Cursor};
 
 impl Transaction<'_> {
+    /// Refuses a job that the guard of the batch does not cover.
+    pub(super) fn check_guard(&mut self, id: &str) -> Decided<()> {
+        let batch = self.batch;
+        let Some(guard) = &batch.guard else { return Ok(()) };
+        let (job, snapshot) = (self.job(id)?, Cursor::read(Some(&guard.snapshot))?.unwrap_or_default());
+        job.expect(guard.state())?;
+        let is_covered = snapshot.queue == self[job.queue].number
+            && position_of(&job.stored.place, job.lock.as_ref()) <= snapshot.position;
+        if is_covered { Ok(()) } else { Err(Refusal::HasMoved(id.to_owned()).into()) }
+    }
+
     pub(super) fn promote(&mut self, id: &str) -> Decided<()> {
+        self.check_guard(id)?;
         let mut job = self.job(id)?;
         job.expect(JobState::Delayed)?;
         self.move_to_wait(&mut job, Side::Back)
@@ -56,6 +69,7 @@ impl Transaction<'_> {
     }
 
     pub(super) fn retry(&mut self, retry: &Retry) -> Decided<()> {
+        self.check_guard(&retry.id)?;
         let mut job = self.job(&retry.id)?;
         job.expect(finished_state(retry.state()))?;
         if retry.reset_attempts_made {

@@ -8,8 +8,7 @@ use proto::steadfast::jobs::v1::{
 };
 
 use super::change::finished_state;
-use crate::jobs::job::{OpenJob, Side};
-use crate::jobs::keys;
+use crate::jobs::job::{OpenJob, Side, position_of};
 use crate::jobs::refusal::Refusal;
 use crate::jobs::transaction::{Decided, PAGE, Queue, Transaction, event};
 use crate::values::formats::queue_set::{ChildChange, Cursor};
@@ -137,13 +136,9 @@ impl Transaction<'_> {
         let before = cursor.count;
         let entries = self.entries(rest.clone(), PAGE)?;
         self.each(entries, |this, (key, entry)| {
-            let position = entry
-                .lock
-                .as_ref()
-                .map_or(keys::signed_at(&key, key.len().saturating_sub(8)), |lock| lock.position);
             // The visit of an earlier job may have moved this one.
             if cursor.count < limit
-                && position.saturating_abs() <= cursor.position
+                && position_of(&key, entry.lock.as_ref()) <= cursor.position
                 && this.rows.get(&key)?.is_some()
             {
                 let job = this.load_entry(queue, &entry)?;

@@ -25,7 +25,7 @@ use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Changed, Counted, Ids, JobId, Note, Nothing, outcome};
 
 pub(super) use self::events::{event_id, events_max};
-pub(super) use self::scheduler::cron_of;
+pub(super) use self::scheduler::{allows_job, cron_of, last_job_id, zone_name};
 pub(super) use self::steps::REMOVAL;
 use super::refusal::Refusal;
 use super::transaction::{Decided, Transaction};

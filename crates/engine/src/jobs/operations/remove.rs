@@ -24,6 +24,7 @@ const AT_ONCE_MAX: usize = 50 * PAGE;
 impl Transaction<'_> {
     /// The count says whether the job has existed.
     pub(super) fn remove_job(&mut self, remove: &Remove) -> Decided<Changed> {
+        self.check_guard(&remove.id)?;
         let queue = &self.operation.queue;
         let Some(job) = self.find_in(queue, &remove.id)? else { return Ok(Changed::default()) };
         if self.is_next_of_scheduler(&job)? {

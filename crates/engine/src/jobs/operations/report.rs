@@ -71,6 +71,7 @@ impl Transaction<'_> {
         self.check_lock(&job, fail.token.as_deref())?;
         job.error = Some(cut(&fail.error).to_owned());
         job.stack_traces = latest(&fail.stack_traces);
+        job.note_failure(Some(&fail.error), self.time.of_jobs);
         if fail.options.is_some() {
             job.options.clone_from(&fail.options);
         }
@@ -91,6 +92,7 @@ impl Transaction<'_> {
             return self.ended(queue, state, fail.next.as_ref());
         };
         job.attempts_made = job.attempts_made.saturating_add(1);
+        self.add_retrying(&mut job);
         if delay_ms > 0 {
             self.take_out(&mut job)?;
             self.put_in_delay(&mut job, self.time.of_jobs, delay_ms)?;
@@ -182,6 +184,8 @@ impl Transaction<'_> {
             (job.queue, self.time.of_jobs, end.state == JobState::Completed);
         job.attempts_made = job.attempts_made.saturating_add(1);
         (job.finished_at, job.deferred_error, job.failed_child) = (Some(time), None, None);
+        self.remove_retrying(&job);
+        job.stored.is_retrying = false;
         self.release_deduplication(&job)?;
         self.tell_parent(&mut job, end.state)?;
         self.tell_end(&job, &end)?;
@@ -190,6 +194,9 @@ impl Transaction<'_> {
             .or(if is_completed { job.keep_completed } else { job.keep_failed })
             .unwrap_or_default();
         if keep.count == Some(0) {
+            if !is_completed {
+                self.count_removed_failure(&job)?;
+            }
             self.leave_parent(&mut job)?;
             self.delete(&job)?;
         } else {

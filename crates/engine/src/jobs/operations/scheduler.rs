@@ -19,7 +19,7 @@ pub(in crate::jobs) fn cron_of(scheduler: &Scheduler) -> Result<Option<Cron>, Re
     else {
         return Ok(None);
     };
-    let zone = scheduler.time_zone.as_deref().unwrap_or("UTC");
+    let zone = zone_name(scheduler)?;
     let invalid = |_| {
         Refusal::invalid(format!(
             "{pattern:?} in {zone} is no cron expression of five fields in a known time zone"
@@ -28,12 +28,33 @@ pub(in crate::jobs) fn cron_of(scheduler: &Scheduler) -> Result<Option<Cron>, Re
     Cron::parse(&format!("CRON_TZ={zone} {pattern}")).map(Some).map_err(invalid)
 }
 
+/// Its time zone as IANA spells it.
+pub(in crate::jobs) fn zone_name(scheduler: &Scheduler) -> Result<String, Refusal> {
+    match scheduler.time_zone.as_deref() {
+        None | Some("" | "Local") => Ok("UTC".to_owned()),
+        Some(typed) => prose::typed::zone_name(typed)
+            .map_err(|mistake| Refusal::invalid(format!("timeZone: {mistake}"))),
+    }
+}
+
+/// The scheduler with a zone that nodes of all releases can read, if the server must read it.
+fn with_exact_zone(scheduler: &Scheduler) -> Result<Scheduler, Refusal> {
+    let is_read = scheduler.pattern.is_some() && scheduler.next_options.is_none();
+    let time_zone = match scheduler.time_zone.as_deref() {
+        Some(typed) if is_read && crate::values::zone::named(typed).is_none() => {
+            Some(zone_name(scheduler)?)
+        }
+        _ => scheduler.time_zone.clone(),
+    };
+    Ok(Scheduler { time_zone, ..scheduler.clone() })
+}
+
 /// The form of BullMQ, whose workers rely on it.
 fn job_id(scheduler: &Scheduler, at: i64) -> String {
     format!("repeat:{}:{at}", scheduler.id)
 }
 
-fn last_job_id(scheduler: &Scheduler) -> Option<String> {
+pub(in crate::jobs) fn last_job_id(scheduler: &Scheduler) -> Option<String> {
     scheduler.next_at.map(|at| job_id(scheduler, later(at, scheduler.id_shift_ms)))
 }
 
@@ -60,7 +81,7 @@ fn next_time(scheduler: &Scheduler, last: Option<i64>, now: i64) -> Result<Optio
 }
 
 /// Whether its limit and its end allow one more job, at this time.
-fn allows_job(scheduler: &Scheduler, at: i64) -> bool {
+pub(in crate::jobs) fn allows_job(scheduler: &Scheduler, at: i64) -> bool {
     scheduler.limit.is_none_or(|limit| scheduler.count < limit)
         && scheduler.end_at.is_none_or(|end| at <= end)
 }
@@ -96,6 +117,7 @@ fn is_start_moved(before: &Scheduler, wanted: &Scheduler, now: i64) -> bool {
 
 impl Transaction<'_> {
     pub(super) fn upsert_scheduler(&mut self, wanted: &Scheduler) -> Decided<Scheduled> {
+        let wanted = &with_exact_zone(wanted)?;
         let (queue, now) = (self.queue_or_new(&self.operation.queue)?, self.time.of_jobs);
         let before = self.take_scheduler(queue, &wanted.id)?;
         // A paused queue keeps the job of a pattern that has become due, as in BullMQ.

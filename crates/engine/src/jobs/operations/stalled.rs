@@ -104,6 +104,7 @@ impl Transaction<'_> {
             if job.lock.as_ref().is_some_and(|lock| lock.is_untouched) {
                 return this.release_untouched(&mut job).map(|()| None);
             }
+            job.note_failure(None, this.time.of_jobs);
             job.stalled_count = job.stalled_count.saturating_add(1);
             if job.stalled_count > stalled_max && this.scheduler_of(&job)?.is_none() {
                 (job.deferred_error, job.failed_child) = (Some(STALLED_TOO_OFTEN.to_owned()), None);

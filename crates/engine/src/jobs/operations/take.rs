@@ -106,7 +106,7 @@ impl Transaction<'_> {
     }
 
     fn for_worker(&mut self, mut job: OpenJob) -> Decided<Job> {
-        self.fill_in(&mut job).map(|()| job.stored.job)
+        self.fill_in(&mut job).map(|()| Job { failures: None, ..job.stored.job })
     }
 
     /// The jobs that this operation has got when the server had it for the first time.
@@ -230,6 +230,7 @@ impl Transaction<'_> {
                 if job.as_ref().is_some_and(|job| job.deferred_error.is_none()) {
                     group.window.add(limits.rate_limit, now);
                 }
+                group.worker_concurrency = take.group_limits.and_then(|limits| limits.concurrency);
                 group.place.clear();
             })?;
             return Ok(job);

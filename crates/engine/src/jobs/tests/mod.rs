@@ -5,6 +5,7 @@ mod flows;
 mod idle;
 mod messages;
 mod rules;
+mod search;
 mod sets;
 mod sizes;
 mod world;

@@ -1,5 +1,14 @@
 //! The operations that need nothing but the store. All that was acknowledged is there, so any node can answer them, and a long
 //! list delays no worker.
+//!
+//! This file has the paging, and the reads of jobs by id and by state. The others are in `queues`, `search`, `errors`, `schedulers`
+//! and `families`.
+
+mod errors;
+mod families;
+mod queues;
+mod schedulers;
+mod search;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -11,15 +20,16 @@ use proto::steadfast::jobs::v1 as api;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{ChildState, Job, JobState, Jobs, Operation, Outcome, outcome};
 
+pub use self::families::{Family, families};
 use super::job::{may_be_active, show_lock};
 use super::keys;
 use super::keys::Keys;
 use super::large::possible_large_keys;
 use super::refusal::Refusal;
-use super::transaction::{decode, until};
+use super::transaction::decode;
 use crate::owned_rows::{FoundRows, RowQuery};
 use crate::values::formats::queue_set::{
-    Cursor, Holder, JobNumber, LineEntry, QueueHead, StoredFlow, StoredGroup, StoredJob,
+    Cursor, Holder, JobNumber, LineEntry, QueueHead, StoredFlow, StoredJob,
 };
 use crate::values::time::Timestamp;
 
@@ -29,10 +39,8 @@ const LIMIT: (usize, usize) = (100, 1000);
 const PAGE_BYTES: usize = 4 << 20;
 /// How many jobs are read at a time.
 const JOBS_CHUNK: usize = 50;
-/// The same for schedulers. Their rows have the data of their jobs, however large that is.
-const SCHEDULERS_CHUNK: usize = 5;
-/// How many jobs one call searches.
-const SEARCHED: usize = 1000;
+/// The same, if only their own rows are needed.
+const ROWS_CHUNK: usize = 125;
 /// How many entries one call counts.
 const COUNTED: usize = 10_000;
 
@@ -103,20 +111,20 @@ impl<'r> Reader<'r> {
             let flow: Option<StoredFlow> = self.row(keys::flows().text(&flow.id).done())?;
             return Ok(Out::Flow(flow.unwrap_or_default().state));
         }
-        // No queue has the number 0, so one that does not exist is like an empty one.
-        let head: QueueHead =
-            self.row(keys::queues().text(&operation.queue).done())?.unwrap_or_default();
+        let head = self.head(&operation.queue)?;
         let keys = Keys(head.number);
         match operation.kind.as_ref() {
             Some(Kind::Describe(_)) => {
                 let mut described = self.describe(vec![(operation.queue.clone(), head)])?;
                 Ok(Out::Queue(described.pop().unwrap_or_default()))
             }
+            Some(Kind::Get(get)) if get.is_brief => self.get_brief(keys, &get.ids).map(Out::Jobs),
             Some(Kind::Get(get)) => self.get(keys, &get.ids).map(Out::Jobs),
             Some(Kind::List(list)) => self.list(keys, list).map(Out::Jobs),
-            Some(Kind::Search(search)) => self.search(keys, search).map(Out::Jobs),
+            Some(Kind::Search(search)) => self.search(&head, search).map(Out::Jobs),
+            Some(Kind::Errors(list)) => self.errors(&head, list).map(Out::Errors),
             Some(Kind::Count(count)) => self.count(&head, count).map(Out::Counted),
-            Some(Kind::Groups(list)) => self.groups(keys, list).map(Out::Groups),
+            Some(Kind::Groups(list)) => self.groups(&head, list).map(Out::Groups),
             Some(Kind::Logs(list)) => self.logs(keys, list).map(Out::Logs),
             Some(Kind::Children(list)) => self.children(keys, list).map(Out::Children),
             Some(Kind::Schedulers(list)) => self.schedulers(keys, list).map(Out::Schedulers),
@@ -135,6 +143,11 @@ impl<'r> Reader<'r> {
             }
             _ => Err(Refusal::invalid("this operation is no read").into()),
         }
+    }
+
+    /// No queue has the number 0, so one that does not exist is like an empty one.
+    fn head(&mut self, queue: &str) -> Read<QueueHead> {
+        Ok(self.row(keys::queues().text(queue).done())?.unwrap_or_default())
     }
 
     fn query(&mut self, query: RowQuery) -> Read<&'r FoundRows> {
@@ -172,88 +185,6 @@ impl<'r> Reader<'r> {
         Ok(Page {
             rows,
             cursor: rows.last().filter(|_| query.is_cut(rows)).map(|(key, _)| cursor_at(key)),
-        })
-    }
-
-    fn describe(&mut self, heads: Vec<(String, QueueHead)>) -> Read<Vec<api::Queue>> {
-        let delayed = |head: &QueueHead| {
-            (head.counts.delayed > 0).then(|| Keys(head.number).line(JobState::Delayed).range())
-        };
-        // If no group has a turn while no job is active, the jobs wait for their groups and not for a worker.
-        let turns = |head: &QueueHead| {
-            (head.grouped > 0 && head.grouped == head.ready() && head.counts.active == 0)
-                .then(|| Keys(head.number).turns().range())
-        };
-        let lines = Vec::from_iter(
-            heads.iter().flat_map(|(_, head)| [delayed(head), turns(head)]).flatten(),
-        );
-        let mut firsts =
-            if lines.is_empty() { [].iter() } else { self.query(RowQuery::of(lines, 1))?.iter() };
-        let describe = |(name, head): (String, QueueHead)| {
-            let window_ms = until(head.window.end, self.now);
-            let due_at = delayed(&head).and_then(|line| {
-                Some(keys::signed_at(&firsts.next()?.first()?.0, line.start.len()))
-            });
-            let is_held = turns(&head).is_some() && firsts.next().is_some_and(Vec::is_empty);
-            api::Queue {
-                name,
-                exists: head.number != 0,
-                limited_ms: head.window.full_for(head.settings.rate_limit, self.now),
-                counts: Some(head.counts),
-                paused: head.paused,
-                settings: Some(head.settings),
-                window_count: shown_count(head.window.count, window_ms),
-                window_ms,
-                schedulers: head.schedulers,
-                waiting_since: if is_held { head.next_group } else { head.waiting_since },
-                due_at,
-                completed_total: head.completed_total,
-                failed_total: head.failed_total,
-            }
-        };
-        Ok(heads.into_iter().map(describe).collect())
-    }
-
-    /// The cursor is the last name, so that it holds for all sets of a namespace.
-    fn queues(&mut self, after: Option<&str>) -> Read<api::Queues> {
-        let all = keys::queues().range();
-        let cursor = after.map(|name| cursor_at(&keys::queues().text(name).done()));
-        let name_at = all.start.len();
-        let page = self
-            .page(all, Paging { limit: LIMIT.1, cursor: cursor.as_deref(), ..Paging::default() })?;
-        let head =
-            |(key, value): &(Bytes, Bytes)| Ok((text(&key[name_at..]), decode(value.clone())?));
-        let queues = self.describe(page.rows.iter().map(head).collect::<Read<_>>()?)?;
-        Ok(api::Queues {
-            cursor: page.cursor.and(queues.last().map(|queue| queue.name.clone())),
-            queues,
-        })
-    }
-
-    fn groups(&mut self, keys: Keys, list: &api::ListGroups) -> Read<api::Groups> {
-        let all = keys.groups().range();
-        let (id_at, cursor) = (all.start.len(), list.cursor.as_deref());
-        let range = list.id.as_ref().map_or(all, |id| keys::just(&keys.groups().text(id).done()));
-        let page = self.page(range, Paging { limit: LIMIT.1, cursor, ..Paging::default() })?;
-        let group = |(key, value): &(Bytes, Bytes)| {
-            let StoredGroup { waiting, active, limits, paused, window, place, .. } =
-                decode(value.clone())?;
-            let (id, window_ms) = (text(&key[id_at..]), until(window.end, self.now));
-            Ok(api::Group {
-                id,
-                waiting,
-                active,
-                limits,
-                paused,
-                limited_ms: window.full_for(limits.and_then(|limits| limits.rate_limit), self.now),
-                is_at_concurrency: waiting > 0 && !paused && place.is_empty(),
-                window_count: shown_count(window.count, window_ms),
-                window_ms,
-            })
-        };
-        Ok(api::Groups {
-            groups: page.rows.iter().map(group).collect::<Read<_>>()?,
-            cursor: page.cursor,
         })
     }
 
@@ -315,6 +246,15 @@ impl<'r> Reader<'r> {
                 break;
             }
         }
+        self.with_large_values(keys, all)
+    }
+
+    /// Each job comes with its number. `None` stands for one that is gone.
+    fn with_large_values(
+        &mut self,
+        keys: Keys,
+        all: Vec<Option<(u64, StoredJob)>>,
+    ) -> Read<Vec<Option<Job>>> {
         // The job may have changed meanwhile. So its row is read again, at the same moment as its values.
         let with_large = all.iter().flatten().filter(|(_, stored)| stored.large_size() > 0);
         let large = self.values(with_large.flat_map(|(number, _)| {
@@ -340,7 +280,57 @@ impl<'r> Reader<'r> {
         let rest = ids[found.len()..].to_vec();
         let jobs =
             found.into_iter().zip(ids).filter_map(|(job, id)| job.filter(|job| job.id == *id));
-        Ok(Jobs { jobs: jobs.collect(), cursor: None, rest })
+        Ok(Jobs { jobs: jobs.collect(), rest, ..Jobs::default() })
+    }
+
+    /// The own rows of the jobs with these numbers. They are fewer if they are large.
+    fn job_rows(&mut self, keys: Keys, numbers: &[u64]) -> Read<Vec<Option<&'r Bytes>>> {
+        let (mut rows, mut size) = (Vec::new(), 0);
+        for chunk in numbers.chunks(ROWS_CHUNK) {
+            let ranges = chunk.iter().map(|number| keys::just(&keys.job(*number)));
+            for found in self.query(RowQuery::of(ranges.collect(), 1))? {
+                let row = found.first().map(|(_, row)| row);
+                size += row.map_or(0, Bytes::len);
+                rows.push(row);
+            }
+            if size >= PAGE_BYTES {
+                break;
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Shows the locks of those jobs that are active. Each comes with its number.
+    fn show_locks(&mut self, keys: Keys, jobs: &mut [(u64, Job)]) -> Read<()> {
+        let open = jobs.iter().filter(|(_, job)| may_be_active(job));
+        let locks = self.values(open.map(|(number, _)| keys.lock(*number)))?;
+        for (number, job) in jobs {
+            if let Some(&entry) = locks.get(&keys.lock(*number))
+                && let Some(lock) = decode::<LineEntry>(entry.clone())?.lock
+            {
+                show_lock(job, &lock);
+            }
+        }
+        Ok(())
+    }
+
+    /// The jobs with these numbers that exist, as `is_brief` has them, and how many of the numbers were read.
+    fn brief_jobs(&mut self, keys: Keys, numbers: &[u64]) -> Read<(Vec<(u64, Job)>, usize)> {
+        let rows = self.job_rows(keys, numbers)?;
+        let mut jobs = Vec::new();
+        for (number, row) in numbers.iter().zip(&rows) {
+            let stored = row.cloned().map(decode::<StoredJob>).transpose()?;
+            jobs.extend(stored.map(|stored| (*number, brief(stored.job))));
+        }
+        self.show_locks(keys, &mut jobs)?;
+        Ok((jobs, rows.len()))
+    }
+
+    fn get_brief(&mut self, keys: Keys, ids: &[String]) -> Read<Jobs> {
+        let numbers = self.numbers(keys, ids)?;
+        let (jobs, read) = self.brief_jobs(keys, &numbers)?;
+        let jobs = jobs.into_iter().map(|(_, job)| job).filter(|job| ids.contains(&job.id));
+        Ok(Jobs { jobs: jobs.collect(), rest: ids[read..].to_vec(), ..Jobs::default() })
     }
 
     /// A job's number and its row.
@@ -365,7 +355,7 @@ impl<'r> Reader<'r> {
             .collect::<Result<Vec<_>, _>>()?;
         if list.ids_only {
             let jobs = entries.iter().map(|entry| Job { id: entry.job_id(), ..Job::default() });
-            return Ok(Jobs { jobs: jobs.collect(), cursor, rest: Vec::new() });
+            return Ok(Jobs { jobs: jobs.collect(), cursor, ..Jobs::default() });
         }
         let jobs = self.jobs(keys, &Vec::from_iter(entries.iter().map(|entry| entry.job)))?;
         if jobs.len() < rows.len() {
@@ -373,54 +363,7 @@ impl<'r> Reader<'r> {
         }
         // A job may have moved on since the line was read.
         let jobs = jobs.into_iter().flatten().filter(|job| job.state == list.state);
-        Ok(Jobs { jobs: jobs.collect(), cursor, rest: Vec::new() })
-    }
-
-    fn search(&mut self, keys: Keys, search: &api::Search) -> Read<Jobs> {
-        let all = keys.jobs().range();
-        let (number_at, wanted, limit) =
-            (all.start.len(), search.text.to_lowercase(), limit(search.limit, LIMIT.1));
-        let paging =
-            Paging { reverse: true, skip: 0, limit: SEARCHED, cursor: search.cursor.as_deref() };
-        let Page { rows, mut cursor } = self.page(all, paging)?;
-        let jobs = self.filled_in(
-            keys,
-            rows.iter().map(|(key, value)| (keys::number_at(key, number_at), Some(value))),
-        )?;
-        if jobs.len() < rows.len() {
-            cursor = rows[..jobs.len()].last().map(|(key, _)| cursor_at(key));
-        }
-        let mut found = Vec::new();
-        for ((key, _), job) in rows.iter().zip(jobs) {
-            let Some(job) = job else { continue };
-            let texts =
-                [&*job.id, &job.name, job.data.as_ref().map_or("", |data| &data.text), job.error()];
-            let may_have_state = [0, job.state].contains(&search.state)
-                || (search.state() == JobState::Active && may_be_active(&job));
-            if may_have_state && texts.iter().any(|text| text.to_lowercase().contains(&wanted)) {
-                found.push((keys.lock(keys::number_at(key, number_at)), job));
-            }
-            if found.len() == limit {
-                cursor = Some(cursor_at(key));
-                break;
-            }
-        }
-        let locks = self.values(
-            found.iter().filter(|(_, job)| may_be_active(job)).map(|(lock, _)| lock.clone()),
-        )?;
-        let mut jobs = Vec::new();
-        for (key, mut job) in found {
-            if let Some(lock) = locks
-                .get(&key)
-                .map(|&value| decode::<LineEntry>(value.clone()))
-                .transpose()?
-                .and_then(|it| it.lock)
-            {
-                show_lock(&mut job, &lock);
-            }
-            jobs.extend([0, job.state].contains(&search.state).then_some(job));
-        }
-        Ok(Jobs { jobs, cursor, rest: Vec::new() })
+        Ok(Jobs { jobs: jobs.collect(), cursor, ..Jobs::default() })
     }
 
     fn count(&mut self, head: &QueueHead, count: &api::Count) -> Read<api::Counted> {
@@ -481,53 +424,12 @@ impl<'r> Reader<'r> {
             page.rows.iter().map(|(_, value)| decode(value.clone())).collect::<Result<_, _>>()?;
         Ok(api::Children { children, count, cursor: page.cursor })
     }
-
-    fn schedulers(&mut self, keys: Keys, list: &api::ListSchedulers) -> Read<api::Schedulers> {
-        let paging = Paging {
-            reverse: list.reverse,
-            skip: list.skip,
-            limit: limit(list.limit, LIMIT.0),
-            cursor: list.cursor.as_deref(),
-        };
-        let (rows, cursor) = match &list.id {
-            Some(id) => (Vec::from_iter(self.values([keys.scheduler(id)])?.into_values()), None),
-            None if list.by_id => {
-                let Page { rows, cursor } = self.page(keys.schedulers().range(), paging)?;
-                (rows.iter().map(|(_, row)| row).collect(), cursor)
-            }
-            None => self.schedulers_by_time(keys, paging)?,
-        };
-        // The empty `next_options` of a stored scheduler only says who advances it.
-        let shown = |row: &Bytes| Ok(api::Scheduler { next_options: None, ..decode(row.clone())? });
-        Ok(api::Schedulers {
-            schedulers: rows.into_iter().map(shown).collect::<Read<_>>()?,
-            cursor,
-        })
-    }
-
-    /// Their rows, which are fewer if they are large, and the cursor.
-    fn schedulers_by_time(
-        &mut self,
-        keys: Keys,
-        paging: Paging<'_>,
-    ) -> Read<(Vec<&'r Bytes>, Option<String>)> {
-        let page = self.page(keys.scheduler_times().range(), paging)?;
-        let mut rows = Vec::new();
-        for chunk in page.rows.chunks(SCHEDULERS_CHUNK) {
-            let wanted = Vec::from_iter(chunk.iter().map(|(_, id)| keys.scheduler(&text(id))));
-            let values = self.values(wanted.clone())?;
-            rows.extend(wanted.iter().filter_map(|key| values.get(key).copied()));
-            if rows.iter().map(|row: &&Bytes| row.len()).sum::<usize>() >= PAGE_BYTES {
-                return Ok((rows, chunk.last().map(|(key, _)| cursor_at(key))));
-            }
-        }
-        Ok((rows, page.cursor))
-    }
 }
 
-/// The count of a window that lasts for so long. One that is held back has the largest integer of JavaScript.
-fn shown_count(count: u64, window_ms: u64) -> u64 {
-    if window_ms == 0 { 0 } else { count.min((1 << 53) - 1) }
+/// A job without what may be long.
+fn brief(job: Job) -> Job {
+    let (data, options, progress, result, stack_traces, failures) = Default::default();
+    Job { data, options, progress, result, stack_traces, failures, ..job }
 }
 
 fn text(bytes: &[u8]) -> String {

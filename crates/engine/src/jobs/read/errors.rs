@@ -1,0 +1,91 @@
+//! `errors`: the jobs of a queue by the form of their error.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use proto::steadfast::jobs::v1::{ErrorGroup, Errors, Job, JobState, ListErrors};
+
+use super::{LIMIT, Paging, Read, Reader};
+use crate::jobs::failures::{beginning_of, form_of};
+use crate::jobs::keys::Keys;
+use crate::jobs::transaction::decode;
+use crate::values::formats::queue_set::{JobNumber, QueueHead, StoredJob};
+
+/// The rows of some jobs, and whether there are more.
+#[derive(Default)]
+struct Sample<'r> {
+    rows: Vec<Option<&'r Bytes>>,
+    has_more: bool,
+}
+
+impl<'r> Reader<'r> {
+    pub(super) fn errors(&mut self, head: &QueueHead, list: &ListErrors) -> Read<Errors> {
+        let (keys, after) = (Keys(head.number), list.after.unwrap_or(i64::MIN));
+        let limit = if list.limit == 0 { LIMIT.1 } else { LIMIT.1.min(list.limit as usize) };
+        let (mut failed, mut retrying, mut removed) = (Sample::default(), Sample::default(), Vec::new());
+        if head.counts.failed > 0 {
+            let line = keys.line(JobState::Failed);
+            failed = self.sample(keys, line.clone().signed(after).done()..line.range().end, true, limit)?;
+        }
+        if head.retrying > 0 {
+            retrying = self.sample(keys, keys.retrying().range(), false, limit)?;
+        }
+        if head.removed_failure_at.is_some_and(|at| at >= after) {
+            removed = self.row::<Errors>(keys.removed_failures())?.unwrap_or_default().removed;
+            removed.retain(|group| group.last_at >= after);
+            removed.sort_by_key(|group| Reverse(group.count));
+        }
+        // A job may have moved on since its entry was read.
+        Ok(Errors {
+            failed: grouped(&failed, |job| job.state() == JobState::Failed)?,
+            retrying: grouped(&retrying, |job| job.finished_at.is_none())?,
+            removed,
+            has_more_failed: failed.has_more,
+            has_more_retrying: retrying.has_more,
+        })
+    }
+
+    /// The first jobs of a range whose values begin like `JobNumber`, as a `LineEntry` does.
+    fn sample(
+        &mut self,
+        keys: Keys,
+        range: std::ops::Range<Bytes>,
+        reverse: bool,
+        limit: usize,
+    ) -> Read<Sample<'r>> {
+        let page = self.page(range, Paging { reverse, limit: limit + 1, ..Paging::default() })?;
+        let entries = page.rows.iter().take(limit);
+        let numbers = entries.map(|(_, value)| Ok(decode::<JobNumber>(value.clone())?.number));
+        let rows = self.job_rows(keys, &numbers.collect::<Read<Vec<_>>>()?)?;
+        Ok(Sample { has_more: page.cursor.is_some() || rows.len() < page.rows.len(), rows })
+    }
+}
+
+/// The first job stands for its group, unless a later one that has not ended has more attempts.
+fn grouped(sample: &Sample<'_>, is_meant: fn(&Job) -> bool) -> Read<Vec<ErrorGroup>> {
+    let mut groups = BTreeMap::new();
+    for &row in sample.rows.iter().flatten() {
+        let job = decode::<StoredJob>(row.clone())?.job;
+        if !is_meant(&job) {
+            continue;
+        }
+        let last_attempt = job.failures.as_ref().and_then(|failures| failures.attempts.last());
+        let at = job.finished_at.or(last_attempt.map(|it| it.ended_at)).unwrap_or(job.added_at);
+        let group = groups.entry(form_of(job.error())).or_insert_with_key(|form| ErrorGroup {
+            form: form.clone(),
+            first_at: at,
+            last_at: at,
+            ..ErrorGroup::default()
+        });
+        if group.count == 0 || job.finished_at.is_none() && job.attempts_made > group.attempts_made {
+            (group.error, group.attempts_made) = (beginning_of(job.error()), job.attempts_made);
+            group.job_id = job.id;
+        }
+        group.count += 1;
+        (group.first_at, group.last_at) = (group.first_at.min(at), group.last_at.max(at));
+    }
+    let mut groups = Vec::from_iter(groups.into_values());
+    groups.sort_by_key(|group| Reverse((group.count, group.last_at)));
+    Ok(groups)
+}
