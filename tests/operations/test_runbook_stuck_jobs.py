@@ -23,7 +23,7 @@ async def test_stuck_jobs(tmp_path):
         assert (found["name"], found["paused"], found["waiting"], found["failed"]) == ("mail", True, 1, 250)
         assert "The queue mail is paused." in await trial.run("why", QUEUE="mail")
         await trial.run("resume")
-        assert "100 421 try later" in await trial.run("errors")
+        assert "250 421 try later" in await trial.run("errors")
         await trial.run("retry")
         [found] = await trial.run_json("queues")
         assert (found["paused"], found["waiting"], found["failed"]) == (False, 251, 0)

@@ -1,0 +1,149 @@
+//! Reads what the rules must know about one queue.
+
+use engine::explain::Surroundings;
+use engine::explain::job::{FAILURES_COUNT_FOR, JobQueue, Suspicion, Workers};
+use engine::jobs::api::operation::Kind;
+use engine::jobs::api::{
+    Batch, Counts, Job, JobState, ListErrors, ListGroups, ListSchedulers, Nothing, Operation, Queue, Search, outcome,
+};
+use engine::jobs::{set_of, validate};
+use engine::values::time::Timestamp;
+use prost::Message as _;
+use proto::Request as _;
+use proto::steadfast::api::v1::{JobsResponse, ReadJobsRequest};
+
+use crate::WireError;
+use crate::diagnosis::surroundings::Around;
+
+/// How many of the active jobs are read at each end of their line.
+const ACTIVE_MAX: u32 = 25;
+/// How many schedulers are read. One that has stopped has an early time, so it is among the first.
+const SCHEDULERS_MAX: u32 = 20;
+
+/// How much is read of one queue.
+#[derive(Clone, Copy)]
+pub(super) struct Effort {
+    /// How many jobs are grouped by their errors.
+    errors: usize,
+    /// How many descendants of its parents are read.
+    pub(super) descendants: usize,
+    /// Whether descendants that have not failed are explained.
+    pub(super) explains_descendants: bool,
+}
+
+impl Effort {
+    pub(super) const FULL: Self = Self { errors: 1000, descendants: 500, explains_descendants: true };
+
+    /// For each of these queues. Together, they get about the full effort of four.
+    pub(super) fn shared(all: &[(Suspicion, Queue)]) -> Self {
+        let failures = |errors: usize| -> u64 {
+            let failing = all.iter().filter(|(signs, _)| signs.failures);
+            failing.map(|(_, queue)| failure_count(queue).min(errors as u64)).sum()
+        };
+        let mut errors = Self::FULL.errors;
+        while errors > 1 && failures(errors) > 4 * Self::FULL.errors as u64 {
+            errors /= 2;
+        }
+        let with_flows = all.iter().filter(|(signs, _)| signs.flows).count();
+        Self { errors, descendants: 4 * Self::FULL.descendants / with_flows.max(4), explains_descendants: false }
+    }
+}
+
+/// How many of its jobs have an error.
+pub(super) fn failure_count(queue: &Queue) -> u64 {
+    queue.counts.unwrap_or_default().failed + queue.retrying()
+}
+
+fn operation(queue: &str, kind: Kind) -> Operation {
+    Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() }
+}
+
+impl Around<'_> {
+    /// Reads what the rules for these signs need.
+    pub(super) async fn job_queue(
+        self,
+        described: Queue,
+        signs: Suspicion,
+        effort: Effort,
+        server: &Surroundings,
+    ) -> Result<JobQueue, WireError> {
+        let name = &described.name.clone();
+        let mut queue = match signs.workers {
+            true => self.with_workers(described, server.now).await?,
+            false => JobQueue { described, ..JobQueue::default() },
+        };
+        if signs.limits && queue.described.grouped.is_some() {
+            queue.groups = read!(self, name, Kind::Groups(ListGroups::default()) => Groups);
+        }
+        if signs.failures {
+            let after = Some(server.now.before(FAILURES_COUNT_FOR).0 / 1_000_000);
+            let list = ListErrors { after, limit: effort.errors.try_into().unwrap_or(u32::MAX) };
+            queue.errors = read!(self, name, Kind::Errors(list) => Errors);
+        }
+        if signs.schedulers {
+            let list = ListSchedulers { limit: SCHEDULERS_MAX, with_outlook: true, ..ListSchedulers::default() };
+            queue.schedulers = read!(self, name, Kind::Schedulers(list) => Schedulers).schedulers;
+        }
+        if signs.flows {
+            queue.flows = self.flows_of(name, effort, server).await?;
+        }
+        Ok(queue)
+    }
+
+    /// Reads what the explanation of one job needs of its queue.
+    pub(super) async fn around_job(self, described: Queue, job: &Job, server: &Surroundings) -> Result<JobQueue, WireError> {
+        if job.finished_at.is_some() || job.state() == JobState::WaitingChildren {
+            return Ok(JobQueue { described, ..JobQueue::default() });
+        }
+        let mut queue = self.with_workers(described, server.now).await?;
+        if job.group.is_some() {
+            let list = ListGroups { id: job.group.clone(), cursor: None };
+            queue.groups = read!(self, &queue.described.name, Kind::Groups(list) => Groups);
+        }
+        Ok(queue)
+    }
+
+    async fn with_workers(self, described: Queue, now: Timestamp) -> Result<JobQueue, WireError> {
+        let (name, counts) = (&described.name, described.counts.unwrap_or_default());
+        // To ask would create the queue's set.
+        let mut workers = if counts == Counts::default() { None } else { self.connected_workers(name).await };
+        let mut active: Vec<Job> = Vec::new();
+        // Lost locks are among the oldest jobs, and those of live workers among the newest.
+        for oldest_first in [true, false] {
+            if counts.active > active.len() as u64 {
+                let state = JobState::Active.into();
+                let search = Search { state, limit: ACTIVE_MAX, is_brief: true, oldest_first, ..Search::default() };
+                let mut found = read!(self, name, Kind::Search(search) => Jobs).jobs;
+                found.retain(|job| active.iter().all(|known| known.id != job.id));
+                active.extend(found);
+            }
+        }
+        if let Some(workers) = workers.as_mut().filter(|workers| workers.count == 0) {
+            // A script that works on a job shows itself only by its lock.
+            workers.count = active.iter().any(|job| Timestamp::from_millis(job.locked_until()) > now).into();
+        }
+        Ok(JobQueue { described, workers, active, ..JobQueue::default() })
+    }
+
+    /// Only the node of the queue knows them, and a call of the API finds that node.
+    async fn connected_workers(self, queue: &str) -> Option<Workers> {
+        let batch = Batch { operations: vec![operation(queue, Kind::Clients(Nothing {}))], ..Batch::default() };
+        let request = ReadJobsRequest { namespace: self.namespace.name.to_string(), batch: Some(batch) };
+        let reply = self.frontend.invoke_own(ReadJobsRequest::METHOD, request.encode_to_vec().into()).await;
+        let outcome::Kind::Clients(found) = JobsResponse::decode(reply.ok()?).ok()?.outcomes.pop()?.kind? else {
+            return None;
+        };
+        let attending = found.clients.iter().filter(|client| client.is_worker).count();
+        let is_one_idle = found.waiting_takes > 0;
+        Some(Workers { count: attending.max(is_one_idle.into()), is_one_idle })
+    }
+
+    pub(super) async fn read_jobs(self, queue: &str, kind: Kind) -> Result<Option<outcome::Kind>, WireError> {
+        let (node, set, operation) = (&self.frontend.node, set_of(queue), operation(queue, kind));
+        validate(&operation, set, &self.frontend.limits).map_err(|refusal| WireError::invalid(refusal.to_string()))?;
+        match node.shards.read_jobs(self.namespace, set, &operation, node.clock.now()).await?.kind {
+            Some(outcome::Kind::Refusal(refusal)) => Err(WireError::internal(refusal.message)),
+            outcome => Ok(outcome),
+        }
+    }
+}
