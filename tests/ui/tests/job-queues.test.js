@@ -35,25 +35,25 @@ test('the pages say why each job is where it is', async () => {
   await call('exports', 'configure', { set: { concurrency: 1 } });
 
   const { page, close } = await open(QUEUES);
-  assert.match(await text(page), /a\/b <i>\s+1\s+0\s+0\s+0\s+0\s+0\s+exports\s+1\s+1\s+1\s+1\s+1\s+1/);
+  assert.match(await text(page), /a\/b <i>\D+1\s+0\s+0\s+0\s+0\s+0\s+exports\D+1\s+1\s+1\s+1\s+1\s+1/);
   await page.getByRole('link', { name: 'exports' }).click();
-  await page.getByLabel('Find a job').fill('nord');
-  await page.getByRole('button', { name: 'Find' }).click();
+  await page.getByLabel('Text', { exact: true }).fill('nord');
+  await page.getByRole('search', { name: 'Filter' }).getByRole('button', { name: 'Find' }).click();
   await page.waitForURL(/q=nord/);
   assert.equal(await page.locator('#rows tr').count(), 1);
   for (const [id, answer] of Object.entries({
-    failed: /failed after 1 attempt: ENOSPC: <b>no space<\/b> left.*Nord.*export\.js:7.*opened the file/s,
-    again: /attempt 1 of 5 failed.*It is due at /s,
+    failed: /failed after 1 attempt: ENOSPC: <b>no space<\/b> left.*export\.js:7.*Nord.*opened the file/s,
+    again: /attempt 1 of 5 failed.*The next one waits until /s,
     busy: /The worker exports-2 has had it.*64/s,
     next: /allows 1 job at a time, and has 1/,
     done: /It completed.*"rows":12/s,
-    parent: /waits for 1 job/,
+    parent: /waits for its child resize/,
   })) {
     await page.goto(new URL(`${QUEUES}/exports/jobs/${id}`, page.url()).href);
     assert.match(await text(page), answer);
   }
-  await page.getByRole('link', { name: 'a/b <i> ../<i>' }).click();
-  await page.getByText('is a child of').waitFor();
+  await page.getByRole('link', { name: 'resize ../<i>' }).click();
+  await page.getByRole('heading', { name: 'resize' }).waitFor();
   // After a start, the server gives workers 30 seconds to connect.
   await until(async () => (await page.reload(), (await text(page)).includes('No worker is connected')), 'the missing worker');
   await close();
@@ -69,16 +69,20 @@ test('an operator retries, promotes, removes, pauses and adds', async () => {
   const { page, close } = await open(`${QUEUES}/mail?state=failed`);
   const confirm = async (name, role = 'link', ids = []) => {
     await page.getByRole(role, { name: `${name}…` }).click();
-    await page.getByRole('button', { name, exact: true }).waitFor();
+    const button = page.getByRole('button', { name: ids.length > 1 ? `${name} ${ids.length} jobs` : name, exact: true });
+    await button.waitFor();
     assert.deepEqual((await page.locator('#jobs a').allInnerTexts()).sort(), ids);
-    await page.getByRole('button', { name, exact: true }).click();
+    await button.click();
     await page.waitForURL(/\/mail$/);
   };
   for (const id of ['a', 'b']) await page.getByLabel(`Select ${id}`, { exact: true }).check();
   await confirm('Retry', 'button', ['a', 'b']);
   assert.deepEqual(await counts(), [2, 250, 1]);
-  await confirm('Run all delayed now');
-  assert.deepEqual(await counts(), [252, 0, 1]);
+  await page.getByRole('link', { name: 'Promote all delayed…' }).click();
+  await page.getByRole('button', { name: 'Promote 250 jobs' }).click();
+  await page.waitForURL(/batch-operations/);
+  await until(async () => (await counts())[1] === 0, 'the promotion');
+  await page.goto(new URL(`${QUEUES}/mail`, page.url()).href);
   await confirm('Pause');
   assert.match(await text(page), /The queue mail is paused/);
 
@@ -86,7 +90,7 @@ test('an operator retries, promotes, removes, pauses and adds', async () => {
   await page.getByLabel('Name').fill('byHand');
   await page.getByLabel('Data').fill('{');
   await page.getByRole('button', { name: 'Add' }).click();
-  assert.match(await page.getByRole('alert').innerText(), /is no JSON/);
+  assert.match(await page.innerText('.field:has([name=data])'), /This is not JSON/);
   await page.getByLabel('Data').fill('[1]');
   await page.getByRole('button', { name: 'Add' }).click();
   await page.waitForURL(/jobs\/254$/);

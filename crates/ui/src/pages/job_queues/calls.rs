@@ -4,7 +4,7 @@ use proto::steadfast::api::v1::{
     ChangeJobsRequest, ExplainExecutionRequest, Explanation, ReadJobsRequest,
 };
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Batch, Nothing, Operation, Queue, outcome};
+use proto::steadfast::jobs::v1::{Batch, Clients, Nothing, Operation, Queue, outcome};
 
 use crate::api::Failure;
 use crate::view::View;
@@ -13,13 +13,16 @@ use crate::view::View;
 const QUEUE: usize = 3;
 pub(super) const JOB_ID: usize = 5;
 
-/// Reads, and takes the outcome out of this variant.
+/// Reads, and takes the outcome out of this variant. With `in`, it reads another queue.
 macro_rules! read {
-    ($view:expr, $kind:expr => $outcome:ident) => {
-        match $crate::pages::job_queues::calls::read_any($view, $kind).await? {
+    ($view:expr, in $queue:expr, $kind:expr => $outcome:ident) => {
+        match $crate::pages::job_queues::calls::read_any($view, $queue, $kind).await? {
             proto::steadfast::jobs::v1::outcome::Kind::$outcome(found) => found,
             _ => Default::default(),
         }
+    };
+    ($view:expr, $kind:expr => $outcome:ident) => {
+        $crate::pages::job_queues::calls::read!($view, in &$crate::pages::job_queues::calls::queue_name($view), $kind => $outcome)
     };
 }
 pub(super) use read;
@@ -37,9 +40,9 @@ pub(super) fn job_address(view: &View, queue: &str, id: &str) -> String {
     view.link(["job-queues", queue, "jobs", id])
 }
 
-fn batch(view: &View, session: &str, kinds: Vec<Kind>) -> Option<Batch> {
+fn batch(queue: &str, session: &str, kinds: Vec<Kind>) -> Option<Batch> {
     let operation = |(number, kind)| Operation {
-        queue: queue_name(view),
+        queue: queue.to_owned(),
         number,
         is_repeat: false,
         kind: Some(kind),
@@ -60,17 +63,21 @@ fn unless_refused(outcome: Option<outcome::Kind>) -> Result<outcome::Kind, Failu
     }
 }
 
-pub(super) async fn read_any(view: &View, kind: Kind) -> Result<outcome::Kind, Failure> {
+pub(super) async fn read_any(view: &View, queue: &str, kind: Kind) -> Result<outcome::Kind, Failure> {
     let request =
-        ReadJobsRequest { namespace: view.namespace.clone(), batch: batch(view, "", vec![kind]) };
+        ReadJobsRequest { namespace: view.namespace.clone(), batch: batch(queue, "", vec![kind]) };
     unless_refused(view.call(request).await?.outcomes.pop().and_then(|outcome| outcome.kind))
 }
 
 /// The queue, and how many workers it has.
 pub(super) async fn describe(view: &View) -> Result<(Queue, usize), Failure> {
     let queue: Queue = read!(view, Kind::Describe(Nothing {}) => Queue);
-    let clients = read!(view, Kind::Clients(Nothing {}) => Clients).clients;
-    Ok((queue, clients.iter().filter(|client| client.is_worker).count()))
+    Ok((queue, workers_among(&read!(view, Kind::Clients(Nothing {}) => Clients))))
+}
+
+/// A script that waits for a job has not announced itself.
+pub(super) fn workers_among(Clients { clients, waiting_takes }: &Clients) -> usize {
+    clients.iter().filter(|client| client.is_worker).count().max((*waiting_takes > 0).into())
 }
 
 /// Why a job does not run, or without an id, why none of the queue does.
@@ -90,7 +97,7 @@ pub(super) async fn change(
     kinds: Vec<Kind>,
 ) -> Result<Vec<Result<outcome::Kind, Failure>>, Failure> {
     let request =
-        ChangeJobsRequest { namespace: view.namespace.clone(), batch: batch(view, session, kinds) };
+        ChangeJobsRequest { namespace: view.namespace.clone(), batch: batch(&queue_name(view), session, kinds) };
     Ok(view
         .call(request)
         .await?

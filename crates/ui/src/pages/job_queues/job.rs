@@ -1,131 +1,148 @@
-//! One job: why it is in its state, its data, its log and its children.
+//! One job: why it is in its state, its attempts, its flow, its data and its log.
+
+use std::time::Duration;
 
 use axum::response::Response;
+use futures_util::future::join4;
 use maud::{Markup, html};
+use proto::steadfast::api::v1::{Condition, Explanation};
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{
-    Child, ChildState, Get, Job, JobState, ListChildren, ListLogs, Logs,
-};
+use proto::steadfast::jobs::v1::{Get, Job, JobState, ListLogs, Logs};
+use serde_json::Value;
 
+use super::attempts::attempts;
 use super::calls::{JOB_ID, explain, job_address, queue_address, queue_name, read};
 use super::change::Change;
+use super::flow::Tree;
+use super::head::answer;
 use super::state::{look_of_job, moment, signed};
 use crate::api::Failure;
 use crate::component::payload::{self, Room};
-use crate::component::{copy, name, st, why, workflow_address};
+use crate::component::{condition, copy, name, st, workflow_address};
 use crate::frame::{Page, Place};
-use crate::runbook::Runbook;
+use crate::pages::find;
 use crate::values::Values;
 use crate::view::View;
-use crate::words::{counted, number};
+use crate::words::{counted, number, span_text};
 
 const LINES: u32 = 100;
-const CHILDREN: u32 = 20;
 const DATA_BYTES: usize = 16_000;
+/// How many texts of the data and the result are looked up as ids.
+const IDS_MAX: usize = 10;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
-    let (id, name) = (view.part(JOB_ID), queue_name(&view));
-    let missing =
-        || Failure::new(Failure::NOT_FOUND, "The queue has no such job. It may have been removed.");
-    let job: Job = read!(&view, Kind::Get(Get { ids: vec![id.clone()] }) => Jobs)
-        .jobs
-        .pop()
-        .ok_or_else(missing)?;
-    let parts = [
-        ("Data", &job.data),
-        ("Progress", &job.progress),
-        ("Result", &job.result),
-        ("Options", &job.options),
-    ];
-    let parts = parts
-        .into_iter()
-        .filter_map(|(title, json)| Some((title, payload::json(&json.as_ref()?.text))));
-    if let Some((title, wanted)) = parts.clone().find(|(title, _)| *title == values.get("download"))
-    {
-        return Ok(payload::download(wanted, &format!("{id}-{}", title.to_lowercase())));
+    let (view, id, name) = (&view, view.part(JOB_ID), queue_name(&view));
+    let missing = || Failure::new(Failure::NOT_FOUND, "The queue has no such job. It may have been removed.");
+    let get = Get { ids: vec![id.clone()], is_brief: false };
+    let job: Job = read!(view, Kind::Get(get) => Jobs).jobs.pop().ok_or_else(missing)?;
+    let parts = [("Data", &job.data), ("Progress", &job.progress), ("Result", &job.result), ("Options", &job.options)];
+    let parts = Vec::from_iter(parts.into_iter().filter_map(|(title, json)| Some((title, payload::json(&json.as_ref()?.text)))));
+    if let Some((title, wanted)) = parts.iter().find(|(title, _)| *title == values.get("download")) {
+        return Ok(payload::download(wanted.clone(), &format!("{id}-{}", title.to_lowercase())));
     }
-    let explained = explain(&view, &id).await;
-    let logs = read!(&view, Kind::Logs(ListLogs { id: id.clone(), reverse: true, skip: 0, limit: LINES }) => Logs);
-    let children = children(&view, &job).await?;
-    let (look, room, path) =
-        (look_of_job(&job), Room::new(DATA_BYTES), job_address(&view, &name, &id));
+    let links = view.in_time(find::linked(view, possible_ids(&job)));
+    let (explained, logs, tree, links) = join4(explain(view, &id), read_log(view, &id), Tree::read(view, &job, &values), links).await;
+    let (logs, tree, links) = (logs?, tree?, links.unwrap_or_default());
+    let (room, path) = (Room::new(DATA_BYTES), job_address(view, &name, &id));
     let main = html! {
-        p.crumb { a href=(view.link(["job-queues"])) { "Job queues" } " / " a href=(queue_address(&view)) { (name::shown(&name, 200)) } }
+        p.crumb { a href=(view.link(["job-queues"])) { "Job queues" } " / " a href=(queue_address(view)) { (name::shown(&name, 200)) } }
         div.flow id="job" data-live {
-            div.row {
-                h1 { (name::shown(&job.name, 200)) " " span.id.soft { "job " (name::id(&id, 300)) } " " (copy(&id, "job id")) }
-                " " (st(&look, look.word))
-                span.row.end {
-                    @if job.state() == JobState::Failed { (Change::Retry.link(&view, Some(&id))) }
-                    @if job.state() == JobState::Delayed { (Change::Promote.link(&view, Some(&id))) }
-                    @if job.state() != JobState::Active { (Change::Remove.link(&view, Some(&id))) }
-                }
+            (title(view, &job, explained.as_ref().map(Explanation::condition)))
+            (facts(view, &job))
+            @if let Some(explained) = &explained { (answer(view, explained, true)) }
+            @if let Some(tree) = &tree { (tree.shown(view)) }
+            (attempts(view, &job))
+            div.cols {
+                @for (title, part) in parts { (payload::figures(title, &[part], &format!("{path}?download={title}"), &room)) }
             }
-            @if let Some(explained) = &explained { (why(&view, explained, &[], Runbook::for_reason(explained.reason()))) }
-            (facts(&view, &job))
-            @for (title, part) in parts { (payload::figures(title, &[part], &format!("{path}?download={title}"), &room)) }
-            @if let Some(trace) = job.stack_traces.last() {
-                figure { figcaption { b { "Stack trace" } " of the last failure" } pre { (prose::cut(trace, 4000)) } }
+            @if !links.is_empty() {
+                p.row id="mentioned" { span.soft { "Named in its data or result:" } @for (_, link) in &links { span { (link) } } }
             }
             @if logs.count > 0 { (log(&logs)) }
-            @for (title, count, some) in &children {
-                h2 { (title) " children: " (number(signed(*count))) }
-                ul { @for Child { queue, id, .. } in some { li { a href=(job_address(&view, queue, id)) { (name::shown(queue, 200)) " " (name::id(id, 300)) } } } }
-            }
         }
     };
-    Ok(Page::new(Place::JobQueues, format!("{} · {}", look.word, prose::cut(&id, 100)), main)
-        .show(&view)
-        .await)
+    let title = format!("{} · {}", look_of_job(&job).word, prose::cut(&id, 100));
+    Ok(Page::new(Place::JobQueues, title, main).show(view).await)
 }
 
-/// For each state that children have: its name, their number, and the first of them.
-async fn children(view: &View, job: &Job) -> Result<Vec<(&'static str, u64, Vec<Child>)>, Failure> {
-    let states = [
-        ("Failed", ChildState::Failed),
-        ("Pending", ChildState::Pending),
-        ("Ignored", ChildState::Ignored),
-        ("Completed", ChildState::Completed),
-    ];
-    let mut all = Vec::new();
-    for (title, state) in states.into_iter().filter(|_| job.children.is_some()) {
-        let list = ListChildren {
-            id: job.id.clone(),
-            state: state.into(),
-            limit: CHILDREN,
-            ..ListChildren::default()
-        };
-        let found = read!(view, Kind::Children(list) => Children);
-        all.extend((found.count > 0).then_some((title, found.count, found.children)));
+async fn read_log(view: &View, id: &str) -> Result<Logs, Failure> {
+    Ok(read!(view, Kind::Logs(ListLogs { id: id.to_owned(), reverse: true, skip: 0, limit: LINES }) => Logs))
+}
+
+/// The first texts in its result and its data that are one word.
+fn possible_ids(job: &Job) -> Vec<String> {
+    let parts = [&job.data, &job.result].into_iter().flatten();
+    let mut rest = Vec::from_iter(parts.map(|json| payload::small_json(Some(&payload::json(&json.text)))));
+    let may_be_id = |text: &str| (2..=200).contains(&text.len()) && !text.contains(char::is_whitespace) && text != job.id;
+    let mut ids = Vec::new();
+    while let Some(value) = rest.pop().filter(|_| ids.len() < IDS_MAX) {
+        match value {
+            Value::String(text) if may_be_id(&text) && !ids.contains(&text) => ids.push(text),
+            Value::Array(items) => rest.extend(items.into_iter().rev()),
+            Value::Object(fields) => rest.extend(fields.into_iter().rev().map(|(_, value)| value)),
+            _ => {}
+        }
     }
-    Ok(all)
+    ids
+}
+
+fn title(view: &View, job: &Job, condition: Option<Condition>) -> Markup {
+    let (look, id) = (look_of_job(job), Some(&*job.id));
+    html! {
+        div.row {
+            h1 { (name::shown(&job.name, 200)) " " span.id.soft { "job " (name::id(&job.id, 300)) } " " (copy(&job.id, "job id")) }
+            " " (st(&look, look.word))
+            @if condition == Some(Condition::Stuck) && look.word != "Stuck" { (condition::shown(Condition::Stuck)) }
+            span.row.end {
+                @if job.state() == JobState::Failed { (Change::Retry.link(view, id)) }
+                @if job.state() == JobState::Delayed { (Change::Promote.link(view, id)) }
+                @if job.state() != JobState::Completed { (Change::EditData.link(view, id)) }
+                @if job.state() != JobState::Active { (Change::Remove.link(view, id)) }
+            }
+        }
+    }
+}
+
+fn fact(title: &str, value: Markup) -> Markup {
+    html! { div { dt { (title) } dd { (value) } } }
 }
 
 fn facts(view: &View, job: &Job) -> Markup {
+    let time = |title, at: Option<i64>| at.map(|at| fact(title, html! { (view.when(moment(at))) })).unwrap_or_default();
+    let of_queue = |page: &str, id: &str| {
+        html! { a href=(Values::of([("id", id)]).after(&(queue_address(view) + page))) { (name::shown(id, 100)) } }
+    };
     html! {
-        p.soft {
-            "Added " (view.when(moment(job.added_at)))
-            @if let Some(scheduler) = &job.scheduler_id { " by the scheduler " (name::shown(scheduler, 100)) }
-            @if let Some(requester) = &job.requester {
-                @if let Some(id) = &requester.schedule_id {
-                    " by the schedule " a href=(view.link(["schedules", id])) { (name::id(id, 300)) }
-                } @else {
-                    " by the workflow " a href=(workflow_address(view, &requester.workflow_id, &requester.run_id)) { (name::id(&requester.workflow_id, 300)) }
-                }
+        dl.facts {
+            (time("Added", Some(job.added_at))) (time("Due", job.due_at)) (time("Last begun", job.started_at)) (time("Ended", job.finished_at))
+            (fact("Attempts made", html! { (job.attempts_made) " of " (job.attempts.max(job.attempts_made).max(1)) }))
+            @if let Some(backoff) = job.backoff.filter(|it| it.delay_ms > 0) {
+                (fact("Backoff", html! { (span_text(Duration::from_millis(backoff.delay_ms))) @if backoff.exponential { ", doubling" } }))
             }
-            @if let Some(group) = &job.group { " to the group " (name::shown(group, 100)) }
-            @if job.priority > 0 { ", with priority " (number(job.priority.into())) }
-            ". "
-            @if let Some(started) = job.started_at { "Its last attempt began " (view.when(moment(started))) ". " }
-            @if let Some(finished) = job.finished_at { "It ended " (view.when(moment(finished))) ". " }
-            @if let Some(then) = job.then.as_ref().filter(|_| job.then_error.is_none()) {
-                "When it has " (if then.also_on_failure { "ended" } else { "completed" }) ", the server "
-                (if then.signal.is_some() { "signals" } else { "starts" }) " the workflow "
-                a href=(workflow_address(view, &then.workflow_id, "")) { (name::id(&then.workflow_id, 300)) } ". "
+            @if job.priority > 0 { (fact("Priority", html! { (number(job.priority.into())) })) }
+            @if let Some(group) = &job.group { (fact("Group", of_queue("/groups", group))) }
+            @if let Some(scheduler) = &job.scheduler_id { (fact("Added by the scheduler", of_queue("/schedulers", scheduler))) }
+            @if let Some(id) = &job.deduplication_id { (fact("Deduplication id", name::shown(id, 100))) }
+            (workflows(view, job))
+        }
+    }
+}
+
+/// What has added the job, and what it starts or signals.
+fn workflows(view: &View, job: &Job) -> Markup {
+    let link = |address: String, id| html! { a href=(address) { (name::id(id, 300)) } };
+    html! {
+        @if let Some(requester) = &job.requester {
+            @if let Some(id) = &requester.schedule_id {
+                (fact("Added by the schedule", link(view.link(["schedules", id]), id)))
+            } @else {
+                (fact("Added by the workflow", link(workflow_address(view, &requester.workflow_id, &requester.run_id), &requester.workflow_id)))
             }
-            @if let Some(parent) = &job.parent {
-                "It is a child of " a href=(job_address(view, &parent.queue, &parent.id)) { (name::id(&parent.id, 300)) } "."
-            }
+        }
+        @if let Some(then) = job.then.as_ref().filter(|_| job.then_error.is_none()) {
+            @let end = if then.also_on_failure { "ended" } else { "completed" };
+            @let title = format!("Once {end}, it {} the workflow", if then.signal.is_some() { "signals" } else { "starts" });
+            (fact(&title, link(workflow_address(view, &then.workflow_id, ""), &then.workflow_id)))
         }
     }
 }
@@ -134,7 +151,7 @@ fn log(Logs { lines, count }: &Logs) -> Markup {
     html! {
         figure {
             figcaption { b { "Log" } " " (counted(signed(*count), "line")) @if *count > lines.len() as u64 { ", the last " (lines.len()) } }
-            pre { @for line in lines.iter().rev() { (prose::cut(line, 500)) "\n" } }
+            pre tabindex="0" { @for line in lines.iter().rev() { (prose::cut(line, 500)) "\n" } }
         }
     }
 }

@@ -1,109 +1,69 @@
-//! One job queue: its jobs by state, and a search in them.
+//! One job queue: what is wrong with it, its errors, and its jobs by state and filter.
 
 use axum::response::Response;
+use futures_util::future::join4;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::Reason;
+use proto::steadfast::api::v1::{Reason, WorkFilter};
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Job, JobState, Jobs, List, Queue, Search};
+use proto::steadfast::jobs::v1::{Errors, JobState, ListErrors, Queue};
 
-use super::calls::{describe, explain, job_address, queue_address, queue_name, read};
-use super::change::Change;
-use super::state::{STATES, count_of, detail, look_of, look_of_job, when};
+use super::calls::{describe, explain, queue_address, queue_name, read};
+use super::head::{answer, head};
+use super::listed::{Listed, list, table};
+use super::state::{STATES, count_of, look_of, moment, signed};
 use crate::api::Failure;
-use crate::component::{icon, name, none, st, why};
+use crate::component::count::ago;
+use crate::component::{icon, name, none, work_filter};
 use crate::frame::{Page, Place};
-use crate::runbook::Runbook;
+use crate::pages::bulk_action::for_jobs;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{counted, number};
 
-const ROWS: u32 = 50;
-/// One call searches a thousand jobs. The page makes so many calls at most.
-const SEARCHES_MAX: usize = 20;
+const ERRORS_SHOWN: usize = 10;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
-    let (name, path, text) = (queue_name(&view), queue_address(&view), values.get("q"));
-    let state = STATES.into_iter().find(|state| state.word() == values.get("state"));
-    let cursor = values.has("cursor").then(|| values.get("cursor").to_owned());
-    let (queue, workers) = describe(&view).await?;
-    let Jobs { jobs, cursor, .. } = find(&view, state, text, cursor).await?;
-    let hindrance = explain(&view, "").await.filter(|why| why.reason() != Reason::NoJobWaits);
-    let of_state = state.map(JobState::word).unwrap_or_default();
-    let more = cursor.map(|cursor| {
-        Values::of([("state", &*of_state), ("q", text), ("cursor", &cursor)]).after(&path)
-    });
+    let (view, path) = (&view, queue_address(&view));
+    let state = STATES.into_iter().find(|state| state.word().eq_ignore_ascii_case(values.get("state")));
+    let filter = work_filter::read(view, &values);
+    let (is_search, is_readable) = (filter != WorkFilter::default(), work_filter::is_readable(view, &values));
+    let listed = async { if is_readable { list(view, state, &filter, &values).await } else { Ok(Listed::default()) } };
+    let shows_errors = state == Some(JobState::Failed) && !is_search && !values.has("cursor");
+    let errors = async { if shows_errors { read_errors(view).await.ok() } else { None } };
+    let (described, listed, explained, errors) = join4(describe(view), listed, explain(view, ""), errors).await;
+    let ((queue, workers), listed) = (described?, listed?);
+    let hindrance = explained.filter(|why| why.reason() != Reason::NoJobWaits);
+    let chosen = Values::of(values.pairs().filter(|(name, value)| work_filter::NAMES.contains(name) && !value.is_empty()));
+    let here = chosen.clone().with("state", state.map(JobState::word).unwrap_or_default());
     let main = html! {
-        div.row {
-            h1 { (name::shown(&name, 200)) }
-            span.soft { (counted(workers.try_into().unwrap_or(i64::MAX), "worker")) }
-            div.row.end {
-                (if queue.paused { Change::Resume } else { Change::Pause }.link(&view, None))
-                a.btn href={ (path) "/add" } { "Add a job…" }
-            }
-        }
+        (head(view, &queue, workers, ""))
         div id="hindrance" data-live hidden[hindrance.is_none()] {
-            @if let Some(hindrance) = &hindrance { (why(&view, hindrance, &[], Runbook::for_reason(hindrance.reason()))) }
+            // Beside a search, each button is for what it has found.
+            @if let Some(hindrance) = &hindrance { (answer(view, hindrance, !is_search)) }
         }
-        (tabs(&path, &queue, state))
-        form action=(path) {
-            input type="hidden" name="state" value=(of_state);
-            div.row.pad {
-                label.sr for="jf" { "Find a job" }
-                input id="jf" name="q" size="36" value=(text) placeholder="An id, a name, or any text in the data" autocomplete="off";
-                button.btn { "Find" }
-                span.row.end {
-                    @if count_of(&queue, JobState::Failed) > 0 { (Change::RetryAll.link(&view, None)) }
-                    @if count_of(&queue, JobState::Delayed) > 0 { (Change::PromoteAll.link(&view, None)) }
-                }
-            }
+        (tabs(&path, &queue, state, &chosen))
+        @if let Some(errors) = &errors { (by_error(view, errors)) }
+        (work_filter::form(view, &path, &values, &["state"]))
+        @if is_readable {
+            (actions(view, &queue, state, &here, is_search))
+            (results(view, &listed, &here, is_search))
         }
-        @if !jobs.is_empty() {
-            (table(&view, &jobs))
-        } @else if more.is_some() {
-            (none("No job matches so far", html! { "The search has not reached the oldest jobs yet." }))
-        } @else {
-            (none("No such job", html! { a href=(path) { "Show the latest jobs" } }))
-        }
-        @if let Some(more) = more { p.row.pad { a.btn href=(more) { "More" } } }
     };
-    Ok(Page::new(Place::JobQueues, prose::cut(&name, 100), main).show(&view).await)
+    Ok(Page::new(Place::JobQueues, prose::cut(&queue_name(view), 100), main).show(view).await)
 }
 
-async fn find(
-    view: &View,
-    state: Option<JobState>,
-    text: &str,
-    cursor: Option<String>,
-) -> Result<Jobs, Failure> {
-    if let Some(state) = state.filter(|_| text.is_empty()) {
-        let reverse = matches!(state, JobState::Completed | JobState::Failed);
-        return Ok(
-            read!(view, Kind::List(List { state: state.into(), reverse, limit: ROWS, cursor, ..List::default() }) => Jobs),
-        );
-    }
-    let mut found = Jobs { cursor, ..Jobs::default() };
-    for _ in 0..SEARCHES_MAX {
-        let search = Search {
-            text: text.to_owned(),
-            state: state.unwrap_or_default().into(),
-            limit: ROWS,
-            cursor: found.cursor,
-        };
-        found = read!(view, Kind::Search(search) => Jobs);
-        if !found.jobs.is_empty() || found.cursor.is_none() {
-            break;
-        }
-    }
-    Ok(found)
+async fn read_errors(view: &View) -> Result<Errors, Failure> {
+    Ok(read!(view, Kind::Errors(ListErrors::default()) => Errors))
 }
 
-fn tabs(path: &str, queue: &Queue, current: Option<JobState>) -> Markup {
+/// The links keep the filter. The counts are those of all jobs.
+fn tabs(path: &str, queue: &Queue, current: Option<JobState>, filter: &Values) -> Markup {
     html! {
         nav.tabs aria-label="State" id="counts" data-live {
-            a href=(path) aria-current=[current.is_none().then_some("page")] { "Latest" }
+            a href=(filter.after(path)) aria-current=[current.is_none().then_some("page")] { "Latest" }
             @for state in STATES.into_iter().filter(|state| current == Some(*state) || count_of(queue, *state) > 0) {
                 @let look = look_of(state);
-                a.(look.class) href={ (path) "?state=" (state.word()) } aria-current=[(current == Some(state)).then_some("page")] {
+                a.(look.class) href=(filter.clone().with("state", state.word()).after(path)) aria-current=[(current == Some(state)).then_some("page")] {
                     (icon(look.icon)) " " (look.word) " " (number(count_of(queue, state)))
                 }
             }
@@ -111,35 +71,68 @@ fn tabs(path: &str, queue: &Queue, current: Option<JobState>) -> Markup {
     }
 }
 
-fn table(view: &View, jobs: &[Job]) -> Markup {
+fn by_error(view: &View, errors: &Errors) -> Markup {
+    let (shown, rest) = errors.failed.split_at(errors.failed.len().min(ERRORS_SHOWN));
+    let all = signed(errors.failed.iter().map(|group| group.count).sum());
     html! {
-        form action={ (queue_address(view)) "/change" } {
-            table.cards {
-                thead { tr {
-                    th { input type="checkbox" aria-label="Select all on this page" data-select-all; }
-                    th { "State" } th { "Job" } th { "What to know" } th.r { "When" }
-                } }
-                tbody id="rows" data-live {
-                    @for job in jobs {
-                        @let look = look_of_job(job);
+        @if !shown.is_empty() {
+            table.cards id="errors" data-live {
+                caption { "By error" @if errors.has_more_failed { ", among the latest " (number(all)) } }
+                thead { tr { th.r { "Jobs" } th.subject { "Error" } th { "First" } th { "Last" } th { span.sr { "Action" } } } }
+                tbody {
+                    @for group in shown {
+                        @let these = Values::of([("state", "failed"), ("error", &*group.form)]);
                         tr {
-                            td { input type="checkbox" name="id" value=(job.id) aria-label={ "Select " (prose::cut(&job.id, 60)) }; }
-                            td { (st(&look, look.word)) }
+                            td.r data-l="jobs" { b { (number(signed(group.count))) } }
                             td.all {
-                                a href=(job_address(view, &queue_name(view), &job.id)) {
-                                    b { (name::shown(&job.name, 200)) } " " span.id { (name::id(&job.id, 300)) }
-                                }
+                                @if group.form.is_empty() { span.soft { "no error message" } }
+                                @else { a href=(these.after(&queue_address(view))) { (name::shown(&group.form, 300)) } }
                             }
-                            td.all { (detail(job)) }
-                            td.r.nw { (when(view, job)) }
+                            td.nw data-l="first" { (ago(view, moment(group.first_at))) }
+                            td.nw data-l="last" { (ago(view, moment(group.last_at))) }
+                            td.r { @if !group.form.is_empty() { a.btn href=(for_jobs(view, &queue_name(view), "retry-all", &these)) { "Retry these…" } } }
                         }
                     }
                 }
             }
-            div.bulk.row {
-                b { "Selected" }
-                span.row.end { @for change in [Change::Retry, Change::Promote, Change::Remove] { (change.button()) } }
-            }
+            @if !rest.is_empty() { p.soft { "And " (counted(signed(rest.len() as u64), "other error")) "." } }
+        }
+    }
+}
+
+/// What one can do with all jobs that the page stands for. `here` has its state and its filter.
+fn actions(view: &View, queue: &Queue, state: Option<JobState>, here: &Values, is_search: bool) -> Markup {
+    let shows = |wanted| state.is_none_or(|state| state == wanted) && count_of(queue, wanted) > 0;
+    let which = if is_search { "matching" } else { "all" };
+    let link = |act, class, label: &str| {
+        html! { a.btn.(class) href=(for_jobs(view, &queue_name(view), act, here)) { (label) "…" } }
+    };
+    html! {
+        div.row id="actions" data-live {
+            @if shows(JobState::Failed) { (link("retry-all", "", &format!("Retry {which} failed"))) }
+            @if shows(JobState::Delayed) { (link("promote-all", "", &format!("Promote {which} delayed"))) }
+            @if state.is_some_and(|state| state != JobState::Active && shows(state)) { (link("clean", "kill", "Clean")) }
+            @if shows(JobState::Waiting) || shows(JobState::Prioritized) { (link("drain", "kill", "Drain")) }
+        }
+    }
+}
+
+fn results(view: &View, Listed { jobs, cursor, progress }: &Listed, here: &Values, is_search: bool) -> Markup {
+    let path = queue_address(view);
+    let more = cursor.as_ref().map(|cursor| {
+        let examined = if is_search { progress.examined.to_string() } else { String::new() };
+        here.clone().with("cursor", cursor).with("examined", examined).after(&path)
+    });
+    html! {
+        @if !jobs.is_empty() || more.is_some() {
+            (table(view, jobs, is_search))
+        } @else {
+            (none(if is_search { "No job matches" } else { "No job here" }, html! { a href=(path) { "Show the latest jobs" } }))
+        }
+        @if is_search {
+            (work_filter::progress(view, progress, "job", more.as_deref()))
+        } @else if let Some(more) = more {
+            p.row.pad { a.btn href=(more) { "More" } }
         }
     }
 }

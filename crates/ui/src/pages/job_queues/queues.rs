@@ -1,14 +1,16 @@
 //! All job queues of a namespace, with their counts.
 
+use std::collections::BTreeSet;
+
 use axum::response::Response;
 use maud::{Markup, html};
+use proto::steadfast::api::v1::{Level, Problem, Reason};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{JobState, ListPage, Queue, Queues};
 
 use super::calls::read;
-use super::state::{count_of, neglected_since};
+use super::state::count_of;
 use crate::api::Failure;
-use crate::component::count::since;
 use crate::component::first_steps::{FirstSteps, Template};
 use crate::component::name;
 use crate::frame::{Page, Place};
@@ -19,6 +21,8 @@ use crate::words::number;
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let cursor = values.has("cursor").then(|| values.raw("cursor").to_owned());
     let Queues { queues, cursor } = read!(&view, Kind::Queues(ListPage { cursor }) => Queues);
+    let problems = view.known_problems().await.map_or(&[][..], |found| &found.problems);
+    let problems_of = |queue: &Queue| Vec::from_iter(problems.iter().filter(|it| it.job_queue == queue.name));
     let main = html! {
         h1 { "Job queues" }
         @if queues.is_empty() {
@@ -26,7 +30,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         } @else {
             table.cards {
                 thead { tr { th { "Queue" } th.r { "Waiting" } th.r { "Active" } th.r { "Delayed" } th.r { "Parents" } th.r { "Failed" } th.r { "Completed" } } }
-                tbody id="rows" data-live { @for queue in &queues { (row(&view, queue)) } }
+                tbody id="rows" data-live { @for queue in &queues { (row(&view, queue, &problems_of(queue))) } }
             }
         }
         @if let Some(cursor) = cursor {
@@ -36,24 +40,29 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     Ok(Page::new(Place::JobQueues, "Job queues", main).show(&view).await)
 }
 
-pub(crate) async fn first_page(view: &View) -> Result<Vec<Queue>, Failure> {
-    Ok(read!(view, Kind::Queues(ListPage::default()) => Queues).queues)
+/// The first thousands of queues, by their names.
+pub(crate) async fn all_queues(view: &View) -> Result<Vec<Queue>, Failure> {
+    const QUEUES_MAX: usize = 3000;
+    let (mut all, mut after) = (Vec::new(), None);
+    loop {
+        let Queues { queues, cursor } = read!(view, in "", Kind::Queues(ListPage { cursor: after }) => Queues);
+        all.extend(queues);
+        after = cursor;
+        if after.is_none() || all.len() >= QUEUES_MAX {
+            return Ok(all);
+        }
+    }
 }
 
-fn row(view: &View, queue: &Queue) -> Markup {
+fn row(view: &View, queue: &Queue, problems: &[&Problem]) -> Markup {
     let count = |state| count_of(queue, state);
     let waiting = count(JobState::Waiting) + count(JobState::Prioritized);
     html! {
         tr {
             td.all {
                 a href=(view.link(["job-queues", &queue.name])) { b { (name::shown(&queue.name, 200)) } } " "
-                @if queue.paused {
-                    span.soft { "paused" }
-                } @else if queue.limited_ms > 0 {
-                    span.soft { "at its rate limit" }
-                } @else if let Some(neglected) = neglected_since(view, queue) {
-                    span.c.is-warn { "no job taken for " (since(view, neglected)) }
-                }
+                @if queue.paused { span.soft { "paused" } }
+                @for (class, label) in labels(problems) { " " span.c.(class) { (label) } }
             }
             td.r data-l="waiting" { (number(waiting)) }
             td.r data-l="active" { (number(count(JobState::Active))) }
@@ -63,4 +72,28 @@ fn row(view: &View, queue: &Queue) -> Markup {
             td.r data-l="completed" { (number(count(JobState::Completed))) }
         }
     }
+}
+
+/// The problems of a queue in a few words each.
+fn labels(problems: &[&Problem]) -> Vec<(&'static str, &'static str)> {
+    let label = |problem: &&Problem| {
+        let label = match problem.reason() {
+            Reason::NoJobWorker => "no worker",
+            Reason::JobWorkerGone => "worker gone or blocked",
+            Reason::JobsFailed => "jobs have failed",
+            Reason::JobFails => "jobs keep failing",
+            Reason::DeadFlow => "dead flow",
+            Reason::ScheduleMissedRuns => "scheduler stopped",
+            Reason::GroupLimit => "groups held back",
+            Reason::RateLimit => "at its rate limit",
+            Reason::ConcurrencyLimit => "at its concurrency limit",
+            _ => return None,
+        };
+        Some(match problem.level() {
+            Level::Error => ("tag is-bad", label),
+            Level::Warning => ("tag is-warn", label),
+            _ => ("tag is-off", label),
+        })
+    };
+    Vec::from_iter(BTreeSet::from_iter(problems.iter().filter_map(label)))
 }

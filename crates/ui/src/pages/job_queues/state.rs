@@ -1,14 +1,16 @@
 //! The state of a job in words.
 
-use jiff::{SignedDuration, Timestamp};
+use std::time::Duration;
+
+use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
-use proto::steadfast::jobs::v1::{Counts, Job, JobState, Queue};
+use proto::steadfast::jobs::v1::{Counts, Job, JobState, Queue, RateLimit};
 
 use crate::component::count::{ago, since, until};
 use crate::component::{Look, look, name};
 use crate::view::View;
-use crate::words::counted;
+use crate::words::{counted, number, span_text};
 
 pub(super) const STATES: [JobState; 7] = [
     JobState::Waiting,
@@ -20,8 +22,8 @@ pub(super) const STATES: [JobState; 7] = [
     JobState::Completed,
 ];
 
-/// A queue in which jobs wait for so long, while no worker takes one, needs attention.
-const NEGLECTED: SignedDuration = SignedDuration::from_secs(60);
+/// A job that has failed so many attempts is stuck, as in its explanation.
+const STUCK_AFTER: u32 = 5;
 
 pub(super) fn look_of(state: JobState) -> Look {
     let waiting = |word| Look { word, ..look(Condition::Waiting) };
@@ -37,10 +39,11 @@ pub(super) fn look_of(state: JobState) -> Look {
 }
 
 pub(super) fn look_of_job(job: &Job) -> Look {
-    if job.state() == JobState::Delayed && job.error.is_some() {
-        look(Condition::Retrying)
-    } else {
-        look_of(job.state())
+    match job.state() {
+        state if job.error.is_none() || job.finished_at.is_some() => look_of(state),
+        _ if job.attempts_made >= STUCK_AFTER => look(Condition::Stuck),
+        JobState::Delayed => look(Condition::Retrying),
+        state => look_of(state),
     }
 }
 
@@ -66,10 +69,9 @@ pub(super) fn moment(millis: i64) -> Timestamp {
     Timestamp::from_millisecond(millis).unwrap_or(Timestamp::MAX)
 }
 
-/// Since when jobs wait in vain, if that is long.
-pub(super) fn neglected_since(view: &View, queue: &Queue) -> Option<Timestamp> {
-    let since = queue.waiting_since.or(queue.due_at).map(moment);
-    since.filter(|since| view.now.duration_since(*since) > NEGLECTED)
+/// "10 in 1 min"
+pub(super) fn rate(limit: RateLimit) -> String {
+    format!("{} in {}", number(signed(limit.max)), span_text(Duration::from_millis(limit.duration_ms)))
 }
 
 /// "attempt 2 of 5"
@@ -90,6 +92,7 @@ pub(super) fn detail(job: &Job) -> Markup {
             }
             _ => @if let Some(group) = &job.group { span.soft { "group " (name::shown(group, 100)) } },
         }
+        @if let Some(data) = job.data.as_ref().filter(|data| data.text != "{}") { " " code.soft.from { (prose::cut(&data.text, 80)) } }
     }
 }
 

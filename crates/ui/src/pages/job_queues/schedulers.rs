@@ -1,0 +1,93 @@
+//! The schedulers of a queue, and their next times.
+
+use std::time::Duration;
+
+use axum::response::Response;
+use maud::{Markup, html};
+use proto::steadfast::api::v1::Condition;
+use proto::steadfast::jobs::v1::operation::Kind;
+use proto::steadfast::jobs::v1::{ListSchedulers, Outlook, Scheduler, Schedulers};
+
+use super::calls::{describe, job_address, queue_address, queue_name, read};
+use super::change::Change;
+use super::head::head;
+use super::state::{moment, signed};
+use crate::api::Failure;
+use crate::component::{look, name, none, st};
+use crate::frame::{Page, Place};
+use crate::values::Values;
+use crate::view::View;
+use crate::words::{number, span_text};
+
+const ROWS: u32 = 50;
+
+pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
+    let given = |name| Some(values.raw(name).to_owned()).filter(|value| !value.is_empty());
+    let (id, path) = (given("id"), queue_address(&view) + "/schedulers");
+    let (queue, workers) = describe(&view).await?;
+    let list = ListSchedulers { id: id.clone(), cursor: given("cursor"), ..with_outlooks() };
+    let Schedulers { schedulers, cursor } = read!(&view, Kind::Schedulers(list) => Schedulers);
+    let main = html! {
+        (head(&view, &queue, workers, "schedulers"))
+        @if schedulers.is_empty() {
+            (none(if id.is_some() { "No such scheduler" } else { "No schedulers" }, html! { "A scheduler adds a job again and again. BullMQ makes one with " code { "upsertJobScheduler" } "." }))
+        } @else {
+            table.cards {
+                thead { tr { th { "Scheduler" } th { "Job" } th { "When" } th { "Next" } th.r { "Jobs so far" } th { span.sr { "Action" } } } }
+                tbody id="rows" data-live { @for scheduler in &schedulers { (row(&view, scheduler)) } }
+            }
+        }
+        @if id.is_some() { p { a href=(path) { "All schedulers" } } }
+        @if let Some(cursor) = cursor { p.row.pad { a.btn href=(Values::default().with("cursor", cursor).after(&path)) { "More" } } }
+    };
+    Ok(Page::new(Place::JobQueues, format!("Schedulers · {}", prose::cut(&queue_name(&view), 100)), main).show(&view).await)
+}
+
+fn with_outlooks() -> ListSchedulers {
+    ListSchedulers { limit: ROWS, with_outlook: true, ..ListSchedulers::default() }
+}
+
+/// The first schedulers of a queue by their next times, with their outlooks.
+pub(crate) async fn schedulers_of(view: &View, queue: &str) -> Result<Vec<Scheduler>, Failure> {
+    Ok(read!(view, in queue, Kind::Schedulers(with_outlooks()) => Schedulers).schedulers)
+}
+
+/// "every 5 min", or the pattern with its time zone.
+pub(crate) fn recurrence(scheduler: &Scheduler) -> String {
+    match (scheduler.every_ms, &scheduler.time_zone) {
+        (Some(every), _) => format!("every {}", prose::duration::precise(Duration::from_millis(every))),
+        (None, Some(zone)) => format!("{} in {}", prose::cut(scheduler.pattern(), 100), prose::cut(zone, 100)),
+        (None, None) => prose::cut(scheduler.pattern(), 100),
+    }
+}
+
+fn row(view: &View, scheduler: &Scheduler) -> Markup {
+    html! {
+        tr {
+            td.all { b { (name::shown(&scheduler.id, 200)) } }
+            td data-l="job" { (name::shown(scheduler.job.as_ref().map_or("", |job| &job.name), 200)) }
+            td {
+                (name::shown(&recurrence(scheduler), 250))
+                @if let Some(end) = scheduler.end_at { span.soft { ", until " (view.when(moment(end))) } }
+            }
+            td.all { @if let Some(outlook) = &scheduler.outlook { (next(view, outlook)) } }
+            td.r data-l="jobs" { (number(signed(scheduler.count))) @if let Some(limit) = scheduler.limit { " of " (number(signed(limit))) } }
+            td.r { (Change::RemoveScheduler.link(view, Some(&scheduler.id))) }
+        }
+    }
+}
+
+fn next(view: &View, outlook: &Outlook) -> Markup {
+    let (Some(id), Some((first, later))) = (&outlook.job_id, outlook.next_times.split_first()) else {
+        return match outlook.has_stopped {
+            true => html! { (st(&look(Condition::Stuck), "Stopped")) " " span.soft { "No worker has added its next job. Upsert it again." } },
+            false => st(&look(Condition::Completed), "Ended"),
+        };
+    };
+    let late = Duration::try_from(view.now.duration_since(moment(*first))).ok().filter(|late| late.as_secs() >= 5);
+    html! {
+        a href=(job_address(view, &queue_name(view), id)) { (view.when(moment(*first))) }
+        @if let Some(late) = late { " " span.c.is-warn { "due for " (span_text(late)) } }
+        @if !later.is_empty() { span.soft { ", then " (Vec::from_iter(later.iter().map(|at| view.when(moment(*at)))).join(", ")) } }
+    }
+}
