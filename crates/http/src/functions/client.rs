@@ -12,8 +12,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use base::error::WireError;
-use base::gzip::{self, UnpackError};
-use net::wire;
+use base::gzip::UnpackError;
 use prost::Message as _;
 use proto::steadfast::api::v1::{KeyPurpose, SendEventsRequest};
 use serde::Serialize;
@@ -263,7 +262,7 @@ impl<S: Send + Sync> FromRequest<S> for Body {
         let encoding = request.headers().get(header::CONTENT_ENCODING).cloned();
         let headers = HeaderMap::from_iter(encoding.map(|it| (header::CONTENT_ENCODING, it)));
         let body = Bytes::from_request(request, state).await.map_err(refusal)?;
-        gzip::unpack(&headers, body, wire::RECEIVE_MAX).await.map(Self).map_err(|error| {
+        crate::body::decoded(&headers, body).await.map(Self).map_err(|error| {
             let status = match error {
                 UnpackError::Unknown(_) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
                 UnpackError::Damaged(_) => StatusCode::BAD_REQUEST,
@@ -276,12 +275,23 @@ impl<S: Send + Sync> FromRequest<S> for Body {
 
 impl Body {
     pub(super) fn text(&self) -> Result<&str, Refusal> {
-        str::from_utf8(&self.0).map_err(|_| Refusal::invalid("the body is not UTF-8"))
+        crate::body::text(&self.0).map_err(Refusal::invalid)
+    }
+
+    /// The text with straight quotes around its strings. Valid JSON stays as it is, also with one value in each line.
+    pub(super) fn events(&self) -> Result<String, Refusal> {
+        Ok(prose::typed::plain_quotes(self.text()?).into_owned())
     }
 
     pub(super) fn parse<'b, T: serde::Deserialize<'b>>(&'b self) -> Result<T, Refusal> {
-        serde_json::from_slice(&self.0)
-            .map_err(|error| Refusal::invalid(format!("the body cannot be read: {error}")))
+        serde_json::from_slice(&self.0).map_err(|error| {
+            let why = match crate::body::mended(&self.0) {
+                Err(why) => why,
+                Ok(_) if error.is_data() => format!("the body cannot be read: {error}"),
+                Ok(_) => format!("the body has curly quotes or unusual spaces: {error}"),
+            };
+            Refusal::invalid(why)
+        })
     }
 }
 

@@ -28,7 +28,7 @@ pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answ
         .split(',')
         .find_map(|entry| entry.trim().strip_prefix("steadfast=")?.parse().ok());
     let (events, id_seed) =
-        (body.text()?.to_owned(), text(&headers, "x-inngest-event-id-seed").to_owned());
+        (body.events()?, text(&headers, "x-inngest-event-id-seed").to_owned());
     let sent = client.call(|namespace| own::SendEventsRequest {
         namespace,
         json: events,
@@ -36,7 +36,16 @@ pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answ
         depth: depth.unwrap_or_default(),
         function_id: String::new(),
     });
-    json(&json!({ "ids": sent.await?.ids, "status": 200 }))
+    let own::SendEventsResponse { ids, unknown_fields } = sent.await?;
+    let mut answer = json!({ "ids": ids, "status": 200 });
+    if ids.is_empty() {
+        answer["warning"] = "The body has no event, so nothing was sent.".into();
+    }
+    if !unknown_fields.is_empty() {
+        let fields = unknown_fields.join(", ");
+        answer["warning"] = format!("These fields are kept, but functions expect their input in the field `data`: {fields}").into();
+    }
+    json(&answer)
 }
 
 pub(super) async fn register(client: Client, body: Body) -> Answer {

@@ -48,7 +48,10 @@ fn time(text: Option<&String>) -> Result<Option<proto::Timestamp>, Refusal> {
             Ok(proto::Timestamp { seconds: date.as_second(), nanos: date.subsec_nanosecond() })
         }
         (_, Ok(millis)) => Ok(Timestamp::from_millis(millis).to_proto()),
-        _ => Err(Refusal::invalid(format!("{text:?} is no date such as 2030-01-31T12:00:00Z"))),
+        _ => match prose::typed::moment(text, jiff::Timestamp::now(), &jiff::tz::TimeZone::UTC) {
+            Ok(date) => Ok(Timestamp::from_millis(date.as_millisecond()).to_proto()),
+            Err(mistake) => Err(Refusal::invalid(mistake.to_string())),
+        },
     };
     text.map(parse).transpose()
 }
@@ -164,7 +167,7 @@ pub(super) async fn cancel(client: Client, Path(function_run_id): Path<String>) 
 
 pub(super) async fn invoke(client: Client, Path(function_id): Path<String>, body: Body) -> Answer {
     let event =
-        Some(body.text()?.trim()).filter(|text| !text.is_empty()).unwrap_or("{}").to_owned();
+        Some(body.events()?).filter(|text| !text.trim().is_empty()).unwrap_or_else(|| "{}".into());
     let sent = client
         .call(|namespace| own::SendEventsRequest {
             namespace,

@@ -93,7 +93,9 @@ impl Transaction<'_> {
         } else if is_in(Table::Review) {
             self.go_on_reviewing(&row)
         } else if is_in(Table::Held) {
-            self.release_held(&row)
+            self.held_is_due(&row)
+        } else if is_in(Table::Pauses) {
+            self.work_off_backlog(&row)
         } else if is_in(Table::Crons) {
             self.fire_cron(&row)
         } else if is_in(Table::Cancellations) {

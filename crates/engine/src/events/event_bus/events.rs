@@ -23,6 +23,10 @@ fn start_row(receiver: [&str; 2], event: &Event) -> Option<Bytes> {
     (!event.own_id.is_empty()).then(|| Table::Windows.row(keys::digest(&parts)))
 }
 
+fn filed_by_own_id(event: &Event) -> Option<Bytes> {
+    (!event.own_id.is_empty()).then(|| keys::filed(&keys::own_id_bucket(&event.own_id), event.time))
+}
+
 impl Transaction<'_> {
     /// Stores an event, unless it is a repeat. Returns the id under which it is stored.
     pub(super) fn accept(&mut self, event: Event) -> Decided<String> {
@@ -99,6 +103,9 @@ impl Transaction<'_> {
         for bucket in &event.buckets {
             self.rows.set(keys::filed(bucket, event.time), Some(Bytes::new()));
         }
+        if let Some(row) = filed_by_own_id(&event) {
+            self.rows.set(row, Some(Bytes::new()));
+        }
         let id = EventId { id: event.id.clone(), time: event.time, ..EventId::default() };
         self.put(Table::EventIds.row(&event.id), &id);
         self.put(keys::event(event.time), &event);
@@ -137,6 +144,7 @@ impl Transaction<'_> {
             }
             let event: Event = self.get(&key)?.unwrap_or_default();
             event.buckets.iter().for_each(|bucket| self.remove(keys::filed(bucket, time)));
+            filed_by_own_id(&event).into_iter().for_each(|row| self.remove(row));
             self.remove(Table::EventIds.row(&event.id));
             self.remove(key);
             (self.head.kept_from, has_removed) = (time + 1, true);

@@ -26,6 +26,12 @@ pub(super) fn name_bucket(name: &str) -> Digest {
     digest(&[name])
 }
 
+/// The bucket of the events to which their senders have given this id, in any letter case. No wait looks at it, so an event does not
+/// name it among its buckets.
+pub(super) fn own_id_bucket(own_id: &str) -> Digest {
+    digest(&["own id", &own_id.to_lowercase()])
+}
+
 /// The bucket of the events with a name that have a value at a pointer. Values that CEL finds equal have the same one.
 pub(super) fn value_bucket(name: &str, pointer: &str, value: &Value) -> Digest {
     let text = match value {
@@ -93,6 +99,12 @@ pub(super) enum Table {
     Inquiries = 25,
     /// While the bus reviews its gates: the key of the last one that it has seen.
     Review = 26,
+    /// By function id: a `Pause`.
+    Pauses = 27,
+    /// By the digest of a function's id and a time: an `Event`. With the key of a row after that: nothing, and it is the timer of that row.
+    Backlog = 28,
+    /// By the digest of a run's id and a request's id: the id of the run that has repeated it, for a day.
+    Reruns = 29,
 }
 
 impl Table {
@@ -125,6 +137,10 @@ pub(super) fn timer(time: i64, row: &[u8]) -> Bytes {
     Table::Timers.key().signed(time).bytes(row).done()
 }
 
+pub(super) fn backlog(function_id: &str) -> Key {
+    Table::Backlog.key().bytes(&digest(&[function_id]))
+}
+
 pub(super) fn claim(run_id: &str, number: u64) -> Bytes {
     Table::Claims.key().text(run_id).number(number).done()
 }
@@ -138,7 +154,7 @@ pub(super) fn held_event(held: &[u8], index: u32) -> Bytes {
     Table::HeldEvents.key().bytes(held.get(1..).unwrap_or_default()).number(index.into()).done()
 }
 
-/// Where a time begins in the keys of [`Table::Filed`].
+/// Where a time begins in the keys of [`Table::Filed`] and [`Table::Backlog`].
 pub(super) const FILED_TIME_AT: usize = 1 + size_of::<Digest>();
 /// Where the key of the row begins in the key of a timer.
 pub(super) const TIMER_ROW_AT: usize = 1 + size_of::<i64>();

@@ -5,9 +5,10 @@
 //! - [`request`]: what callers and runs ask for. [`agenda`]: what is due, in the order of time.
 //! - [`events`]: accepts events, and removes old ones. [`dispatch`]: passes one on.
 //! - [`flow`]: whether an event starts a run. [`runs`]: starts and ends. [`gates`]: permits for calls. [`waits`]: runs that wait.
+//! - [`pause`]: functions whose events wait. [`rerun`]: a run that repeats another one.
 //! - [`permits`]: the same gates for workflows and activities.
 //! - [`crons`], [`cancellations`], [`review`]: work that goes on by timers.
-//! - [`read`]: what needs nothing but the store.
+//! - [`read`]: what needs nothing but the store. [`search`]: lists of events.
 
 mod agenda;
 mod cancellations;
@@ -17,18 +18,24 @@ mod events;
 mod flow;
 mod gates;
 mod keys;
+mod pause;
+pub mod lookup;
 mod permits;
 pub mod read;
 mod request;
+mod rerun;
 mod review;
 mod runs;
+pub mod search;
 mod state;
 #[cfg(test)]
 mod tests;
 mod transaction;
 mod waits;
 
+pub use self::read::is_sent_event;
 pub use self::request::{Request, Response};
+pub use self::rerun::Rerun;
 pub use self::state::State;
 pub(crate) use self::state::start;
 pub use self::transaction::Surroundings;

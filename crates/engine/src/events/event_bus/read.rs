@@ -12,19 +12,19 @@ use super::gates::Demand;
 use super::keys;
 use super::keys::Table;
 use crate::events::functions::event::INTERNAL;
-use crate::events::functions::{Catalog, Event, Expression, Work};
-use crate::owned_rows::key::{just, signed_at};
+use crate::events::functions::{Catalog, Event};
+use crate::owned_rows::key::just;
 use crate::owned_rows::{FoundRows, RowQuery};
+pub use crate::values::formats::event_bus::Pause;
 use crate::values::formats::event_bus::{Cancellation, Claim, EventId, Gate, Head};
 use crate::values::formats::permits::Holder;
 use crate::values::time::Timestamp;
 
-/// A page of a search ends when it has looked at so many events, or so many bytes.
-const EXAMINED_MAX: (usize, usize) = (2000, 4 << 20);
-/// A page ends when its condition has done this amount of [`Work`].
-const WORK_MAX: usize = 16 << 20;
-/// Each event may have megabytes.
-const READ_AT_A_TIME: usize = 8;
+/// One query reads at most so many bytes.
+pub(super) const BYTES_MAX: usize = 4 << 20;
+/// Among so many claims, the oldest, the bus looks for those that hold the permits of a gate.
+const CLAIMS_EXAMINED: usize = 500;
+const HOLDERS_NAMED: usize = 3;
 /// A list has the JSON of an event up to this size, unless the caller asks for all.
 const LISTED_SIZE_MAX: usize = 4 << 10;
 /// How many outcomes an event has in a list, and alone.
@@ -40,7 +40,7 @@ impl<'f> Found<'f> {
         Self(results.iter())
     }
 
-    fn query(&mut self, query: RowQuery) -> Read<&'f FoundRows> {
+    pub(super) fn query(&mut self, query: RowQuery) -> Read<&'f FoundRows> {
         self.0.next().ok_or(query)
     }
 
@@ -49,10 +49,10 @@ impl<'f> Found<'f> {
     }
 
     /// The last rows of a range, and whether it may have more.
-    fn newest(&mut self, range: Range<Bytes>, count: usize) -> Read<(&'f [(Bytes, Bytes)], bool)> {
+    pub(super) fn newest(&mut self, range: Range<Bytes>, count: usize) -> Read<(&'f [(Bytes, Bytes)], bool)> {
         let query = RowQuery {
             reverse: true,
-            bytes_max: EXAMINED_MAX.1,
+            bytes_max: BYTES_MAX,
             ..RowQuery::of(vec![range], count)
         };
         let rows = self.query(query.clone())?.first().map_or(&[][..], Vec::as_slice);
@@ -60,97 +60,10 @@ impl<'f> Found<'f> {
     }
 }
 
-fn decoded<'r, M: Message + Default>(
+pub(super) fn decoded<'r, M: Message + Default>(
     rows: impl IntoIterator<Item = &'r (Bytes, Bytes)>,
 ) -> impl Iterator<Item = M> {
     rows.into_iter().filter_map(|(_, row)| M::decode(row.clone()).ok())
-}
-
-/// Which events a list has.
-#[derive(Debug)]
-pub struct Search {
-    pub request: api::ListEventsRequest,
-    pub condition: Option<Expression>,
-    pub count: usize,
-    /// What `now()` gives in the condition.
-    pub now: Timestamp,
-}
-
-impl Search {
-    /// Adds the amount of [`Work`] to `spent`.
-    fn matches(&self, event: &Event, spent: &mut usize) -> bool {
-        let api::ListEventsRequest { name, contains, includes_internal, .. } = &self.request;
-        let is_named = if name.is_empty() {
-            *includes_internal || !event.name.starts_with(INTERNAL)
-        } else {
-            event.name == *name
-        };
-        let mut work = Work::at(self.now);
-        let matches = is_named
-            && (event.id == *contains || String::from_utf8_lossy(&event.json).contains(contains))
-            && self
-                .condition
-                .as_ref()
-                .is_none_or(|test| test.matches(&event.parsed(), &mut work) == Ok(true));
-        *spent += work.amount();
-        matches
-    }
-
-    /// A page without its outcomes, and where the next one begins.
-    ///
-    /// # Errors
-    /// The next query.
-    pub fn page(&self, found: &mut Found<'_>) -> Read<(Vec<Event>, Option<Timestamp>)> {
-        let api::ListEventsRequest { name, contains, received_after, received_before, .. } =
-            &self.request;
-        let after = received_after
-            .as_ref()
-            .map_or(0, |time| Timestamp::from_proto(time).0.saturating_add(1));
-        let mut before =
-            received_before.as_ref().map_or(i64::MAX, |time| Timestamp::from_proto(time).0);
-        let is_plain = contains.is_empty() && self.condition.is_none();
-        let count = if is_plain { 4 * self.count } else { EXAMINED_MAX.0 };
-        // The index finds the events of a rare name without a look at all others.
-        if !name.is_empty() {
-            let bucket = keys::name_bucket(name);
-            let (filed, has_more) = found
-                .newest(keys::filed(&bucket, after)..keys::filed(&bucket, before), self.count)?;
-            let (mut events, mut size, mut chunks) =
-                (Vec::<Event>::new(), 0, filed.chunks(READ_AT_A_TIME));
-            while size < EXAMINED_MAX.1
-                && let Some(chunk) = chunks.next()
-            {
-                let times = Vec::from_iter(
-                    chunk.iter().map(|(key, _)| signed_at(key, keys::FILED_TIME_AT)),
-                );
-                let rows = found.query(RowQuery::of(
-                    times.iter().map(|time| just(&keys::event(*time))).collect(),
-                    1,
-                ))?;
-                size += rows.iter().flatten().map(|(_, row)| row.len()).sum::<usize>();
-                events.extend(decoded(rows.iter().flatten()));
-                before = times.last().copied().unwrap_or(before);
-            }
-            let rest = (has_more || chunks.next().is_some()).then_some(Timestamp(before));
-            return Ok(self.select(events, rest));
-        }
-        let (rows, has_more) = found.newest(keys::event(after)..keys::event(before), count)?;
-        let events = Vec::from_iter(decoded::<Event>(rows));
-        let last = events.last().map_or(before, |event| event.time);
-        Ok(self.select(events, has_more.then_some(Timestamp(last))))
-    }
-
-    /// The page from these events, which are the newest first. `rest` is where older ones begin.
-    fn select(&self, all: Vec<Event>, rest: Option<Timestamp>) -> (Vec<Event>, Option<Timestamp>) {
-        let (mut events, mut spent) = (Vec::new(), 0);
-        for event in all {
-            if events.len() == self.count || spent >= WORK_MAX {
-                return (events, Some(Timestamp(event.time + 1)));
-            }
-            events.extend(self.matches(&event, &mut spent).then_some(event));
-        }
-        (events, rest)
-    }
 }
 
 /// # Errors
@@ -160,6 +73,45 @@ pub fn event(id: &str, found: &mut Found<'_>) -> Read<Option<Event>> {
         Some(EventId { time, .. }) => found.get(&keys::event(time)),
         None => Ok(None),
     }
+}
+
+/// Whether a row of a bus is an event that somebody has sent.
+pub fn is_sent_event(key: &[u8], value: &Bytes) -> bool {
+    Table::Events.has(key) && Event::decode(value.clone()).is_ok_and(|event| !event.name.starts_with(INTERNAL))
+}
+
+/// Those of these events that the bus still has. The caller limits their size.
+///
+/// # Errors
+/// The next query.
+pub fn events(ids: &[&str], found: &mut Found<'_>) -> Read<Vec<Event>> {
+    let named = found.query(RowQuery::of(ids.iter().map(|id| just(&Table::EventIds.row(id))).collect(), 1))?;
+    events_at(decoded::<EventId>(named.iter().flatten()).map(|id| id.time), found)
+}
+
+pub(super) fn events_at(times: impl Iterator<Item = i64>, found: &mut Found<'_>) -> Read<Vec<Event>> {
+    let ranges = Vec::from_iter(times.map(|time| just(&keys::event(time))));
+    if ranges.is_empty() {
+        return Ok(Vec::new());
+    }
+    Ok(decoded(found.query(RowQuery::of(ranges, 1))?.iter().flatten()).collect())
+}
+
+/// What an event has done to a function, if it has reached that.
+///
+/// # Errors
+/// The next query.
+pub fn outcome(event: &Event, function_id: &str, found: &mut Found<'_>) -> Read<Option<api::EventOutcome>> {
+    found.get(&keys::outcomes(event.time).bytes(&keys::digest(&["function", function_id])).done())
+}
+
+/// The functions that are paused.
+///
+/// # Errors
+/// The next query.
+pub fn pauses(found: &mut Found<'_>) -> Read<Vec<Pause>> {
+    let (rows, _) = found.newest(Table::Pauses.key().range(), usize::MAX)?;
+    Ok(decoded::<Pause>(rows).filter(|pause| !pause.is_resumed).collect())
 }
 
 /// Events as the API shows them. The statuses of their runs are not set. Unless they are `whole`, large parts are left out.
@@ -196,6 +148,8 @@ pub fn describe(events: &[Event], whole: bool, found: &mut Found<'_>) -> Read<Ve
             outcomes,
             has_more_outcomes: rows.len() > count,
             is_pending: event.time > head.dispatched,
+            unknown_fields: event.unknown_fields.clone(),
+            own_id: event.own_id.clone(),
         }
     });
     Ok(described.collect())
@@ -245,6 +199,20 @@ pub fn line(
     found: &mut Found<'_>,
 ) -> Read<Option<Line>> {
     line_at(&keys::claim(run_id, number), catalog, found)
+}
+
+/// Some of the runs that have the permits for which a claim waits. A gate only counts its holders, but they are mostly the oldest runs.
+///
+/// # Errors
+/// The next query.
+pub fn holders(run_id: &str, number: u64, found: &mut Found<'_>) -> Read<Vec<String>> {
+    let waiting: Claim = found.get(&keys::claim(run_id, number))?.unwrap_or_default();
+    let Some(next) = waiting.next_gate() else { return Ok(Vec::new()) };
+    // The ids of the runs of about a year begin with the same three characters. That leaves out the claims of workflows.
+    let of_runs = Table::Claims.key().text(run_id.get(..3).unwrap_or_default()).range();
+    let rows = found.query(RowQuery::of(vec![of_runs], CLAIMS_EXAMINED))?;
+    let has_passed = |claim: &Claim| claim.gates.iter().take(claim.passed as usize).any(|used| used.gate == next.gate);
+    Ok(decoded::<Claim>(rows.iter().flatten()).filter(has_passed).map(|claim| claim.run_id).take(HOLDERS_NAMED).collect())
 }
 
 /// As [`fn@line`], for a workflow or an activity.

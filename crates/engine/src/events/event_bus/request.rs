@@ -1,17 +1,15 @@
 //! What callers and runs ask of a bus. A request has parts, and each part is one transaction.
 
-use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
-use proto::steadfast::api::v1::{Cancellation, FunctionRun};
-use serde_json::value::RawValue;
+use proto::steadfast::api::v1::Cancellation;
 
 use super::keys;
 use super::keys::Table;
+use super::rerun::Rerun;
 use super::transaction::{Decided, Transaction};
 use crate::events::functions::Event;
-use crate::events::functions::event::Written;
 use crate::machine::{Message, MessageAnswer};
 use crate::owned_rows::outbox::Outbox;
-use crate::values::formats::event_bus::{EventId, OutboxEntry, Run, Wait};
+use crate::values::formats::event_bus::{OutboxEntry, Run, Wait};
 use crate::values::formats::functions::request::Kind;
 use crate::values::formats::functions::{Requests, news};
 use crate::values::formats::permits::PermitRequest;
@@ -26,10 +24,13 @@ pub enum Request {
     },
     /// These functions have been registered, and may have crons, or new limits for calls that wait.
     Registered(Vec<String>),
-    /// Starts a run, whatever would drop or hold back its events, except a singleton.
-    Rerun {
+    Rerun(Box<Rerun>),
+    Pause {
         function_id: String,
-        events: Vec<Event>,
+        reason: String,
+    },
+    Resume {
+        function_id: String,
     },
     Cancel(Cancellation),
     DeleteCancellation(String),
@@ -52,16 +53,6 @@ pub(super) enum Progress {
 }
 
 impl Request {
-    /// Asks for a new run with the events of an earlier one.
-    pub fn rerun(run: FunctionRun) -> Self {
-        let events: Vec<&RawValue> = serde_json::from_str(&run.events_json).unwrap_or_default();
-        let events = run.event_ids.into_iter().zip(events).map(|(id, json)| {
-            let Written { name, .. } = serde_json::from_str(json.get()).unwrap_or_default();
-            Event { id, name, json: json.get().to_owned().into(), ..Event::default() }
-        });
-        Self::Rerun { events: events.collect(), function_id: run.function_id }
-    }
-
     pub(super) fn part_count(&self) -> usize {
         match self {
             Self::Send(events) => events.len(),
@@ -90,26 +81,9 @@ impl Transaction<'_> {
                     self.add_crons(function)?;
                 }
             }
-            Request::Rerun { function_id, events } => {
-                if let Some((function, first)) =
-                    around.catalog.function(function_id).zip(events.first())
-                {
-                    // The run is new: the events between the first run and this one neither resume nor cancel it.
-                    self.head.last_time = self.time() + 1;
-                    let anew = |event: &Event| Event { time: self.head.last_time, ..event.clone() };
-                    let events = events.iter().map(anew).collect();
-                    response.ids.extend(self.start_run(function, events, &first.parsed())?);
-                    let stored = self.get::<EventId>(&Table::EventIds.row(&first.id))?;
-                    if let Some((EventId { time, .. }, run_id)) = stored.zip(response.ids.first()) {
-                        self.note_run(
-                            &Event { time, ..Event::default() },
-                            function_id,
-                            run_id,
-                            OutcomeKind::Started,
-                        );
-                    }
-                }
-            }
+            Request::Rerun(asked) => response.ids.extend(self.rerun(asked)?),
+            Request::Pause { function_id, reason } => self.pause(function_id, reason)?,
+            Request::Resume { function_id } => self.resume(function_id)?,
             Request::Cancel(asked) => {
                 response.cancellation = Some(self.begin_cancellation(asked.clone()))
             }
@@ -177,6 +151,7 @@ impl Transaction<'_> {
             Some(Kind::Answer(answer)) => {
                 self.tell(&answer.run_id, news::Kind::Resume(answer.resume))
             }
+            Some(Kind::Report(report)) => self.tell(&report.to.run_id.clone(), news::Kind::Report(report)),
             Some(Kind::Closed(true)) => {
                 return self.run_closed(run_id, &mut run, true).map(|()| None);
             }

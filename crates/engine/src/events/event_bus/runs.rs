@@ -63,9 +63,15 @@ impl Transaction<'_> {
     pub(super) fn start_run(
         &mut self,
         function: &Function,
-        mut events: Vec<Event>,
+        events: Vec<Event>,
         parsed: &Value,
     ) -> Decided<Option<String>> {
+        self.start_run_from(function, Start { events, ..Start::default() }, parsed)
+    }
+
+    /// As [`Self::start_run`]. `given` has the events, and what a rerun adds.
+    pub(super) fn start_run_from(&mut self, function: &Function, given: Start, parsed: &Value) -> Decided<Option<String>> {
+        let Start { mut events, rerun_of, kept, .. } = given;
         let run_id = new_id(self.now);
         let mut singleton_row = Bytes::new();
         if let Some(singleton) = &function.singleton
@@ -122,6 +128,8 @@ impl Transaction<'_> {
             start_timeout: nanos(function.start_timeout),
             finish_timeout: nanos(function.finish_timeout),
             cancel_on: cancel_on.collect(),
+            rerun_of,
+            kept,
         };
         let run = Run {
             function_id: function.id.clone(),

@@ -48,6 +48,8 @@ pub(super) struct Transaction<'t> {
     /// What `now()` gives in expressions: the time of the event or the timer at hand. With the clock's time, each try of a transaction
     /// could compute another key, and miss another row.
     pub(super) moment: i64,
+    /// The function whose backlog it works off. The timers of flow control then go into that backlog.
+    pub(super) resumed: Option<String>,
     /// The head as it was.
     stored: Head,
 }
@@ -67,7 +69,7 @@ impl<'t> Transaction<'t> {
             .get(&Table::Head.row([]))?
             .and_then(|row| Head::decode(row).ok())
             .unwrap_or_default();
-        Ok(Self { rows, now, around, moment: head.last_time, stored: head.clone(), head })
+        Ok(Self { rows, now, around, moment: head.last_time, resumed: None, stored: head.clone(), head })
     }
 
     pub(super) fn finish(self) -> Finished {
@@ -138,12 +140,14 @@ impl<'t> Transaction<'t> {
     /// Has a row looked at then. 0 is never.
     pub(super) fn set_timer(&mut self, time: i64, row: &[u8]) {
         if time != 0 {
-            self.rows.set(keys::timer(time, row), Some(Bytes::new()));
+            let key = self.timer_in_backlog(time, row).unwrap_or_else(|| keys::timer(time, row));
+            self.rows.set(key, Some(Bytes::new()));
         }
     }
 
     pub(super) fn clear_timer(&mut self, time: i64, row: &[u8]) {
         if time != 0 {
+            self.timer_in_backlog(time, row).into_iter().for_each(|key| self.remove(key));
             self.remove(keys::timer(time, row));
         }
     }
@@ -183,6 +187,8 @@ impl<'t> Transaction<'t> {
         let key = Table::Counts.row(function_id);
         let mut counts: HeldBack = self.get(&key)?.unwrap_or_default();
         change(&mut counts);
+        let since = counts.waiting_since.unwrap_or(self.now.time.to_proto());
+        counts.waiting_since = (counts.waiting > 0).then_some(since);
         if counts == HeldBack::default() {
             self.remove(key)
         } else {

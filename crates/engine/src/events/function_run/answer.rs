@@ -50,8 +50,9 @@ pub struct Failure {
     /// Whether a retry is of no use.
     pub(super) is_final: bool,
     pub(super) retry_after: Option<When>,
-    /// The name of the step that has failed, if it is known.
+    /// The name and the id of the step that has failed, if they are known.
     pub(super) step: String,
+    pub(super) step_id: String,
 }
 
 impl Failure {

@@ -7,11 +7,12 @@ use proto::steadfast::api::v1::FunctionRunStatus;
 use uuid::Uuid;
 
 use super::answer::{Answer, Failure, Operation, Outcome};
+use super::listed::ERROR_CHARS_MAX;
 use super::state::{CallPhase, ChangeKind, DISCOVERY, Running, Step};
-use super::{close, request, steps};
+use super::{attempts, close, request, steps};
 use crate::events::functions::json::{error_text, wrapped};
 use crate::machine::{Effect, ExecutionState as _, FunctionCall, FunctionOffer};
-use crate::values::formats::function_run::Call;
+use crate::values::formats::function_run::{Call, FailedAttempt};
 use crate::values::formats::functions::request::Kind as Request;
 use crate::values::formats::functions::{Acquire, Start};
 use crate::values::rejection::Rejection;
@@ -20,14 +21,15 @@ use crate::values::time::Timestamp;
 /// How long the server waits for the app.
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(2 * 3600);
 /// If the run has heard nothing by then, the server has lost the call.
-pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(CALL_TIME_MAX.as_secs() + 60);
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(CALL_TIME_MAX.as_secs() + 60);
 /// The seconds before each retry. The last one repeats.
 const PAUSES: [u64; 10] = [1, 5, 30, 120, 300, 600, 1200, 2400, 3600, 7200];
 /// The longest pause that the app can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 /// The grant of a throttle lasts for its period, but at least so long. A slow commit must not use it up.
 const GRANT_TIME_MIN: Duration = Duration::from_secs(2);
-const FAILURE_CHARS_MAX: usize = 1000;
+/// A call that has lasted so long has reached its app, because an attempt to connect ends sooner.
+const REACHED_AFTER: Duration = Duration::from_secs(7);
 
 fn stale() -> Rejection {
     Rejection::FailedPrecondition(
@@ -35,8 +37,37 @@ fn stale() -> Rejection {
     )
 }
 
+/// When the run looks at a call that has been running `since`, unless it gets an answer.
+pub(super) fn looked_at_again(call: &Call, since: Timestamp) -> Timestamp {
+    since.after(if call.unreachable_since > 0 { REACHED_AFTER } else { ANSWER_TIME_MAX })
+}
+
+/// The app is back, and works on a long step. So the run is no longer stuck.
+fn note_reached(step: &mut Step<'_>) {
+    let has_reached = |call: &&Call| {
+        call.unreachable_since > 0 && matches!(step.state.phase(call), CallPhase::Running(since) if since.after(REACHED_AFTER) <= step.time())
+    };
+    for call in Vec::from_iter(step.state.stored.calls.values().filter(has_reached).cloned()) {
+        let is_own = |attempt: &&FailedAttempt| call.step_id == DISCOVERY || attempt.step_id == call.step_id;
+        let last = step.state.stored.attempts.iter().rev().find(is_own).filter(|_| call.attempt > 0);
+        let failure = last.map(|attempt| cut(&error_text(&attempt.error), ERROR_CHARS_MAX)).unwrap_or_default();
+        step.change(ChangeKind::Call(Call { unreachable_since: 0, failure, ..call }));
+    }
+}
+
+/// Notes that a call cannot reach its app, unless the run knows that.
+pub(super) fn waits_for_app(step: &mut Step<'_>, step_id: &str, why: &str) {
+    let state = &*step.state;
+    let is_news = |call: &&Call| call.unreachable_since == 0 && state.is_open() && !state.running.contains_key(step_id);
+    if let Some(call) = state.stored.calls.get(step_id).filter(is_news).cloned() {
+        let (unreachable_since, failure) = (step.time().0, cut(why, ERROR_CHARS_MAX));
+        step.change(ChangeKind::Call(Call { unreachable_since, failure, ..call }));
+    }
+}
+
 /// Moves each call on as far as it can go.
 pub(super) fn advance(step: &mut Step<'_>) {
+    note_reached(step);
     let (now, is_open) = (step.time(), step.state.is_open());
     let moves = |call: &&Call| match step.state.phase(call) {
         CallPhase::Running(since) => since.after(ANSWER_TIME_MAX) <= now,
@@ -44,13 +75,13 @@ pub(super) fn advance(step: &mut Step<'_>) {
         CallPhase::Permit | CallPhase::Offered => !is_open,
     };
     for call in Vec::from_iter(step.state.stored.calls.values().filter(moves).cloned()) {
-        let was_running = step.state.running.remove(&call.step_id).is_some();
+        let running = step.state.running.remove(&call.step_id);
         if !step.state.stored.calls.contains_key(&call.step_id) {
             continue;
         } else if !step.state.is_open() {
             end(step, &call);
-        } else if was_running {
-            fail(step, call, Failure::of_server("the app has not answered in time"));
+        } else if let Some(running) = running {
+            fail(step, call, running.began, Failure::of_server("the app has not answered in time"));
         } else {
             offer(step, call);
         }
@@ -213,13 +244,7 @@ pub(super) fn answered(
             // Its claim has recorded a start that did not happen.
             step.change(ChangeKind::Started(0));
         }
-        if call.unreachable_since == 0 {
-            step.change(ChangeKind::Call(Call {
-                unreachable_since: step.time().0,
-                failure: cut(&why, FAILURE_CHARS_MAX),
-                ..call
-            }));
-        }
+        waits_for_app(step, &call.step_id, &why);
         return Ok(());
     }
     record_start(step, &running);
@@ -228,7 +253,7 @@ pub(super) fn answered(
     }
     match outcome {
         Outcome::Returned(output) => close::close(step, FunctionRunStatus::Completed, output),
-        Outcome::Failed(failure) => fail(step, call, failure),
+        Outcome::Failed(failure) => fail(step, call, running.began, failure),
         Outcome::Fetched(response) => {
             steps::end_by_call(step, &call, wrapped("data", &response).into(), false);
             end(step, &call);
@@ -302,7 +327,7 @@ fn after_operations(step: &mut Step<'_>, call: Call, running: &Running, mut done
         failure => failure,
     };
     if let Some(failure) = failure {
-        return fail(step, call, failure);
+        return fail(step, call, running.began, failure);
     }
     end(step, &call);
     // Its step may have ended with a checkpoint.
@@ -315,10 +340,16 @@ fn after_operations(step: &mut Step<'_>, call: Call, running: &Running, mut done
 }
 
 /// An attempt has failed. Retries the call, or gives up.
-fn fail(step: &mut Step<'_>, call: Call, failure: Failure) {
+fn fail(step: &mut Step<'_>, call: Call, began: Timestamp, failure: Failure) {
     let has_step = call.step_id != DISCOVERY;
     let is_last = failure.is_final || call.attempt + 1 >= step.state.start().attempts_max;
-    if has_step && (is_last || step.state.open_step(&call.step_id).is_none()) {
+    let has_ended = has_step && step.state.open_step(&call.step_id).is_none();
+    // The SDK throws the error of a step that has failed for good. That is no attempt of its own.
+    let is_rethrown = is_last && call.attempt == 0 && !has_step && step.state.last_failed_step().is_some();
+    if is_last && !has_ended && !is_rethrown {
+        attempts::record(step, &call, began, &failure, 0);
+    }
+    if has_step && (is_last || has_ended) {
         steps::end_by_call(step, &call, wrapped("error", &failure.error).into(), true);
         end(step, &call);
         return steps::go_on_after(step, &[call.step_id]);
@@ -327,12 +358,13 @@ fn fail(step: &mut Step<'_>, call: Call, failure: Failure) {
         return close::close(step, FunctionRunStatus::Failed, failure.error);
     }
     let due = retry_time(step, call.attempt, &failure).0;
+    attempts::record(step, &call, began, &failure, due);
     release(step, &call);
     step.change(ChangeKind::Call(Call {
         step_id: call.step_id,
         attempt: call.attempt + 1,
         due,
-        failure: cut(&error_text(&failure.error), FAILURE_CHARS_MAX),
+        failure: cut(&error_text(&failure.error), ERROR_CHARS_MAX),
         failed_step: failure.step,
         ..Call::default()
     }));

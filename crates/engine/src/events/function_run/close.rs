@@ -9,7 +9,7 @@ use super::request::{depth, events_json};
 use super::state::{ChangeKind, Step};
 use crate::events::functions::event::{CANCELLED, FAILED, FINISHED};
 use crate::events::functions::json::{self, quoted, wrapped};
-use crate::machine::ExecutionState as _;
+use crate::machine::{Effect, ExecutionState as _, Observation};
 use crate::values::formats::function_run::Closed;
 use crate::values::formats::functions::request::Kind as Request;
 use crate::values::formats::functions::{Answer, Event, Resume};
@@ -48,6 +48,9 @@ pub(super) fn close(step: &mut Step<'_>, status: Status, output: Bytes) {
         output: output.clone(),
         time: step.time().0,
     }));
+    if status != Status::Canceled {
+        step.effect(Effect::Observe(Observation::FunctionRunEnded { has_failed: status == Status::Failed }));
+    }
     step.change(Request::Closed(false));
     answer_parents(step, status, &output);
     announce(step, status, &output);

@@ -6,7 +6,7 @@ use super::request::events_json;
 use super::state::State;
 use crate::events::functions::json::quoted;
 use crate::machine::{ExecutionState as _, Machine as _};
-use crate::values::formats::function_run::{FunctionStep, Metadata};
+use crate::values::formats::function_run::{FailedAttempt, FunctionStep, Metadata};
 use crate::values::time::Timestamp;
 
 fn time(nanos: i64) -> Option<proto::Timestamp> {
@@ -28,12 +28,26 @@ fn describe_metadata(metadata: &Metadata) -> api::FunctionMetadata {
     }
 }
 
+fn describe_attempt(attempt: &FailedAttempt) -> api::FunctionAttempt {
+    api::FunctionAttempt {
+        attempt: attempt.number,
+        begin_time: time(attempt.begin_time),
+        end_time: time(attempt.end_time),
+        error_json: text(&attempt.error),
+        retry_time: time(attempt.retry_time),
+        step_id: attempt.step_id.clone(),
+        step_name: attempt.step_name.clone(),
+    }
+}
+
 impl State {
     pub fn describe(&self) -> api::FunctionRun {
         let mut steps = Vec::from_iter(self.stored.steps.values());
         steps.sort_unstable_by_key(|step| step.number);
         let mut spans = Vec::from_iter(self.stored.spans.values().cloned());
         spans.sort_by_key(|span| span.start_time.map(|time| (time.seconds, time.nanos)));
+        let listed = self.listed();
+        let without_step = self.stored.attempts.iter().filter(|attempt| !self.stored.steps.contains_key(&attempt.step_id));
         api::FunctionRun {
             id: self.id.to_string(),
             function_id: self.start().function_id.clone(),
@@ -56,6 +70,14 @@ impl State {
             spans,
             warnings: self.stored.warnings.clone(),
             is_endpoint: self.stored.created.endpoint.is_some(),
+            event_summary: listed.summary(),
+            event_name: listed.event_name,
+            event_id: listed.event_id,
+            error: listed.error,
+            is_stuck: listed.is_stuck,
+            attempts: without_step.map(describe_attempt).collect(),
+            rerun_of: self.start().rerun_of.clone(),
+            awaited_step_id: self.awaited_step().map(|step| step.id.clone()).unwrap_or_default(),
         }
     }
 
@@ -77,7 +99,10 @@ impl State {
                 .calls
                 .get(&step.id)
                 .map_or(ended.failed_attempts, |call| call.attempt),
-            source_id: ended.source_id,
+            source_id: self.stored.reports.get(&step.id).map_or(ended.source_id, |report| report.run_id.clone()),
+            attempts: self.stored.attempts.iter().filter(|attempt| attempt.step_id == step.id).map(describe_attempt).collect(),
+            is_kept: step.is_kept,
+            event_id: step.event_id.clone(),
         }
     }
 }

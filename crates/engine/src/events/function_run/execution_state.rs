@@ -2,21 +2,17 @@
 
 use prost::Message as _;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
-use proto::steadfast::api::v1::{FunctionRunStatus, Reason};
 
-use super::calls::ANSWER_TIME_MAX;
+use super::calls::looked_at_again;
 use super::state::{CallPhase, State};
 use crate::Namespace;
 use crate::events::functions::BUS_ID;
-use crate::events::functions::json::error_text;
 use crate::machine::token::id;
 use crate::machine::{
     Effect, Envelope, ExecutionState, Identity, IndexRow, Kind, Machine as _, Message, STATE_BYTES,
 };
-use crate::search::search_attributes::{PROBLEM, PROBLEM_ERROR, Value};
-use crate::values::formats::function_run::FunctionStep;
+use crate::values::formats::function_run::{Call, FunctionStep};
 use crate::values::formats::functions::Requests;
-use crate::values::spelling::camel;
 use crate::values::time::Timestamp;
 
 /// A message to the bus ends with the request that reaches this number, or this size in bytes.
@@ -49,37 +45,16 @@ impl State {
         self.message(last).map(Effect::Send)
     }
 
-    /// Whether one of its calls has not reached the app.
-    pub(super) fn waits_for_app(&self) -> bool {
-        self.is_open() && self.stored.calls.values().any(|call| call.unreachable_since > 0)
-    }
-
-    /// The search attributes by which the overview and the alerts find its problem.
-    fn problem(&self) -> Vec<(String, Value)> {
-        let keyword = |name: &str, text| (name.to_owned(), Value::Keyword(text));
-        let reason = |reason: Reason| keyword(PROBLEM, camel(reason.as_str_name(), "REASON_"));
-        match &self.stored.closed {
-            Some(closed) if closed.status() == FunctionRunStatus::Failed => {
-                let error = prose::cut(
-                    &prose::fingerprint(&error_text(&closed.output)),
-                    sdks::failure::GROUP_CHARS_MAX,
-                );
-                vec![reason(Reason::Failed), keyword(PROBLEM_ERROR, error)]
-            }
-            _ => Vec::from_iter(self.waits_for_app().then(|| reason(Reason::AppUnreachable))),
-        }
-    }
-
     /// `of_call` gives the time for each call.
     fn earliest(
         &self,
-        of_call: impl Fn(CallPhase, Timestamp) -> Option<Timestamp>,
+        of_call: impl Fn(CallPhase, &Call) -> Option<Timestamp>,
     ) -> Option<Timestamp> {
         let calls = self
             .stored
             .calls
             .values()
-            .filter_map(|call| of_call(self.phase(call), Timestamp(call.due)));
+            .filter_map(|call| of_call(self.phase(call), call));
         match self.is_open() {
             true => calls
                 .chain(self.open_steps().filter_map(FunctionStep::deadline))
@@ -105,9 +80,9 @@ impl ExecutionState for State {
     }
 
     fn next_deadline(&self) -> Option<Timestamp> {
-        self.earliest(|phase, _| match phase {
+        self.earliest(|phase, call| match phase {
             CallPhase::Due(at) => Some(at),
-            CallPhase::Running(since) => Some(since.after(ANSWER_TIME_MAX)),
+            CallPhase::Running(since) => Some(looked_at_again(call, since)),
             CallPhase::Permit | CallPhase::Offered => None,
         })
     }
@@ -116,7 +91,7 @@ impl ExecutionState for State {
         if !self.stored.outbox.is_empty() {
             return Some(Timestamp::MIN);
         }
-        self.earliest(|phase, due| (phase != CallPhase::Permit).then_some(due))
+        self.earliest(|phase, call| (phase != CallPhase::Permit).then_some(Timestamp(call.due)))
     }
 
     fn at_work(&self, _now: Timestamp) -> usize {
@@ -155,6 +130,7 @@ impl ExecutionState for State {
             execution_time: start_time,
             close_time: self.close_time(),
             root: (self.id.to_string(), self.run_id.to_string()),
+            memo: self.listed().encode_to_vec().into(),
             attributes: self.problem(),
             ..IndexRow::default()
         }
@@ -170,6 +146,7 @@ impl ExecutionState for State {
             + stored.created.endpoint.as_ref().map_or(0, |endpoint| endpoint.body.len())
             + deferred
             + (stored.metadata_size + stored.spans_size + stored.stream_size) as usize
+            + stored.attempts.iter().map(|attempt| attempt.error.len() + STEP_BYTES).sum::<usize>()
             + output
             + self.stored.size as usize
             + self.stored.steps.len() * STEP_BYTES

@@ -6,7 +6,7 @@ use uuid::Uuid;
 use super::annotations::Annotations;
 use super::answer::{Answer, Operation};
 use super::state::{ChangeKind, State, Step};
-use super::{annotations, calls, close, steps, stream};
+use super::{annotations, calls, close, listed, steps, stream};
 use crate::events::functions::{Expression, Variables, Work};
 use crate::machine::{ExecutionState as _, Machine, MessageAnswer, Reply};
 use crate::values::formats::function_run::StreamPart;
@@ -17,6 +17,8 @@ use crate::values::rejection::Rejection;
 pub enum Input {
     /// The server begins the call for this step. It chooses a random token, and may repeat the input with the same one.
     Claim(String, Uuid),
+    /// The call for this step waits, because the server cannot reach the app. With the reason.
+    Unreachable(String, String),
     /// The call with this token has ended.
     Answered(Uuid, Box<Answer>),
     /// The app reports steps during the call with this token.
@@ -46,13 +48,14 @@ impl Machine for State {
     }
 
     fn take(step: &mut Step<'_>, input: Input) -> Result<Reply, Rejection> {
-        let (mut reply, waited_for_app) = (Reply::Done, step.state.waits_for_app());
+        let (mut reply, trouble) = (Reply::Done, step.state.trouble());
         match input {
             Input::Claim(id, token) => {
                 if let Some(call) = calls::claim(step, &id, token)? {
                     reply = Reply::FunctionCall(Box::new(call));
                 }
             }
+            Input::Unreachable(id, why) => calls::waits_for_app(step, &id, &why),
             Input::Answered(token, answer) => calls::answered(step, token, *answer)?,
             Input::Checkpoint(token, operations) => calls::checkpoint(step, token, operations)?,
             Input::InlineCheckpoint(operations) => calls::inline_checkpoint(step, operations)?,
@@ -78,8 +81,9 @@ impl Machine for State {
                 step.change(ChangeKind::Deleting(true));
             }
         }
-        settle(step);
-        step.row_changed |= step.state.waits_for_app() != waited_for_app;
+        advance(step);
+        listed::keep_up(step, trouble);
+        send(step);
         Ok(reply)
     }
 }
@@ -91,6 +95,7 @@ fn hear(step: &mut Step<'_>, news: News) {
     match news.kind {
         Some(news::Kind::Resume(resume)) => steps::resume(step, resume),
         Some(news::Kind::Grant(claim)) => calls::granted(step, claim),
+        Some(news::Kind::Report(report)) => listed::hear(step, report),
         Some(news::Kind::Cancel(Cancel { reason, condition })) => {
             let event = || step.state.start().events.first().map(Event::parsed).unwrap_or_default();
             let applies = Expression::optional(&condition, Variables::Event).and_then(|test| {
@@ -104,8 +109,14 @@ fn hear(step: &mut Step<'_>, news: News) {
     }
 }
 
-/// Does what has become due or possible.
+/// Follows the start of a run.
 pub(super) fn settle(step: &mut Step<'_>) {
+    advance(step);
+    send(step);
+}
+
+/// Does what has become due or possible.
+fn advance(step: &mut Step<'_>) {
     // A call that began in time may still bring the result.
     if step.state.running.is_empty() {
         close::if_timed_out(step);
@@ -114,6 +125,9 @@ pub(super) fn settle(step: &mut Step<'_>) {
         steps::end_due(step);
     }
     calls::advance(step);
+}
+
+fn send(step: &mut Step<'_>) {
     if let Some(message) = step.state.send() {
         step.effect(message);
     }

@@ -4,12 +4,14 @@
 //! - [`state`]: the fold. [`execution_state`]: what the shard asks. [`describe`]: what people see.
 //! - [`input`]: the inputs, and what follows each of them. [`calls`]: when the app is called, and again.
 //! - [`request`]: the body of a call. [`answer`]: what the app says. [`steps`]: what its operations do.
+//! - [`attempts`]: those that have failed. [`listed`]: what lists show, and whether it is stuck.
 //! - [`mod@start`], [`close`]: the two ends of a run.
 //! - [`defer`]: functions that start after it. [`annotations`]: its metadata and spans. [`prices`]: what its models cost.
 //! - [`endpoint`]: a run that an HTTP request has started. [`stream`]: what its client reads.
 
 pub mod annotations;
 pub mod answer;
+mod attempts;
 mod calls;
 mod close;
 mod defer;
@@ -17,6 +19,7 @@ mod describe;
 pub mod endpoint;
 mod execution_state;
 mod input;
+pub mod listed;
 mod prices;
 mod replies;
 mod request;

@@ -14,8 +14,8 @@ use super::steps::OwnEvent;
 use crate::Env;
 use crate::events::functions::id_bits;
 use crate::machine::{OpenedRun, StartOutcome, StartedRun};
-use crate::values::formats::function_run::{Call, Created, Stored};
-use crate::values::formats::functions::{CancelOn, Opened, Start, Wait, request};
+use crate::values::formats::function_run::{Call, Created, FunctionStep, StepEnded, Stored};
+use crate::values::formats::functions::{CancelOn, KeptStep, Opened, Start, Wait, request};
 use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
 
@@ -25,7 +25,7 @@ use crate::values::rejection::Rejection;
 /// The id is no ULID.
 pub(crate) fn start(
     current: Option<Uuid>,
-    start: Start,
+    mut start: Start,
     now: &mut Now,
     env: Env<'_>,
 ) -> Result<StartOutcome<State>, Rejection> {
@@ -37,7 +37,7 @@ pub(crate) fn start(
     let mut state = State::of(start.run_id.as_str().into(), run_id, Stored::default());
     let mut step = Step::begin(&mut state, now, env);
     let (time, cancel_on) = (step.time().0, start.cancel_on.clone());
-    let due = start.not_before().max(time);
+    let (due, kept) = (start.not_before().max(time), std::mem::take(&mut start.kept));
     let namespace_id = Bytes::copy_from_slice(env.namespace.id.as_bytes());
     step.change(ChangeKind::Created(Box::new(Created {
         namespace_id,
@@ -47,6 +47,7 @@ pub(crate) fn start(
     })));
     match wait_for_cancellations(&mut step, cancel_on) {
         Ok(()) => {
+            kept.into_iter().for_each(|kept| keep(&mut step, kept));
             let first = Call { step_id: DISCOVERY.to_owned(), due, ..Call::default() };
             step.change(ChangeKind::Call(first));
         }
@@ -60,6 +61,14 @@ pub(crate) fn start(
         new_run: Some(OpenedRun { state, record, effects }),
         reply: StartedRun { run_id, started: true },
     })
+}
+
+/// Takes over a step of the run that this one repeats. It ends at the time of the event, from which the next wait then counts.
+fn keep(step: &mut Step<'_>, KeptStep { id, name, kind, target, result, has_failed, source_id }: KeptStep) {
+    let time = step.state.stored.last_end;
+    let begun = FunctionStep { id: id.clone(), name, kind, target, begin_time: time, is_kept: true, ..FunctionStep::default() };
+    step.change(ChangeKind::StepBegun(Box::new(begun)));
+    step.change(ChangeKind::StepEnded(StepEnded { id, result, has_failed, source_id, time, ..StepEnded::default() }));
 }
 
 /// `current` is the run with this id, if the app repeats its first checkpoint.

@@ -72,6 +72,12 @@ impl State {
         self.stored.steps.get(id).filter(|step| step.ended.is_none())
     }
 
+    /// The step that has ended last, if it has failed.
+    pub(crate) fn last_failed_step(&self) -> Option<&FunctionStep> {
+        let is_it = |ended: &StepEnded| ended.has_failed && ended.order + 1 == self.stored.ended_count;
+        self.stored.steps.values().find(|step| step.ended.as_ref().is_some_and(is_it))
+    }
+
     pub(crate) fn phase(&self, call: &Call) -> CallPhase {
         match self.running.get(&call.step_id) {
             Some(running) => CallPhase::Running(running.began),
@@ -175,6 +181,7 @@ impl Journaled for State {
                 // Its headers may have a key.
                 step.fetch = None;
                 stored.ended_count += 1;
+                stored.reports.remove(&step.id);
             }
             ChangeKind::Call(call) => {
                 stored.last_claim = stored.last_claim.max(call.claim);
@@ -201,6 +208,8 @@ impl Journaled for State {
                 stored.spans_size += size_of_entry(&*span);
                 stored.spans.insert(span.id.clone(), *span);
             }
+            ChangeKind::AttemptFailed(attempt) => stored.add_attempt(*attempt),
+            ChangeKind::Reported(report) => drop(stored.reports.insert(report.to.step_id.clone(), *report)),
             ChangeKind::Warning(warning) => stored.warnings.push(warning),
             ChangeKind::RequestEnded(has_ended) => stored.has_request_ended = has_ended,
             ChangeKind::Streamed(part) => {

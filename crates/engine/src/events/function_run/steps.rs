@@ -8,7 +8,7 @@ use super::answer::{Failure, Operation, OperationKind};
 use super::close::close;
 use super::request::depth;
 use super::state::{ChangeKind, DISCOVERY, State, Step};
-use super::{annotations, defer};
+use super::{annotations, attempts, defer};
 use crate::events::functions::event::Written;
 use crate::events::functions::json::wrapped;
 use crate::events::functions::when::When;
@@ -92,10 +92,12 @@ pub(super) fn carry_out(
             _ if is_repeat => continue,
             OperationKind::Ran(data) => (wrapped("data", &data), false),
             OperationKind::Failed { error, is_final } if is_final || is_last => {
-                (wrapped("error", &error), true)
+                let failure = Failure { error, step: new.name.clone(), step_id: id.clone(), ..Failure::default() };
+                attempts::record(step, call, began, &failure, 0);
+                (wrapped("error", &failure.error), true)
             }
             OperationKind::Failed { error, .. } => {
-                done.failure = Some(Failure { error, step: new.name, ..headers.clone() });
+                done.failure = Some(Failure { error, step: new.name, step_id: id, ..headers.clone() });
                 continue;
             }
             OperationKind::Nothing => continue,
@@ -197,7 +199,7 @@ fn begin(
             let written: Written<'_> = serde_json::from_str(&payload)
                 .map_err(|error| format!("its payload cannot be read: {error}"))?;
             let event = written.into_invocation(&function_id, new_id(step.now), now)?;
-            (new.target, new.due) = (function_id, due(timeout));
+            (new.target, new.due, new.event_id) = (function_id, due(timeout), event.id.clone());
             let parent =
                 Some(StepOfRun { run_id: step.state.id.to_string(), step_id: new.id.clone() });
             (

@@ -13,6 +13,7 @@ use super::expression::{Expression, Variables};
 use super::when::{When, span};
 use crate::values::cron::Cron;
 use crate::values::rejection::Rejection;
+use crate::values::time::Timestamp;
 
 /// For the functions of all apps of a namespace: their JSON and their [extra bytes](Function::extra_bytes).
 pub const SETTINGS_BYTES_MAX: usize = 8 << 20;
@@ -357,6 +358,21 @@ impl Function {
             ..api::Function::default()
         }
     }
+
+    /// Its crons, each with its next time after `now`, which is a time of the wall clock.
+    pub fn describe_crons(&self, now: Timestamp) -> Vec<api::FunctionCron> {
+        let describe = |trigger: &CronTrigger| api::FunctionCron {
+            expression: trigger.text.clone(),
+            next_time: trigger.cron.next_after(now.0).map(|next| Timestamp(next).to_proto()),
+        };
+        self.crons.iter().map(describe).collect()
+    }
+
+    /// The names of the events that trigger it, each with the text of its condition.
+    pub fn event_triggers(&self) -> impl Iterator<Item = (&str, &str)> {
+        let triggers = self.triggers.iter().filter(|(name, _)| name != INVOKED);
+        triggers.map(|(name, test)| (name.as_str(), test.as_ref().map_or("", Expression::text)))
+    }
 }
 
 fn concurrency(given: Value) -> Result<Vec<Concurrency>, String> {
@@ -402,7 +418,13 @@ impl Options {
         let text = self.cron.clone().unwrap_or_default();
         // People switch a schedule off with a date that never comes.
         let cron = Cron::parse(&text).map_err(|_| {
-            format!("{text:?} is no cron expression, such as \"TZ=Europe/Paris 0 9 * * 1\"")
+            let zone = text.split_once("TZ=").and_then(|(_, rest)| rest.split(' ').next());
+            let advice = match zone.map(|zone| (zone, prose::typed::zone_name(zone))) {
+                Some((zone, Ok(name))) if name != zone => format!("; write the zone as {name}"),
+                Some((_, Err(mistake))) => format!("; {mistake}"),
+                _ => String::new(),
+            };
+            format!("{text:?} is no cron expression, such as \"TZ=Europe/Paris 0 9 * * 1\"{advice}")
         })?;
         Ok(CronTrigger {
             text,

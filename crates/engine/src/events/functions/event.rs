@@ -7,12 +7,12 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use ring::digest::{SHA256, digest};
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Deserializer, de};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use ulid::Ulid;
 
 use super::json::{quoted, well_formed};
+pub(crate) use super::written::Written;
 use super::{Event, new_id};
 use crate::values::ids::Now;
 use crate::values::json_tree;
@@ -35,48 +35,9 @@ pub(crate) const TIMER: &str = "inngest/scheduled.timer";
 /// The latest `ts`: the beginning of the year 2100. A later one is in another unit than milliseconds.
 const TS_MAX: i64 = 4_102_444_800_000;
 
+/// An event names so many of its unknown fields, with so many characters each.
+const UNKNOWN_NAMED: (usize, usize) = (20, 100);
 const NO_OBJECT: &str = "its data must be an object";
-
-/// An event as a sender or a step writes it.
-#[derive(Default, Deserialize)]
-#[serde(default, expecting = "an event: an object with a name")]
-pub(crate) struct Written<'j> {
-    #[serde(deserialize_with = "name")]
-    pub(crate) name: String,
-    #[serde(borrow)]
-    pub(crate) data: Option<&'j RawValue>,
-    #[serde(borrow)]
-    user: Option<&'j RawValue>,
-    #[serde(borrow)]
-    meta: Option<&'j RawValue>,
-    #[serde(deserialize_with = "id")]
-    id: Option<String>,
-    #[serde(deserialize_with = "ts")]
-    ts: Option<f64>,
-    #[serde(deserialize_with = "version")]
-    v: Option<String>,
-}
-
-/// Reads a field. Serde's own error would not name it.
-fn field<'j, T: Deserialize<'j>, D: Deserializer<'j>>(from: D, rule: &str) -> Result<T, D::Error> {
-    T::deserialize(from).map_err(|_| de::Error::custom(rule))
-}
-
-fn name<'j, D: Deserializer<'j>>(from: D) -> Result<String, D::Error> {
-    field(from, "`name` must be a text")
-}
-
-fn id<'j, D: Deserializer<'j>>(from: D) -> Result<Option<String>, D::Error> {
-    field(from, "`id` must be a text")
-}
-
-fn ts<'j, D: Deserializer<'j>>(from: D) -> Result<Option<f64>, D::Error> {
-    field(from, "`ts` must be a number of milliseconds")
-}
-
-fn version<'j, D: Deserializer<'j>>(from: D) -> Result<Option<String>, D::Error> {
-    field(from, "`v` must be a text")
-}
 
 /// The id of the first event in a request. The following ones count up from it.
 #[derive(Clone, Copy)]
@@ -186,6 +147,9 @@ impl Written<'_> {
         let meta = self.meta.map(|meta| json_tree::parse(meta.get().as_bytes())).transpose();
         let meta = meta.map_err(|error| format!("its meta cannot be read: {error}"))?;
         rest.extend(meta.map(|meta| format!(r#","meta":{}"#, with_final_sessions(meta))));
+        rest.extend(self.unknown.iter().map(|(field, value)| format!(",{}:{value}", quoted(field))));
+        let unknown = self.unknown.iter().take(UNKNOWN_NAMED.0);
+        let unknown_fields = unknown.map(|(field, _)| prose::cut(field, UNKNOWN_NAMED.1)).collect();
         let shown_id = if own_id.is_empty() { &id } else { &own_id };
         let json =
             json_of(&self.name, shown_id, millis.unwrap_or(now.millis()), data.as_bytes(), &rest);
@@ -202,6 +166,7 @@ impl Written<'_> {
             name: self.name,
             json: json.into(),
             own_id,
+            unknown_fields,
             not_before: millis.map_or(0, |millis| Timestamp::from_millis(millis).0),
             data_digest: data.map(digest_of).unwrap_or_default(),
             ..Event::default()
@@ -253,10 +218,25 @@ impl Event {
         Timestamp(if self.not_before == 0 { self.time } else { self.not_before }).millis()
     }
 
+    /// The field `data`, as the sender wrote it.
+    pub fn data(&self) -> &str {
+        data_of(&self.json)
+    }
+
     /// `null` if it cannot be parsed.
     pub(crate) fn parsed(&self) -> Value {
         serde_json::from_slice(&self.json).unwrap_or_default()
     }
+}
+
+/// The field `data` in the JSON of an event.
+pub fn data_of(json: &[u8]) -> &str {
+    #[derive(serde::Deserialize)]
+    struct WithData<'j> {
+        #[serde(borrow)]
+        data: &'j RawValue,
+    }
+    serde_json::from_slice::<WithData<'_>>(json).map_or("{}", |event| event.data.get())
 }
 
 /// Whether a trigger's name covers the name of an event. One that ends with `*` covers all that begin like it.

@@ -2,7 +2,7 @@
 //!
 //! - [`config`]: a function as an SDK registers it. [`catalog`]: all functions and rules of a namespace. [`rule`]: one rule for events.
 //!   [`limit_rule`]: one limit for workflows or activities.
-//! - [`event`]: events as senders write them. [`expression`]: CEL over events.
+//! - [`event`], [`written`]: events as senders write them. [`expression`]: CEL over events.
 //! - [`json`], [`when`]: values of the protocol.
 
 mod catalog;
@@ -13,6 +13,7 @@ pub mod json;
 mod limit_rule;
 mod rule;
 pub(crate) mod when;
+mod written;
 
 use ulid::Ulid;
 use uuid::Uuid;

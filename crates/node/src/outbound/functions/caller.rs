@@ -61,6 +61,10 @@ impl Caller {
 
     async fn serve_offer(self: Arc<Self>, key: ExecutionKey, offer: Box<FunctionOffer>) {
         loop {
+            // Also before the wait for a permit, which the calls that wait for the app may have.
+            if !offer.is_fetch && self.functions.outages.has_any() {
+                Box::pin(self.report_outage(&key, &offer)).await;
+            }
             let function = (key.namespace, offer.function_id.clone());
             let permit = self.permits.of_destinations.take(function).await;
             // Boxed, so that an offer that waits takes little memory.
@@ -71,9 +75,19 @@ impl Caller {
         }
     }
 
+    /// Only one call at a time tries to reach an app that is down. The runs of the others are stuck, too, and lists must show that.
+    async fn report_outage(&self, key: &ExecutionKey, offer: &FunctionOffer) {
+        if let Some(why) = self.functions.outages.why(key.namespace, &offer.app, &offer.function_id) {
+            self.executions.record(key, Input::Unreachable(offer.step_id.clone(), why)).await;
+        }
+    }
+
     /// Waits for the turn of a call, claims it, and makes it.
     async fn serve(&self, key: &ExecutionKey, offer: &FunctionOffer) -> Result<(), Draining> {
         let (callee, token) = (self.callee(key, offer), Uuid::new_v4());
+        if callee.is_some() && self.functions.outages.has_any() {
+            self.report_outage(key, offer).await;
+        }
         let mut served = Ok(());
         let claim = async {
             let permit = self.permits.of_namespaces.take(key.namespace).await;

@@ -80,6 +80,10 @@ impl Outages {
         lock(&self.0).retain(|callee, _| (callee.0, &*callee.1) != (namespace, app));
     }
 
+    pub(super) fn has_any(&self) -> bool {
+        !lock(&self.0).is_empty()
+    }
+
     pub fn why(&self, namespace: Uuid, app: &str, function_id: &str) -> Option<String> {
         let all = lock(&self.0);
         let of = |function_id: &str| all.get(&(namespace, app.to_owned(), function_id.to_owned()));

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::world::{DAY, World, story};
 use crate::events::event_bus::Request;
-use crate::events::event_bus::read::Search;
+use crate::events::event_bus::search::Search;
 use crate::events::functions::{Expression, Variables};
 use crate::values::time::Timestamp;
 
@@ -291,7 +291,7 @@ fn a_costly_search_has_each_event_on_one_of_its_short_pages() {
             Expression::optional("!event.data.key.matches('a{400}b')", Variables::Event);
         let request = ListEventsRequest { name: name.to_owned(), ..ListEventsRequest::default() };
         let mut search =
-            Search { request, condition: condition.unwrap(), count: 100, now: Timestamp(0) };
+            Search { request, condition: condition.unwrap(), within: Timestamp(0)..Timestamp(i64::MAX), count: 100, now: Timestamp(0) };
         let mut found = Vec::new();
         loop {
             let (events, rest) = world.search(&search);

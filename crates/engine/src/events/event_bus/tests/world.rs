@@ -12,7 +12,8 @@ use uuid::Uuid;
 
 use super::app::react;
 use crate::events::event_bus::keys::{TIMER_ROW_AT, Table};
-use crate::events::event_bus::read::{Found, Search};
+use crate::events::event_bus::read::Found;
+use crate::events::event_bus::search::Search;
 use crate::events::event_bus::{Request, Response, State, Surroundings};
 use crate::events::function_run::answer::Answer;
 use crate::events::function_run::endpoint::EndpointStart;
@@ -388,10 +389,8 @@ impl World {
         let run = self.runs.get_mut(id).unwrap();
         let row = run.state.row(self.env.env().namespace);
         let done = handle(&mut run.state, input, &mut now, self.env.env())?;
-        assert!(
-            done.row_changed
-                || row.attributes == run.state.row(self.env.env().namespace).attributes
-        );
+        let after = run.state.row(self.env.env().namespace);
+        assert!(done.row_changed || (row.attributes, row.memo) == (after.attributes, after.memo));
         run.records.extend(done.record);
         let is_at_rest = !run.state.is_volatile();
         self.carry_out(id, done.effects);
@@ -406,9 +405,10 @@ impl World {
     }
 
     fn carry_out(&mut self, id: &str, effects: Vec<Effect>) {
-        self.work.extend(effects.into_iter().map(|effect| match effect {
-            Effect::Send(envelope) => Pending::Deliver(Some(id.to_owned()), envelope),
-            Effect::OfferFunctionCall(offer) => Pending::Claim(id.to_owned(), offer.step_id),
+        self.work.extend(effects.into_iter().filter_map(|effect| match effect {
+            Effect::Send(envelope) => Some(Pending::Deliver(Some(id.to_owned()), envelope)),
+            Effect::OfferFunctionCall(offer) => Some(Pending::Claim(id.to_owned(), offer.step_id)),
+            Effect::Observe(_) => None,
             other => panic!("{other:?}"),
         }));
     }
@@ -417,7 +417,7 @@ impl World {
         let mut results = Vec::new();
         loop {
             match search.page(&mut Found::new(&results)) {
-                Ok(page) => return page,
+                Ok(page) => return (page.events, page.next),
                 Err(query) => results.push(find(&self.stored, &query)),
             }
         }

@@ -47,7 +47,13 @@ impl Expression {
         if text.len() > TEXT_MAX {
             return Err(format!("an expression has more than {TEXT_MAX} bytes"));
         }
-        let tree = Tree::parse(text, variables).map_err(|why| format!("`{text}` {why}"))?;
+        let tree = Tree::parse(text, variables).map_err(|why| {
+            // The text is not mended: it is stored as it is, and nodes of other releases must be able to read it.
+            match prose::typed::plain_quotes(text) {
+                plain if plain == text => format!("`{text}` {why}"),
+                plain => format!("`{text}` has curly quotes or unusual spaces; write `{plain}`"),
+            }
+        })?;
         Ok(Self { text: text.to_owned(), tree })
     }
 

@@ -1,0 +1,54 @@
+//! docs/guides/functions.md#run-again and docs/guides/functions.md#stuck-runs
+
+use proto::steadfast::api::v1::FunctionRun;
+use serde_json::json;
+
+use super::world::{DAY, World, story};
+use crate::events::event_bus::{Request, Rerun};
+
+fn rerun(world: &mut World, run: &FunctionRun, from_step: &str, request_id: &str) -> String {
+    let rerun = Rerun::new(run.clone(), from_step, request_id.to_owned()).unwrap();
+    world.ask(Request::Rerun(Box::new(rerun))).ids.remove(0)
+}
+
+#[test]
+fn a_rerun_keeps_the_steps_that_had_ended_before_and_a_repeat_starts_none() {
+    let program = json!([{"id": "a", "returns": "first"}, [{"id": "b", "takes": 1}, {"id": "c", "takes": 2}], {"id": "d"}]);
+    story(&json!({"id": "f", "program": program}), |world| {
+        world.send("f", 1, "");
+        world.until(10);
+        let run = world.runs("f").remove(0);
+        world.log.clear();
+        let new = rerun(world, &run, "c", "once");
+        world.until(20);
+        world.crash_until(20);
+        assert_eq!(rerun(world, &run, "c", "once"), new);
+        world.until(5 * DAY);
+        world.has_run(&["b(1) at 10", "c(1) at 10", "d(1) at 12"]);
+        let new = world.state(&new).describe();
+        assert_eq!((&new.output_json, &new.rerun_of), (&run.output_json, &run.id));
+        assert_eq!(Vec::from_iter(new.steps.iter().map(|step| step.is_kept)), [true, false, false, false]);
+        assert!(Rerun::new(run, "e", String::new()).unwrap_err().to_string().contains(r#"no step "e""#));
+        world.is_clean();
+    });
+}
+
+#[test]
+fn a_run_is_stuck_while_its_step_keeps_failing_and_so_is_the_run_that_has_invoked_it() {
+    let invoke = json!({"id": "i", "op": "InvokeFunction", "opts": {"function_id": "f", "payload": {}}});
+    let step = json!({"step": {"runtime": {"url": "http://app"}, "retries": {"attempts": 30}}});
+    let nap = json!({"id": "nap", "op": "Sleep", "name": "30d"});
+    let functions = json!([{"id": "f", "steps": step, "program": [{"id": "a", "fails": 15}, nap]}, {"id": "parent", "program": [invoke]}]);
+    story(&functions, |world| {
+        let states = |world: &World| ["f", "parent"].map(|id| world.runs(id).remove(0)).map(|run| (run.is_stuck, run.error));
+        world.send("parent", 0, "");
+        world.until(100);
+        assert_eq!(states(world), [(false, "boom".to_owned()), (false, String::new())]);
+        world.until(400);
+        assert_eq!(states(world), [(true, "boom".to_owned()), (true, "boom".to_owned())]);
+        world.until(2 * DAY);
+        assert_eq!(states(world), [(false, String::new()), (false, String::new())]);
+        let attempts = world.runs("f").remove(0).steps.remove(0).attempts;
+        assert_eq!(Vec::from_iter(attempts.iter().map(|it| it.attempt)), [1, 7, 8, 9, 10, 11, 12, 13, 14, 15]);
+    });
+}

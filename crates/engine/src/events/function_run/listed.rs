@@ -1,0 +1,156 @@
+//! What lists show of a run, and the one rule for whether it is stuck (docs/guides/functions.md#stuck-runs). Both are in its index row, so
+//! that nobody has to load a run to list or to count it.
+
+use prose::cut;
+use prost::Message as _;
+use proto::steadfast::api::v1::function_step::Kind as StepKind;
+use proto::steadfast::api::v1::{FunctionRunStatus, Reason};
+
+use super::state::{ChangeKind, State, Step};
+use crate::events::functions::json::error_text;
+use crate::machine::{ExecutionState as _, STUCK_AFTER};
+use crate::search::search_attributes::{PROBLEM, PROBLEM_ERROR, Value};
+pub use crate::values::formats::function_run::Listed;
+use crate::values::formats::function_run::{Call, FunctionStep};
+use crate::values::formats::functions::Report;
+use crate::values::formats::functions::request::Kind as Request;
+use crate::values::spelling::camel;
+
+/// Why a run is stuck: its attempts fail, the server cannot reach its app, or it has invoked a run that is stuck.
+pub const STUCK_REASONS: [Reason; 3] = [Reason::FunctionFails, Reason::AppUnreachable, Reason::WaitsForChild];
+pub(super) const ERROR_CHARS_MAX: usize = 1000;
+/// A list has so many characters of an event's data.
+const DATA_CHARS_MAX: usize = 160;
+
+/// A reason as the value of the attribute [`PROBLEM`].
+pub fn problem_name(reason: Reason) -> String {
+    camel(reason.as_str_name(), "REASON_")
+}
+
+/// What stands for the errors that differ only in ids and addresses. It is the value of the attribute [`PROBLEM_ERROR`].
+pub fn form_of(error: &str) -> String {
+    cut(&prose::fingerprint(error), sdks::failure::GROUP_CHARS_MAX)
+}
+
+impl Listed {
+    /// From the memo of an index row. `None` if a version without it has written the row.
+    pub fn of_memo(memo: &[u8]) -> Option<Self> {
+        Self::decode(memo).ok().filter(|listed| listed.event_count > 0)
+    }
+
+    /// The beginning of the data, for people.
+    pub fn summary(&self) -> String {
+        if self.has_all_data { self.data.clone() } else { format!("{}…", self.data) }
+    }
+}
+
+/// What goes wrong in an open run.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Trouble {
+    /// One of [`STUCK_REASONS`], if it is stuck.
+    stuck: Option<Reason>,
+    error: String,
+    /// With it, each failure rewrites the row. An earlier version has written no trouble there.
+    attempt: u32,
+}
+
+impl Call {
+    pub(crate) fn has_failed_often(&self) -> bool {
+        self.attempt >= STUCK_AFTER.unsigned_abs()
+    }
+}
+
+impl State {
+    pub(super) fn trouble(&self) -> Option<Trouble> {
+        if !self.is_open() {
+            return None;
+        }
+        let calls = || self.stored.calls.values();
+        let unreachable = calls().find(|call| call.unreachable_since > 0);
+        let failing = calls().filter(|call| call.attempt > 0).max_by_key(|call| call.attempt);
+        let of = |stuck, error: &String| Trouble { stuck, error: error.clone(), attempt: failing.map_or(0, |call| call.attempt) };
+        let reported = self.stored.reports.values().find(|report| report.is_stuck);
+        match (unreachable, failing, reported) {
+            (Some(call), ..) => Some(of(Some(Reason::AppUnreachable), &call.failure)),
+            (_, Some(call), _) if call.has_failed_often() => Some(of(Some(Reason::FunctionFails), &call.failure)),
+            (.., Some(report)) => Some(of(Some(Reason::WaitsForChild), &report.error)),
+            (_, failing, _) => failing.map(|call| of(None, &call.failure)),
+        }
+    }
+
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.trouble().is_some_and(|trouble| trouble.stuck.is_some())
+    }
+
+    /// The step that invokes a function, unless the run has trouble of its own. One whose run is stuck comes first.
+    pub(crate) fn awaited_step(&self) -> Option<&FunctionStep> {
+        let stuck = self.stored.reports.values().find(|report| report.is_stuck);
+        match self.trouble() {
+            Some(Trouble { stuck: Some(Reason::WaitsForChild), .. }) => self.open_step(&stuck?.to.step_id),
+            None if self.is_open() => self.open_steps().filter(|step| step.kind() == StepKind::Invoke).min_by_key(|step| step.number),
+            _ => None,
+        }
+    }
+
+    /// The error that has ended it, or that of its trouble.
+    fn error(&self) -> String {
+        match &self.stored.closed {
+            Some(closed) if closed.status() == FunctionRunStatus::Completed => String::new(),
+            Some(closed) => cut(&error_text(&closed.output), ERROR_CHARS_MAX),
+            None => self.trouble().map(|trouble| trouble.error).unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn listed(&self) -> Listed {
+        let events = &self.start().events;
+        let Some(first) = events.first() else { return Listed::default() };
+        let data = first.data();
+        let end = data.char_indices().nth(DATA_CHARS_MAX).map_or(data.len(), |(end, _)| end);
+        Listed {
+            event_name: first.name.clone(),
+            event_id: first.id.clone(),
+            own_id: first.own_id.clone(),
+            data: data[..end].to_owned(),
+            has_all_data: end == data.len(),
+            event_count: events.len() as u32,
+            events_size: events.iter().map(|event| event.json.len() as u64).sum(),
+            error: self.error(),
+            is_stuck: self.is_stuck(),
+        }
+    }
+
+    /// The search attributes by which the overview and the alerts find its problem.
+    pub(super) fn problem(&self) -> Vec<(String, Value)> {
+        let has_failed = self.stored.closed.as_ref().is_some_and(|closed| closed.status() == FunctionRunStatus::Failed);
+        let reason = if has_failed { Some(Reason::Failed) } else { self.trouble().and_then(|trouble| trouble.stuck) };
+        let keyword = |name: &str, text| (name.to_owned(), Value::Keyword(text));
+        let error = matches!(reason, Some(Reason::Failed | Reason::FunctionFails)).then(|| keyword(PROBLEM_ERROR, form_of(&self.error())));
+        reason.map(|reason| keyword(PROBLEM, problem_name(reason))).into_iter().chain(error).collect()
+    }
+}
+
+/// Follows each input. `before` is the trouble that the run had then.
+pub(super) fn keep_up(step: &mut Step<'_>, before: Option<Trouble>) {
+    let now = step.state.trouble();
+    if now == before {
+        return;
+    }
+    step.row_changed = true;
+    let [was, is] = [before, now].map(|trouble| trouble.filter(|trouble| trouble.stuck.is_some()).map(|trouble| trouble.error));
+    // The end of the run reaches the step that has invoked it anyway.
+    if was == is || !step.state.is_open() {
+        return;
+    }
+    for to in Vec::from_iter(step.state.start().events.iter().filter_map(|event| event.parent.clone())) {
+        let number = step.state.stored.answered + step.state.stored.outbox.len() as u64 + 1;
+        let (run_id, error) = (step.state.id.to_string(), is.clone().unwrap_or_default());
+        step.change(Request::Report(Box::new(Report { to, run_id, number, is_stuck: is.is_some(), error })));
+    }
+}
+
+pub(super) fn hear(step: &mut Step<'_>, report: Box<Report>) {
+    let (state, id) = (&*step.state, &report.to.step_id);
+    if state.open_step(id).is_some() && state.stored.reports.get(id).is_none_or(|known| known.number < report.number) {
+        step.change(ChangeKind::Reported(report));
+    }
+}
