@@ -13,7 +13,6 @@ use tonic::Code;
 
 use crate::diagnosis::schedules::schedule_of;
 use crate::diagnosis::surroundings::{Around, Inquiry};
-use crate::function::function_runs;
 use crate::{Call, WireError, validate};
 
 pub(crate) async fn handle(
@@ -54,18 +53,15 @@ async fn execution(
         return around.job(&JobKey { queue: request.job_queue, id: request.job_id }, server).await;
     }
     if !request.function_run_id.is_empty() {
-        return function_runs::explain(
-            around.frontend,
-            around.namespace,
-            &request.function_run_id,
-            server,
-        )
-        .await;
+        return around.function_run(&request.function_run_id, server).await;
+    }
+    if !request.function_id.is_empty() {
+        return around.function(&request.function_id, server).await;
     }
     let ids = (&*request.workflow_id, &*request.activity_id, &*request.schedule_id);
     let explanation = match ids {
         ("", "", "") => {
-            let text = "set workflow_id, activity_id, schedule_id, job_queue or function_run_id: what to explain";
+            let text = "set workflow_id, activity_id, schedule_id, job_queue, function_id or function_run_id: what to explain";
             return Err(WireError::invalid(text));
         }
         ("", "", id) => schedule_of(around, id, server, true).await?,

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::offload;
+use engine::Namespace;
 use engine::events::event_bus::{Request, read};
 use engine::events::functions::read_functions;
 use engine::execution::Kind;
 use net::web_client::web_address;
+use node::Node;
 use node::outbound::functions::{self, Registered, may_have_credentials};
-use node::visibility::{count_groups, kind_is};
+use node::visibility::{count_groups, kind_is, text_is};
 use prost::Message as _;
 use proto::Request as _;
 use proto::steadfast::api::v1 as own;
@@ -20,6 +22,7 @@ use tokio::time::sleep;
 
 use super::function_runs::of_endpoints;
 use super::{ask_bus, check_signing_key};
+use crate::diagnosis::functions::{stuck_runs, with_what_waits};
 use crate::{Call, Frontend, WireError};
 
 const TEXT_MAX: usize = 2000;
@@ -139,31 +142,37 @@ fn without_secrets(Registered { app, functions, .. }: &Registered) -> own::App {
 pub(crate) async fn list(
     Call { frontend, request, namespace, .. }: Call<own::ListFunctionsRequest>,
 ) -> Result<own::ListFunctionsResponse, WireError> {
-    let (node, all) = (&frontend.node, frontend.node.functions.apps.list(namespace.id));
-    let functions = all.iter().flat_map(|registered| &registered.functions);
-    let mut functions =
-        BTreeMap::from_iter(functions.map(|function| (function.id.as_str(), function.describe())));
-    if request.includes_counts {
-        for (id, held_back) in node.shards.read_bus(&namespace, read::held_back).await? {
-            functions
-                .get_mut(&*id)
-                .into_iter()
-                .for_each(|function| function.held_back = Some(held_back));
-        }
-        // The names of durable endpoints may contain ids, so they would make too many groups.
-        let of_functions =
-            Filter::And(vec![kind_is(Kind::FunctionRun), Filter::Not(Box::new(of_endpoints()))]);
-        let counted = count_groups(
-            node.store.as_ref(),
-            namespace.id,
-            &of_functions,
-            &[Column::WorkflowType, Column::Status],
-        )
-        .await?;
-        for (group, count) in counted.unwrap_or_default() {
+    Ok(own::ListFunctionsResponse {
+        apps: frontend.node.functions.apps.list(namespace.id).iter().map(|registered| without_secrets(registered)).collect(),
+        functions: describe_functions(&frontend, &namespace, None, request.includes_counts).await?,
+    })
+}
+
+/// The functions that apps have, or `only` this one, by id.
+pub(crate) async fn describe_functions(
+    frontend: &Frontend,
+    namespace: &Arc<Namespace>,
+    only: Option<&str>,
+    with_counts: bool,
+) -> Result<Vec<own::Function>, WireError> {
+    let mut functions = with_what_waits(&frontend.node, namespace, |id| only.is_none_or(|only| only == id), with_counts).await?;
+    if with_counts && !functions.is_empty() {
+        let of_function = only.map_or(Filter::True, |id| text_is(Column::WorkflowType, id.to_owned()));
+        add_counts(&frontend.node, namespace, of_function, &mut functions).await?;
+    }
+    Ok(functions.into_values().collect())
+}
+
+async fn add_counts(node: &Node, namespace: &Namespace, of_function: Filter, functions: &mut BTreeMap<String, own::Function>) -> Result<(), WireError> {
+    // The names of durable endpoints may contain ids, so they would make too many groups.
+    let among = |runs| Filter::all(vec![runs, of_function.clone(), Filter::Not(Box::new(of_endpoints()))]);
+    let (store, by) = (node.store.as_ref(), [Column::WorkflowType, Column::Status]);
+    for (runs, are_stuck) in [(kind_is(Kind::FunctionRun), false), (stuck_runs(), true)] {
+        for (group, count) in count_groups(store, namespace.id, &among(runs), &by).await?.unwrap_or_default() {
             let [Value::Text(id), Value::Int(status)] = &group[..] else { continue };
             let Some(function) = functions.get_mut(id.as_str()) else { continue };
             *match FunctionRunStatus::try_from(*status as i32) {
+                _ if are_stuck => &mut function.stuck_count,
                 Ok(FunctionRunStatus::Completed) => &mut function.completed_count,
                 Ok(FunctionRunStatus::Failed) => &mut function.failed_count,
                 Ok(FunctionRunStatus::Canceled) => &mut function.canceled_count,
@@ -171,8 +180,5 @@ pub(crate) async fn list(
             } += count.cast_signed();
         }
     }
-    Ok(own::ListFunctionsResponse {
-        apps: all.iter().map(|registered| without_secrets(registered)).collect(),
-        functions: functions.into_values().collect(),
-    })
+    Ok(())
 }

@@ -1,25 +1,30 @@
 //! SendEvents, ListEvents and DescribeEvent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::offload;
 use base::page_token::page_size;
 use engine::Namespace;
+use engine::events::event_bus::search::Search;
 use engine::events::event_bus::{Request, read};
+use engine::events::function_run::listed::Listed;
 use engine::events::functions::event::FirstId;
 use engine::events::functions::{Event, Expression, Variables, event, id_bits};
 use engine::execution::Kind;
+use engine::values::time::Timestamp;
 use node::visibility::kind_is;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use store::{Column, Filter, VALUES_MAX, Value};
 use uuid::Uuid;
 
-use super::ask_bus;
+use super::{ask_bus, moment};
 use crate::{Call, Frontend, WireError};
 
 const PAGE_MAX: usize = 100;
+/// The answer to a sender names so many unknown fields.
+const UNKNOWN_NAMED: usize = 20;
 
 pub(crate) async fn send(
     Call { frontend, request, namespace, metadata }: Call<own::SendEventsRequest>,
@@ -37,7 +42,10 @@ pub(crate) async fn send(
     for event in &mut events {
         (event.sender, event.depth) = (metadata.principal.name.to_string(), depth);
     }
+    let unknown = BTreeSet::from_iter(events.iter().flat_map(|event| &event.unknown_fields));
+    let unknown_fields = unknown.into_iter().take(UNKNOWN_NAMED).cloned().collect();
     Ok(own::SendEventsResponse {
+        unknown_fields,
         ids: ask_bus(&frontend, &namespace, Request::Send(events)).await?.ids,
     })
 }
@@ -45,14 +53,19 @@ pub(crate) async fn send(
 pub(crate) async fn list(
     Call { frontend, request, namespace, .. }: Call<own::ListEventsRequest>,
 ) -> Result<own::ListEventsResponse, WireError> {
-    let condition =
-        Expression::optional(&request.condition, Variables::Event).map_err(WireError::invalid)?;
+    let read = |condition: &str| Expression::optional(condition, Variables::Event);
+    let condition = read(&request.condition).or_else(|_| read(&prose::typed::plain_quotes(&request.condition))).map_err(WireError::invalid)?;
+    let after = moment(&frontend, "after", &request.after)?.unwrap_or(Timestamp::MIN);
+    let before = moment(&frontend, "before", &request.before)?.unwrap_or(Timestamp(i64::MAX));
     let (count, now) = (page_size(request.page_size, PAGE_MAX), frontend.node.clock.read().wall());
-    let search = read::Search { request, condition, count, now };
-    let (events, next) =
-        frontend.node.shards.read_bus(&namespace, |found| search.page(found)).await?;
-    let events = described(&frontend, &namespace, &events, search.request.includes_large).await?;
-    Ok(own::ListEventsResponse { events, next_before: next.map(|time| time.to_proto()) })
+    let search = Search { request, condition, within: after..before, count, now };
+    let page = frontend.node.shards.read_bus(&namespace, |found| search.page(found)).await?;
+    let progress = own::SearchProgress { examined: page.examined as i64, total: 0, reached_time: page.reached.map(Timestamp::to_proto) };
+    Ok(own::ListEventsResponse {
+        events: described(&frontend, &namespace, &page.events, search.request.includes_large).await?,
+        next_before: page.next.map(Timestamp::to_proto),
+        progress: (page.examined > 0).then_some(progress),
+    })
 }
 
 pub(crate) async fn describe(
@@ -60,10 +73,11 @@ pub(crate) async fn describe(
 ) -> Result<own::DescribeEventResponse, WireError> {
     let missing = || WireError::not_found("There is no such event. Its retention may be over.");
     id_bits(&request.id).ok_or_else(missing)?;
+    let id = request.id.to_uppercase();
     let event = frontend
         .node
         .shards
-        .read_bus(&namespace, |found| read::event(&request.id, found))
+        .read_bus(&namespace, |found| read::event(&id, found))
         .await?
         .ok_or_else(missing)?;
     Ok(own::DescribeEventResponse {
@@ -92,10 +106,10 @@ async fn described(
             Filter::In { column: Column::WorkflowId, values },
         ]);
         let page = frontend.node.store.list(namespace.id, &filter, &[], None, some.len()).await?;
-        statuses.extend(page.rows.into_iter().map(|(key, row)| (key.id, row.status)));
+        statuses.extend(page.rows.into_iter().map(|(key, row)| (key.id, (row.status, Listed::of_memo(&row.memo).is_some_and(|listed| listed.is_stuck)))));
     }
     for outcome in started {
-        outcome.run_status = statuses.get(&*outcome.run_id).copied().unwrap_or_default();
+        (outcome.run_status, outcome.is_run_stuck) = statuses.get(&*outcome.run_id).copied().unwrap_or_default();
     }
     Ok(events)
 }

@@ -10,12 +10,19 @@ pub(crate) mod events;
 pub(crate) mod function_runs;
 pub(crate) mod limit_rules;
 pub(crate) mod of_sdk;
+pub(crate) mod pause;
+mod run_filter;
+pub(crate) mod run_list;
+mod why;
 
 use std::sync::Arc;
 
 use engine::Namespace;
 use engine::events::event_bus::{Request, Response};
+use engine::values::time::Timestamp;
+use jiff::tz::TimeZone;
 use node::peers::EVENTS_LEVEL;
+use prost::Message as _;
 
 use super::{Frontend, WireError};
 
@@ -31,6 +38,22 @@ fn check_signing_key(
         true => Ok(()),
         false => Err(WireError::invalid("The namespace has no such signing key.")),
     }
+}
+
+/// Calls the server's own API, which finds the node of an execution.
+async fn call<R: proto::Request>(frontend: &Arc<Frontend>, request: R) -> Result<R::Response, WireError> {
+    let reply = frontend.invoke_own(R::METHOD, request.encode_to_vec().into()).await?;
+    R::Response::decode(reply).map_err(WireError::internal)
+}
+
+/// A time as people type it into a field of a filter. `None` if the field is empty.
+fn moment(frontend: &Frontend, field: &str, text: &str) -> Result<Option<Timestamp>, WireError> {
+    if text.trim().is_empty() {
+        return Ok(None);
+    }
+    let now = jiff::Timestamp::from_nanosecond(frontend.node.clock.now().0.into()).unwrap_or_default();
+    let moment = prose::typed::moment(text, now, &TimeZone::UTC).map_err(|mistake| WireError::invalid(format!("{field}: {mistake}")))?;
+    Ok(Some(Timestamp(moment.as_nanosecond().clamp(0, i64::MAX.into()) as i64)))
 }
 
 async fn ask_bus(

@@ -149,7 +149,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(apps::list,                                       Namespace,  nothing,             Read),
         rpc(pause::pause,                                     Namespace,  nothing,             Write),
         rpc(pause::resume,                                    Namespace,  nothing,             Write),
-        rpc(function_runs::list,                              Namespace,  nothing,             Read),
+        rpc(run_list::list,                                   Namespace,  nothing,             Read),
         rpc(function_runs::describe,                          Namespace,  function_run_id,     ReadOrWork),
         rpc(function_runs::cancel,                            Namespace,  function_run_id,     Write),
         rpc(function_runs::rerun,                             Namespace,  function_run_id,     Write).starts(),
@@ -180,6 +180,7 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         // Batch operations
         rpc(preview_bulk_action::handle,                      Namespace,  nothing,             Read),
         rpc(start_bulk_action::handle,                        Namespace,  job_id,              Write).runs_to_end(),
+        rpc(describe_bulk_action::handle,                     Namespace,  job_id,              Read),
         rpc(start_batch_operation::handle,                    Namespace,  job_id,              Write).runs_to_end(),
         rpc(stop_batch_operation::handle,                     Namespace,  job_id,              Write).runs_to_end(),
         rpc(describe_batch_operation::handle,                 Namespace,  job_id,              Read),
@@ -350,7 +351,7 @@ mod tests {
         for Method { rule, counts, waits, .. } in served() {
             let name = rule.method;
             // A batch operation starts no execution.
-            let starts = name.contains("Start") && name != "StartBatchOperation";
+            let starts = name.contains("Start") && !["StartBatchOperation", "StartBulkAction"].contains(&name);
             if starts || rule.scope == Registered {
                 assert_eq!(counts, Counts::AsStart, "{name} needs the mark `starts`");
             }

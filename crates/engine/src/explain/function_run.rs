@@ -2,15 +2,16 @@
 
 use prose::counted;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
-use proto::steadfast::api::v1::{Condition, Explanation, FunctionRunStatus, Level, Reason};
+use proto::steadfast::api::v1::{ActionKind, Condition, Explanation, FunctionRunStatus, Level, Reason};
 
 use super::around::Surroundings;
-use super::words::{Words, say};
-use super::{Finding, explanation, whole};
+use super::function::{Holder, Invoked, RunFacts, function_link, quoted_sentence, run_link};
+use super::words::{Target, Words, say};
+use super::{Finding, action, explanation, whole};
 use crate::events::event_bus::read::Line;
 use crate::events::function_run::{CallPhase, DISCOVERY, State};
 use crate::events::functions::json::error_text;
-use crate::machine::STUCK_AFTER;
+use crate::machine::ExecutionState as _;
 use crate::values::formats::function_run::{Call, Closed, FunctionStep};
 use crate::values::time::Timestamp;
 
@@ -20,6 +21,14 @@ const SHOWN_MAX: usize = 5;
 /// What the rules read of a run.
 #[derive(Clone, Debug)]
 pub struct FunctionRun {
+    id: String,
+    is_stuck: bool,
+    /// The step that invokes a function, unless the run has trouble of its own.
+    awaited: Option<FunctionStep>,
+    /// The run that this step has invoked, if that has said that it is stuck.
+    reported: String,
+    /// The name of the step whose failure has ended the run.
+    failed_step: Option<String>,
     pub function_id: String,
     pub app: String,
     attempts_max: u32,
@@ -38,12 +47,19 @@ impl FunctionRun {
     pub fn of(state: &State) -> Self {
         let (stored, start) = (&state.stored, state.start());
         let mut calls = Vec::from_iter(stored.calls.values());
-        calls.sort_by_key(|call| call.failure.is_empty());
+        calls.sort_by_key(|call| (call.unreachable_since == 0, std::cmp::Reverse(call.attempt)));
         let name = |call: &Call| {
             stored.steps.get(&call.step_id).map_or(&call.failed_step, |step| &step.name).clone()
         };
-        let waits = state.open_steps().filter(|step| !stored.calls.contains_key(&step.id));
+        let awaited = state.awaited_step();
+        let is_other = |step: &&FunctionStep| awaited.is_none_or(|awaited| awaited.id != step.id);
+        let waits = state.open_steps().filter(|step| !stored.calls.contains_key(&step.id)).filter(is_other);
         Self {
+            id: state.identity().id.to_string(),
+            is_stuck: state.is_stuck(),
+            awaited: awaited.cloned(),
+            reported: awaited.and_then(|step| stored.reports.get(&step.id)).map(|it| it.run_id.clone()).unwrap_or_default(),
+            failed_step: state.last_failed_step().map(|step| step.name.clone()),
             function_id: start.function_id.clone(),
             app: start.app.clone(),
             attempts_max: start.attempts_max,
@@ -62,6 +78,20 @@ impl FunctionRun {
         }
     }
 
+    pub fn is_open(&self) -> bool {
+        self.closed.is_none()
+    }
+
+    /// The invocation that it waits for: the function, the id of the event, and that of the run if it is known.
+    pub fn invocation(&self) -> Option<[&str; 3]> {
+        self.awaited.as_ref().map(|step| [&*step.target, &*step.event_id, &*self.reported])
+    }
+
+    /// The name of the first event that it waits for.
+    pub fn awaited_event(&self) -> Option<&str> {
+        self.waits.iter().find(|step| step.kind() == StepKind::WaitForEvent).map(|step| &*step.target)
+    }
+
     /// The number of a claim that waits for a slot.
     pub fn waiting_claim(&self) -> Option<u64> {
         self.calls
@@ -71,23 +101,21 @@ impl FunctionRun {
     }
 }
 
-/// `line` is where its waiting claim stands. `unreachable` is why the server cannot reach its app, if it cannot.
-pub fn function_run(
-    run: &FunctionRun,
-    line: Option<&Line>,
-    unreachable: Option<&str>,
-    around: &Surroundings,
-) -> Explanation {
-    let end = run.closed.as_ref().map(|closed| ended(closed, run.is_endpoint));
+/// Explains a run. It is stuck by the same rule as in lists, which the run itself applies.
+pub fn function_run(run: &FunctionRun, facts: &RunFacts, around: &Surroundings) -> Explanation {
+    let end = run.closed.as_ref().map(|closed| ended(run, closed));
     if let Some(found) = end.or_else(|| whole::refuses_writes(around)) {
         return explanation(vec![found]);
     }
-    let calls = run
-        .calls
-        .iter()
-        .map(|(call, phase, name)| of_call(run, (call, *phase, name), line, unreachable));
-    let mut findings = Vec::from_iter(calls.chain(run.waits.iter().map(waiting)));
+    let calls = run.calls.iter().map(|(call, phase, name)| of_call(run, (call, *phase, name), facts));
+    let invokes = run.awaited.iter().map(|step| invokes(run, step, facts.invoked.as_ref()));
+    let mut findings = Vec::from_iter(calls.chain(invokes).chain(run.waits.iter().map(|step| waiting(step, facts))));
     findings.sort_by_key(super::urgency);
+    if !facts.is_registered && !run.is_endpoint {
+        let condition = findings.first().map_or(Condition::Waiting, |first| first.condition);
+        // A call that is under way may still end the run.
+        findings.insert(usize::from(condition == Condition::Running), is_gone(run, condition));
+    }
     if let Some(first) = findings.first_mut() {
         let parallel = (run.open_count > 1).then(|| {
             say(&format!("It has {} open at the same time.", counted(run.open_count, "step")))
@@ -108,18 +136,10 @@ pub fn function_run(
     explanation(findings)
 }
 
-fn ended(closed: &Closed, is_endpoint: bool) -> Finding {
+fn ended(run: &FunctionRun, closed: &Closed) -> Finding {
     let (at, error) = (Timestamp(closed.time), || error_text(&closed.output));
     let finding = match closed.status() {
-        FunctionRunStatus::Failed => Finding::new(
-            Condition::Failed,
-            Reason::Failed,
-            say("It has failed with ").code(error()).text(".").strong(),
-        )
-        .todo(say(match is_endpoint {
-            true => "Fix the cause, and send the request again. Every step then runs again.",
-            false => "Fix the cause, and run the function again with the same event. Every step then runs again.",
-        })),
+        FunctionRunStatus::Failed => failed(run, &error()),
         FunctionRunStatus::Canceled => {
             let error = error();
             let reason = error.split_once("canceled: ").map_or(&*error, |(_, reason)| reason);
@@ -136,22 +156,39 @@ fn ended(closed: &Closed, is_endpoint: bool) -> Finding {
     finding.since(at)
 }
 
-fn of_call(
-    run: &FunctionRun,
-    (call, phase, name): (&Call, CallPhase, &str),
-    line: Option<&Line>,
-    unreachable: Option<&str>,
-) -> Finding {
+fn failed(run: &FunctionRun, error: &str) -> Finding {
+    let finding = Finding::new(Condition::Failed, Reason::Failed, say("It has failed with ").code(error).text(".").strong())
+        .know(Level::Error, run.failed_step.as_ref().map(|name| say("Its last step, ").code(name).text(", has failed.")));
+    if run.is_endpoint {
+        return finding.todo(say("Fix the cause, and send the request again. Every step then runs again."));
+    }
+    let again = say("Fix the cause, and run the function again with the same event: from the beginning, or from a step.");
+    finding.can(again, action(ActionKind::RerunFunction, &run.id))
+}
+
+/// `condition` is what the run would have otherwise.
+fn is_gone(run: &FunctionRun, condition: Condition) -> Finding {
+    let sentence = say("No app has the function ").words(function_link(&run.function_id)).text(" any more.").strong();
+    Finding::new(condition, Reason::FunctionFails, sentence)
+        .know(Level::Warning, say("The app ").code(&run.app).text(" was removed, or has registered without it."))
+        .know(Level::Info, say("Each call counts as a failed attempt. The run fails when it has none left."))
+        .todo(say("Deploy the app with this function, and let it register."))
+        .can(say("If the function was removed on purpose, cancel the run."), action(ActionKind::CancelFunctionRun, &run.id))
+}
+
+fn of_call(run: &FunctionRun, (call, phase, name): (&Call, CallPhase, &str), facts: &RunFacts) -> Finding {
     let subject = if name.is_empty() { say("The function") } else { say("The step ").code(name) };
     let own_try = (call.unreachable_since > 0).then_some(call.failure.as_str());
-    match (phase, unreachable) {
+    match (phase, facts.unreachable.as_deref()) {
         // The server tries with one call at a time, so this one may not have failed itself.
         (CallPhase::Offered, Some(why)) => cannot_reach(run, call, why),
-        (CallPhase::Running(_), Some(why)) if own_try.is_some() => cannot_reach(run, call, why),
+        (_, Some(why)) if own_try.is_some() => cannot_reach(run, call, why),
+        (CallPhase::Due(_) | CallPhase::Offered | CallPhase::Permit, None) if own_try.is_some() => cannot_reach(run, call, &call.failure),
         _ if call.attempt > 0 && own_try.is_none() => fails(run, call, phase, subject),
-        // The calls that hold the slots wait for the app, so a higher limit would not help.
-        (CallPhase::Permit, Some(why)) => cannot_reach(run, call, why),
-        (CallPhase::Permit, None) => held_back(line).since(Timestamp(call.due)),
+        // The calls that hold the slots wait for the app, so a higher limit would not help. Their runs count as stuck, and not this one.
+        (CallPhase::Permit, Some(why)) => Finding { condition: Condition::Waiting, ..cannot_reach(run, call, why) }
+            .know(Level::Info, say("This run waits in the line of its flow control, behind the runs that try to reach the app.")),
+        (CallPhase::Permit, None) => held_back(facts.line.as_ref(), &facts.holders).since(Timestamp(call.due)),
         (CallPhase::Running(since), _) => {
             let what =
                 if call.step_id == DISCOVERY { say("the function") } else { subject.inside() };
@@ -207,11 +244,7 @@ fn cannot_reach(run: &FunctionRun, call: &Call, why: &str) -> Finding {
 }
 
 fn fails(run: &FunctionRun, call: &Call, phase: CallPhase, subject: Words) -> Finding {
-    let condition = if call.attempt >= STUCK_AFTER.unsigned_abs() {
-        Condition::Stuck
-    } else {
-        Condition::Retrying
-    };
+    let condition = if call.has_failed_often() { Condition::Stuck } else { Condition::Retrying };
     let sentence = subject
         .text(format!(" has failed {}", counted(call.attempt as usize, "time")))
         .strong()
@@ -227,9 +260,10 @@ fn fails(run: &FunctionRun, call: &Call, phase: CallPhase, subject: Words) -> Fi
     Finding::new(condition, Reason::FunctionFails, sentence)
         .know(Level::Info, next)
         .todo(say("Fix the cause and deploy the app. The next attempt uses the new code, and steps that have ended do not run again."))
+        .can(say("If it should not go on, cancel it."), action(ActionKind::CancelFunctionRun, &run.id))
 }
 
-fn held_back(line: Option<&Line>) -> Finding {
+fn held_back(line: Option<&Line>, holders: &[Holder]) -> Finding {
     let Some(Line { limit, is_rate, key, held, waiting, .. }) = line else {
         return Finding::new(
             Condition::Waiting,
@@ -241,18 +275,71 @@ fn held_back(line: Option<&Line>) -> Finding {
     if !key.is_empty() {
         sentence = sentence.text(", for the key ").code(key);
     }
-    let holders = (!is_rate).then(|| say(&format!("Slots in use: {held}.")));
-    Finding::new(
+    if let ([holder], 1) = (holders, held) {
+        sentence = sentence.text("; the run ").words(run_link(&holder.run_id)).text(" has the slot");
+    }
+    let mut finding = Finding::new(
         Condition::Waiting,
         if *is_rate { Reason::RateLimit } else { Reason::ConcurrencyLimit },
         sentence.text("."),
     )
-    .know(Level::Info, holders)
+    .know(Level::Info, (!is_rate).then(|| say(&format!("Slots in use: {held}."))))
     .know(Level::Info, say(&format!("Calls in this line: {waiting}.")))
-    .todo(say("If this takes too long, raise the limit and let the app register again."))
+    .todo(say("If this takes too long, raise the limit and let the app register again."));
+    for Holder { run_id, function_id, is_open, step } in holders {
+        let words = say("The run ").words(run_link(run_id)).text(" of ").words(function_link(function_id)).text(" has a slot");
+        let words = if step.is_empty() { words } else { words.text(", for its step ").code(step) };
+        let end = if *is_open { "." } else { ". It has ended, but the app still works on its last call." };
+        finding = finding.know(Level::Info, words.text(end));
+    }
+    finding
 }
 
-fn waiting(step: &FunctionStep) -> Finding {
+/// Follows the chain of invocations to its end.
+fn invokes(run: &FunctionRun, step: &FunctionStep, invoked: Option<&Invoked>) -> Finding {
+    let condition = if run.is_stuck { Condition::Stuck } else { Condition::Waiting };
+    let subject = say("The step ").code(&step.name).text(" waits for ");
+    let Some(Invoked { between, function_id, run_id, why }) = invoked else {
+        let finding = waiting(step, &RunFacts::default());
+        let sentence = subject.text("a run of ").words(function_link(&step.target)).text(" that is stuck.").strong();
+        return if run.is_stuck { Finding { condition, sentence, ..finding } } else { finding };
+    };
+    let through = |words: Words, (function_id, run_id): &(String, String)| {
+        words.text("a run of ").code(function_id).link(Target::FunctionRunId(run_id.clone())).text(", which waits for ")
+    };
+    let subject = between.iter().fold(subject, through).text("a run of ");
+    let subject = if run_id.is_empty() { subject.words(function_link(function_id)) } else { subject.code(function_id).link(Target::FunctionRunId(run_id.clone())) };
+    let sentence = match why.summary.starts_with("Nothing is wrong") {
+        true => say("Nothing is wrong. ").strong().words(subject).text("."),
+        false => subject.strong().text(": ").words(quoted_sentence(why).inside()),
+    };
+    let mut finding = Finding::new(condition, Reason::WaitsForChild, sentence).since(Timestamp(step.begin_time));
+    finding.evidence.extend(why.evidence.iter().map(|it| (it.level(), say("There: ").words(Words::from(it.text.clone().unwrap_or_default()).inside()))));
+    // What would cancel or repeat the other run belongs on its own page.
+    let steps = why.next_steps.iter().filter(|step| step.action.as_ref().is_none_or(|it| it.kind() == ActionKind::ResumeFunction));
+    finding.next_steps.extend(steps.map(|step| (step.text.clone().unwrap_or_default().into(), step.action.clone())));
+    finding.know(Level::Info, timeout_of(step))
+}
+
+fn timeout_of(step: &FunctionStep) -> Option<Words> {
+    (step.due > 0 && step.kind() != StepKind::Sleep).then(|| say("It waits no longer than until ").time(Timestamp(step.due)).text("."))
+}
+
+/// What has become of the latest event with the name that a step waits for.
+fn latest_event(step: &FunctionStep, facts: &RunFacts) -> Option<Words> {
+    let (name, latest) = facts.latest_event.as_ref().filter(|_| step.kind() == StepKind::WaitForEvent)?;
+    let Some((id, time)) = latest.as_ref().filter(|_| *name == step.target) else {
+        return (*name == step.target).then(|| say("The server has no event with this name."));
+    };
+    let words = say("The latest event with this name").link(Target::Event(id.clone())).text(" came at ").time(*time);
+    Some(match time.0 < step.begin_time {
+        true => words.text(", before this wait began."),
+        false if step.condition.is_empty() => words.text("."),
+        false => words.text(", and did not match."),
+    })
+}
+
+fn waiting(step: &FunctionStep, facts: &RunFacts) -> Finding {
     let (subject, due) = (
         say("Nothing is wrong. ").strong().text("The step ").code(&step.name),
         Timestamp(step.due),
@@ -263,17 +350,16 @@ fn waiting(step: &FunctionStep) -> Finding {
             (Reason::WaitsForSignal, subject.text(" waits for the signal ").code(&step.target))
         }
         StepKind::Invoke => {
-            (Reason::WaitsForChild, subject.text(" waits for a run of ").code(&step.target))
+            (Reason::WaitsForChild, subject.text(" waits for a run of ").words(function_link(&step.target)))
         }
         _ => (Reason::WaitsForEvent, subject.text(" waits for an event ").code(&step.target)),
     };
     let condition = (!step.condition.is_empty())
         .then(|| say("The event must match ").code(&step.condition).text("."));
-    let timeout = (step.due > 0 && reason != Reason::Sleeps)
-        .then(|| say("It waits no longer than until ").time(due).text("."));
     Finding::new(Condition::Waiting, reason, sentence.text("."))
         .know(Level::Info, condition)
-        .know(Level::Info, timeout)
+        .know(Level::Info, latest_event(step, facts))
+        .know(Level::Info, timeout_of(step))
         .todo(say("Nothing, unless this takes longer than you expect."))
         .since(Timestamp(step.begin_time))
 }

@@ -1,0 +1,35 @@
+//! PauseFunction and ResumeFunction.
+
+use engine::Namespace;
+use engine::events::event_bus::Request;
+use node::peers::BULK_LEVEL;
+use proto::steadfast::api::v1 as own;
+
+use super::ask_bus;
+use crate::{Call, Frontend, WireError, validate};
+
+fn check(frontend: &Frontend, namespace: &Namespace, function_id: &str) -> Result<(), WireError> {
+    frontend.node.check_level(BULK_LEVEL, "paused functions")?;
+    match frontend.node.functions.apps.catalogs.of(namespace.id).function(function_id) {
+        Some(_) => Ok(()),
+        None => Err(WireError::not_found("No app has registered this function.")),
+    }
+}
+
+pub(crate) async fn pause(
+    Call { frontend, request, namespace, .. }: Call<own::PauseFunctionRequest>,
+) -> Result<own::PauseFunctionResponse, WireError> {
+    let own::PauseFunctionRequest { function_id, reason, .. } = request;
+    validate::length(&reason, &frontend.limits, "The reason is too long.")?;
+    check(&frontend, &namespace, &function_id)?;
+    ask_bus(&frontend, &namespace, Request::Pause { function_id, reason }).await?;
+    Ok(own::PauseFunctionResponse {})
+}
+
+pub(crate) async fn resume(
+    Call { frontend, request, namespace, .. }: Call<own::ResumeFunctionRequest>,
+) -> Result<own::ResumeFunctionResponse, WireError> {
+    check(&frontend, &namespace, &request.function_id)?;
+    ask_bus(&frontend, &namespace, Request::Resume { function_id: request.function_id }).await?;
+    Ok(own::ResumeFunctionResponse {})
+}

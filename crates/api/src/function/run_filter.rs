@@ -1,0 +1,102 @@
+//! The parts of a filter of runs that the store does not apply: name, error, id and text.
+
+use engine::events::function_run::listed::{Listed, form_of};
+use engine::events::functions::event::data_of;
+use engine::values::time::Timestamp;
+use prose::search::Needle;
+use proto::steadfast::api::v1 as own;
+use serde_json::value::RawValue;
+use store::{ExecutionKey, Row};
+
+/// To load a run costs as much as to read so many bytes of events.
+const LOAD_BYTES: u64 = 64 << 10;
+
+/// A run, as far as it is known.
+pub(super) struct Candidate {
+    pub(super) run: own::FunctionRun,
+    /// `None` for a row of an earlier version.
+    pub(super) listed: Option<Listed>,
+    /// Whether one of its events has the text, once they are read.
+    pub(super) has_text: bool,
+}
+
+impl Candidate {
+    pub(super) fn of(key: &ExecutionKey, row: &Row) -> Self {
+        let listed = Listed::of_memo(&row.memo);
+        let shown = listed.clone().unwrap_or_default();
+        let run = own::FunctionRun {
+            id: key.id.to_string(),
+            function_id: row.workflow_type.to_string(),
+            app: row.task_queue.to_string(),
+            status: row.status,
+            create_time: Some(Timestamp(row.start_time).to_proto()),
+            close_time: row.close_time.map(|time| Timestamp(time).to_proto()),
+            event_summary: listed.as_ref().map(Listed::summary).unwrap_or_default(),
+            event_name: shown.event_name,
+            event_id: shown.event_id,
+            error: shown.error,
+            is_stuck: shown.is_stuck,
+            ..own::FunctionRun::default()
+        };
+        Self { run, listed, has_text: false }
+    }
+
+    /// Takes over what a list shows of the whole run.
+    pub(super) fn complete(&mut self, whole: own::FunctionRun, text: &Needle) {
+        let events: Vec<&RawValue> = serde_json::from_str(&whole.events_json).unwrap_or_default();
+        self.has_text = events.iter().any(|event| text.is_in_json(data_of(event.get().as_bytes())));
+        let own::FunctionRun { event_name, event_id, event_summary, error, is_stuck, .. } = whole;
+        self.run = own::FunctionRun { event_name, event_id, event_summary, error, is_stuck, ..std::mem::take(&mut self.run) };
+    }
+}
+
+/// The parts of a filter that the store does not apply.
+pub(super) struct Wanted {
+    name: String,
+    id: Needle,
+    error: Needle,
+    form: String,
+    pub(super) text: Needle,
+}
+
+impl Wanted {
+    pub(super) fn new(filter: &own::WorkFilter) -> Self {
+        let own::WorkFilter { name, error, text, id, .. } = filter;
+        Self { name: name.to_lowercase(), id: Needle::new(id), error: Needle::new(error), form: error.clone(), text: Needle::new(text) }
+    }
+
+    /// Whether it leaves anything out.
+    pub(super) fn is_search(&self) -> bool {
+        self.needs_memo() || !self.id.is_empty()
+    }
+
+    fn needs_memo(&self) -> bool {
+        !(self.name.is_empty() && self.error.is_empty() && self.text.is_empty())
+    }
+
+    pub(super) fn fits_without_text(&self, run: &own::FunctionRun) -> bool {
+        let fits_error = || self.error.matches_error(&run.error) || form_of(&run.error) == self.form;
+        self.id.is_in(&run.id)
+            && (self.name.is_empty() || run.event_name.to_lowercase() == self.name)
+            && (self.error.is_empty() || !run.error.is_empty() && fits_error())
+    }
+
+    pub(super) fn finds_text(&self, Candidate { run, listed, has_text }: &Candidate) -> bool {
+        let in_memo = |listed: &Listed| self.text.is_in(&listed.own_id) || self.text.is_in_json(&listed.data);
+        *has_text
+            || [&run.id, &run.event_name, &run.event_id, &run.error].into_iter().any(|part| self.text.is_in(part))
+            || listed.as_ref().is_some_and(in_memo)
+    }
+
+    /// What it costs to find out more about a run. 0 if its row says enough.
+    pub(super) fn cost(&self, candidate: &Candidate) -> u64 {
+        match &candidate.listed {
+            None if self.needs_memo() && self.id.is_in(&candidate.run.id) => LOAD_BYTES,
+            None => 0,
+            Some(listed) if listed.has_all_data && listed.event_count == 1 => 0,
+            Some(_) if self.text.is_empty() || !self.fits_without_text(&candidate.run) || self.finds_text(candidate) => 0,
+            Some(listed) if listed.event_count == 1 => listed.events_size.max(1),
+            Some(listed) => listed.events_size.max(LOAD_BYTES),
+        }
+    }
+}
