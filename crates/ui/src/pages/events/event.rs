@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 
 use axum::response::Response;
-use maud::html;
+use maud::{Markup, html};
 use proto::steadfast::api::v1::{DescribeEventRequest, Event};
 use serde_json::value::RawValue;
 
 use super::outcome;
 use crate::api::Failure;
 use crate::component::payload::{self, Room};
-use crate::component::{copy, name};
+use crate::component::{coloured_icon, copy, name};
 use crate::frame::{Page, Place};
+use crate::pages::functions::mentioned;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::time;
@@ -35,6 +36,8 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     if values.has("download") {
         return Ok(payload::download(json, &event.id));
     }
+    let data = data(&event).unwrap_or_default();
+    let mentions = mentioned(&view, vec![&data], &[&event.id]).await;
     let main = html! {
         p.crumb {
             a href=(events) { "Events" } " / "
@@ -47,9 +50,27 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         p.soft {
             "Received " @if let Some(time) = time(event.receive_time.as_ref()) { (view.when(time)) }
             @if !event.sender.is_empty() { " from " (name::shown(&event.sender, 100)) } "."
+            @if !event.own_id.is_empty() { " Its sender has given it the id " span.id { (name::shown(&event.own_id, 200)) } "." }
         }
+        (unknown_fields(&event))
+        (mentions)
         section id="outcomes" data-live { h2 { "What it did" } (outcome::all(&view, &event)) }
         (payload::figures("Event", &[json], &format!("{events}/{}?download=event", event.id), &Room::new(DATA_BYTES)))
     };
     Ok(Page::new(Place::Events, prose::cut(&event.name, 100), main).show(&view).await)
+}
+
+/// A sender that writes `payload` or `Data` has most likely meant `data`.
+fn unknown_fields(event: &Event) -> Markup {
+    let is_one = event.unknown_fields.len() == 1;
+    html! {
+        @if !event.unknown_fields.is_empty() {
+            p.note id="unknown-fields" {
+                (coloured_icon("s-stuck", "is-warn")) (if is_one { " It has an unknown field: " } else { " It has unknown fields: " })
+                @for (index, field) in event.unknown_fields.iter().enumerate() { @if index > 0 { ", " } code { (name::shown(field, 100)) } }
+                (if is_one { ". The server keeps it" } else { ". The server keeps them" })
+                ", but functions and rules expect their input in " code { "data" } ", in small letters."
+            }
+        }
+    }
 }

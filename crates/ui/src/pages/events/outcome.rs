@@ -4,8 +4,8 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::event_outcome::Kind;
 use proto::steadfast::api::v1::{Condition, Event, EventOutcome};
 
-use crate::component::condition::of_status;
 use crate::component::{Look, coloured_icon, look, name, workflow_address};
+use crate::pages::functions::look_of;
 use crate::view::View;
 
 /// A row of a list has room for so many.
@@ -30,7 +30,7 @@ fn rest(event: &Event, shown: usize) -> Markup {
         @if event.is_pending {
             span.soft { "The server still looks for receivers." }
         } @else if event.outcomes.is_empty() {
-            span.soft { "Nothing listens to it." }
+            span.soft { "Nothing was listening for it when it arrived." }
         } @else if event.has_more_outcomes || event.outcomes.len() > shown {
             span.soft { "and more" }
         }
@@ -40,7 +40,7 @@ fn rest(event: &Event, shown: usize) -> Markup {
 fn shown(view: &View, outcome: &EventOutcome) -> Markup {
     let said = |condition, word| Look { word, ..look(condition) };
     let look = match outcome.kind() {
-        Kind::Unspecified | Kind::Started => look(of_status(outcome.run_status().as_str_name())),
+        Kind::Unspecified | Kind::Started => look_of(outcome.run_status(), outcome.is_run_stuck),
         Kind::Resumed => said(Condition::ContinuedAsNew, "Resumed"),
         Kind::Canceled => said(Condition::Canceled, "Canceled by it"),
         Kind::Held => said(Condition::Waiting, "Held back"),

@@ -1,19 +1,20 @@
-//! The forms that cancel runs, and run a function again.
+//! The forms that cancel runs, run a function again, and pause and resume it.
 
 use std::time::Duration;
 
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    CancelFunctionRunRequest, Cancellation, CreateCancellationRequest, DescribeFunctionRunRequest,
-    RerunFunctionRequest,
+    CancelFunctionRunRequest, Cancellation, CreateCancellationRequest, Function, FunctionStep, PauseFunctionRequest,
+    RerunFunctionRequest, ResumeFunctionRequest,
 };
 
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
+use super::{list, run, step};
+use crate::component::form::{Typed, buttons, once, request_id};
 use crate::component::name;
 use crate::frame::{Page, Place};
 use crate::view::View;
+use crate::words::counted;
 
 /// A form about the run or the function in the address, which it is also sent to.
 async fn confirmation(
@@ -56,13 +57,23 @@ pub(super) async fn cancel(view: View, mut typed: Typed) -> Response {
 }
 
 pub(super) async fn confirm_rerun(view: View, typed: Typed) -> Response {
-    let body = html! { p { "A new run gets the same events. " b { "All its steps run again" } ", also those that have succeeded." } };
+    /// The choice has the last steps, and the one that a link has chosen.
+    const CHOICES_MAX: usize = 200;
+    let steps = step::all(&run::read(&view, &view.part(3)).await.unwrap_or_default());
+    let is_offered = |(number, step): &(usize, &FunctionStep)| !step.id.is_empty() && (number + CHOICES_MAX > steps.len() || step.id == typed.raw("step"));
+    let choices = (1..).zip(&steps).filter(is_offered).map(|(number, step)| (step.id.clone(), format!("Step {number}: {}", prose::cut(&step.name, 80))));
+    let choices = [(String::new(), "The beginning".to_owned())].into_iter().chain(choices);
+    let body = html! {
+        p { "A new run gets the same events. " b { "All steps from the chosen one on run again" } ", also those that have succeeded. This run stays as it is." }
+        (once(&typed))
+        (typed.choice("step", "Begin at", choices, "The new run keeps the results of the steps that had ended before."))
+    };
     confirmation(&view, &typed, "Run again", "", body).await
 }
 
 pub(super) async fn rerun(view: View, mut typed: Typed) -> Response {
-    let request =
-        RerunFunctionRequest { namespace: view.namespace.clone(), function_run_id: view.part(3) };
+    let (from_step, request_id) = (typed.raw("step").to_owned(), request_id(&typed));
+    let request = RerunFunctionRequest { namespace: view.namespace.clone(), function_run_id: view.part(3), from_step, request_id };
     match typed.send(&view, request, Typed::refused).await {
         Some(new) => {
             view.in_time(until_it_exists(&view, &new.function_run_id)).await;
@@ -74,12 +85,7 @@ pub(super) async fn rerun(view: View, mut typed: Typed) -> Response {
 
 /// The event bus starts a run a moment after its answer.
 async fn until_it_exists(view: &View, id: &str) {
-    let request = DescribeFunctionRunRequest {
-        namespace: view.namespace.clone(),
-        function_run_id: id.to_owned(),
-    };
-    while view.call(request.clone()).await.is_err_and(|failure| failure.code == Failure::NOT_FOUND)
-    {
+    while run::read(view, id).await.is_err_and(|failure| failure.is_not_found()) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -90,8 +96,9 @@ pub(super) async fn confirm_cancel_all(view: View) -> Response {
 }
 
 async fn cancel_all_form(view: View, typed: Typed) -> Response {
+    let open = counted(function(&view).await.running_count, "open run");
     let body = html! {
-        p { "The runs that are open now end, and begin no further step. Later events start new runs." }
+        p { "It has " b { (open) } ". The runs that are open now end, and begin no further step. Later events start new runs." }
         (typed.text("condition", "Only if", "An expression over the event of a run, such as event.data.shop == 'north'. Empty: all."))
     };
     confirmation(&view, &typed, "Cancel open runs", "kill", body).await
@@ -107,5 +114,43 @@ pub(super) async fn cancel_all(view: View, mut typed: Typed) -> Response {
     match typed.send(&view, request, Typed::refused).await {
         Some(_) => Redirect::to(&view.link(["functions", &view.part(3)])).into_response(),
         None => cancel_all_form(view, typed).await,
+    }
+}
+
+/// The function in the address, with its counts. The forms can do without them.
+async fn function(view: &View) -> Function {
+    let (id, all) = (view.part(3), list::read(view).await.unwrap_or_default());
+    all.functions.into_iter().find(|function| function.id == id).unwrap_or_default()
+}
+
+pub(super) async fn confirm_pause(view: View, typed: Typed) -> Response {
+    let open = counted(function(&view).await.running_count, "open run");
+    let body = html! {
+        p { "Events and invocations that would start it wait until you resume it. " b { "None is lost." } " Of the times of a cron, the first one waits." }
+        p { "It has " (open) ". Open runs go on; cancel them if they should not." }
+        (typed.text("reason", "Reason", "The function's page and the audit log show it."))
+    };
+    confirmation(&view, &typed, "Pause", "", body).await
+}
+
+pub(super) async fn pause(view: View, mut typed: Typed) -> Response {
+    let request = PauseFunctionRequest { namespace: view.namespace.clone(), function_id: view.part(3), reason: typed.get("reason").to_owned() };
+    match typed.send(&view, request, Typed::refused).await {
+        Some(_) => Redirect::to(&view.link(["functions", &view.part(3)])).into_response(),
+        None => confirm_pause(view, typed).await,
+    }
+}
+
+pub(super) async fn confirm_resume(view: View, typed: Typed) -> Response {
+    let waiting = counted(function(&view).await.held_back.unwrap_or_default().paused, "event");
+    let body = html! { p { "The pause has held back " b { (waiting) } ". They start the function in their order, as fast as its flow control allows." } };
+    confirmation(&view, &typed, "Resume", "", body).await
+}
+
+pub(super) async fn resume(view: View, mut typed: Typed) -> Response {
+    let request = ResumeFunctionRequest { namespace: view.namespace.clone(), function_id: view.part(3) };
+    match typed.send(&view, request, Typed::refused).await {
+        Some(_) => Redirect::to(&view.link(["functions", &view.part(3)])).into_response(),
+        None => confirm_resume(view, typed).await,
     }
 }

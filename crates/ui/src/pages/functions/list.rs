@@ -3,13 +3,13 @@
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    App, Function, HeldBack, ListFunctionsRequest, ListFunctionsResponse,
+    App, Condition, Function, HeldBack, ListFunctionsRequest, ListFunctionsResponse,
 };
 
 use crate::api::Failure;
 use crate::component::count::ago;
 use crate::component::first_steps::{FirstSteps, Template};
-use crate::component::name;
+use crate::component::{condition, name};
 use crate::frame::{Page, Place};
 use crate::values::Values;
 use crate::view::View;
@@ -26,6 +26,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
         div.row {
             h1 { "Functions" }
             div.row.end {
+                a.btn href=(view.link(["function-runs"])) { "All runs" }
                 a.btn href=(view.link(["durable-endpoints"])) { "Durable endpoints" }
                 a.btn href=(view.link(["apps", "sync"])) { "Add an app…" }
             }
@@ -36,7 +37,7 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
             } @else {
                 table.cards {
                     thead { tr {
-                        th { "Function" } th { "Trigger" } th.r { "Open" } th.r { "Failed" } th.r { "Completed" }
+                        th { "Function" } th { "Trigger" } th.r { "Open" } th.r { "Stuck" } th.r { "Failed" } th.r { "Completed" }
                         th { "Flow control" } th { "Held back now" }
                     } }
                     tbody { @for function in &functions { (row(&view, function)) } }
@@ -53,12 +54,20 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
 }
 
 fn row(view: &View, function: &Function) -> Markup {
+    let path = view.link(["functions", &function.id]);
+    let alarming = |count: i64, status: &str, class: &str| html! {
+        @if count > 0 { a href={ (path) "?status=" (status) } { b.c.(class) { (number(count)) } } } @else { "0" }
+    };
     html! {
         tr {
-            td.all { a href=(view.link(["functions", &function.id])) { b { (name::shown(&function.id, 100)) } } }
+            td.all {
+                a href=(path) { b { (name::shown(&function.id, 100)) } }
+                @if function.is_paused { " " (condition::shown(Condition::Paused)) }
+            }
             td.all { (lines(&function.triggers)) }
             td.r data-l="open" { (number(function.running_count)) }
-            td.r data-l="failed" { @if function.failed_count > 0 { b.c.is-bad { (number(function.failed_count)) } } @else { "0" } }
+            td.r data-l="stuck" { (alarming(function.stuck_count, "Stuck", "is-warn")) }
+            td.r data-l="failed" { (alarming(function.failed_count, "Failed", "is-bad")) }
             td.r data-l="completed" { (number(function.completed_count)) }
             td.all { (lines(&function.flow_control)) }
             td.all { (lines(&held_back(function))) }
@@ -71,11 +80,12 @@ fn lines(lines: &[String]) -> Markup {
 }
 
 pub(super) fn held_back(function: &Function) -> Vec<String> {
-    let HeldBack { waiting, debounced, batched } = function.held_back.unwrap_or_default();
+    let HeldBack { waiting, debounced, batched, paused, .. } = function.held_back.unwrap_or_default();
     let all = [
         (waiting, "call", "in line"),
         (debounced, "event", "debounced"),
         (batched, "event", "collected"),
+        (paused, "event", "held by a pause"),
     ];
     let some = all.into_iter().filter(|(count, ..)| *count > 0);
     some.map(|(count, thing, state)| format!("{} {state}", counted(count, thing))).collect()

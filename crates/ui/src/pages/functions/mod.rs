@@ -3,10 +3,16 @@
 mod apps;
 mod attached;
 mod change;
+mod data;
 mod function;
 mod list;
 mod run;
+mod runs;
+mod step;
+mod timeline;
 
+pub(super) use self::data::mentioned;
+pub(super) use self::runs::look_of;
 use crate::account::{READ, WRITE};
 use crate::routes::Routes;
 
@@ -20,7 +26,10 @@ pub(crate) fn routes() -> Routes {
             change::confirm_cancel_all,
             change::cancel_all,
         )
-        .page("/namespaces/{namespace}/durable-endpoints", READ, function::endpoints)
+        .form("/namespaces/{namespace}/functions/{id}/pause", WRITE, change::confirm_pause, change::pause)
+        .form("/namespaces/{namespace}/functions/{id}/resume", WRITE, change::confirm_resume, change::resume)
+        .page("/namespaces/{namespace}/durable-endpoints", READ, runs::of_endpoints)
+        .page("/namespaces/{namespace}/function-runs", READ, runs::of_all)
         .page("/namespaces/{namespace}/function-runs/{id}", READ, run::page)
         .form(
             "/namespaces/{namespace}/function-runs/{id}/cancel",

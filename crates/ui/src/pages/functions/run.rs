@@ -3,51 +3,54 @@
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
-use proto::steadfast::api::v1::{
-    Condition, DescribeFunctionRunRequest, ExplainExecutionRequest, Explanation, FunctionRun,
-    FunctionRunStatus, FunctionStep,
-};
+use proto::steadfast::api::v1::{DescribeFunctionRunRequest, ExplainExecutionRequest, Explanation, FunctionRun, FunctionRunStatus};
 
 use super::attached;
+use super::data::{Data, mentioned, unwrapped};
+use super::runs::look_of;
+use super::timeline::Timeline;
 use crate::api::Failure;
-use crate::component::condition::of_status;
-use crate::component::count::{since, until};
-use crate::component::payload::{self, Room};
-use crate::component::{copy, look, name, st, why};
+use crate::component::problem::action_button;
+use crate::component::{copy, look, name, payload, st, why};
 use crate::frame::{Page, Place};
 use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::View;
-use crate::words::{counted, span_between, time};
+use crate::words::{counted, time};
 
-const DATA_BYTES: usize = 16_000;
-/// The page shows the last steps, and links to the first events.
-const STEPS_MAX: usize = 200;
+/// The page links to the first events, and looks for ids in the results of the last steps.
 const EVENTS_MAX: usize = 10;
+const SEARCHED_STEPS_MAX: usize = 50;
+
+pub(super) async fn read(view: &View, id: &str) -> Result<FunctionRun, Failure> {
+    let request = DescribeFunctionRunRequest { namespace: view.namespace.clone(), function_run_id: id.to_owned() };
+    Ok(view.call(request).await?.run.unwrap_or_default())
+}
+
+/// The explanation of a function or a run, with the buttons for its next steps.
+pub(super) fn answer(view: &View, explained: &Explanation) -> Markup {
+    let buttons = explained.next_steps.iter().map(|step| html! { @if let Some(action) = &step.action { (action_button(view, action)) } });
+    why(view, explained, &Vec::from_iter(buttons), Runbook::for_function(explained))
+}
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let id = view.part(3);
-    let request = DescribeFunctionRunRequest {
-        namespace: view.namespace.clone(),
-        function_run_id: id.clone(),
-    };
-    let run = view.call(request).await?.run.unwrap_or_default();
+    let run = read(&view, &id).await?;
     let output = if run.status() == FunctionRunStatus::Completed { "Result" } else { "Error" };
-    let parts = [(output, &run.output_json), ("Events", &run.events_json)];
-    let results = run.steps.iter().map(|step| (&*step.id, &step.result_json));
-    let wanted = parts.into_iter().chain(results).find(|(name, _)| *name == values.get("download"));
-    if let Some((name, json)) = wanted {
-        return Ok(payload::download(
-            payload::json(json),
-            &format!("{id}-{}", name.to_lowercase()),
-        ));
+    let results = run.steps.iter().map(|step| (&*step.id, unwrapped(&step.result_json)));
+    let parts = [(output, &*run.output_json), ("Events", &*run.events_json)];
+    if values.has("download")
+        && let Some((name, json)) = parts.into_iter().chain(results).find(|(name, _)| *name == values.get("download"))
+    {
+        return Ok(payload::download(payload::json(json), &format!("{id}-{}", name.to_lowercase())));
     }
     let about = ExplainExecutionRequest { function_run_id: id.clone(), ..Default::default() };
-    let explained = view.explain(about).await;
-    let condition =
-        explained.as_ref().map_or(of_status(run.status().as_str_name()), Explanation::condition);
-    let (look, path, room) =
-        (look(condition), view.link(["function-runs", &id]), Room::new(DATA_BYTES));
+    let (explained, mentions) = tokio::join!(view.explain(about), mentions(&view, &run));
+    let look = explained.as_ref().map_or(look_of(run.status(), run.is_stuck), |why| look(why.condition()));
+    let path = view.link(["function-runs", &id]);
+    let data = Data::new(&path, &values);
+    // These come first for the room on the page.
+    let end = end(&data, &run);
     let main = html! {
         p.crumb {
             a href=(view.link(["functions"])) { "Functions" } " / "
@@ -66,97 +69,56 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
                     @if !run.is_endpoint { a.btn href={ (path) "/rerun" } { "Run again…" } }
                 }
             }
-            @if let Some(explained) = &explained { (why(&view, explained, &[], Runbook::for_function(explained))) }
+            @if let Some(explained) = &explained { (answer(&view, explained)) }
             (facts(&view, &run))
-            @if !run.steps.is_empty() { (steps(&view, &path, &run)) }
+            (mentions)
+            (Timeline { view: &view, values: &values, data: &data, run: &run }.show())
             (attached::sections(&view, &run))
-            @for (title, json) in parts.into_iter().filter(|(_, json)| !json.is_empty()) {
-                (payload::figures(title, &[payload::json(json)], &format!("{path}?download={title}"), &room))
-            }
+            (end)
         }
     };
     let title = format!("{} · {}", look.word, prose::cut(&run.function_id, 100));
     Ok(Page::new(Place::Functions, title, main).show(&view).await)
 }
 
+async fn mentions(view: &View, run: &FunctionRun) -> Markup {
+    let steps = run.steps.iter().rev().filter(|step| step.kind() == Kind::Run && !step.has_failed).take(SEARCHED_STEPS_MAX);
+    let result = Some(&*run.output_json).filter(|_| run.status() == FunctionRunStatus::Completed);
+    let texts = steps.map(|step| unwrapped(&step.result_json)).chain(result).chain([&*run.events_json]).collect();
+    let own = Vec::from_iter(run.event_ids.iter().chain([&run.id, &run.event_name]).map(String::as_str));
+    mentioned(view, texts, &own).await
+}
+
+/// The result or the error, and the events.
+fn end(data: &Data<'_>, run: &FunctionRun) -> Markup {
+    html! {
+        section.flow id="data" {
+            @match run.status() {
+                FunctionRunStatus::Unspecified | FunctionRunStatus::Running => {},
+                FunctionRunStatus::Completed => (data.figure("Result", "Result", "data", &run.output_json)),
+                FunctionRunStatus::Failed | FunctionRunStatus::Canceled => {
+                    h2 { "Error" }
+                    (data.error(&run.output_json, true))
+                    p { a href="?download=Error" download { "Download the error as JSON" } }
+                }
+            }
+            (data.figure("Events", "Events", "data", &run.events_json))
+        }
+    }
+}
+
 fn facts(view: &View, run: &FunctionRun) -> Markup {
-    let moments = [
-        ("Created", &run.create_time),
-        ("First called", &run.start_time),
-        ("Ended", &run.close_time),
-    ];
+    let moments = [("Created", &run.create_time), ("First called", &run.start_time), ("Ended", &run.close_time)];
     html! {
         p.soft {
             @for (what, moment) in moments {
                 @if let Some(moment) = time(moment.as_ref()) { (what) " " (view.when(moment)) ". " }
             }
+            @if !run.rerun_of.is_empty() { "It repeats the run " a.id href=(view.link(["function-runs", &run.rerun_of])) { (run.rerun_of) } ". " }
             @if !run.event_ids.is_empty() {
-                "Started by " (counted(run.event_ids.len() as i64, "event")) ":"
+                "Started by " (counted(run.event_ids.len() as i64, "event")) ", " (name::shown(&run.event_name, 100)) ":"
                 @for id in run.event_ids.iter().take(EVENTS_MAX) { " " a.id href=(view.link(["events", id])) { (id) } }
             }
         }
-    }
-}
-
-fn steps(view: &View, path: &str, run: &FunctionRun) -> Markup {
-    let left_out = run.steps.len().saturating_sub(STEPS_MAX);
-    html! {
-        h2 { "Steps" @if left_out > 0 { " " span.soft { "without the first " (left_out) } } }
-        table.cards {
-            thead { tr { th { "Status" } th { "Step" } th { "Result" } th { "Began" } th.r { "Duration" } } }
-            tbody { @for step in run.steps.iter().skip(left_out) { (row(view, path, run, step)) } }
-        }
-    }
-}
-
-fn row(view: &View, path: &str, run: &FunctionRun, step: &FunctionStep) -> Markup {
-    let (began, ended) =
-        (time(step.begin_time.as_ref()).unwrap_or(view.now), time(step.end_time.as_ref()));
-    let is_open = ended.is_none() && run.close_time.is_none();
-    let look = look(match step.kind() {
-        _ if step.has_failed => Condition::Failed,
-        _ if ended.is_some() => Condition::Completed,
-        _ if !is_open => Condition::Canceled,
-        Kind::Run | Kind::Fetch if step.failed_attempts > 0 => Condition::Retrying,
-        Kind::Run | Kind::Fetch => Condition::Running,
-        _ => Condition::Waiting,
-    });
-    html! {
-        tr {
-            td { (st(&look, look.word)) }
-            td.all {
-                b { (name::shown(&step.name, 100)) } " "
-                span.soft {
-                    (purpose(view, step))
-                    @if step.failed_attempts > 0 { " " (counted(step.failed_attempts.into(), "failed attempt")) }
-                }
-            }
-            td.all {
-                @if !step.result_json.is_empty() {
-                    a href=(Values::of([("download", &*step.id)]).after(path)) title="Download" { code { (prose::cut(&step.result_json, 120)) } }
-                } @else if let Some(due) = time(step.due_time.as_ref()).filter(|_| is_open) {
-                    span.soft { (if step.kind() == Kind::Sleep { "ends " } else { "times out " }) (until(view, due)) }
-                }
-            }
-            td.nw { (view.when(began)) }
-            td.r.nw { @if let Some(ended) = ended { (span_between(began, ended)) } @else if is_open { (since(view, began)) } }
-        }
-    }
-}
-
-/// What a step waits for, with a link to what has ended the wait.
-fn purpose(view: &View, step: &FunctionStep) -> Markup {
-    let (verb, pages) = match step.kind() {
-        Kind::Unspecified | Kind::Run => return html! {},
-        Kind::Sleep => return html! { "sleep" },
-        Kind::WaitForEvent => ("wait for", "events"),
-        Kind::WaitForSignal => ("wait for the signal", ""),
-        Kind::Invoke => ("invoke", "function-runs"),
-        Kind::Fetch => ("fetch from", ""),
-    };
-    let target = name::shown(&step.target, 100);
-    html! {
-        (verb) " "
-        @if step.source_id.is_empty() || pages.is_empty() { (target) } @else { a href=(view.link([pages, &step.source_id])) { (target) } }
     }
 }
