@@ -8,10 +8,12 @@ use std::time::Duration;
 use access::Role;
 use engine::events::event_bus::read::{Line, line_of};
 use engine::execution::permits::Holder;
-use engine::explain::{Code, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow};
+use engine::explain::problem::quoted;
+use engine::explain::{Code, EARLIER_RUNS_MAX, EarlierRun, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow};
 use engine::routing::deployment::{Directive, Version};
 use engine::routing::matching::PresentWorker;
 use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
 use engine::{Namespace, explain};
 use futures_util::future::BoxFuture;
 use node::Fault;
@@ -22,7 +24,7 @@ use node::visibility::filter_and_order;
 use prost::Message as _;
 use proto::steadfast::api::v1::Explanation;
 use proto::temporal::api::common::v1::{Payload, WorkflowExecution};
-use proto::temporal::api::enums::v1::{TaskQueueType, VersioningBehavior};
+use proto::temporal::api::enums::v1::{TaskQueueType, VersioningBehavior, WorkflowExecutionStatus};
 use proto::temporal::api::history::v1::History;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use proto::temporal::api::workflowservice::v1::QueryWorkflowRequest;
@@ -170,6 +172,9 @@ impl Around<'_> {
             {
                 around.recent = self.recent(id, run_id).await;
             }
+            if workflow.has_just_continued(server.now) {
+                around.earlier_runs = self.earlier_runs(id).await.unwrap_or_default();
+            }
             if depth == 0
                 && let Some(group) = workflow.group()
             {
@@ -205,6 +210,23 @@ impl Around<'_> {
         let counted = self.frontend.node.store.count(self.namespace.id, &filter, &[]).await.ok()?;
         let count: u64 = counted.iter().map(|(_, count)| count).sum();
         Some((count.saturating_sub(1), query))
+    }
+
+    /// The latest closed runs of a workflow id. The explanation does without them if the store does not answer.
+    async fn earlier_runs(self, id: &str) -> Option<Vec<EarlierRun>> {
+        let (filter, _) = filter_and_order(&format!("WorkflowId = {}", quoted(id)), self.namespace).ok()?;
+        let store = &self.frontend.node.store;
+        // The open run comes first.
+        let page = store.list(self.namespace.id, &filter, &[], None, EARLIER_RUNS_MAX + 1).await.ok()?;
+        let runs = page.rows.into_iter().filter_map(|(_, row)| {
+            Some(EarlierRun {
+                has_continued: row.status == i32::from(WorkflowExecutionStatus::ContinuedAsNew),
+                start_time: Timestamp(row.start_time),
+                close_time: Timestamp(row.close_time?),
+                event_count: row.history_length,
+            })
+        });
+        Some(runs.take(EARLIER_RUNS_MAX).collect())
     }
 
     /// The surroundings of a workflow, without its children and its code.

@@ -81,11 +81,14 @@ fn waits_for_job(activity: &Activity, around: &Surroundings) -> Option<Finding> 
         named(activity).text(" runs as a ").text("job").link(Target::Job(job.clone())).text(". ");
     // `Paused` would say that the workflow is.
     let reason = if why.reason() == Reason::Paused { Reason::WaitsForTurn } else { why.reason() };
-    let condition =
-        if why.condition() == Condition::Paused { Condition::Stuck } else { why.condition() };
+    let condition = match why.condition() {
+        Condition::Paused => Condition::Stuck,
+        Condition::Retrying if activity.attempt > STUCK_AFTER => Condition::Stuck,
+        condition => condition,
+    };
     let mut finding = Finding::new(condition, reason, sentence.words(words(&why.sentence)));
     finding.evidence.extend(why.evidence.iter().map(|it| (it.level(), words(&it.text))));
-    finding.next_steps.extend(why.next_steps.iter().map(|step| (words(&step.text), None)));
+    finding.next_steps.extend(why.next_steps.iter().map(|step| (words(&step.text), step.action.clone())));
     finding.since = why.since.as_ref().map(Timestamp::from_proto);
     Some(finding.step(&activity.kind, &why.summary))
 }

@@ -10,6 +10,7 @@ use proto::temporal::api::enums::v1::TaskQueueType;
 use sdks::Place;
 
 use super::recent::Recent;
+use super::runaway::EarlierRun;
 use super::words::{Target, Words};
 use crate::events::event_bus::read::Line;
 use crate::routing::matching::{Presence, PresentWorker};
@@ -77,6 +78,8 @@ pub struct Surroundings {
     pub query_error: Option<String>,
     /// Only read if it may matter.
     pub recent: Recent,
+    /// The closed runs of its id, the latest first. Only read if it has just continued as new.
+    pub earlier_runs: Vec<EarlierRun>,
     /// How many other workflows have the same problem, and a filter that finds all of them.
     pub alike: Option<(u64, String)>,
 }

@@ -65,6 +65,18 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
     }
 }
 
+/// Puts failing code before activities and children that fail: while it fails, their success does not help. `findings` are sorted.
+pub(super) fn put_first(findings: &mut [Finding], workflow: &Workflow) {
+    // One task without an answer more likely means that its worker has crashed.
+    let has_error = workflow.problem.as_ref().is_some_and(|problem| problem.failure.is_some());
+    let is_of_code = |it: &Finding| matches!(it.reason, Reason::WorkflowCodeFails | Reason::WorkflowCodeTimesOut);
+    let is_stuck = findings.first().is_some_and(|first| first.condition == Condition::Stuck);
+    if let Some(place) = findings.iter().position(is_of_code).filter(|_| has_error && is_stuck) {
+        findings[place].condition = Condition::Stuck;
+        findings[..=place].rotate_right(1);
+    }
+}
+
 /// Whether a connected worker runs the task after one timeout. Most likely the worker before has crashed.
 fn is_taken_over(workflow: &Workflow, task: &Task, around: &Surroundings) -> bool {
     let timed_out = workflow

@@ -8,6 +8,7 @@
 //! - `workflow`: what the rules read of a workflow. `recent`: what the end of its history adds. `around`: what they must
 //!   know besides. `attempt`: whether the worker of an activity is gone.
 //! - `whole`, `code`, `activity`, `elsewhere`, `waiting`, `ended`: the rules, in this order. `limit` corrects them.
+//!   `runaway` adds what grows or repeats without an end. `awaited_job`: the jobs that a workflow waits for.
 //! - `standalone`, `schedule`, `job`, `function_run`: the same for the other kinds.
 //! - [`problem`]: problems that several executions share.
 //! - `words`: sentences in parts.
@@ -17,15 +18,18 @@
 mod activity;
 mod around;
 mod attempt;
+mod awaited_job;
 mod code;
 mod elsewhere;
 mod ended;
+pub mod function;
 mod function_run;
-mod job;
+pub mod job;
 mod limit;
 pub mod problem;
 mod queue;
 mod recent;
+mod runaway;
 mod schedule;
 mod session;
 mod standalone;
@@ -44,10 +48,12 @@ use proto::steadfast::api::v1::{
 
 pub use self::around::{Code, Endpoint, Queue, QueueName, Surroundings};
 pub use self::attempt::Attempt;
+pub use self::awaited_job::AwaitedJob;
 pub use self::function_run::{FunctionRun, function_run};
-pub use self::job::{JobQueue, NEGLECTED_AFTER, job, job_queue, jobs_wait_since};
+pub use self::job::{NEGLECTED_AFTER, jobs_wait_since};
 pub use self::queue::similar;
 pub use self::recent::Recent;
+pub use self::runaway::{EARLIER_RUNS_MAX, EarlierRun};
 pub use self::schedule::{schedule, schedule_depends_on};
 pub use self::standalone::{Standalone, standalone};
 pub use self::words::plain;
@@ -207,11 +213,10 @@ fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
         found.push(waiting::waiting(workflow, around));
     }
     found.sort_by_key(urgency);
+    code::put_first(&mut found, workflow);
     if let Some(first) = found.first_mut() {
         first.evidence.extend(session::open(workflow).take(SESSIONS_SHOWN));
-        first
-            .evidence
-            .extend(whole::history_is_long(workflow, around).map(|words| (Level::Warning, words)));
+        runaway::warn(first, workflow, around);
     }
     found
 }

@@ -26,21 +26,6 @@ pub(super) fn refuses(fault: &str) -> Finding {
         .step("", fault)
 }
 
-/// What to know if the history is almost as long as it may be.
-pub(super) fn history_is_long(workflow: &Workflow, around: &Surroundings) -> Option<Words> {
-    let (events, bytes) = workflow.history;
-    let (events_max, bytes_max) = around.history_max;
-    let is_long = |have: i64, max: i64| max > 0 && have > max / 10 * 8;
-    let known = if is_long(events, events_max) {
-        format!("Its history has {events} of at most {events_max} events.")
-    } else if is_long(bytes, bytes_max) {
-        format!("Its history has {} of at most {} MB.", bytes >> 20, bytes_max >> 20)
-    } else {
-        return None;
-    };
-    Some(say(&known).text(" At the limit, the server terminates it. It should continue as new."))
-}
-
 pub(super) fn paused(workflow: &Workflow) -> Option<Finding> {
     let pause = workflow.pause.as_ref()?;
     let finding =

@@ -77,6 +77,8 @@ pub struct Workflow {
 pub(super) struct Origin {
     /// Whether it repeats a run that failed.
     pub(super) is_retry: bool,
+    /// Whether the code of the run before has continued as new.
+    pub(super) is_continued: bool,
     pub(super) cron: String,
     /// Why the run before failed.
     pub(super) error: Option<String>,
@@ -290,9 +292,13 @@ impl Workflow {
         names
     }
 
-    /// The jobs that its activities wait for.
+    /// The jobs that its activities wait for. The queues take turns, because the caller may explain only a few jobs.
     pub fn jobs(&self) -> impl Iterator<Item = &JobKey> {
-        self.activities.iter().filter_map(|activity| activity.job.as_ref())
+        let jobs: Vec<_> = self.activities.iter().filter_map(|it| it.job.as_ref()).collect();
+        let turn = |index: usize| jobs[..index].iter().filter(|it| it.queue == jobs[index].queue).count();
+        let mut with_turns: Vec<_> = (0..jobs.len()).map(|index| (turn(index), jobs[index])).collect();
+        with_turns.sort_by_key(|(turn, _)| *turn);
+        with_turns.into_iter().map(|(_, job)| job)
     }
 
     /// The sticky queue to which its workflow task was offered.
@@ -326,6 +332,7 @@ impl Workflow {
             problem: cause.problem(),
             activity: cause.activity.clone(),
             error: cause.error.clone(),
+            stored_errors: Vec::new(),
             count: 1,
         })
     }
@@ -371,6 +378,7 @@ impl Origin {
         let started = &state.core.start.attributes;
         Self {
             is_retry: started.initiator() == Initiator::Retry,
+            is_continued: started.initiator() == Initiator::Workflow,
             cron: started.cron_schedule.clone(),
             error: started.continued_failure.as_ref().map(failure::summary),
             parent: started

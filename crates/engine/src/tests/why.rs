@@ -9,7 +9,7 @@ use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 
 use super::words::Words;
 use crate::explain;
-use crate::explain::{Code, Endpoint, Queue, Surroundings};
+use crate::explain::{Code, EarlierRun, Endpoint, Queue, Surroundings};
 use crate::routing::matching::{ConnectionEnd, Departure, Presence, PresentWorker, Stats};
 use crate::values::time::Timestamp;
 
@@ -19,7 +19,7 @@ fn names(words: &mut Words, name: &str) -> Vec<String> {
 }
 
 /// `signals=a+b updates=c any-signal place=f disk-full restarted restarted-earlier cached-by=worker-1 gone endpoint=URL
-/// query-error=TEXT`
+/// query-error=TEXT events-max=10 bytes-max=1000 continued=3 events-each=11`
 pub(crate) fn around(words: &mut Words, now: Timestamp) -> Surroundings {
     let (signals, updates) = (names(words, "signals"), names(words, "updates"));
     let place = words.text("place");
@@ -46,8 +46,16 @@ pub(crate) fn around(words: &mut Words, now: Timestamp) -> Surroundings {
         _ => Timestamp::default(),
     };
     let url = words.text("endpoint").map(Endpoint::Url);
+    let history_max = (words.number("events-max").unwrap_or(0), words.number("bytes-max").unwrap_or(0));
+    let event_count = words.number("events-each").unwrap_or(5);
+    let earlier_runs = (0..words.number("continued").unwrap_or(0).unsigned_abs()).map(|back| {
+        let close_time = now.before(Duration::from_secs(back));
+        EarlierRun { has_continued: true, start_time: close_time.before(Duration::from_secs(1)), close_time, event_count }
+    });
     Surroundings {
         now,
+        history_max,
+        earlier_runs: earlier_runs.collect(),
         sticky,
         endpoints: url.into_iter().map(|url| ("ep".to_owned(), url)).collect(),
         server_started,

@@ -7,7 +7,7 @@ use proto::temporal::api::failure::v1::Failure;
 use super::input::ActivityCompleted;
 use super::record::ChangeKind;
 use super::state::State;
-use super::state::job::RequestedJob;
+use super::state::job::{RequestedJob, job_id};
 use super::step::Step;
 use super::worker::{
     activity_task_canceled, activity_task_completed, activity_task_failed, activity_task_heartbeat,
@@ -128,9 +128,9 @@ fn fail(step: &mut Step<'_>, id: EventId, failure: Failure, identity: String) {
 }
 
 impl State {
-    /// The queue and the id of a job. No other job of any run has this id.
+    /// The queue and the id of a job.
     pub(crate) fn job_key(&self, job: &RequestedJob) -> JobKey {
-        JobKey { queue: job.queue.clone(), id: format!("{}-{}", self.run_id, job.seq) }
+        JobKey { queue: job.queue.clone(), id: job_id(self.run_id, job.seq) }
     }
 
     /// Whether the attempts of this activity are jobs.

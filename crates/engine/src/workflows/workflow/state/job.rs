@@ -1,11 +1,18 @@
 //! The jobs that stand for attempts of activities, in the fold.
 
+use uuid::Uuid;
+
 use super::State;
 use super::outbox::OutboxEntry;
 use crate::machine::job_queue;
 pub use crate::values::formats::workflow::RequestedJob;
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
+
+/// No other job of any run has this id.
+pub(crate) fn job_id(run_id: Uuid, seq: u64) -> String {
+    format!("{run_id}-{seq}")
+}
 
 impl super::table::Entry for RequestedJob {
     fn due(&self) -> Option<Timestamp> {
