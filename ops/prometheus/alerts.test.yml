@@ -547,6 +547,43 @@ tests:
         eval_time: 19m
         exp_samples: [{ labels: '{namespace="bad"}', value: 1 }]
 
+  - name: jobs and functions have problems, and limits are none
+    interval: 1m
+    input_series:
+      - series: 'steadfast_job_problems{namespace="flow", queue="mail", problem="DeadFlow", level="warning"}'
+        values: '1x20'
+      - series: 'steadfast_job_problems{namespace="broken", queue="mail", problem="JobsFailed", level="error"}'
+        values: '30x20'
+      - series: 'steadfast_job_problems{namespace="idle", queue="mail", problem="NoJobWorker", level="warning"}'
+        values: '1x20'
+      - series: 'steadfast_job_problems{namespace="limit", queue="mail", problem="GroupLimit", level="info"}'
+        values: '9x20'
+      - series: 'steadfast_function_problems{namespace="stuck", function="sync", problem="FunctionFails", level="warning"}'
+        values: '2x20'
+      - series: 'steadfast_function_problems{namespace="failed", function="sync", problem="FunctionFails", level="error"}'
+        values: '_x10 2x10'
+      - series: 'steadfast_function_problems{namespace="limit", function="sync", problem="ConcurrencyLimit", level="info"}'
+        values: '9x20'
+    promql_expr_test:
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastJobsStuck", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastJobsStuck", alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{ labels: '{namespace="flow"}', value: 1 }, { labels: '{namespace="broken"}', value: 1 }]
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastFunctionsStuck", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastFunctionsStuck", alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{ labels: '{namespace="stuck"}', value: 1 }]
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastFunctionsFailed", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+      - expr: count by (namespace) (ALERTS{alertname="SteadfastFunctionsFailed", alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{ labels: '{namespace="failed"}', value: 1 }]
+
   - name: tasks wait, and no worker is there
     interval: 1m
     input_series:

@@ -343,6 +343,37 @@ groups:
           description: "{{ $value | humanizePercentage }} of the jobs that end have failed for good."
           runbook_url: http://localhost:8233/runbooks/stuck-jobs
 
+      # The level "info" is for limits and pauses that work as designed. SteadfastJobsWait covers missing workers.
+      - alert: SteadfastJobsStuck
+        expr: |
+          max by (namespace, queue, problem) (max_over_time(steadfast_job_problems{level!="info", problem!="NoJobWorker"}[1m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Jobs of {{ $labels.queue }} in {{ $labels.namespace }} need attention
+          description: "Jobs with the problem {{ $labels.problem }}: {{ $value }}. The overview page of the web UI says why."
+          runbook_url: http://localhost:8233/runbooks/stuck-jobs
+
+      - alert: SteadfastFunctionsStuck
+        expr: max by (namespace, function, problem) (max_over_time(steadfast_function_problems{level="warning"}[1m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Runs of {{ $labels.function }} are stuck in {{ $labels.namespace }}
+          description: "Runs with the problem {{ $labels.problem }}: {{ $value }}. The overview page of the web UI says why."
+          runbook_url: http://localhost:8233/runbooks/stuck-functions
+
+      - alert: SteadfastFunctionsFailed
+        expr: max by (namespace, function) (max_over_time(steadfast_function_problems{level="error"}[1m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Runs of {{ $labels.function }} have failed in {{ $labels.namespace }}
+          description: "Runs that have failed in the last 24 hours with an error not seen before: {{ $value }}."
+          runbook_url: http://localhost:8233/runbooks/stuck-functions
+
       - alert: SteadfastScheduleMissed
         expr: sum by (namespace) (steadfast:schedule_missed_catchup_window:increase15m) > 0
         labels:

@@ -14,6 +14,7 @@ from http_api import request
 from scene import Scene, sticky_attributes
 from scraping import OPS, ROOT, Scrape, prometheus, promtool, reaches
 from secured import Caller, Secured, unauthorized
+from troubles import job_that_fails, send_to_new_function
 
 NAMES_MAX = 200
 RULES = (OPS / "prometheus/alerts.yml").read_text()
@@ -481,7 +482,8 @@ def test_prometheus_has_data_for_the_dashboard_and_the_rules(server, tmp_path):
         end_attempts_in_each_way(server.client)
         fail_workflow_tasks(server.client)
         start_and_skip_an_action(server.client)
-        request("POST", "/jobs/v1/default/mail/add", address=server.http_address)
+        job_that_fails(server, "mail", "refused")
+        send_to_new_function(server, f"http://127.0.0.1:{own_server.free_port()}/")
 
     with prometheus(server, tmp_path) as prom:
         # All of this happens before the first scrape, and must still fire the alerts.

@@ -59,6 +59,7 @@ pub use self::calls::update::{UpdateWait, UpdateWithStartError, Updated};
 use self::cluster::events::OwnEvents;
 pub use self::cluster::state::in_time;
 use self::diagnosis::census::Census;
+use self::diagnosis::diagnostician::DiagnosticianSlot;
 use self::diagnosis::running::keep_statistics;
 pub use self::diagnosis::stranded::LISTED_MAX;
 use self::diagnosis::unserved::Unserved;
@@ -153,6 +154,7 @@ pub struct Node {
     pub statistics: Arc<Statistics>,
     pub metrics: Arc<Metrics>,
     census: Census,
+    diagnostician: DiagnosticianSlot,
     own_events: OwnEvents,
     pub started: Timestamp,
     /// Queries that wait for a worker's answer.
@@ -248,7 +250,8 @@ impl Node {
         release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
         let nexus = Nexus { endpoints, tasks: Arc::default(), breakers: Arc::default() };
         let started = options.clock.now();
-        let unserved = Unserved::new(&shards, &matching, started);
+        let diagnostician = DiagnosticianSlot::default();
+        let unserved = Unserved::new(&shards, &matching, &diagnostician, started);
         let keeper =
             keep_statistics(statistics.clone(), store.clone(), unserved, namespaces.clone());
         let outside_calls = OutsideCalls {
@@ -277,6 +280,7 @@ impl Node {
             statistics,
             metrics,
             census: Census::default(),
+            diagnostician,
             own_events: OwnEvents::default(),
             started,
             queries: PendingRequests::default(),

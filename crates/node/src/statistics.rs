@@ -92,6 +92,14 @@ impl Statistics {
                 let (kind, now) = (&workflow.workflow_type, self.clock.now());
                 self.count(namespace, now, |hour| hour.closed(*status, kind, *took, now));
             }
+            Observation::JobsEnded { completed, failed } => {
+                let now = self.clock.now();
+                self.count(namespace, now, |hour| hour.jobs_ended(*completed, *failed, now));
+            }
+            Observation::FunctionRunEnded { has_failed } => {
+                let now = self.clock.now();
+                self.count(namespace, now, |hour| hour.function_run_ended(*has_failed, now));
+            }
             _ => {}
         }
     }

@@ -207,6 +207,7 @@ impl Server {
             audit,
             stopping: is_stopping,
         }));
+        frontend.diagnose_for_node();
         background.keep_fresh(&frontend, options.settings.drainage);
         background.call_apps(&frontend, handed.function_offers, mem::take(&mut options.app_urls));
         let alert_leader = background.send_alerts(&frontend, options.alerts.take());

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use engine::Namespace;
-use engine::execution::Kind;
+use engine::execution::{Kind, job_queue};
 use engine::explain::problem::Group;
 use engine::explain::{Surroundings, problem};
 use engine::search::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR};
@@ -45,7 +45,9 @@ pub enum ProblemKind {
     TimedOut,
     Schedules,
     JobQueues,
-    UnreachableApps,
+    /// Open runs that do not progress, and what holds runs back. Alerts are stored with the name that earlier versions know.
+    #[serde(rename = "UnreachableApps")]
+    StuckFunctions,
     FailedFunctions,
 }
 
@@ -79,7 +81,7 @@ impl ProblemKind {
         Self::TimedOut,
         Self::Schedules,
         Self::JobQueues,
-        Self::UnreachableApps,
+        Self::StuckFunctions,
         Self::FailedFunctions,
     ];
 
@@ -102,7 +104,7 @@ impl ProblemKind {
     }
 }
 
-/// Task queues without a worker, and how many workflows wait there in total.
+/// Task queues without a worker and job queues whose jobs keep workflows waiting, and how many workflows wait there in total.
 pub async fn unserved_problems(
     node: &Node,
     survey: &Survey,
@@ -114,7 +116,10 @@ pub async fn unserved_problems(
     let queues = counted.queues.iter().filter(|(_, counts)| *counts != (0, 0));
     let queues =
         queues.map(|(queue, counts)| problem::unserved(queue, *counts, node::LISTED_MAX, now));
-    let lost = counted.lost.iter().filter_map(|(queue, lost)| problem::lost(queue, lost));
+    let lost = counted.lost.iter().filter_map(|(queue, lost)| match job_queue(queue) {
+        Some(queue) => problem::waiting_for_jobs(queue, lost),
+        None => problem::lost(queue, lost),
+    });
     let mut problems: Vec<_> = queues.chain(lost).collect();
     problems.sort_by_key(|problem| std::cmp::Reverse(problem.count));
     (problems, i64::try_from(counted.workflows).unwrap_or(i64::MAX))
@@ -144,8 +149,8 @@ fn columns() -> [Column; 4] {
 }
 
 /// A group of workflows, with the values of the columns that they share.
-struct Counted {
-    group: Group,
+pub(super) struct Counted {
+    pub(super) group: Group,
     values: Vec<(Column, Value)>,
 }
 
@@ -157,17 +162,45 @@ impl Counted {
             _ => String::new(),
         };
         let [workflow_type, problem, activity, error] = self::columns().map(text);
-        Self { group: Group { workflow_type, problem, activity, error, count }, values }
+        Self { group: Group { workflow_type, problem, activity, error, stored_errors: Vec::new(), count }, values }
     }
 
     /// The workflows of the group that also match another filter.
-    fn filter(&self, also: Filter) -> Filter {
+    pub(super) fn filter(&self, also: Filter) -> Filter {
+        let stored = &self.group.stored_errors;
         let parts = self.values.iter().cloned().map(|(column, value)| match value {
+            _ if !stored.is_empty() && column == attribute(PROBLEM_ERROR) => {
+                Filter::In { column, values: stored.iter().cloned().map(Value::Text).collect() }
+            }
             Value::Null => Filter::IsNull(column),
             value => Filter::Compare { column, op: Comparison::Eq, value },
         });
         Filter::And(parts.chain([also]).collect())
     }
+}
+
+/// Joins the groups whose errors have the same form today: an earlier version has kept addresses in them. The largest comes first.
+fn by_form(groups: Vec<Counted>) -> Vec<Counted> {
+    let (mut joined, mut places) = (Vec::<Counted>::new(), BTreeMap::new());
+    for mut counted in groups {
+        let Group { workflow_type, problem, activity, error, count, .. } = counted.group.clone();
+        let form = prose::updated_fingerprint(&error);
+        let place = *places.entry((workflow_type, problem, activity, form.clone())).or_insert(joined.len());
+        if place == joined.len() {
+            (counted.group.error, counted.group.count) = (form, 0);
+            joined.push(counted);
+        }
+        joined[place].group.count += count;
+        joined[place].group.stored_errors.push(error);
+    }
+    for Counted { group, .. } in &mut joined {
+        group.stored_errors.sort();
+        if group.stored_errors == [group.error.as_str()] {
+            group.stored_errors.clear();
+        }
+    }
+    joined.sort_by_key(|counted| std::cmp::Reverse(counted.group.count));
+    joined
 }
 
 /// Puts the first group of each workflow type before the second group of any. Otherwise the order stays.
@@ -201,11 +234,15 @@ impl Around<'_> {
             ProblemKind::Failed => new_failures(WorkflowExecutionStatus::Failed).await,
             ProblemKind::TimedOut => new_failures(WorkflowExecutionStatus::TimedOut).await,
             ProblemKind::Schedules => self.schedules(server, max, schedules).await,
-            ProblemKind::UnreachableApps => self.unreachable_apps(max).await,
+            ProblemKind::StuckFunctions => {
+                let (apps, mut found) = (self.unreachable_apps(max).await?, self.function_problems(server, max).await?);
+                found.listed.splice(0..0, apps.listed);
+                Ok(Problems { is_complete: found.is_complete && apps.is_complete, ..found })
+            }
             ProblemKind::FailedFunctions => {
                 let status = WorkflowExecutionStatus::Failed;
                 let ended = Filter::And(vec![kind_is(Kind::FunctionRun), ended(status)]);
-                let say = |group: &Group, (_, at)| problem::new_function_failure(group, at);
+                let say = problem::new_function_failure;
                 let mut found = self.new_failures(status, ended, server.now, max, say).await?;
                 for Listed { workflow_type, problem } in &mut found.listed {
                     // The problems for too many errors speak of workflows.
@@ -255,13 +292,14 @@ impl Around<'_> {
         for Counted { group, values } in groups.iter().flatten() {
             if let Some((_, Value::Text(app))) = values.first() {
                 // The same function each time, because an alert is known by its page.
-                let function = apps.entry(app).or_insert(&group.workflow_type);
+                let (function, count) = apps.entry(app).or_insert((&group.workflow_type, 0));
                 *function = (&group.workflow_type).min(function);
+                *count += group.count;
             }
         }
-        let listed = apps.iter().take(max + 1).map(|(app, function_id)| Listed {
+        let listed = apps.iter().take(max + 1).map(|(app, (function_id, count))| Listed {
             workflow_type: String::new(),
-            problem: problem::unreachable_app(app, function_id),
+            problem: problem::unreachable_app(app, function_id, *count),
         });
         let is_complete = groups.is_some() && apps.len() <= max;
         Ok(Problems { listed: listed.collect(), is_complete, changes_at: None })
@@ -293,10 +331,10 @@ impl Around<'_> {
 
     /// Workflows with the same error, in the order of [`take_turns`]. If the store refuses so many groups, the workflows with the
     /// most different errors come as coarser problems instead, so that they do not hide the others.
-    async fn groups(self, filter: Filter) -> Result<(Vec<Counted>, Problems), WireError> {
+    pub(super) async fn groups(self, filter: Filter) -> Result<(Vec<Counted>, Problems), WireError> {
         let by_error = columns();
         if let Some(groups) = self.count_by(&filter, &by_error).await? {
-            return Ok((take_turns(groups), Problems { is_complete: true, ..Problems::default() }));
+            return Ok((take_turns(by_form(groups)), Problems { is_complete: true, ..Problems::default() }));
         }
         let [by_activity @ .., _] = &by_error;
         let (mut groups, mut problems) = (Vec::new(), Problems::default());
@@ -307,14 +345,13 @@ impl Around<'_> {
                     _ => problems.push(&counted.group, problem::many_errors(&counted.group)),
                 }
             }
-            groups.sort_by_key(|counted| std::cmp::Reverse(counted.group.count));
         } else {
             let coarse = self.count_by(&filter, &[attribute(PROBLEM)]).await?;
             for counted in coarse.iter().flatten() {
                 problems.push(&counted.group, problem::many_types(&counted.group));
             }
         }
-        Ok((take_turns(groups), problems))
+        Ok((take_turns(by_form(groups)), problems))
     }
 
     /// The largest groups first. `None` if the store refuses so many.
@@ -367,7 +404,7 @@ impl Around<'_> {
     }
 
     /// The first workflow by a time, and this time.
-    async fn first(
+    pub(super) async fn first(
         self,
         filter: Filter,
         by: Column,

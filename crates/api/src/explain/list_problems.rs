@@ -1,13 +1,15 @@
 //! ListProblems: the worst of what [`crate::diagnosis::problem_search`] finds.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use access::Credential;
-use engine::explain::problem;
+use engine::explain::{Surroundings, problem};
 use node::visibility::{open, stuck};
-use proto::steadfast::api::v1::{ListProblemsRequest, ListProblemsResponse, Problem};
+use proto::steadfast::api::v1::{Level, ListProblemsRequest, ListProblemsResponse, Problem};
 use store::Filter;
 
+use crate::diagnosis::functions::function_counts;
 use crate::diagnosis::problem_search::{ProblemKind, unserved_problems};
 use crate::diagnosis::surroundings::{Around, Inquiry};
 use crate::{Call, Caller, Metadata, WireError};
@@ -16,6 +18,8 @@ use crate::{Call, Caller, Metadata, WireError};
 const LISTED_MAX: usize = 10;
 /// How many task queues without a worker are listed, those where the most executions wait first.
 const QUEUES_MAX: usize = 100;
+/// How many problems of open function runs are listed.
+const FUNCTIONS_MAX: usize = 30;
 /// How many schedules are explained.
 const SCHEDULES_MAX: usize = 50;
 
@@ -42,35 +46,28 @@ impl Around<'_> {
         let mut problems: Vec<Problem> =
             server.fault.iter().map(|fault| problem::server(fault)).collect();
         let server = &server;
-        let search = |kind, max| async move {
-            let found = self.search(kind, server, max, &BTreeSet::new()).await?;
-            let mut listed: Vec<_> = found.listed.into_iter().map(|it| it.problem).collect();
-            let more = listed.get(max).map(problem::more);
-            listed.truncate(max);
-            listed.sort_by_key(|problem| std::cmp::Reverse(problem.count));
-            listed.extend(more);
-            Ok::<_, WireError>(listed)
-        };
+        let search = |kind, max| self.worst(kind, server, max);
         let (stuck_ones, failed, timed_out) = tokio::join!(
             search(ProblemKind::Stuck, LISTED_MAX),
             search(ProblemKind::Failed, LISTED_MAX),
             search(ProblemKind::TimedOut, LISTED_MAX),
         );
-        let (mut unserved, waiting_count) = unserved_problems(
+        let (unserved, waiting_count) = unserved_problems(
             &self.frontend.node,
             &self.inquiry.survey,
             self.namespace.id,
             server.now,
         )
         .await;
-        unserved.truncate(QUEUES_MAX);
+        let unserved = unserved.into_iter().take(QUEUES_MAX);
+        let (unserved, behind_jobs): (Vec<_>, Vec<_>) = unserved.partition(|it| it.job_queue.is_empty());
         let schedules = search(ProblemKind::Schedules, SCHEDULES_MAX).await;
-        let job_queues = search(ProblemKind::JobQueues, QUEUES_MAX).await;
-        let apps = search(ProblemKind::UnreachableApps, LISTED_MAX).await;
+        let job_queues = self.job_queues_with(behind_jobs, server).await;
+        let stuck_functions = search(ProblemKind::StuckFunctions, FUNCTIONS_MAX).await;
         let functions = search(ProblemKind::FailedFunctions, LISTED_MAX).await;
         let mut failure = None;
         for found in
-            [stuck_ones, Ok(unserved), job_queues, apps, failed, timed_out, functions, schedules]
+            [stuck_ones, Ok(unserved), job_queues, stuck_functions, failed, timed_out, functions, schedules]
         {
             match found {
                 Ok(found) => problems.extend(found),
@@ -85,6 +82,8 @@ impl Around<'_> {
             let namespace = &self.namespace.name;
             tracing::warn!(%namespace, error = error.message, "some problems are not listed");
         }
+        problems.sort_by_key(|problem| problem.level() == Level::Info);
+        let (running_function_count, stuck_function_count) = function_counts(&self.frontend.node, self.namespace.id).await?;
         let running_count = self.count(open()).await?;
         let stuck_count =
             match self.frontend.node.unserved().stuck(self.namespace.id).await.for_count() {
@@ -93,7 +92,31 @@ impl Around<'_> {
                 Err(_) => (self.count(stuck()).await? + waiting_count).min(running_count),
             };
         let search_time = Some(server.now.to_proto());
-        Ok(ListProblemsResponse { problems, running_count, stuck_count, search_time })
+        Ok(ListProblemsResponse { problems, running_count, stuck_count, search_time, running_function_count, stuck_function_count })
+    }
+
+    /// The worst problems of one kind. A last one says if there are more.
+    async fn worst(self, kind: ProblemKind, server: &Surroundings, max: usize) -> Result<Vec<Problem>, WireError> {
+        let found = self.search(kind, server, max, &BTreeSet::new()).await?;
+        let mut listed: Vec<_> = found.listed.into_iter().map(|it| it.problem).collect();
+        listed.sort_by_key(|problem| Reverse(problem.level));
+        let more = listed.get(max).map(problem::more);
+        listed.truncate(max);
+        listed.sort_by_key(|problem| Reverse((problem.level, problem.count)));
+        listed.extend(more);
+        Ok(listed)
+    }
+
+    /// The problems of job queues, with those of the workflows that wait for their jobs.
+    async fn job_queues_with(self, behind_jobs: Vec<Problem>, server: &Surroundings) -> Result<Vec<Problem>, WireError> {
+        let mut problems = self.worst(ProblemKind::JobQueues, server, QUEUES_MAX).await?;
+        for waiting in behind_jobs {
+            let example = waiting.example.clone().unwrap_or_default();
+            let asked = vec![(example.workflow_id.as_str(), example.run_id.parse().ok(), false)];
+            let why = self.workflows(asked, server, 1).await.pop().and_then(Result::ok);
+            problem::with_cause(waiting, why, &mut problems);
+        }
+        Ok(problems)
     }
 
     async fn count(self, filter: Filter) -> Result<i64, WireError> {
@@ -216,6 +239,13 @@ mod tests {
         let known = twice.clone().chain(twice).chain([failure("Order", 99)]);
         let new = sentences(known.collect(), 2 * LISTED_MAX).await;
         assert_eq!(new, ["1 Order workflow failed with an error not seen before: error 99."]);
+    }
+
+    #[tokio::test]
+    async fn errors_that_an_earlier_version_has_stored_with_addresses_are_one_problem() {
+        let errors = ["no mailbox ann@example.com", "no mailbox bob@example.com", "no mailbox #", "it's full"];
+        let (_, env) = with_failures(errors.map(|it| ("Mail".to_owned(), it.to_owned())).into()).await;
+        assert_eq!(counts(&env).await.unwrap(), [3, 1]);
     }
 
     #[tokio::test]

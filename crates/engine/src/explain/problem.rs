@@ -1,17 +1,19 @@
 //! Problems that several executions share, in one sentence each: what needs attention in a namespace.
 
+mod other_kinds;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use prose::counted;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem, Reason};
-use proto::steadfast::jobs::v1::Queue;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use uuid::Uuid;
 
-use super::around::{Surroundings, ready_count};
-use super::words::{Target, Words, job_queue_link, say};
+pub use self::other_kinds::{many_function_failures, new_function_failure, unreachable_app, waiting_for_jobs, with_cause};
+use super::around::Surroundings;
+use super::words::{Target, Words, say};
 use crate::routing::deployment::Version;
 use crate::routing::matching::{Departure, Presence, PresentWorker};
 use crate::search::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, PROBLEM_QUEUE};
@@ -39,12 +41,23 @@ pub struct Group {
     pub problem: String,
     pub activity: String,
     pub error: String,
+    /// Set if an earlier version has stored `error` in other forms: all stored values.
+    pub stored_errors: Vec<String>,
     pub count: u64,
 }
 
 impl Group {
     /// A filter that finds these workflows.
     pub fn query(&self) -> String {
+        if self.stored_errors.is_empty() {
+            return self.query_by_form();
+        }
+        let values = Vec::from_iter(self.stored_errors.iter().map(|error| quoted(error))).join(", ");
+        let by_form = format!("{PROBLEM_ERROR} = {}", quoted(&self.error));
+        self.query_by_form().replacen(&by_form, &format!("{PROBLEM_ERROR} IN ({values})"), 1)
+    }
+
+    fn query_by_form(&self) -> String {
         self.query_by(&[
             (PROBLEM, &self.problem),
             (PROBLEM_ACTIVITY, &self.activity),
@@ -83,6 +96,23 @@ impl Group {
         let all = (1..).map_while(|number| Reason::try_from(number).ok());
         all.into_iter().find(is).unwrap_or_default()
     }
+}
+
+/// A filter of [`Group::query`], also one of an earlier version, with today's form of its error. It stays the same while
+/// workflows with other stored forms come and go. `None` if the filter names no error.
+pub fn query_with_form(query: &str) -> Option<String> {
+    let (before, rest) = query.split_once(&format!(" AND {PROBLEM_ERROR} "))?;
+    let mut literal = rest.strip_prefix("= '").or_else(|| rest.strip_prefix("IN ('"))?.chars();
+    let mut error = String::new();
+    loop {
+        match literal.next()? {
+            '\'' => break,
+            '\\' => error.push(literal.next()?),
+            other => error.push(other),
+        }
+    }
+    let (form, status) = (quoted(&prose::updated_fingerprint(&error)), rest.rsplit_once(" AND ")?.1);
+    Some(format!("{before} AND {PROBLEM_ERROR} = {form} AND {status}"))
 }
 
 /// A text as a value in a filter.
@@ -193,6 +223,12 @@ pub fn many_types(group: &Group) -> Problem {
 
 /// Ends a list that has no room for `next` and the problems after it. Its count is 0, because the search has stopped there.
 pub fn more(next: &Problem) -> Problem {
+    if !next.job_queue.is_empty() || !next.function_id.is_empty() {
+        let what = if next.job_queue.is_empty() { "functions" } else { "job queues" };
+        let rest = if next.level() == Level::Info { "hold work back" } else { "have problems" };
+        let sentence = Some(say(&format!("More {what} {rest}.")).strong().end());
+        return Problem { level: next.level, sentence, ..Problem::default() };
+    }
     let (query, rest) = match next.reason() {
         Reason::Failed => {
             ("ExecutionStatus = 'Failed'", " have failed with errors not seen before.")
@@ -399,83 +435,6 @@ pub fn schedule(schedule_id: &str, why: &Explanation) -> Option<Problem> {
         schedule_id: schedule_id.to_owned(),
         ..Problem::default()
     })
-}
-
-/// A job queue that has no worker. `why` is its explanation.
-pub fn job_queue(queue: &Queue, why: &Explanation) -> Option<Problem> {
-    let since = why.since.filter(|_| why.reason() == Reason::NoJobWorker)?;
-    // Delayed jobs that are due do not count as waiting yet.
-    let count = ready_count(queue).max(1);
-    let waits = if count == 1 {
-        "1 job is waiting.".to_owned()
-    } else {
-        format!("{count} jobs are waiting.")
-    };
-    let sentence = say("No worker")
-        .strong()
-        .text(" is connected to the job queue ")
-        .words(job_queue_link(&queue.name));
-    Some(Problem {
-        level: Level::Warning.into(),
-        reason: why.reason,
-        sentence: Some(sentence.text(format!("; {waits}")).end()),
-        detail: Some(
-            say("Since ")
-                .time(Timestamp::from_proto(&since))
-                .text(". Jobs run as soon as a worker starts.")
-                .end(),
-        ),
-        count: count.try_into().unwrap_or(i64::MAX),
-        since: Some(since),
-        job_queue: queue.name.clone(),
-        ..Problem::default()
-    })
-}
-
-/// An app that the server cannot reach. `function_id` is one of its functions that has a run.
-pub fn unreachable_app(app: &str, function_id: &str) -> Problem {
-    Problem {
-        level: Level::Warning.into(),
-        reason: Reason::AppUnreachable.into(),
-        sentence: Some(say("The server cannot reach the app ").code(app).strong().text(".").end()),
-        detail: Some(say("Its runs wait, and go on as soon as it answers.").end()),
-        count: 1,
-        function_id: function_id.to_owned(),
-        ..Problem::default()
-    }
-}
-
-/// Runs of a function that failed with an error that none had before, first at `at`. The function is the group's type.
-pub fn new_function_failure(group: &Group, at: Timestamp) -> Problem {
-    let count = usize::try_from(group.count).unwrap_or(usize::MAX);
-    let sentence =
-        say(&format!("{} of ", counted(count, "run"))).code(&group.workflow_type).strong();
-    let sentence = sentence.text(" failed with an error not seen before: ").code(&group.error);
-    Problem {
-        level: Level::Error.into(),
-        reason: Reason::FunctionFails.into(),
-        sentence: Some(sentence.text(".").end()),
-        detail: Some(say("First at ").time(at).text(".").end()),
-        count: i64::try_from(group.count).unwrap_or(i64::MAX),
-        since: Some(at.to_proto()),
-        function_id: group.workflow_type.clone(),
-        ..Problem::default()
-    }
-}
-
-/// Runs of a function that failed with too many different errors to name. Without `function_id`, they are of many functions.
-pub fn many_function_failures(function_id: &str, count: i64) -> Problem {
-    let runs = say(&format!("{} of ", counted(count, "run")));
-    let runs =
-        if function_id.is_empty() { runs.text("many functions") } else { runs.code(function_id) };
-    Problem {
-        level: Level::Error.into(),
-        reason: Reason::FunctionFails.into(),
-        sentence: Some(runs.strong().text(" failed with many different errors.").end()),
-        count,
-        function_id: function_id.to_owned(),
-        ..Problem::default()
-    }
 }
 
 /// The server accepts no changes.

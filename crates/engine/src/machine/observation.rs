@@ -39,6 +39,15 @@ pub enum Observation {
     },
     /// This many times of a schedule had this result.
     Schedule(ActionResult, u64),
+    /// So many jobs have completed, and so many have failed for good.
+    JobsEnded {
+        completed: u32,
+        failed: u32,
+    },
+    /// The run of a function has completed or failed.
+    FunctionRunEnded {
+        has_failed: bool,
+    },
 }
 
 /// What tells the runs of a namespace apart when they are counted.

@@ -18,7 +18,7 @@ pub(crate) mod rules;
 use bytes::Bytes;
 
 pub use self::cache::{FoundRows, RowQuery};
-use crate::machine::{Envelope, MessageAnswer};
+use crate::machine::{Envelope, MessageAnswer, Observation};
 use crate::values::time::Timestamp;
 
 /// The number of a request at its row owner. Earlier requests have smaller ones.
@@ -61,22 +61,24 @@ pub struct Advanced<A> {
     pub answers: Vec<(Ticket, A)>,
     /// To send when all writes so far are durable.
     pub messages: Vec<Envelope>,
+    /// To count when all writes so far are durable.
+    pub observations: Vec<Observation>,
     /// Rows to read. Their results go to [`RowOwner::rows_read`].
     pub reads: Option<Vec<RowQuery>>,
 }
 
 impl<A> Default for Advanced<A> {
     fn default() -> Self {
-        let (writes, writers, answers, messages, reads) = Default::default();
-        Self { writes, writers, answers, messages, reads }
+        let (writes, writers, answers, messages, observations, reads) = Default::default();
+        Self { writes, writers, answers, messages, observations, reads }
     }
 }
 
 impl<A> Advanced<A> {
     pub(crate) fn map<B>(self, convert: impl Fn(A) -> B) -> Advanced<B> {
-        let Self { writes, writers, answers, messages, reads } = self;
+        let Self { writes, writers, answers, messages, observations, reads } = self;
         let answers =
             answers.into_iter().map(|(ticket, answer)| (ticket, convert(answer))).collect();
-        Advanced { writes, writers, answers, messages, reads }
+        Advanced { writes, writers, answers, messages, observations, reads }
     }
 }

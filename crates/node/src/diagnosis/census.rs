@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::error::WireError;
 use base::hash::HashMap;
 use base::sync::{Mutex, lock};
 use engine::Namespace;
@@ -16,13 +17,13 @@ use engine::search::search_attributes::PROBLEM;
 use engine::values::time::Timestamp;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 use store::{Column, Filter, SearchAttributeType, StoreError, Value};
-use telemetry::metrics::{Exposition, Labels, OTHER, ROWS_MAX, expose_job_queues, names};
+use telemetry::metrics::{Exposition, Labels, OTHER, ROWS_MAX, expose_job_queues, expose_problems, names};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
+use super::diagnostician::Diagnosed;
 use crate::Node;
 use crate::peers::{LEADER_SHARD, Peers};
-use crate::shard::CallError;
 use crate::visibility::{closed_recently, count_groups, kind_is, open, stuck};
 
 /// A count is fresh for so many times longer than it took. So scrapes use at most a fiftieth of a core for it.
@@ -33,6 +34,8 @@ const FRESH_MAX: Duration = Duration::from_secs(5 * 60);
 const PATIENCE: Duration = Duration::from_secs(1);
 /// The problem of workflows that wait for a worker, or whose worker is gone. The store has no value for it.
 const NO_WORKER: &str = "NoWorker";
+/// The same for those that wait for a job which is stuck.
+const JOB_STUCK: &str = "JobStuck";
 
 #[derive(Default)]
 pub(crate) struct Census {
@@ -52,6 +55,7 @@ struct OfNamespace {
     /// With the time at which they were described.
     job_queues: (Vec<Queue>, Timestamp),
     functions: Functions,
+    diagnosed: Diagnosed,
 }
 
 /// For each function, its open runs and those that have failed lately.
@@ -94,7 +98,7 @@ impl Node {
             let counted = match self.count_namespace(namespace).await {
                 Ok(counted) => Some(Arc::new(counted)),
                 Err(error) => {
-                    tracing::debug!(namespace = %namespace.name, %error, "workflows and jobs are not counted");
+                    tracing::debug!(namespace = %namespace.name, error = error.message, "workflows and jobs are not counted");
                     // Its age shows that it is old. Without it, alerts would end although nothing is better.
                     before.0.get(&namespace.id).cloned()
                 }
@@ -104,11 +108,15 @@ impl Node {
         *lock(&self.census.latest) = Arc::new(Counted(all));
     }
 
-    async fn count_namespace(&self, namespace: &Arc<Namespace>) -> Result<OfNamespace, CallError> {
+    async fn count_namespace(&self, namespace: &Arc<Namespace>) -> Result<OfNamespace, WireError> {
         let (types, now) = (self.count_types(namespace.id).await?, self.clock.now());
         let job_queues = (self.shards.all_job_queues(namespace, now).await?, now);
         let functions = self.count_functions(namespace.id).await?;
-        Ok(OfNamespace { functions, ..OfNamespace::new(types, job_queues) })
+        let diagnosed = match self.diagnostician.get() {
+            Some(diagnostician) => diagnostician.jobs_and_functions(namespace.id).await?,
+            None => Diagnosed::default(),
+        };
+        Ok(OfNamespace { functions, diagnosed, ..OfNamespace::new(types, job_queues) })
     }
 
     async fn count_functions(&self, namespace: Uuid) -> Result<Functions, StoreError> {
@@ -142,12 +150,19 @@ impl Node {
         }
         let problem = Column::Attribute(PROBLEM.into(), SearchAttributeType::Keyword);
         let by_problem = [Column::WorkflowType, problem];
-        let found = self.unserved().stuck(namespace).await;
+        let (found, behind_jobs) = self.unserved().stuck_and_behind_jobs(namespace).await;
+        let mut parts = vec![(found.filter.clone(), NO_WORKER)];
+        if let Some(behind_jobs) = behind_jobs {
+            let others = Filter::And(vec![found.filter.clone(), Filter::Not(Box::new(behind_jobs.clone()))]);
+            parts = vec![(others, NO_WORKER), (behind_jobs, JOB_STUCK)];
+        }
         let mut found_count = 0;
-        for (values, count) in self.groups(namespace, &found.filter, &by_problem).await? {
-            let problem = text(values.get(1)).unwrap_or(NO_WORKER).to_owned();
-            *types.entry(name(&values)).or_default().stuck.entry(problem).or_default() += count;
-            found_count += count;
+        for (filter, unstored) in parts {
+            for (values, count) in self.groups(namespace, &filter, &by_problem).await? {
+                let problem = text(values.get(1)).unwrap_or(unstored).to_owned();
+                *types.entry(name(&values)).or_default().stuck.entry(problem).or_default() += count;
+                found_count += count;
+            }
         }
         // A filter names only some thousand workflows that wait for a worker. The types of the others are not known.
         let mut unnamed = 0;
@@ -201,7 +216,7 @@ impl OfNamespace {
         }
         types.push((OTHER.to_owned(), other));
         types.shrink_to_fit();
-        Self { at: Instant::now(), types, job_queues, functions: Functions::new() }
+        Self { at: Instant::now(), types, job_queues, functions: Functions::new(), diagnosed: Diagnosed::default() }
     }
 }
 
@@ -211,6 +226,8 @@ impl Counted {
         let labels = Labels::namespace(&namespace.name);
         out.at_least(&names::WORKFLOW_COUNTS_AGE, &labels, counted.at.elapsed().as_secs_f64());
         expose_job_queues(&counted.job_queues.0, counted.job_queues.1, &labels, out);
+        expose_problems(&counted.diagnosed.problems, &labels, out);
+        out.count(&names::FUNCTION_RUNS_STUCK, &labels, counted.diagnosed.stuck_function_runs);
         for (id, [open, failed]) in &counted.functions {
             let labels = labels.with("function", id);
             out.count(&names::FUNCTION_RUNS_OPEN, &labels, *open);

@@ -4,14 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use base::error::WireError;
 use base::hash::{HashMap, HashSet};
 use engine::execution::Kind;
+use engine::explain::AwaitedJob;
 use engine::explain::problem::LostAttempts;
 use engine::values::time::Timestamp;
 use prost::Message;
+use proto::task_queue_of;
 use store::ExecutionKey;
 use uuid::Uuid;
 
+use super::diagnostician::Diagnostician;
 use crate::matching::{Matching, Part, QueueKind, Survey};
 use crate::peers;
 use crate::peers::{PeerRequest, id_of};
@@ -34,6 +38,9 @@ pub struct AskStranded {
     /// How many workflows to name in total. If it is not set, all executions are counted, and none is named.
     #[prost(uint64, optional, tag = "3")]
     pub(crate) named_max: Option<u64>,
+    /// Whether the workflows that wait for stuck jobs count as lost. An earlier version would take them for lost attempts.
+    #[prost(bool, tag = "4")]
+    pub(crate) with_jobs: bool,
 }
 
 /// The parts of a task queue where tasks wait and no worker is there for them.
@@ -119,7 +126,7 @@ struct LostWorkflow {
     workflow_id: String,
 }
 
-/// The workflows with an activity whose worker is gone, by the activity's task queue.
+/// The workflows with an activity whose worker is gone, or whose job is stuck, by the activity's task queue.
 pub(crate) type Lost = BTreeMap<Arc<str>, LostAttempts>;
 
 /// Those of this node's shards.
@@ -154,6 +161,32 @@ pub(crate) async fn lost(attempts: &RunningAttempts, survey: &Survey, namespace:
         }
     }
     lost
+}
+
+/// Adds the workflows of this node's shards whose jobs are stuck.
+pub(crate) async fn add_stuck_jobs(lost: &mut Lost, attempts: &RunningAttempts, diagnostician: &dyn Diagnostician, namespace: Uuid) -> Result<(), WireError> {
+    let mut by_queue = BTreeMap::<String, Vec<(ExecutionKey, AwaitedJob)>>::new();
+    for (key, job) in attempts.awaited_jobs(namespace) {
+        by_queue.entry(job.queue.clone()).or_default().push((key, job));
+    }
+    for (queue, mut jobs) in by_queue {
+        jobs.sort_unstable_by_key(|(_, job)| job.since);
+        let asked = Vec::from_iter(jobs.iter().take(LISTED_MAX).map(|(key, job)| (job.id(key.run_id), job.is_taken)));
+        let stuck: HashSet<_> = diagnostician.stuck_jobs(namespace, &queue, &asked).await?.into_iter().collect();
+        // If no worker takes any of the oldest jobs, none takes the later ones.
+        let mut untaken = asked.iter().filter(|(_, is_taken)| !is_taken).peekable();
+        let holds_all = untaken.peek().is_some() && untaken.all(|(id, _)| stuck.contains(id));
+        let mut waiting = LostAttempts::default();
+        for (index, (key, job)) in jobs.into_iter().enumerate() {
+            if asked.get(index).map_or(holds_all && !job.is_taken, |(id, _)| stuck.contains(id)) {
+                waiting.workflows.entry(key.run_id).or_insert((job.since, key.id));
+            }
+        }
+        if !waiting.workflows.is_empty() {
+            lost.insert(task_queue_of(&queue).into(), waiting);
+        }
+    }
+    Ok(())
 }
 
 impl Stranded {

@@ -1,4 +1,4 @@
-//! Workflows that are stuck without a worker: none takes their task, or the one that has taken it is gone. Nothing is
+//! Workflows that are stuck without a worker: none takes their task, the one that has taken it is gone, or their job is stuck. Nothing is
 //! written when this happens, so the store does not know these workflows.
 
 use std::borrow::Cow;
@@ -14,9 +14,11 @@ use engine::routing::deployment::Version;
 use engine::routing::matching::Presence;
 use engine::search::search_attributes::{PROBLEM_QUEUE, STUCK};
 use engine::values::time::Timestamp;
+use proto::job_queue;
 use store::{Column, Filter, RowValue, VALUES_MAX, Value};
 use uuid::Uuid;
 
+use super::diagnostician::DiagnosticianSlot;
 use super::stranded;
 use super::stranded::{
     AskStranded, InQueue, LISTED_MAX, Lost, Stranded, UnservedParts, insert_up_to,
@@ -34,6 +36,7 @@ const QUEUES_MAX: usize = 1000;
 pub struct Unserved {
     matching: Matching,
     attempts: RunningAttempts,
+    diagnostician: DiagnosticianSlot,
     started: Timestamp,
 }
 
@@ -61,7 +64,7 @@ pub struct Counted {
     /// The task queues without a worker, those with the longest wait first. Each with the number of workflows and of standalone
     /// activities that wait there.
     pub queues: Vec<(UnservedQueue, (usize, usize))>,
-    /// The workflows with an activity whose worker is gone, by the activity's task queue.
+    /// The workflows with an activity whose worker is gone or whose job is stuck, by the activity's task queue.
     pub lost: BTreeMap<Arc<str>, LostAttempts>,
     /// The workflows of both.
     pub workflows: usize,
@@ -69,7 +72,7 @@ pub struct Counted {
 
 impl Node {
     pub fn unserved(&self) -> Unserved {
-        Unserved::new(&self.shards, &self.matching, self.started)
+        Unserved::new(&self.shards, &self.matching, &self.diagnostician, self.started)
     }
 
     /// A survey that has asked no other node yet.
@@ -80,8 +83,18 @@ impl Node {
 
 impl Unserved {
     /// `started` is when the node started.
-    pub(crate) fn new(shards: &Shards, matching: &Matching, started: Timestamp) -> Self {
-        Self { matching: matching.clone(), attempts: shards.running_attempts().clone(), started }
+    pub(crate) fn new(shards: &Shards, matching: &Matching, diagnostician: &DiagnosticianSlot, started: Timestamp) -> Self {
+        let (attempts, diagnostician) = (shards.running_attempts().clone(), Arc::clone(diagnostician));
+        Self { matching: matching.clone(), attempts, diagnostician, started }
+    }
+
+    /// This node's share, and whether it is complete.
+    async fn lost(&self, survey: &Survey, request: &AskStranded) -> (Lost, bool) {
+        let namespace = id_of(&request.namespace);
+        let mut lost = stranded::lost(&self.attempts, survey, namespace).await;
+        let Some(diagnostician) = self.diagnostician.get().filter(|_| request.with_jobs) else { return (lost, true) };
+        let added = stranded::add_stuck_jobs(&mut lost, &self.attempts, diagnostician.as_ref(), namespace).await;
+        (lost, added.is_ok())
     }
 
     fn survey(&self) -> Survey {
@@ -115,15 +128,14 @@ impl Unserved {
         let (queues, parts): (Vec<_>, _) =
             chosen.filter_map(|(name, kinds)| judge.unserved(name, kinds)).unzip();
         let named_max = named_max.map(|max| max as u64);
-        let request = AskStranded { namespace: namespace.into(), queues: parts, named_max };
-        let (lost, remote) =
-            tokio::join!(stranded::lost(&self.attempts, survey, namespace), survey.ask(&request));
+        let request = AskStranded { namespace: namespace.into(), queues: parts, named_max, with_jobs: true };
+        let ((lost, has_all_lost), remote) = tokio::join!(self.lost(survey, &request), survey.ask(&request));
         let local = Stranded::find(&self.matching, &request, &lost);
         let mut found = Found {
             queues: queues.into_iter().zip(local.queues).collect(),
             lost,
             workflow_count: local.workflow_count as usize,
-            is_complete,
+            is_complete: is_complete && has_all_lost,
         };
         remote.into_iter().for_each(|share| found.add(share));
         found
@@ -131,16 +143,26 @@ impl Unserved {
 
     /// Answers a peer.
     pub async fn report(self, request: AskStranded) -> Stranded {
-        let lost = stranded::lost(&self.attempts, &self.survey(), id_of(&request.namespace)).await;
-        Stranded::find(&self.matching, &request, &lost).with(lost)
+        let (lost, is_complete) = self.lost(&self.survey(), &request).await;
+        let mut share = Stranded::find(&self.matching, &request, &lost).with(lost);
+        share.is_cut |= !is_complete;
+        share
     }
 
     /// Workflows that do not progress by themselves, for whatever reason.
     pub async fn stuck(&self, namespace: Uuid) -> Resolved {
+        self.stuck_and_behind_jobs(namespace).await.0
+    }
+
+    /// As [`Self::stuck`], with a filter for those of them that wait for a job, if any does.
+    pub(super) async fn stuck_and_behind_jobs(&self, namespace: Uuid) -> (Resolved, Option<Filter>) {
         let found = self.find(&self.survey(), namespace, &|_| true, Some(LISTED_MAX)).await;
+        let is_of_jobs = |queue: &str| job_queue(queue).is_some();
+        let has_jobs = found.lost.keys().any(|queue| is_of_jobs(queue));
         let waiting = Waiting::new(found);
         let filter = waiting.stuck();
-        Resolved { filter, is_complete: waiting.is_complete.get() }
+        let stuck = Resolved { filter, is_complete: waiting.is_complete.get() };
+        (stuck, has_jobs.then(|| waiting.within(&is_of_jobs)))
     }
 
     /// Puts the ids of workflows in the place of the attributes that are not stored: [`STUCK`] and [`PROBLEM_QUEUE`].

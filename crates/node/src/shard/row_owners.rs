@@ -179,7 +179,7 @@ impl Shard {
             cell.state.advance(&mut now, commits, &is_gone, surroundings)
         }));
         self.steps.used(&now);
-        let Ok(Advanced { writes, writers, answers, messages, reads }) = advanced else {
+        let Ok(Advanced { writes, writers, answers, messages, observations, reads }) = advanced else {
             self.step_broke(run_id);
             return;
         };
@@ -208,13 +208,11 @@ impl Shard {
         }
         cell.row_work = Some(callers);
         let commit = cell.last_commit;
-        if !messages.is_empty() {
-            let send = Release::Effects(
-                cell.key.clone(),
-                messages.into_iter().map(Effect::Send).collect(),
-                None,
-            );
-            self.hold(commit, send);
+        let observed = observations.into_iter().map(Effect::Observe);
+        let effects: Vec<_> = messages.into_iter().map(Effect::Send).chain(observed).collect();
+        if !effects.is_empty() {
+            let release = Release::Effects(cell.key.clone(), effects, None);
+            self.hold(commit, release);
         }
         for (caller, answer) in answers {
             self.answer(commit, caller.answer, Ok(answer));

@@ -1,11 +1,11 @@
 //! The attempts of activities that are with workers now, also those of workflows that have left the cache. Nothing is written
-//! when a worker is killed, so only this list leads from a worker to its workflows.
+//! when a worker is killed, so only this list leads from a worker to its workflows. The same holds for the jobs that workflows wait for.
 
 use std::sync::Arc;
 
 use base::hash::HashMap;
 use base::sync::{Mutex, lock};
-use engine::explain::Attempt;
+use engine::explain::{Attempt, AwaitedJob};
 use store::ExecutionKey;
 use uuid::Uuid;
 
@@ -20,7 +20,7 @@ pub(crate) struct RunningAttempts(Arc<[ShardAttempts]>);
 #[derive(Clone, Default)]
 pub(super) struct ShardAttempts(Arc<Mutex<ByRun>>);
 
-type ByRun = HashMap<Uuid, (ExecutionKey, Vec<Attempt>)>;
+type ByRun = HashMap<Uuid, (ExecutionKey, Vec<Attempt>, Vec<AwaitedJob>)>;
 
 impl RunningAttempts {
     pub(super) fn new() -> Self {
@@ -40,10 +40,21 @@ impl RunningAttempts {
             let by_run = lock(&shard.0);
             by_run
                 .values()
-                .filter(|(key, _)| key.namespace == namespace)
-                .cloned()
+                .filter(|(key, attempts, _)| key.namespace == namespace && !attempts.is_empty())
+                .map(|(key, attempts, _)| (key.clone(), attempts.clone()))
                 .collect::<Vec<_>>()
         })
+    }
+
+    /// The jobs that the workflows of a namespace wait for, each with its workflow.
+    pub(crate) fn awaited_jobs(&self, namespace: Uuid) -> Vec<(ExecutionKey, AwaitedJob)> {
+        let mut all = Vec::new();
+        for shard in self.0.iter() {
+            for (key, _, jobs) in lock(&shard.0).values().filter(|(key, ..)| key.namespace == namespace) {
+                all.extend(jobs.iter().map(|job| (key.clone(), job.clone())));
+            }
+        }
+        all
     }
 }
 
@@ -51,11 +62,11 @@ impl ShardAttempts {
     /// Notes the attempts of a run that was loaded or has changed.
     pub(super) fn update(&self, cell: &Cell) {
         let Some(state) = cell.state.workflow() else { return };
-        let attempts = Attempt::running(state);
-        if attempts.is_empty() {
+        let (attempts, jobs) = (Attempt::running(state), AwaitedJob::of(state));
+        if attempts.is_empty() && jobs.is_empty() {
             self.remove(cell.key.run_id);
         } else {
-            lock(&self.0).insert(cell.key.run_id, (cell.key.clone(), attempts));
+            lock(&self.0).insert(cell.key.run_id, (cell.key.clone(), attempts, jobs));
         }
     }
 

@@ -36,9 +36,9 @@ pub(super) struct Alert {
 }
 
 impl Alert {
-    /// Whether it is about runs that have ended. Nobody can repair those, so the alert ends when it is no longer new.
+    /// Whether it is about runs or jobs that have ended. Some always fail, so the alert ends when their error is no longer new.
     pub(super) fn is_failure(&self) -> bool {
-        matches!(
+        self.reason == "JobsFailed" || matches!(
             self.source,
             Source::Store(
                 ProblemKind::Failed | ProblemKind::TimedOut | ProblemKind::FailedFunctions

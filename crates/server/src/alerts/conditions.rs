@@ -1,6 +1,6 @@
 //! Says which facts are alerts, and in which words (docs/operate/alerts.md#what-the-server-reports).
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use api::ProblemKind;
@@ -10,6 +10,7 @@ use engine::values::time::Timestamp;
 use jiff::tz::TimeZone;
 use net::tls::{CertificateKind, Validity};
 use node::cluster::problems;
+use percent_encoding::percent_decode_str;
 use prose::duration::rounded;
 use prose::{cut, size};
 use proto::steadfast::api::v1::{ClusterProblem, Level, Problem, Reason, Text, span};
@@ -38,7 +39,9 @@ pub(crate) fn reasons() -> Vec<String> {
     let of_server = [DISK_ALMOST_FULL, SERVER_ERRORS, CERTIFICATE_EXPIRES].map(str::to_owned);
     let fault = name(Reason::ServerRefusesWrites);
     let of_server = of_server.into_iter().chain(problems::REASONS.map(str::to_owned));
-    of_store.chain(of_queues.map(name)).chain([fault]).chain(of_server).collect()
+    let mut known = BTreeSet::new();
+    let all = of_store.chain(of_queues.map(name)).chain([fault]).chain(of_server);
+    all.filter(|reason| known.insert(reason.clone())).collect()
 }
 
 /// The reasons that a search of the store can find.
@@ -47,8 +50,10 @@ pub(super) fn reasons_of(kind: ProblemKind) -> Vec<String> {
         ProblemKind::Stuck => problem::open_problems().collect(),
         ProblemKind::Failed => vec![name(Reason::Failed)],
         ProblemKind::TimedOut => vec![name(Reason::TimedOut)],
-        ProblemKind::JobQueues => vec![name(Reason::NoJobWorker)],
-        ProblemKind::UnreachableApps => vec![name(Reason::AppUnreachable)],
+        ProblemKind::JobQueues => {
+            [Reason::NoJobWorker, Reason::JobWorkerGone, Reason::JobFails, Reason::JobsFailed, Reason::DeadFlow, Reason::ScheduleMissedRuns].map(name).into()
+        }
+        ProblemKind::StuckFunctions => [Reason::AppUnreachable, Reason::FunctionFails].map(name).into(),
         ProblemKind::FailedFunctions => vec![name(Reason::FunctionFails)],
         ProblemKind::Schedules => {
             [Reason::ScheduleMissedRuns, Reason::ScheduleActionFails, Reason::ScheduleExhausted]
@@ -79,8 +84,15 @@ pub(super) fn of_problem(
         ("", queue) => format!("task-queues/{}", segment(queue)),
         (schedule, _) => format!("schedules/{}", segment(schedule)),
     };
+    let id = match (source, problem.error.as_str()) {
+        // The failed runs of a function are one alert, whatever their errors.
+        (_, "") | (Source::Store(ProblemKind::FailedFunctions), _) => {
+            id_by_form(&reason, namespace, &page).unwrap_or_else(|| fingerprint(&[&reason, namespace, &page]))
+        }
+        (_, error) => fingerprint(&[&reason, namespace, &page, error]),
+    };
     Alert {
-        id: fingerprint(&[&reason, namespace, &page]),
+        id,
         reason,
         severity: if problem.level() == Level::Error { Severity::Error } else { Severity::Warning },
         namespace: Some(namespace.to_owned()),
@@ -94,9 +106,21 @@ pub(super) fn of_problem(
             true => format!("/namespaces/{}/{page}", segment(namespace)),
             false => format!("/namespaces/{}", segment(namespace)),
         },
-        runbook: Some(Runbook::for_problem(problem.reason()).name().to_owned()),
+        runbook: Some(Runbook::for_listed(problem).name().to_owned()),
         source,
     }
+}
+
+/// The id of an alert whose page lists the workflows with an error.
+fn id_by_form(reason: &str, namespace: &str, page: &str) -> Option<String> {
+    let query = percent_decode_str(page.split_once("workflows?query=")?.1).decode_utf8().ok()?;
+    let page = format!("workflows?query={}", segment(&problem::query_with_form(&query)?));
+    Some(fingerprint(&[reason, namespace, &page]))
+}
+
+/// The id that the cause of a stored alert has today, if an earlier version gave its error another form.
+pub(super) fn later_id(alert: &Alert) -> Option<String> {
+    id_by_form(&alert.reason, alert.namespace.as_ref()?, &alert.page).filter(|id| *id != alert.id)
 }
 
 /// The id of the alert that stands for the others of this namespace and reason.
@@ -297,6 +321,27 @@ mod tests {
         assert_eq!(alert("a", &"\\".repeat(PAGE_MAX), 1).page, "/namespaces/a");
         let hostile = shortened(&"\x1b\n".repeat(1000));
         assert!(hostile.chars().count() == TEXT_MAX + 1 && !hostile.contains(char::is_control));
+    }
+
+    #[test]
+    fn an_error_without_an_address_has_the_id_that_earlier_versions_gave_it() {
+        let group = Group { problem: "ActivityFails".to_owned(), error: "it's \\ AND gone".to_owned(), ..Group::default() };
+        let alert = of_problem("a", &problem::stuck(&group, None), Source::Store(ProblemKind::Stuck), ZERO);
+        let page = format!("workflows?query={}", segment(&group.query()));
+        assert_eq!(alert.id, fingerprint(&["ActivityFails", "a", &page]));
+        assert_eq!(later_id(&alert), None);
+    }
+
+    #[test]
+    fn each_error_of_a_job_queue_has_an_alert_and_earlier_versions_can_read_its_source() {
+        let id = |error: &str| {
+            let (job_queue, error) = ("mail".to_owned(), error.to_owned());
+            let problem = Problem { reason: Reason::JobsFailed.into(), job_queue, error, ..Problem::default() };
+            of_problem("a", &problem, Source::Store(ProblemKind::JobQueues), ZERO).id
+        };
+        assert_ne!(id("refused"), id("timed out"));
+        let stored = serde_json::to_string(&Source::Store(ProblemKind::StuckFunctions)).unwrap();
+        assert_eq!(stored, r#"{"Store":"UnreachableApps"}"#);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use engine::Namespace;
 use engine::values::time::Timestamp;
 use node::cluster::problems::{self, FENCE_COUNTS_FOR};
 use node::{Fault, Node};
-use proto::steadfast::api::v1::{DescribeClusterResponse, Replication};
+use proto::steadfast::api::v1::{DescribeClusterResponse, Level, Replication};
 use uuid::Uuid;
 
 use super::alert::{Alert, Source};
@@ -149,7 +149,9 @@ impl InNamespace {
                         self.schedules
                             .extend(listed.iter().map(|it| it.problem.schedule_id.clone()));
                     }
-                    let alerts = listed.into_iter().map(|it| Alert {
+                    // Limits and pauses work as designed.
+                    let listed = listed.into_iter().filter(|it| it.problem.level() != Level::Info);
+                    let alerts = listed.map(|it| Alert {
                         workflow_type: it.workflow_type,
                         ..conditions::of_problem(
                             &namespace.name,
@@ -180,7 +182,9 @@ async fn in_queues(
     now: Timestamp,
 ) -> Findings {
     let survey = frontend.node.survey();
-    let (problems, _) = unserved_problems(&frontend.node, &survey, namespace.id, now).await;
+    let (mut problems, _) = unserved_problems(&frontend.node, &survey, namespace.id, now).await;
+    // A job that keeps a workflow waiting has the alert of its queue.
+    problems.retain(|problem| problem.job_queue.is_empty());
     let alert = |problem| conditions::of_problem(&namespace.name, problem, Source::Queues, now);
     let mut alerts: Vec<_> = problems.iter().map(alert).collect();
     let reported: BTreeSet<_> = problems.iter().map(|it| it.task_queue.as_str()).collect();
@@ -340,8 +344,8 @@ mod tests {
         found.search_again(&env.frontend, THRESHOLDS, &["Failed".to_owned()]).await;
         assert_eq!(
             store.searches.load(SeqCst),
-            6,
-            "stuck, timed out, schedules, job queues, apps and functions, in `default`"
+            7,
+            "stuck, timed out, schedules, job queues, apps, and stuck and failed functions, in `default`"
         );
     }
 

@@ -142,6 +142,8 @@ impl Executions {
                 }
             }
             Observation::Schedule(result, count) => self.schedules.add(*result, *count),
+            // The metrics of jobs and functions come from the store.
+            Observation::JobsEnded { .. } | Observation::FunctionRunEnded { .. } => {}
         }
     }
 

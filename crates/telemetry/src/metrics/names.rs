@@ -104,8 +104,14 @@ metrics! {
         "Jobs that have completed, or have failed for good.";
     JOBS_WAITING: Gauge "steadfast_jobs_waiting_seconds"
         "Seconds for which jobs have waited without a worker taking any. It is 0 for a paused queue.";
+    JOB_PROBLEMS: Gauge "steadfast_job_problems"
+        "Jobs that the overview lists under a problem.";
 
     // Functions
+    FUNCTION_PROBLEMS: Gauge "steadfast_function_problems"
+        "Runs and events that the overview lists under a problem.";
+    FUNCTION_RUNS_STUCK: Gauge "steadfast_function_runs_stuck"
+        "Open runs that do not progress by themselves.";
     FUNCTION_RUNS_OPEN: Gauge "steadfast_function_runs_open"
         "Runs of a function that have not ended.";
     FUNCTION_RUNS_FAILED: Gauge "steadfast_function_runs_failed"

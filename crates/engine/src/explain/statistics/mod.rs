@@ -44,6 +44,10 @@ struct Point {
     failed: u32,
     stuck: u32,
     waits: Histogram,
+    jobs_completed: u32,
+    jobs_failed: u32,
+    function_runs_completed: u32,
+    function_runs_failed: u32,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -91,6 +95,18 @@ impl Hour {
         }
     }
 
+    pub fn jobs_ended(&mut self, completed: u32, failed: u32, now: Timestamp) {
+        let point = self.point(now);
+        point.jobs_completed = point.jobs_completed.saturating_add(completed);
+        point.jobs_failed = point.jobs_failed.saturating_add(failed);
+    }
+
+    pub fn function_run_ended(&mut self, has_failed: bool, now: Timestamp) {
+        let point = self.point(now);
+        point.function_runs_completed += u32::from(!has_failed);
+        point.function_runs_failed += u32::from(has_failed);
+    }
+
     /// A task went to a worker after it had waited for this time.
     pub fn task_left(&mut self, waited: Duration, now: Timestamp) {
         self.point(now).waits.add(waited);
@@ -121,6 +137,10 @@ impl Hour {
             failed: point.failed,
             stuck: point.stuck,
             waits: point.waits.to_counts(),
+            jobs_completed: point.jobs_completed,
+            jobs_failed: point.jobs_failed,
+            function_runs_completed: point.function_runs_completed,
+            function_runs_failed: point.function_runs_failed,
         });
         let types = self.types.iter().map(|(name, counts)| StoredType {
             name: (**name).to_owned(),
@@ -142,6 +162,10 @@ impl Hour {
             failed: point.failed,
             stuck: point.stuck,
             waits: Histogram::from_counts(&point.waits),
+            jobs_completed: point.jobs_completed,
+            jobs_failed: point.jobs_failed,
+            function_runs_completed: point.function_runs_completed,
+            function_runs_failed: point.function_runs_failed,
         });
         let types = types.into_iter().map(|stored| {
             let durations = Histogram::from_counts(&stored.durations);
@@ -176,6 +200,14 @@ struct StoredPoint {
     stuck: u32,
     #[prost(uint32, repeated, tag = "6")]
     waits: Vec<u32>,
+    #[prost(uint32, tag = "7")]
+    jobs_completed: u32,
+    #[prost(uint32, tag = "8")]
+    jobs_failed: u32,
+    #[prost(uint32, tag = "9")]
+    function_runs_completed: u32,
+    #[prost(uint32, tag = "10")]
+    function_runs_failed: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -64,6 +64,10 @@ impl Point {
         self.started = self.started.saturating_add(other.started);
         self.completed = self.completed.saturating_add(other.completed);
         self.failed = self.failed.saturating_add(other.failed);
+        self.jobs_completed = self.jobs_completed.saturating_add(other.jobs_completed);
+        self.jobs_failed = self.jobs_failed.saturating_add(other.jobs_failed);
+        self.function_runs_completed = self.function_runs_completed.saturating_add(other.function_runs_completed);
+        self.function_runs_failed = self.function_runs_failed.saturating_add(other.function_runs_failed);
         // Each server counts all stuck workflows of the namespace.
         self.stuck = self.stuck.max(other.stuck);
         self.waits.merge(&other.waits);
@@ -79,6 +83,10 @@ impl Point {
             stuck_count: self.stuck.into(),
             wait_p50: span(self.waits.quantile(0.5)),
             wait_p99: span(self.waits.quantile(0.99)),
+            jobs_completed_count: self.jobs_completed.into(),
+            jobs_failed_count: self.jobs_failed.into(),
+            function_runs_completed_count: self.function_runs_completed.into(),
+            function_runs_failed_count: self.function_runs_failed.into(),
         }
     }
 }
@@ -123,7 +131,9 @@ mod tests {
         hour.task_left(Duration::from_millis(10), at);
         hour.closed(status, "T", Duration::from_secs(1), at);
         hour.stuck(3);
-        hour
+        hour.jobs_ended(5, 1, at);
+        hour.function_run_ended(status == Status::Failed, at);
+        Hour::from_bytes(&hour.to_bytes()).unwrap()
     }
 
     #[test]
@@ -142,6 +152,9 @@ mod tests {
         });
         assert_eq!(counts.collect::<Vec<_>>(), [(1, 0, 0, 3), (2, 1, 1, 1)]);
         assert_eq!(shown.points[1].start_time, Some(now.to_proto()));
+        let last = shown.points[1];
+        assert_eq!((last.jobs_completed_count, last.jobs_failed_count), (10, 2));
+        assert_eq!((last.function_runs_completed_count, last.function_runs_failed_count), (1, 1));
         let types = shown.workflow_types.iter().map(|it| {
             (it.workflow_type.as_str(), it.running_count, it.closed_count, it.failed_count)
         });

@@ -146,6 +146,7 @@ impl Tracker {
         // A jump of the clock proves nothing about the time in between.
         let passed = self.observed.replace(now).map_or(Duration::ZERO, |last| now.since(last));
         let passed = passed.min(timing.interval() * 2);
+        self.keep_ids(&mut found);
         let mut must_store = self.known_failures.keep_new(&mut found, now);
         let mut present = BTreeSet::new();
         found.retain(|alert| present.insert(alert.id.clone()));
@@ -167,6 +168,20 @@ impl Tracker {
         };
         must_store |= self.miss(is_gone, passed, now, timing);
         must_store | self.forget(&present, now)
+    }
+
+    /// An alert that an earlier version has opened keeps its id, although its error has another form today.
+    fn keep_ids(&self, found: &mut [Alert]) {
+        let known = self.causes.values().filter_map(|it| Some((conditions::later_id(&it.alert)?, it)));
+        let mut known: Vec<_> = known.collect();
+        // Of several alerts that are one now, the last one in this order goes on.
+        known.sort_by_key(|(_, cause)| cause.state == State::Firing);
+        let earlier: BTreeMap<_, _> = known.into_iter().collect();
+        for alert in found.iter_mut().filter(|alert| !self.causes.contains_key(&alert.id)) {
+            if let Some(cause) = earlier.get(&alert.id) {
+                alert.id.clone_from(&cause.alert.id);
+            }
+        }
     }
 
     /// Separates the causes that get an alert of their own from those for which there is no room.

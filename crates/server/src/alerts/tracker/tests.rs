@@ -236,3 +236,29 @@ fn a_new_receiver_hears_only_of_what_fires() {
     let news = ["r", "new"].iter().filter_map(|key| world.tracker.news(key, world.now, TIMING));
     assert_eq!(counts(news.collect()), [[1, 0, 0]]);
 }
+
+#[test]
+fn an_alert_keeps_its_id_when_its_error_gets_another_form() {
+    use engine::explain::problem::{Group, stuck};
+
+    let alert = |error: &str, stored: &[&str]| {
+        let (problem, error) = ("ActivityFails".to_owned(), error.to_owned());
+        let stored_errors = stored.iter().map(|it| (*it).to_owned()).collect();
+        let problem = stuck(&Group { problem, error, stored_errors, ..Group::default() }, None);
+        conditions::of_problem("default", &problem, Source::Store(ProblemKind::Stuck), Timestamp(0))
+    };
+    let stored = "connect ECONNREFUSED 10.0.0.5:#";
+    let mut world = World::new();
+    assert_eq!(counts(world.pass(3, &[Alert { id: "old".to_owned(), ..alert(stored, &[]) }])), [[1, 0, 0]]);
+    world.restart();
+    assert_eq!(counts(world.pass(10, &[alert("connect ECONNREFUSED #", &[stored])])), NONE);
+    assert_eq!(counts(world.pass(10, &[alert("connect ECONNREFUSED #", &[])])), NONE);
+    assert_eq!(world.pass(3, &[])[0].resolved[0].id, "old");
+}
+
+#[test]
+fn jobs_that_fail_each_day_with_the_same_error_are_reported_once() {
+    let failed = Alert { reason: "JobsFailed".to_owned(), ..cause("a") };
+    let messages = counts(World::new().pass(72 * 60, &[failed]));
+    assert_eq!(messages, [[1, 0, 0], [0, 1, 0], [0, 0, 1]]);
+}
