@@ -9,6 +9,7 @@ use proto::steadfast::api::v1::{ListProblemsResponse, Problem, Reason};
 use crate::account::{READ, WRITE};
 use crate::assets::{ICON, SCRIPT, STYLE};
 use crate::component::failed_call::full_stop;
+use crate::component::problem::needs_attention;
 use crate::component::{icon, icons};
 use crate::routes::Declared;
 use crate::view::{Decoding, View};
@@ -36,6 +37,8 @@ pub(crate) enum Place {
     Nodes,
     Access,
     Runbooks,
+    /// The results of a search. It is not in the navigation.
+    Find,
 }
 
 /// A page in the navigation: its place, its name, its path, and whether it is part of a namespace.
@@ -195,11 +198,11 @@ fn top(view: &View) -> Markup {
     let now = view.when(view.now);
     html! {
         header.top {
-            a.brand href=(view.link([])) { (icon("i-mark")) span { "Steadfast" } }
-            form.find role="search" action=(view.link(["workflows"])) {
+            a.brand href=(view.link([])) aria-label="Steadfast, overview" { (icon("i-mark")) span { "Steadfast" } }
+            form.find role="search" action=(view.link(["find"])) {
                 (icon("i-find"))
                 label.sr for="q" { "Find" }
-                input id="q" name="q" placeholder="Any id, or a filter" autocomplete="off";
+                input id="q" name="q" placeholder="Any id, or a part of one" autocomplete="off";
                 kbd { "/" }
             }
             div.end {
@@ -227,53 +230,64 @@ pub(crate) fn lacks_worker(problem: &Problem) -> bool {
 /// How many things of a page need attention, and what they are.
 fn attention(found: &ListProblemsResponse, place: Place) -> (i64, &'static str) {
     let count = |is_there: fn(&&Problem) -> bool| {
-        i64::try_from(found.problems.iter().filter(is_there).count()).unwrap_or(i64::MAX)
+        let problems = found.problems.iter().filter(|problem| needs_attention(problem));
+        i64::try_from(problems.filter(is_there).count()).unwrap_or(i64::MAX)
     };
     match place {
         Place::Workflows => (found.stuck_count, "not progressing"),
         Place::Schedules => {
             (count(|problem| !problem.schedule_id.is_empty()), "missed runs or failed")
         }
-        Place::JobQueues => (count(|problem| !problem.job_queue.is_empty()), "without a worker"),
+        Place::JobQueues => (count(|problem| !problem.job_queue.is_empty()), "stuck or failed"),
         Place::Functions => (count(|problem| !problem.function_id.is_empty()), "stuck or failed"),
-        Place::TaskQueues => (count(|problem| lacks_worker(problem)), "without a worker"),
+        Place::TaskQueues => (count(|problem| lacks_worker(problem) || problem.reason() == Reason::NoJobWorker), "without a worker"),
         _ => (0, ""),
     }
 }
 
+fn badge(count: i64, what: &str) -> Markup {
+    html! {
+        @if count > 0 { span.n.is-warn title={ (number(count)) " " (what) } { (icon("s-stuck")) (number(count)) } }
+    }
+}
+
+/// On a phone, the button opens the list of pages. A popover needs no script.
 fn navigation(view: &View, current: Place, problems: &ListProblemsResponse) -> Markup {
-    let address = |path: &str, in_namespace: bool| match (in_namespace, path) {
-        (false, path) => path.to_owned(),
-        (true, "") => view.link([]),
-        (true, path) => view.link([path]),
-    };
+    let mut entries = NAVIGATION.iter().flat_map(|(_, pages)| *pages);
+    let name = entries.find(|(place, ..)| *place == current).map(|(_, name, ..)| *name);
+    let count = problems.problems.iter().filter(|problem| needs_attention(problem)).count();
     html! {
         nav.nav aria-label="Pages" {
-            @for (heading, pages) in NAVIGATION {
-                @if !heading.is_empty() { h2 { (heading) } }
-                ul {
-                    @if heading.is_empty() {
-                        li {
-                            a href="/namespaces" title="Choose another namespace" {
-                                span.soft { "Namespace" } " " b { (view.namespace) }
-                            }
-                        }
-                    }
-                    @for (place, name, path, in_namespace) in pages {
-                        li {
-                            a href=(address(path, *in_namespace)) aria-current=[(*place == current).then_some("page")] {
-                                (name)
-                                @let (count, what) = attention(problems, *place);
-                                @if count > 0 {
-                                    span.n.is-warn title={ (number(count)) " " (what) } {
-                                        (icon("s-stuck")) (number(count))
-                                    }
+            button type="button" popovertarget="pages" {
+                (icon("i-menu")) "Menu" @if let Some(name) = name { " " b { (name) } }
+                (badge(i64::try_from(count).unwrap_or(i64::MAX), "to look at"))
+            }
+            div id="pages" popover {
+                @for (heading, pages) in NAVIGATION {
+                    @if !heading.is_empty() { h2 { (heading) } }
+                    ul {
+                        @if heading.is_empty() {
+                            li {
+                                a href="/namespaces" title="Choose another namespace" {
+                                    span.soft { "Namespace" } " " b { (view.namespace) }
                                 }
                             }
                         }
+                        @for entry in pages { li { (link(view, entry, current, problems)) } }
                     }
                 }
             }
         }
     }
+}
+
+fn link(view: &View, entry: &Entry, current: Place, problems: &ListProblemsResponse) -> Markup {
+    let (place, name, path, in_namespace) = *entry;
+    let address = match (in_namespace, path) {
+        (false, path) => path.to_owned(),
+        (true, "") => view.link([]),
+        (true, path) => view.link([path]),
+    };
+    let (count, what) = attention(problems, place);
+    html! { a href=(address) aria-current=[(place == current).then_some("page")] { (name) (badge(count, what)) } }
 }

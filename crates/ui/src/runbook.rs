@@ -3,7 +3,7 @@
 //! They are part of the program, so that links to them work without internet access and match the version that runs.
 //! A package has only the files of its crate, so `manual/` has symbolic links to the pages.
 
-use proto::steadfast::api::v1::{Condition, Explanation, Reason};
+use proto::steadfast::api::v1::{Condition, Explanation, Problem, Reason};
 
 /// What an operator does about one kind of problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl Runbook {
             | Reason::NoWorkerOfBuild
             | Reason::RateLimit
             | Reason::Backlog => Some(Self::GrowingBacklog),
-            Reason::NoJobWorker | Reason::JobWorkerGone | Reason::JobFails => Some(Self::StuckJobs),
+            Reason::NoJobWorker | Reason::JobWorkerGone | Reason::JobFails | Reason::JobsFailed | Reason::DeadFlow => Some(Self::StuckJobs),
             Reason::AppUnreachable | Reason::FunctionFails => Some(Self::StuckFunctions),
             Reason::Nondeterminism => Some(Self::NonDeterminism),
             Reason::ActivityFails | Reason::ActivityWorkerGone | Reason::ActivityPaused => {
@@ -69,6 +69,8 @@ impl Runbook {
             | Reason::NexusOperationFails
             | Reason::Failed
             | Reason::TimedOut
+            | Reason::HistoryNearLimit
+            | Reason::EndlessContinueAsNew
             | Reason::ScheduleMissedRuns
             | Reason::ScheduleActionFails => Some(Self::StuckWorkflow),
             Reason::Unspecified
@@ -92,6 +94,7 @@ impl Runbook {
             | Reason::FunctionRuns
             | Reason::WaitsForEvent
             | Reason::ConcurrencyLimit
+            | Reason::GroupLimit
             | Reason::ScheduleWaits => None,
         }
     }
@@ -99,6 +102,15 @@ impl Runbook {
     /// The runbook for a problem of a namespace. There, each reason means trouble, also one that can be harmless elsewhere.
     pub fn for_problem(reason: Reason) -> Self {
         Self::for_reason(reason).unwrap_or(Self::StuckWorkflow)
+    }
+
+    /// As [`Runbook::for_problem`]. Job queues and functions have their own runbooks, also for reasons that they share with workflows.
+    pub fn for_listed(problem: &Problem) -> Self {
+        match (problem.job_queue.as_str(), problem.function_id.as_str()) {
+            ("", "") => Self::for_problem(problem.reason()),
+            ("", _) => Self::StuckFunctions,
+            _ => Self::StuckJobs,
+        }
     }
 
     /// The runbook for a workflow or a schedule. A harmless reason can come with a bad condition: a workflow that waits

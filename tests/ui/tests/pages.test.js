@@ -16,10 +16,17 @@ for (const [name, path] of Object.entries(PAGES)) {
   test(`${name} is a good page`, () => checkPage(path, name));
 }
 
-test('a phone shows the time zone, and the current page in the navigation', async () => {
-  const { page, close } = await open('/server', { viewport: { width: 390, height: 800 } });
+test('a phone shows the time zone, and a menu of all pages that needs no script', async () => {
+  const { page, close } = await open('/server', { viewport: { width: 390, height: 800 }, javaScriptEnabled: false });
   assert.ok(await page.isVisible('.top [href="/time-zone"]'));
-  const { x, width } = await page.locator('.nav [aria-current]').boundingBox();
-  assert.ok(x >= 0 && x + width <= 390);
+  assert.ok(await page.getByRole('link', { name: 'Steadfast, overview' }).isVisible());
+  assert.equal(await page.locator('.nav a:visible').count(), 0);
+  await page.getByRole('button', { name: /Menu Server and storage/ }).click();
+  for (const link of await page.locator('.nav a').all()) {
+    const { x, y, width, height } = await link.boundingBox();
+    assert.ok(x >= 0 && x + width <= 390 && y + height <= 800, await link.innerText());
+  }
+  await page.getByRole('link', { name: 'Job queues' }).click();
+  await page.waitForURL(/job-queues$/);
   await close();
 });

@@ -1,6 +1,7 @@
 //! The parts of pages. One function for each class of the style sheet, with the same name.
 
 mod arguments;
+pub(crate) mod bulk_link;
 pub(crate) mod chart;
 pub(crate) mod condition;
 pub(crate) mod count;
@@ -123,8 +124,25 @@ pub(crate) fn level_icon(level: Level) -> Markup {
 
 /// A sentence of the server, with links.
 pub(crate) fn text(view: &View, text: Option<&Text>) -> Markup {
-    let spans = text.map_or(&[][..], |text| &text.spans);
-    html! { @for span in spans { (linked(view, span)) } }
+    let mut spans = text.map(|text| text.spans.clone()).unwrap_or_default();
+    for index in 1..spans.len() {
+        if let [before, Span { value: Some(Value::Time(time)), .. }] = &mut spans[index - 1..=index]
+            && let Some(Value::Text(before)) = &mut before.value
+            && let Some(time) = words::time(Some(time))
+        {
+            *before = before_time(before, &view.when(time));
+        }
+    }
+    html! { @for span in &spans { (linked(view, span)) } }
+}
+
+/// The server writes "at" before each time. That does not fit before "tomorrow 06:00" or "3 Mar 06:00".
+fn before_time(text: &str, time: &str) -> String {
+    match text.strip_suffix("at ").filter(|rest| rest.ends_with(' ') && time.contains(' ')) {
+        Some(rest) if time.starts_with(char::is_alphabetic) => rest.to_owned(),
+        Some(rest) => format!("{rest}on "),
+        None => text.to_owned(),
+    }
 }
 
 fn linked(view: &View, span: &Span) -> Markup {
@@ -202,4 +220,16 @@ pub(crate) fn none(title: &str, explanation: impl Render) -> Markup {
 /// The icons that all pages share.
 pub(crate) fn icons() -> Markup {
     PreEscaped(include_str!("../assets/icons.svg").to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_word_before_a_time_fits_its_day() {
+        let said = ["06:00:00", "tomorrow 06:00", "3 Mar 06:00"].map(|time| before_time("It is due at ", time) + time);
+        assert_eq!(said, ["It is due at 06:00:00", "It is due tomorrow 06:00", "It is due on 3 Mar 06:00"]);
+        assert_eq!(before_time("its last heartbeat ", "3 Mar 06:00"), "its last heartbeat ");
+    }
 }

@@ -1,12 +1,14 @@
-//! Is everything fine? If not: what is wrong, since when, and how many workflows it affects.
+//! Is everything fine? If not: what is wrong, since when, and how much work it affects.
+
+mod other_kinds;
 
 use axum::response::Response;
-use futures_util::future::join4;
+use futures_util::future::{join, join4};
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    GetStatisticsRequest, GetStatisticsResponse, ListFunctionsRequest, ListProblemsResponse,
-    ListTaskQueuesRequest, Reason, StatisticsPoint, WorkflowTypeStatistics,
+    GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse,
+    ListTaskQueuesRequest, Problem, Reason, StatisticsPoint, WorkflowTypeStatistics,
 };
 
 use proto::temporal::api::workflowservice::v1::list_worker_deployments_response::WorkerDeploymentSummary;
@@ -14,6 +16,7 @@ use proto::temporal::api::workflowservice::v1::{
     ListActivityExecutionsRequest, ListWorkerDeploymentsRequest, ListWorkflowExecutionsRequest,
 };
 
+use self::other_kinds::OtherKinds;
 use crate::account::READ;
 use crate::api::Failure;
 use crate::component::chart::{Event, Line, axis, bars, line};
@@ -22,7 +25,6 @@ use crate::component::workflows_address;
 use crate::component::{name, problem};
 use crate::frame::{Page, Place};
 use crate::listing::filter::quoted;
-use crate::pages::job_queues;
 use crate::pages::task_queues::oldest;
 use crate::pages::task_queues::queue::{Queue, queues, rate};
 use crate::routes::Routes;
@@ -48,39 +50,43 @@ async fn overview(view: View) -> Result<Response, Failure> {
     let namespace = || view.namespace.clone();
     let start = view.now.checked_sub(WEEK + SHOWN + POINT).unwrap_or(Timestamp::UNIX_EPOCH);
     let start_time = Some(proto::Timestamp { seconds: start.as_second(), nanos: 0 });
-    let (found, statistics, listed, deployments) = join4(
+    let of_workflows = join4(
         view.problems(),
         view.call(GetStatisticsRequest { namespace: namespace(), start_time }),
         view.call(ListTaskQueuesRequest { namespace: namespace(), ..Default::default() }),
         view.call(ListWorkerDeploymentsRequest { namespace: namespace(), ..Default::default() }),
-    )
-    .await;
+    );
+    let ((found, statistics, listed, deployments), others) = join(of_workflows, OtherKinds::read(&view)).await;
     let found = found?;
-    let (title, rest) = (title(found.problems.len()), rest(found));
+    let (problems, notes): (Vec<_>, Vec<_>) = found.problems.iter().partition(|it| problem::needs_attention(it));
     let old =
         time(found.search_time.as_ref()).filter(|at| view.now.duration_since(*at).as_mins() > 0);
     // The page is useful without the numbers.
     let statistics = statistics.unwrap_or_default();
     let queues = queues(listed.unwrap_or_default().task_queues);
     let has_no_workflows = found.running_count == 0 && statistics.workflow_types.is_empty();
-    if has_no_workflows && found.problems.is_empty() && has_no_other_work(&view).await {
+    if has_no_workflows && found.problems.is_empty() && others.is_empty() && has_no_closed_work(&view).await {
         return Ok(first_steps(&view).await);
     }
+    let has_workflows = !has_no_workflows || others.is_empty() || statistics.points.iter().any(|it| it.started_count > 0);
+    let (title, rest) = (title(problems.len()), rest(found, has_workflows));
     let new_build = new_build(&view, &deployments.unwrap_or_default().worker_deployments);
     let main = html! {
         div.row id="title" data-live { h1 { (title) } " " span.soft { (rest) @if let Some(at) = old { " As of " (view.when(at)) "." } } }
-        div id="problems" data-live {
-            @if !found.problems.is_empty() {
-                ul.prob { @for problem in found.problems.iter().take(PROBLEMS_MAX) { (problem::shown(&view, problem)) } }
+        div id="problems" data-live { (listed_problems(&view, &problems)) }
+        section id="notes" data-live hidden[notes.is_empty()] {
+            @if !notes.is_empty() {
+                div.head { h2 { "Waiting" } " " span.soft { "nothing to do, if this is what you expect" } }
+                (listed_problems(&view, &notes))
             }
         }
-        @if found.problems.len() > PROBLEMS_MAX {
-            p.soft { "The worst " (PROBLEMS_MAX) " of " (found.problems.len()) "." }
+        @if has_workflows {
+            @if !others.is_empty() { div.head.kind { h2 { "Workflows" } } }
+            (charts(&view, &statistics, found.stuck_count, new_build.as_ref()))
         }
-        (charts(&view, &statistics, found.stuck_count, new_build.as_ref()))
-        div.cols.main {
+        div.cols.main hidden[statistics.workflow_types.is_empty() && queues.is_empty()] {
             @if !statistics.workflow_types.is_empty() {
-                section { h2.head { "Workflow types" } (types(&view, statistics.workflow_types)) }
+                section { h2.head { "Workflow types" } (types(&view, statistics.workflow_types.clone())) }
             }
             @if !queues.is_empty() {
                 section {
@@ -92,13 +98,22 @@ async fn overview(view: View) -> Result<Response, Failure> {
                 }
             }
         }
+        (others.shown(&view, found, &statistics.points))
     };
     Ok(Page::new(Place::Overview, title, main).show(&view).await)
 }
 
-async fn has_no_other_work(view: &View) -> bool {
-    let functions =
-        ListFunctionsRequest { namespace: view.namespace.clone(), ..Default::default() };
+fn listed_problems(view: &View, problems: &[&Problem]) -> Markup {
+    html! {
+        @if !problems.is_empty() {
+            ul.prob { @for problem in problems.iter().take(PROBLEMS_MAX) { (problem::shown(view, problem)) } }
+        }
+        @if problems.len() > PROBLEMS_MAX { p.soft { "The worst " (PROBLEMS_MAX) " of " (problems.len()) "." } }
+    }
+}
+
+/// Whether the namespace has no standalone activity, and no workflow that the statistics have forgotten.
+async fn has_no_closed_work(view: &View) -> bool {
     let activities = ListActivityExecutionsRequest {
         namespace: view.namespace.clone(),
         page_size: 1,
@@ -109,10 +124,8 @@ async fn has_no_other_work(view: &View) -> bool {
         page_size: 1,
         ..Default::default()
     };
-    view.call(functions).await.is_ok_and(|found| found.apps.is_empty())
-        && view.call(activities).await.is_ok_and(|found| found.executions.is_empty())
+    view.call(activities).await.is_ok_and(|found| found.executions.is_empty())
         && view.call(workflows).await.is_ok_and(|found| found.executions.is_empty())
-        && job_queues::first_page(view).await.is_ok_and(|queues| queues.is_empty())
 }
 
 /// The overview of a namespace in which nothing has run.
@@ -138,24 +151,22 @@ fn title(problems: usize) -> String {
 }
 
 /// What is fine.
-fn rest(found: &ListProblemsResponse) -> String {
-    let (running, stuck) = (found.running_count, found.stuck_count);
-    let all_wait =
-        found.problems.iter().any(|problem| problem.reason() == Reason::ServerRefusesWrites);
-    match running {
-        0 => "No workflow is running.".to_owned(),
-        _ if all_wait => format!("{} in total.", counted(running, "running workflow")),
-        _ if stuck > 0 => format!(
-            "{} of {} make progress or wait as designed.",
-            number(running - stuck),
-            counted(running, "running workflow")
-        ),
-        1 => "The running workflow makes progress or waits as designed.".to_owned(),
-        _ => format!(
-            "All {} make progress or wait as designed.",
-            counted(running, "running workflow")
-        ),
-    }
+fn rest(found: &ListProblemsResponse, has_workflows: bool) -> String {
+    let all_wait = found.problems.iter().any(|problem| problem.reason() == Reason::ServerRefusesWrites);
+    let progress = |running: i64, stuck: i64, one: &str| match running {
+        _ if all_wait => format!("{} in total.", counted(running, one)),
+        1 if stuck > 0 => format!("The {one} is stuck."),
+        _ if stuck > 0 => format!("{} of {} make progress or wait as designed.", number(running - stuck), counted(running, one)),
+        1 => format!("The {one} makes progress or waits as designed."),
+        _ => format!("All {} make progress or wait as designed.", counted(running, one)),
+    };
+    let workflows = match found.running_count {
+        0 => has_workflows.then(|| "No workflow is running.".to_owned()),
+        running => Some(progress(running, found.stuck_count, "running workflow")),
+    };
+    let running = found.running_function_count;
+    let functions = (running > 0).then(|| progress(running, found.stuck_function_count, "open function run"));
+    Vec::from_iter(workflows.into_iter().chain(functions)).join(" ")
 }
 
 /// The numbers of the charts, the oldest first. The last five minutes are not over, so they are left out.
@@ -217,7 +228,9 @@ fn charts(
     stuck_now: i64,
     event: Option<&Event>,
 ) -> Markup {
-    let series = Series::new(&statistics.points, view.now);
+    let of_workflows = |it: &StatisticsPoint| it.started_count + it.completed_count + it.failed_count + it.stuck_count > 0 || it.wait_p99.is_some();
+    let points: Vec<_> = statistics.points.iter().copied().filter(of_workflows).collect();
+    let series = Series::new(&points, view.now);
     let Some(last) = series.recent.last() else {
         return html! {
             section.soft id="charts" data-live {
@@ -225,8 +238,7 @@ fn charts(
             }
         };
     };
-    let begin = view.now.checked_sub(SHOWN).unwrap_or(view.now).to_zoned(view.zone.clone());
-    let begin = begin.strftime("%H:%M").to_string();
+    let begin = begin_of_charts(view);
     let (now, before) = (finished(&series.recent), finished(&series.week_ago));
     let per_minute = now.last().copied().unwrap_or_default();
     let per_minute = rate(per_minute as f32);
@@ -267,6 +279,11 @@ fn charts(
             }
         }
     }
+}
+
+fn begin_of_charts(view: &View) -> String {
+    let begin = view.now.checked_sub(SHOWN).unwrap_or(view.now).to_zoned(view.zone.clone());
+    begin.strftime("%H:%M").to_string()
 }
 
 fn workflow_word(count: i64) -> &'static str {
@@ -367,11 +384,13 @@ mod tests {
     #[test]
     fn the_rest_is_counted() {
         let found = |running_count, stuck_count| ListProblemsResponse {
-            search_time: None,
             running_count,
             stuck_count,
-            problems: Vec::new(),
+            ..ListProblemsResponse::default()
         };
+        let with_functions = ListProblemsResponse { running_function_count: 4, stuck_function_count: 1, ..found(0, 0) };
+        assert_eq!(rest(&with_functions, false), "3 of 4 open function runs make progress or wait as designed.");
+        let rest = |found: &ListProblemsResponse| rest(found, true);
         assert_eq!(rest(&found(0, 0)), "No workflow is running.");
         assert_eq!(
             rest(&found(18_412, 0)),

@@ -22,6 +22,8 @@ pub const RESERVED_PREFIX: &str = "Temporal";
 /// The attribute that separates schedules, batches and activities from workflows in one list.
 pub(crate) const NAMESPACE_DIVISION: &str = "TemporalNamespaceDivision";
 
+/// Set for the open run of a workflow with a cron schedule. Only filters have it.
+pub const CRON: &str = "SteadfastCron";
 /// Why a workflow is stuck or has failed.
 pub const PROBLEM: &str = "SteadfastProblem";
 /// The type of the activity that fails. Not set if the workflow's code fails.
@@ -64,7 +66,7 @@ pub enum Origin {
 }
 
 /// The system's attributes: name, type, origin. Sorted by name.
-const SYSTEM: [(&str, SearchAttributeType, Origin); 38] = {
+const SYSTEM: [(&str, SearchAttributeType, Origin); 39] = {
     use Origin::{Row, Server, Shared};
     use SearchAttributeType::{Bool, Datetime, Int, Keyword, KeywordList};
     [
@@ -85,6 +87,7 @@ const SYSTEM: [(&str, SearchAttributeType, Origin); 38] = {
         ("RunId", Keyword, Row),
         ("StartTime", Datetime, Row),
         ("StateTransitionCount", Int, Row),
+        (CRON, Bool, Server),
         (PROBLEM, Keyword, Server),
         (PROBLEM_ACTIVITY, Keyword, Server),
         (PROBLEM_ERROR, Keyword, Server),

@@ -11,6 +11,7 @@ use super::state::{Core, State, worker_builds};
 use crate::Namespace;
 use crate::machine::{IndexRow, typed_attributes};
 use crate::routing::deployment::Version;
+use crate::search::search_attributes::CRON;
 use crate::search::search_attributes::value::Value;
 use crate::values::spelling::camel;
 
@@ -23,6 +24,7 @@ pub fn row(state: &State, namespace: &Namespace) -> IndexRow {
     let parent = start.parent_workflow_execution.as_ref();
     let own = || ((*state.workflow_id).to_owned(), state.run_id.to_string());
     let search_attributes = search_attributes(state);
+    let cron = (!closed && !start.cron_schedule.is_empty()).then(|| (CRON.to_owned(), Value::Bool(true)));
     IndexRow {
         status: core.status as i32,
         workflow_type: core.start.workflow_type.clone(),
@@ -40,7 +42,7 @@ pub fn row(state: &State, namespace: &Namespace) -> IndexRow {
             .map_or_else(own, |r| (r.workflow_id.clone(), r.run_id.clone())),
         memo: core.memo.encode_to_vec().into(),
         search_attributes: search_attributes.encode_to_vec().into(),
-        attributes: typed_attributes(&search_attributes, namespace).collect(),
+        attributes: typed_attributes(&search_attributes, namespace).chain(cron).collect(),
     }
 }
 

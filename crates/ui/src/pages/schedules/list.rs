@@ -1,9 +1,11 @@
-//! All schedules, with their past and upcoming runs.
+//! All schedules, with their past and upcoming runs, and whatever else recurs.
+
+mod recurring;
 
 use std::collections::BTreeMap;
 
 use axum::response::Response;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::temporal::api::workflowservice::v1::{CountSchedulesRequest, ListSchedulesRequest};
@@ -43,7 +45,7 @@ struct Choice<'a> {
     path: String,
     range: &'static str,
     show: &'a str,
-    /// The begin of ids.
+    /// A part of ids.
     find: &'a str,
     /// The begin of the strips, now, and their end.
     times: [Timestamp; 3],
@@ -68,7 +70,7 @@ impl<'a> Choice<'a> {
     /// The filter for the server. It does not know which schedules have missed runs.
     fn filter(&self) -> String {
         let paused = (self.show == "paused").then(|| PAUSED.to_owned());
-        let find = format!("ScheduleId STARTS_WITH {}", quoted(self.find));
+        let find = format!("ScheduleId CONTAINS {}", quoted(self.find));
         let find = (!self.find.is_empty()).then_some(find);
         paused.into_iter().chain(find).collect::<Vec<_>>().join(" AND ")
     }
@@ -105,7 +107,9 @@ pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure
     let [begin, _, end] = choice.times;
     let entries = listed.schedules.into_iter();
     let rows = entries.map(|entry| row::read(&view, entry, [begin, end], kept));
-    let rows = join_all(rows).await;
+    let is_first_page = choice.show.is_empty() && typed.get("page").is_empty();
+    let others = async { if is_first_page { recurring::read(&view, choice.find).await } else { Default::default() } };
+    let (rows, others) = join(join_all(rows), others).await;
     let (all, paused) = (count(&view, "").await, count(&view, PAUSED).await);
     let shown: Vec<&Row> = rows.iter().filter(|row| choice.has(row)).collect();
     let missed = rows.iter().filter(|row| matches!(row.state, State::Missed(_))).count();
@@ -114,19 +118,20 @@ pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure
             h1 { "Schedules" }
             div.row.end {
                 form.row action=(choice.path) {
-                    label.sr for="find" { "Begin of an id" }
-                    input id="find" name="find" value=(choice.find) placeholder="Begin of an id" autocomplete="off";
+                    label.sr for="find" { "Part of an id" }
+                    input id="find" name="find" value=(choice.find) placeholder="Part of an id" autocomplete="off";
                     button.btn { "Find" }
                 }
                 a.btn href=(view.link(["new-schedule"])) { "New schedule…" }
             }
         }
-        (tabs(&choice, &rows, all, paused))
-        @if shown.is_empty() { (nothing(&view, all)) } @else { (table(&view, &choice, &shown)) }
+        @if all > 0 || others.is_empty() { (tabs(&choice, &rows, all, paused)) }
+        @if !shown.is_empty() { (table(&view, &choice, &shown)) } @else if others.is_empty() { (nothing(&view, all)) }
         @if !listed.next_page_token.is_empty() {
             p { a.btn href=(choice.address("page", &to_hex(&listed.next_page_token))) { "Next " (PAGE_SIZE) } }
         }
         @if !shown.is_empty() { (strip_key()) }
+        @if !others.is_empty() { (others.shown(&view)) }
     };
     let title = match missed {
         0 => "Schedules".to_owned(),

@@ -1,5 +1,6 @@
 //! Task queues and workers: who waits for a worker, and for how long?
 
+pub(crate) mod of_jobs;
 pub(crate) mod queue;
 mod settings;
 mod workers;
@@ -7,17 +8,17 @@ mod wrong;
 
 use axum::response::Response;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::{ListTaskQueuesRequest, TaskQueue};
+use proto::steadfast::api::v1::{ListTaskQueuesRequest, Reason, TaskQueue};
 use proto::temporal::api::enums::v1::TaskQueueType;
 
 use self::queue::{Queue, queues, rate, tasks};
 use crate::account::{READ, WRITE};
 use crate::api::Failure;
 use crate::component::workflows_address;
-use crate::component::{copy, name, none};
+use crate::component::{copy, name, none, problem};
 use crate::frame::{Page, Place};
 use crate::listing::filter::quoted;
-use crate::pages::deployments;
+use crate::pages::{deployments, job_queues};
 use crate::routes::Routes;
 use crate::values::Values;
 use crate::view::View;
@@ -49,8 +50,11 @@ async fn list(view: View) -> Result<Response, Failure> {
     // The page is useful without it.
     let (builds, _) = deployments::builds(&view, "").await.unwrap_or_default();
     let without_build = wrong::without_build(&view, None).await;
+    let of_jobs = job_queues::all_queues(&view).await.unwrap_or_default();
+    let problems = view.known_problems().await.map_or(&[][..], |found| &found.problems);
+    let idle: Vec<_> = problems.iter().filter(|it| it.reason() == Reason::NoJobWorker && problem::needs_attention(it)).collect();
     let main = html! {
-        div.row { h1 { "Task queues and workers" } }
+        div.row { h1 { "Queues and workers" } }
         div.flow id="wrong" data-live { (wrong::wrong(&view, &queues)) (without_build) (wrong::behind(&view, &queues)) }
         section {
             div.head { h2 { "Task queues" } " " span.soft { "longest wait first" } }
@@ -59,6 +63,13 @@ async fn list(view: View) -> Result<Response, Failure> {
             } @else { (table(&view, &queues)) }
         }
         section id="workers" data-live { (workers::table(&view, &workers)) }
+        section.flow id="job-queues" data-live hidden[of_jobs.is_empty()] {
+            @if !of_jobs.is_empty() {
+                div.head { h2 { "Job queues" } a.end href=(view.link(["job-queues"])) { "All " (of_jobs.len()) } }
+                @if !idle.is_empty() { ul.prob { @for found in &idle { (problem::shown(&view, found)) } } }
+                (of_jobs::table(&view, &of_jobs, problems, QUEUES_MAX))
+            }
+        }
         @if !builds.is_empty() {
             section id="builds" data-live {
                 div.head {
@@ -70,9 +81,9 @@ async fn list(view: View) -> Result<Response, Failure> {
             }
         }
     };
-    let title = match unserved {
-        0 => "Task queues and workers".to_owned(),
-        count => format!("{count} without a worker: task queues"),
+    let title = match unserved + idle.len() {
+        0 => "Queues and workers".to_owned(),
+        count => format!("{count} without a worker: queues"),
     };
     Ok(Page::new(Place::TaskQueues, title, main).show(&view).await)
 }
