@@ -153,7 +153,7 @@ describers! { |r, to, frontend|
     own::DeleteCancellationRequest => to.of("Cancellation", &r.id);
 
     api::StartBatchOperationRequest => batch(to, r, &frontend.limits);
-    own::StartBulkActionRequest => describe_bulk(to, r);
+    own::StartBulkActionRequest => describe_bulk(to, r, &frontend.limits);
     api::StopBatchOperationRequest => to.detail.text("reason", &r.reason);
 
     api::CreateWorkerDeploymentRequest => to.of(DEPLOYMENT, &r.deployment_name);

@@ -11,12 +11,14 @@ use crate::{Call, Frontend, WireError, api, validate};
 
 /// When this returns, the operation will be carried out, even if this process dies.
 pub(crate) async fn handle(
-    Call { frontend, request, namespace, .. }: Call<api::StartBatchOperationRequest>,
+    Call { frontend, mut request, namespace, .. }: Call<api::StartBatchOperationRequest>,
 ) -> Result<api::StartBatchOperationResponse, WireError> {
     if !request.job_id.is_empty() {
         validate::workflow_id(&request.job_id, &frontend.limits)?;
     }
     batch::validate(&request)?;
+    // The operation must find the same executions however long it takes, also after a restart.
+    visibility::fix_times(&mut request.visibility_query, &namespace, frontend.node.clock.now());
     check(&frontend, &namespace, &request)?;
     // The next start counts this operation, so it must wait until this one is in the store.
     let _start = frontend.batch_starts.take(namespace.id).await;
@@ -27,6 +29,18 @@ pub(crate) async fn handle(
     Ok(api::StartBatchOperationResponse {})
 }
 
+/// How many batch operations of a type run in a namespace.
+pub(crate) async fn count_running(
+    frontend: &Frontend,
+    namespace: &Namespace,
+    workflow_type: &str,
+) -> Result<u64, WireError> {
+    let of_type = visibility::text_is(Column::WorkflowType, workflow_type.to_owned());
+    let running = Filter::And(vec![visibility::kind_is(Kind::BatchOperation), visibility::open(), of_type]);
+    let groups = frontend.node.store.count(namespace.id, &running, &[]).await?;
+    Ok(groups.iter().map(|(_, count)| count).sum())
+}
+
 /// Refuses an operation if its namespace has too many that run. If the operation exists already, the engine refuses it
 /// with another error.
 async fn check_running(
@@ -35,9 +49,7 @@ async fn check_running(
     id: &str,
 ) -> Result<(), WireError> {
     let kind = Kind::BatchOperation;
-    let running = Filter::And(vec![visibility::kind_is(kind), Filter::IsNull(Column::CloseTime)]);
-    let running = frontend.node.store.count(namespace.id, &running, &[]).await?;
-    let running: u64 = running.iter().map(|(_, count)| count).sum();
+    let running = count_running(frontend, namespace, batch::WORKFLOW_TYPE).await?;
     if running < frontend.limits.batches_running_max as u64 {
         return Ok(());
     }

@@ -1,6 +1,14 @@
+use std::time::Duration;
+
+use engine::execution::Kind;
 use engine::workflows::batch::Input;
+use node::shard::When;
+use tokio::time::Instant;
 
 use crate::{Call, WireError, api};
+
+/// How long the answer waits for a bulk action to end its page.
+const PATIENCE: Duration = Duration::from_secs(2);
 
 pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<api::StopBatchOperationRequest>,
@@ -12,6 +20,10 @@ pub(crate) async fn handle(
         return Err(WireError::invalid("Reason is not set on request."));
     }
     let stop = Input::Stop(request.reason);
-    frontend.node.shards.step(&namespace, request.job_id, None, stop).await?;
+    let shards = &frontend.node.shards;
+    shards.step(&namespace, request.job_id.as_str(), None, stop).await?;
+    let (which, until) = ((Kind::BatchOperation, request.job_id.into(), None), Instant::now() + PATIENCE);
+    // The stop is durable, whatever this says.
+    let _ = shards.read_execution_when(&namespace, which, When::Closed, until, |_| ()).await;
     Ok(api::StopBatchOperationResponse {})
 }

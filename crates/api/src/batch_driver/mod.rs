@@ -5,10 +5,13 @@
 //! crash, the next driver calls the targets of the last page again. This does no harm: each call has the same request id
 //! as before, and most targets have closed.
 //!
-//! - [`run`]: the driver of one operation.
+//! - [`run`]: the driver of one operation. [`bulk`]: that of a bulk action.
+//! - [`journal`]: how both record their progress.
 //!
 //! May use the node, and other RPCs through `Frontend::invoke`.
 
+mod bulk;
+mod journal;
 mod run;
 
 use std::collections::HashMap;

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use base::error::{CallError, WireError};
 use bytes::Bytes;
-use engine::Namespace;
 use engine::execution::{Execution, Kind};
 use engine::values::time::Timestamp;
 use engine::workflows::batch::{
@@ -29,18 +28,17 @@ use proto::temporal::api::workflowservice::v1 as api;
 use proto::temporal::api::workflowservice::v1::start_batch_operation_request::Operation;
 use store::ExecutionKey;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, Interval, MissedTickBehavior};
+use tokio::time::{Instant, Interval};
 use tonic::Code;
-use uuid::Uuid;
 
+use super::bulk;
+use super::journal::{Journal, RETRY_FIRST, RETRY_MAX, pace, progress};
 use crate::{Caller, Frontend, Metadata, WORKFLOW_SERVICE};
 
 /// The number of targets on a page. Their results are recorded together.
 const PAGE: usize = 100;
 /// How often the driver calls a target that is busy or unavailable.
 const ATTEMPTS_MAX: u32 = 50;
-const RETRY_FIRST: Duration = Duration::from_millis(50);
-const RETRY_MAX: Duration = Duration::from_secs(5);
 
 /// Drives an operation until it has ended, its shard closes, or the server stops.
 pub(super) async fn run(frontend: Arc<Frontend>, key: ExecutionKey) {
@@ -81,15 +79,18 @@ async fn drive(
     let Some(job) = found.await? else { return Ok(None) };
     let which = (kind, key.id.clone(), run_id);
     let closed = shards.read_execution_when(&namespace, which, When::Closed, far_away(), progress);
-    let driver = Driver::new(frontend.clone(), namespace.clone(), job, key.run_id);
+    let (id, run_id) = (key.id.clone(), key.run_id);
+    let journal = Journal { frontend: frontend.clone(), namespace: namespace.clone(), id, run_id };
+    let driver = async {
+        match &job.bulk {
+            Some(action) => bulk::Driver::new(journal, &job, action).drive().await,
+            None => Driver::new(journal, job.clone()).drive().await,
+        }
+    };
     tokio::select! {
         closed = closed => Ok(closed?.flatten()),
-        never = driver.drive() => match never {},
+        never = driver => match never {},
     }
-}
-
-fn progress(state: &Execution) -> Option<Progress> {
-    state.batch_operation().map(|state| state.progress.clone())
 }
 
 /// A time that no operation reaches.
@@ -98,10 +99,8 @@ fn far_away() -> Instant {
 }
 
 struct Driver {
-    frontend: Arc<Frontend>,
-    namespace: Arc<Namespace>,
+    journal: Journal,
     job: Arc<Job>,
-    run_id: Uuid,
     metadata: Metadata,
     /// The targets that the request names. Empty if it has a query.
     named: Vec<Target>,
@@ -111,70 +110,35 @@ struct Driver {
     page: Mutex<Page>,
 }
 
-/// The time between two calls. `wanted` is the rate that the request sets, in calls per second; 0 sets none.
-fn pause(wanted: f32, rate_max: u32) -> Duration {
-    /// Lower rates make no sense, and the lowest do not fit into a duration.
-    const PAUSE_MAX: Duration = Duration::from_secs(3600);
-    let rate = f64::from(rate_max.max(1));
-    let rate = if wanted > 0.0 { rate.min(f64::from(wanted)) } else { rate };
-    Duration::try_from_secs_f64(1.0 / rate).map_or(PAUSE_MAX, |pause| pause.min(PAUSE_MAX))
-}
-
 impl Driver {
-    fn new(
-        frontend: Arc<Frontend>,
-        namespace: Arc<Namespace>,
-        job: Arc<Job>,
-        run_id: Uuid,
-    ) -> Self {
+    fn new(journal: Journal, job: Arc<Job>) -> Self {
         let request = job.request.as_ref();
         let wanted = request.map_or(0.0, |request| request.max_operations_per_second);
-        let mut pace = tokio::time::interval(pause(wanted, frontend.limits.batch_rate_max));
-        pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let pace = pace(wanted, journal.frontend.limits.batch_rate_max);
         let metadata = Metadata {
             client_name: "temporal-server".into(),
             ..Metadata::of(Caller::Batch {
                 identity: job.identity().into(),
-                namespace: namespace.id,
+                namespace: journal.namespace.id,
             })
         };
         let (named, pace, page) = (job.targets(), Mutex::new(pace), Mutex::default());
-        Self { frontend, namespace, job, run_id, metadata, named, pace, page }
+        Self { journal, job, metadata, named, pace, page }
     }
 
-    /// Never returns: when the operation has ended, [`run`] drops this future.
     async fn drive(&self) -> Infallible {
-        loop {
-            match self.next_page().await {
-                Ok(true) => {}
-                Ok(false) => break,
-                Err(error) if outcome(error.code as i32) == Outcome::Again => {
-                    let (id, error) = (self.job.id(), error.message);
-                    tracing::warn!(id, error, "a batch operation pauses after an error");
-                    tokio::time::sleep(RETRY_MAX).await;
-                }
-                Err(error) => {
-                    self.record(vec![ChangeKind::Failed(error.message)]).await;
-                    break;
-                }
-            }
-        }
-        std::future::pending().await
+        self.journal.drive(|| self.next_page()).await
     }
 
     /// Handles one page of targets. Returns whether there may be more.
     async fn next_page(&self) -> Result<bool, WireError> {
-        let (id, run_id) = (self.job.id(), Some(self.run_id));
-        let shards = &self.frontend.node.shards;
-        let found =
-            shards.read_execution(&self.namespace, Kind::BatchOperation, id, run_id, progress);
-        let progress = found.await?.unwrap_or_default();
+        let progress = self.journal.progress().await?;
         if progress.is_closed() {
             return Ok(false);
         }
         if progress.total.is_none() {
             let total = self.count().await?;
-            self.record(vec![ChangeKind::Counted(total)]).await;
+            self.journal.record(vec![ChangeKind::Counted(total)]).await;
         }
         let (page, listed, is_last) = if self.named.is_empty() {
             let page = self.listed_page(progress.under_way, &progress.cursor).await?;
@@ -187,7 +151,7 @@ impl Driver {
             let listed = targets.len() as u64;
             (Listed { targets, cursor: Bytes::new() }, listed, rest.len() <= PAGE)
         };
-        let concurrency = self.frontend.limits.batch_concurrency.max(1);
+        let concurrency = self.journal.frontend.limits.batch_concurrency.max(1);
         let calls = stream::iter(&page.targets);
         calls.for_each_concurrent(concurrency, |target| self.retry(target)).await;
         let results = std::mem::take(&mut *self.page.lock().await);
@@ -196,7 +160,7 @@ impl Driver {
             // After the last page there is no cursor, as before the first one. So the same record must end the operation.
             changes.push(ChangeKind::Completed(true));
         }
-        self.record(changes).await;
+        self.journal.record(changes).await;
         Ok(!is_last)
     }
 
@@ -210,25 +174,8 @@ impl Driver {
             return Ok(page);
         }
         let page = self.list(cursor).await?;
-        self.record(vec![ChangeKind::Listed(page.clone())]).await;
+        self.journal.record(vec![ChangeKind::Listed(page.clone())]).await;
         Ok(page)
-    }
-
-    async fn step(&self, input: Input) -> Result<(), CallError> {
-        let (id, run_id) = (self.job.id(), Some(self.run_id));
-        self.frontend.node.shards.step(&self.namespace, id, run_id, input).await.map(drop)
-    }
-
-    /// Records changes in one step, and waits as long as the store is unavailable. An operation that was stopped rejects
-    /// changes.
-    async fn record(&self, changes: Vec<ChangeKind>) {
-        while let Err(error) = self.step(Input::Report(changes.clone())).await {
-            if matches!(error, CallError::Rejected(_)) {
-                return;
-            }
-            tracing::warn!(%error, "the progress of a batch operation is not recorded yet");
-            tokio::time::sleep(RETRY_MAX).await;
-        }
     }
 
     fn is_about_activities(&self) -> bool {
@@ -292,7 +239,7 @@ impl Driver {
                 Outcome::Again | Outcome::Failed => page.failed += 1,
             }
             // This is only in memory, for callers that describe the operation. The record of the page counts.
-            let _ = self.step(Input::Live(page.clone())).await;
+            let _ = self.journal.step(Input::Live(page.clone())).await;
             return;
         }
     }
@@ -487,9 +434,9 @@ impl Driver {
     }
 
     async fn invoke(&self, method: &str, request: Bytes) -> Result<Bytes, WireError> {
-        self.frontend.node.quotas.pace_batch(self.namespace.id).await;
+        self.journal.frontend.node.quotas.pace_batch(self.journal.namespace.id).await;
         let metadata = self.metadata.clone();
-        self.frontend.invoke(WORKFLOW_SERVICE, method, metadata, request).await.1
+        self.journal.frontend.invoke(WORKFLOW_SERVICE, method, metadata, request).await.1
     }
 }
 
@@ -507,6 +454,7 @@ mod tests {
     use proto::temporal::api::operatorservice::v1::DeleteNamespaceRequest;
     use store::RecordRange;
     use test_stores::FaultyStore;
+    use uuid::Uuid;
 
     use super::*;
     use crate::tests::{TestEnv, env, env_without_drivers, start};
@@ -649,7 +597,9 @@ mod tests {
         let namespace = env.frontend.namespaces.by_name("n").unwrap().namespace.clone();
         let mut job = job(&["w"]);
         job.request.as_mut().unwrap().namespace = "n".into();
-        let driver = Driver::new(env.frontend.clone(), namespace, Arc::new(job), Uuid::nil());
+        let frontend = env.frontend.clone();
+        let journal = Journal { frontend, namespace, id: "job".into(), run_id: Uuid::nil() };
+        let driver = Driver::new(journal, Arc::new(job));
         let target = Target { id: "w".into(), run_id: String::new() };
         let delete = DeleteNamespaceRequest { namespace: "n".into(), ..Default::default() };
         env.ask(&delete).await.unwrap();
@@ -667,21 +617,5 @@ mod tests {
             ..Default::default()
         };
         env.ask(&terminate).await.unwrap();
-    }
-
-    #[test]
-    fn there_is_a_pause_for_every_rate() {
-        for (wanted, pause_ms) in [
-            (0.0, 20),
-            (10.0, 100),
-            (1e9, 20),
-            (f32::INFINITY, 20),
-            (f32::NAN, 20),
-            (-1.0, 20),
-            (1e-25, 3_600_000),
-            (f32::MIN_POSITIVE, 3_600_000),
-        ] {
-            assert_eq!(pause(wanted, 50), Duration::from_millis(pause_ms), "{wanted}");
-        }
     }
 }

@@ -12,7 +12,9 @@ use crate::values::formats::batch::Shown;
 use crate::values::time::Timestamp;
 
 /// The name that the reference uses.
-const WORKFLOW_TYPE: &str = "temporal-sys-batch-workflow";
+pub const WORKFLOW_TYPE: &str = "temporal-sys-batch-workflow";
+/// Bulk actions have a type of their own, because they have a limit of their own.
+pub const BULK_TYPE: &str = "steadfast-sys-bulk-action";
 /// The name that the reference uses.
 const TASK_QUEUE: &str = "temporal-sys-batcher-taskqueue";
 
@@ -21,7 +23,7 @@ pub(super) fn row(state: &State) -> IndexRow {
     IndexRow {
         // These numbers also mean running, completed and failed for a workflow.
         status: state.shown_status(),
-        workflow_type: Arc::from(WORKFLOW_TYPE),
+        workflow_type: Arc::from(if state.job.bulk.is_some() { BULK_TYPE } else { WORKFLOW_TYPE }),
         task_queue: Arc::from(TASK_QUEUE),
         start_time,
         execution_time: start_time,

@@ -5,13 +5,19 @@ use proto::temporal::api::enums::v1::{BatchOperationState, BatchOperationType, E
 use proto::temporal::api::workflowservice::v1::DescribeBatchOperationResponse;
 use proto::temporal::api::workflowservice::v1::start_batch_operation_request::Operation;
 
+use super::bulk::in_words;
 use super::operation::{Target, is_about_activities};
-pub use crate::values::formats::batch::{Job, Listed, Page, Progress};
+pub use crate::values::formats::batch::{Bulk, Job, Listed, Page, Progress};
 use crate::values::time::Timestamp;
 
 impl Progress {
     pub fn is_closed(&self) -> bool {
         self.close_time != 0
+    }
+
+    /// Whether somebody has stopped it. A bulk action may still be open then.
+    pub fn is_stopping(&self) -> bool {
+        !self.close_reason.is_empty()
     }
 
     pub(super) fn state(&self) -> BatchOperationState {
@@ -61,6 +67,10 @@ impl Job {
             run_id: target.run_id,
         });
         let passed_over = progress.passed_over + live.passed_over;
+        let query = match &self.bulk {
+            Some(bulk) => in_words(&bulk.snapshot.pinned(&bulk.action)),
+            None => request.visibility_query,
+        };
         DescribeBatchOperationResponse {
             operation_type: self.kind().into(),
             job_id: self.id().to_owned(),
@@ -72,7 +82,7 @@ impl Job {
             failure_operation_count: progress.failed + live.failed,
             identity: self.identity().to_owned(),
             reason: request.reason,
-            query: request.visibility_query,
+            query,
             executions: executions.collect(),
         }
     }
@@ -101,7 +111,8 @@ impl Job {
     /// Who started the job.
     pub fn identity(&self) -> &str {
         match self.operation() {
-            None | Some(Operation::DeleteActivitiesOperation(_)) => "",
+            None => self.bulk.as_ref().map_or("", |bulk| &bulk.identity),
+            Some(Operation::DeleteActivitiesOperation(_)) => "",
             Some(Operation::TerminationOperation(given)) => &given.identity,
             Some(Operation::SignalOperation(given)) => &given.identity,
             Some(Operation::CancellationOperation(given)) => &given.identity,

@@ -8,6 +8,9 @@ pub(super) use crate::values::formats::batch::Created;
 pub use crate::values::formats::batch::change::Kind as ChangeKind;
 use crate::values::time::Timestamp;
 
+/// The progress keeps so many of the targets that have failed.
+const FAILURES_MAX: usize = 20;
+
 impl From<ChangeKind> for Change {
     fn from(kind: ChangeKind) -> Self {
         Self { kind: Some(kind) }
@@ -32,7 +35,14 @@ impl Progress {
                 self.failed += page.failed;
                 self.cursor.clone_from(&page.cursor);
                 self.listed += page.listed;
+                let room = FAILURES_MAX.saturating_sub(self.failures.len());
+                self.failures.extend(page.failures.iter().take(room).cloned());
+                if self.is_stopping() {
+                    self.close_time = time.0;
+                    self.close_state = BatchOperationState::Failed.into();
+                }
             }
+            ChangeKind::Stopping(reason) => self.close_reason.clone_from(reason),
             ChangeKind::Completed(_) => {
                 self.close_time = time.0;
                 self.close_state = BatchOperationState::Completed.into();

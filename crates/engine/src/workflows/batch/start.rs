@@ -17,7 +17,7 @@ use crate::values::rejection::Rejection;
 /// The id was used before.
 pub(crate) fn start(
     current: Option<&mut State>,
-    (mut job, progress): (Job, Progress),
+    (mut job, mut progress): (Job, Progress),
     now: &mut Now,
     env: Env<'_>,
 ) -> Result<StartOutcome<State>, Rejection> {
@@ -29,6 +29,7 @@ pub(crate) fn start(
         now.run_id()
     });
     job.run_id = run_id.to_string();
+    progress.total = progress.total.or(job.bulk.as_ref().and_then(|bulk| bulk.snapshot.total));
     let namespace_id = Bytes::copy_from_slice(env.namespace.id.as_bytes());
     let created = Created { namespace_id, job, progress, seq: 0 };
     let state = State::of(created.job.id().into(), run_id, created.clone());

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use prost::{EncodeError, Message};
+use proto::steadfast::api::v1::DescribeBulkActionResponse;
 use proto::temporal::api::workflowservice::v1::DescribeBatchOperationResponse;
 use uuid::Uuid;
 
@@ -56,6 +57,25 @@ impl State {
         self.job.describe(&self.progress, &self.live)
     }
 
+    /// `None` if it is no bulk action.
+    pub fn describe_bulk(&self) -> Option<DescribeBulkActionResponse> {
+        let (bulk, progress) = (self.job.bulk.as_ref()?, &self.progress);
+        Some(DescribeBulkActionResponse {
+            action: Some(bulk.snapshot.pinned(&bulk.action)),
+            snapshot_time: Some(Timestamp(bulk.snapshot.time).to_proto()),
+            is_counted: progress.total.is_some(),
+            skipped_count: progress.passed_over,
+            failures: progress.failures.clone(),
+            stop_reason: progress.close_reason.clone(),
+        })
+    }
+
+    /// A page of jobs changes all at once, so the counts of a bulk action are only true with the results of that page. A second stop
+    /// does not wait for them.
+    fn stops_after_page(&self) -> bool {
+        self.job.bulk.is_some() && self.progress.under_way.is_some() && !self.progress.is_stopping()
+    }
+
     pub(super) fn already_started(&self) -> Rejection {
         let (id, run_id) = (&self.job_id, self.run_id);
         let message = if self.is_open() {
@@ -90,6 +110,9 @@ impl Machine for State {
         match input {
             Input::Report(changes) => changes.into_iter().for_each(|change| step.change(change)),
             Input::Live(page) => step.state.live = page,
+            Input::Stop(reason) if step.state.stops_after_page() => {
+                step.change(ChangeKind::Stopping(reason));
+            }
             Input::Stop(reason) => {
                 // The results of the unfinished page are only in memory.
                 let cursor = step.state.progress.cursor.clone();
