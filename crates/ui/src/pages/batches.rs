@@ -4,7 +4,7 @@ use axum::extract::Path;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::Condition;
+use proto::steadfast::api::v1::{Condition, DescribeBulkActionRequest, DescribeBulkActionResponse};
 use proto::temporal::api::enums::v1::{BatchOperationState, BatchOperationType, ExecutionType};
 use proto::temporal::api::workflowservice::v1::{
     DescribeBatchOperationRequest, DescribeBatchOperationResponse, ListBatchOperationsRequest,
@@ -18,6 +18,7 @@ use crate::component::{condition, look, name, none, st, workflow_address};
 use crate::frame::{Page, Place};
 use crate::listing::list::List;
 use crate::listing::{from_hex, to_hex};
+use crate::pages::bulk_action::words as bulk_words;
 use crate::routes::Routes;
 use crate::values::Values;
 use crate::view::View;
@@ -56,9 +57,31 @@ fn words(kind: BatchOperationType) -> (&'static str, &'static str) {
     }
 }
 
-fn title(found: &DescribeBatchOperationResponse) -> String {
-    let (verb, what) = words(found.operation_type());
-    format!("{verb} {}", crate::words::counted(found.total_operation_count, what))
+/// A batch operation, and what only a bulk action has.
+struct Described {
+    batch: DescribeBatchOperationResponse,
+    bulk: Option<DescribeBulkActionResponse>,
+}
+
+impl Described {
+    fn title(&self) -> String {
+        let total = self.batch.total_operation_count;
+        match &self.bulk {
+            Some(DescribeBulkActionResponse { action: Some(action), is_counted, skipped_count, .. }) => {
+                bulk_words::title(action, is_counted.then_some(total + skipped_count))
+            }
+            _ => {
+                let (verb, what) = words(self.batch.operation_type());
+                format!("{verb} {}", crate::words::counted(total, what))
+            }
+        }
+    }
+
+    /// The queue or the function of a bulk action.
+    fn source(&self) -> Option<&str> {
+        let action = self.bulk.as_ref()?.action.as_ref()?;
+        [&*action.job_queue, &*action.function_id].into_iter().find(|name| !name.is_empty())
+    }
 }
 
 /// The state. An operation that was stopped counts as failed in the API.
@@ -72,10 +95,18 @@ fn state(state: BatchOperationState) -> Markup {
     }
 }
 
-async fn describe(view: &View, id: &str) -> Result<DescribeBatchOperationResponse, Failure> {
-    let request =
-        DescribeBatchOperationRequest { namespace: view.namespace.clone(), job_id: id.to_owned() };
-    view.call(request).await
+async fn describe(view: &View, id: &str) -> Result<Described, Failure> {
+    let (namespace, job_id) = (view.namespace.clone(), id.to_owned());
+    let request = DescribeBatchOperationRequest { namespace: namespace.clone(), job_id: job_id.clone() };
+    let batch = view.call(request).await?;
+    // Temporal's API has no type for a bulk action.
+    let bulk = match batch.operation_type() {
+        BatchOperationType::Unspecified => {
+            view.call(DescribeBulkActionRequest { namespace, job_id }).await.ok()
+        }
+        _ => None,
+    };
+    Ok(Described { batch, bulk })
 }
 
 async fn list(view: View, values: Values) -> Result<Response, Failure> {
@@ -93,7 +124,9 @@ async fn list(view: View, values: Values) -> Result<Response, Failure> {
         @if found.operation_info.is_empty() {
             (none("No batch operations yet", &html! {
                 "Select several " a href=(view.link(["workflows"])) { "workflows" }
-                " to retry, signal, cancel, reset or terminate them at once."
+                " to retry, signal, cancel, reset or terminate them at once. Actions on many "
+                a href=(view.link(["job-queues"])) { "jobs" } " or "
+                a href=(view.link(["functions"])) { "function runs" } " show here, too."
             }))
         } @else {
             table.cards {
@@ -107,13 +140,16 @@ async fn list(view: View, values: Values) -> Result<Response, Failure> {
                             td.all {
                                 a href=(view.link(["batch-operations", &info.job_id])) {
                                     @match details {
-                                        Ok(details) => (title(details)),
+                                        Ok(details) => {
+                                            (details.title())
+                                            @if let Some(source) = details.source() { " of " (name::shown(source, 100)) }
+                                        }
                                         Err(_) => { (words(info.operation_type()).0) " " (name::shown(&info.job_id, 100)) },
                                     }
                                 }
                             }
                             @match details {
-                                Ok(details) => {
+                                Ok(Described { batch: details, .. }) => {
                                     td.all { (prose::cut(&details.reason, 200)) }
                                     td.r data-l="done" { (number(details.complete_operation_count)) }
                                     td.r data-l="failed" { (failed(details.failure_operation_count)) }
@@ -158,7 +194,8 @@ async fn operation(
 }
 
 async fn show(view: &View, id: &str, typed: &Typed) -> Result<Response, Failure> {
-    let found = describe(view, id).await?;
+    let described = describe(view, id).await?;
+    let (found, bulk) = (&described.batch, described.bulk.as_ref());
     let address = view.link(["batch-operations", id]);
     let (total, done, bad) = (
         found.total_operation_count,
@@ -168,14 +205,12 @@ async fn show(view: &View, id: &str, typed: &Typed) -> Result<Response, Failure>
     let processed = done + bad;
     let is_running = found.state() == BatchOperationState::Running;
     let stopping = typed.has("stop");
-    let heading = title(&found);
+    let heading = described.title();
     let tab = if is_running {
         format!("{} of {}: {heading}", number(processed), number(total))
     } else {
         heading.clone()
     };
-    let started = time(found.start_time.as_ref());
-    let ended = time(found.close_time.as_ref());
     let main = html! {
         p.crumb { a href=(view.link(["batch-operations"])) { "Batches" } }
         div.row id="state" data-live {
@@ -194,29 +229,73 @@ async fn show(view: &View, id: &str, typed: &Typed) -> Result<Response, Failure>
                 (buttons("kill", "Stop it", &address))
             }
         }
+        (progress(view, &described))
+        @if let Some(bulk) = bulk {
+            (bulk_targets(view, bulk, bad))
+        } @else {
+            @if bad > 0 {
+                p.note.is-bad { "The server does not record which ones failed. Its log names them at the level debug." }
+            }
+            (targets(view, found))
+        }
+    };
+    Ok(Page::new(Place::Batches, tab, main).show(view).await)
+}
+
+fn progress(view: &View, Described { batch: found, bulk }: &Described) -> Markup {
+    let total = found.total_operation_count;
+    let processed = found.complete_operation_count + found.failure_operation_count;
+    let (started, ended) = (time(found.start_time.as_ref()), time(found.close_time.as_ref()));
+    let is_counting = ended.is_none() && bulk.as_ref().is_some_and(|bulk| !bulk.is_counted);
+    html! {
         div.flow id="progress" data-live {
             p.row {
-                progress value=(processed) max=(total.max(1)) aria-label={ (number(processed)) " of " (number(total)) } {
+                progress value=[(!is_counting).then_some(processed)] max=(total.max(1)) aria-label={ (number(processed)) " of " (number(total)) } {
                     (number(processed)) " of " (number(total))
                 }
             }
             dl.facts {
-                (fact("Done", &html! { (number(done)) }))
-                (fact("Failed", &failed(bad)))
-                @if is_running { (fact("Left", &left(view, started, processed, total))) }
+                (fact("Done", &html! { (number(found.complete_operation_count)) }))
+                (fact("Failed", &failed(found.failure_operation_count)))
+                @if let Some(bulk) = bulk { (fact("Skipped", &html! { (number(bulk.skipped_count)) })) }
+                @if is_counting { (fact("Left", &html! { "still counting" })) }
+                @else if ended.is_none() { (fact("Left", &left(view, started, processed, total))) }
                 @if let Some(started) = started {
                     (fact("Started", &html! { (view.when(started)) @if !found.identity.is_empty() { " by " (prose::cut(&found.identity, 100)) } }))
                     @if let Some(ended) = ended { (fact("Took", &html! { (span_between(started, ended)) })) }
                 }
-                (fact("Reason", &html! { (prose::cut(&found.reason, 1000)) }))
+                @if !found.reason.is_empty() { (fact("Reason", &html! { (prose::cut(&found.reason, 1000)) })) }
+                @if let Some(bulk) = bulk.as_ref().filter(|bulk| !bulk.stop_reason.is_empty()) {
+                    (fact("Why it was stopped", &html! { (prose::cut(&bulk.stop_reason, 1000)) }))
+                }
             }
         }
-        @if bad > 0 {
-            p.note.is-bad { "The server does not record which ones failed. Its log names them at the level debug." }
+    }
+}
+
+/// The jobs or runs that a bulk action is for, and the first of those that have failed.
+fn bulk_targets(view: &View, bulk: &DescribeBulkActionResponse, failed: i64) -> Markup {
+    let action = bulk.action.clone().unwrap_or_default();
+    html! {
+        section.flow id="targets" data-live {
+            div.head {
+                h2 { "For" }
+                @if let Some(at) = time(bulk.snapshot_time.as_ref()) { span.soft { "as of " (view.when(at)) } }
+            }
+            p { (bulk_words::selection(view, &action)) }
+            @if bulk.skipped_count > 0 {
+                p.soft {
+                    "A " (bulk_words::noun(&action)) " is skipped if it has left its state before its turn"
+                    @if !action.job_queue.is_empty() { ", or if a scheduler needs it" } "."
+                }
+            }
+            p { a href=(bulk_words::list_address(view, &action)) { "Show those that match now" } }
+            @if !bulk.failures.is_empty() {
+                h2 { @if failed > bulk.failures.len() as i64 { "The first that failed" } @else { "What failed" } }
+                (bulk_words::table(view, &action, &bulk.failures))
+            }
         }
-        (targets(view, &found))
-    };
-    Ok(Page::new(Place::Batches, tab, main).show(view).await)
+    }
 }
 
 fn fact(name: &str, text: &Markup) -> Markup {

@@ -1,4 +1,5 @@
-//! What one can do with a queue and its jobs: the effect first, then the call.
+//! What one can do with a queue and its jobs: the effect first, then the call. Actions on all jobs that a filter finds
+//! are in [`bulk_action`].
 
 use std::time::Duration;
 
@@ -6,7 +7,8 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{
-    FlowId, JobId, Nothing, PromoteAll, Remove, Retry, RetryAll, outcome,
+    ChangeData, ConfigureGroup, FlowId, Get, JobId, Json, ListGroups, Nothing, Remove, Retry,
+    SchedulerId, outcome,
 };
 use tokio::time::{Instant, sleep};
 
@@ -16,11 +18,12 @@ use crate::component::form::{Typed, buttons};
 use crate::component::name;
 use crate::frame::{Page, Place};
 use crate::pages::action::Action;
+use crate::pages::bulk_action::{self, Asked};
 use crate::values::Values;
 use crate::view::View;
 use crate::words::counted;
 
-/// How long the page goes on with a change of all jobs.
+/// How long the page waits for the removal of a large flow.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,19 +31,23 @@ pub(super) enum Change {
     Retry,
     Promote,
     Remove,
-    RetryAll,
-    PromoteAll,
+    EditData,
+    RemoveScheduler,
+    PauseGroup,
+    ResumeGroup,
     Pause,
     Resume,
 }
 
 impl Change {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 9] = [
         Self::Retry,
         Self::Promote,
         Self::Remove,
-        Self::RetryAll,
-        Self::PromoteAll,
+        Self::EditData,
+        Self::RemoveScheduler,
+        Self::PauseGroup,
+        Self::ResumeGroup,
         Self::Pause,
         Self::Resume,
     ];
@@ -50,10 +57,12 @@ impl Change {
     fn words(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Self::Retry => ("retry", "Retry", "A failed job waits for a worker again, and gets one more attempt."),
-            Self::Promote => ("promote", "Run now", "A delayed job waits for a worker at once."),
+            Self::Promote => ("promote", "Promote", "A delayed job waits for a worker at once."),
             Self::Remove => ("remove", "Remove", "A job is removed with its data, its log and its children. This cannot be undone."),
-            Self::RetryAll => ("retry-all", "Retry all failed", "Each failed job waits for a worker again, and gets one more attempt."),
-            Self::PromoteAll => ("promote-all", "Run all delayed now", "Each delayed job waits for a worker at once, also the next job of each scheduler."),
+            Self::EditData => ("change-data", "Change the data", "The next attempt gets the new data. An attempt that runs now keeps the old data."),
+            Self::RemoveScheduler => ("remove-scheduler", "Remove the scheduler", "It adds no further job, and its delayed job is removed. An app that upserts it brings it back."),
+            Self::PauseGroup => ("pause-group", "Pause the group", "No job of the group begins until somebody resumes it. Its active jobs and the other groups go on."),
+            Self::ResumeGroup => ("resume-group", "Resume the group", "Workers take its jobs again."),
             Self::Pause => ("pause", "Pause", "No job begins until somebody resumes the queue. Active jobs go on, and new ones can be added."),
             Self::Resume => ("resume", "Resume", "Workers take jobs again."),
         }
@@ -67,13 +76,18 @@ impl Change {
     }
 
     fn class(self) -> &'static str {
-        if self == Self::Remove { "kill" } else { "" }
+        if matches!(self, Self::Remove | Self::RemoveScheduler) { "kill" } else { "" }
     }
 
-    /// To its confirmation, for one job or for the queue.
+    /// The parameter that names what it changes.
+    fn parameter(self) -> &'static str {
+        if matches!(self, Self::PauseGroup | Self::ResumeGroup) { "group" } else { "id" }
+    }
+
+    /// To its confirmation, for one job, scheduler or group, or for the queue.
     pub(super) fn link(self, view: &View, id: Option<&str>) -> Markup {
         let (act, verb, _) = self.words();
-        let address = Values::of([("act", act), ("id", id.unwrap_or_default())])
+        let address = Values::of([("act", act), (self.parameter(), id.unwrap_or_default())])
             .after(&(queue_address(view) + "/change"));
         html! { a.btn.(self.class()) href=(address) { (verb) "…" } }
     }
@@ -88,45 +102,68 @@ impl Change {
         matches!(self, Self::Retry | Self::Promote | Self::Remove)
     }
 
-    fn operation(self, id: &str, cursor: Option<String>) -> Kind {
-        let id = id.to_owned();
+    /// The page from which the visitor has come.
+    fn back(self, view: &View, typed: &Typed) -> String {
         match self {
-            Self::Retry => Kind::Retry(Retry { id, ..Retry::default() }),
-            Self::Promote => Kind::Promote(JobId { id }),
-            Self::Remove => Kind::Remove(Remove { id, keep_children: false, in_steps: true }),
-            Self::RetryAll => Kind::RetryAll(RetryAll { cursor, ..RetryAll::default() }),
-            Self::PromoteAll => Kind::PromoteAll(PromoteAll { cursor }),
-            Self::Pause => Kind::Pause(Nothing {}),
-            Self::Resume => Kind::Resume(Nothing {}),
+            Self::EditData => calls::job_address(view, &queue_name(view), typed.raw("id")),
+            Self::RemoveScheduler => queue_address(view) + "/schedulers",
+            Self::PauseGroup | Self::ResumeGroup => queue_address(view) + "/groups",
+            _ => queue_address(view),
         }
     }
 }
 
 pub(super) async fn form(view: View, values: Values) -> Result<Response, Failure> {
-    Ok(confirmation(&view, Change::of(&values)?, &values.into()).await)
+    if let Some(asked) = Asked::of_jobs(&queue_name(&view), &values) {
+        return bulk_action::form(&view, asked).await;
+    }
+    // A link must not choose the data.
+    let (change, mut typed) = (Change::of(&values)?, Typed::from(values.without(&["data"])));
+    if change == Change::EditData {
+        typed.add("data", data_of(&view, values.raw("id")).await?);
+    }
+    Ok(confirmation(&view, change, &typed).await)
+}
+
+async fn data_of(view: &View, id: &str) -> Result<String, Failure> {
+    let get = Get { ids: vec![id.to_owned()], ..Get::default() };
+    let job = read!(view, Kind::Get(get) => Jobs).jobs.pop();
+    let job = job.ok_or_else(|| Failure::new(Failure::NOT_FOUND, "the queue has no such job"))?;
+    Ok(job.data.unwrap_or_default().text)
 }
 
 async fn confirmation(view: &View, change: Change, typed: &Typed) -> Response {
-    let ((_, verb, effect), back) = (change.words(), queue_address(view));
-    let count = typed.all("id").count();
+    let ((_, verb, effect), back) = (change.words(), change.back(view, typed));
+    let (count, queue) = (typed.all("id").count() as i64, queue_name(view));
+    let is_of_many = change.is_of_jobs() && count > 1;
+    let button = if is_of_many { format!("{verb} {}", counted(count, "job")) } else { verb.to_owned() };
     let main = html! {
-        h1 { (verb) ": " @if change.is_of_jobs() { (counted(count as i64, "job")) " of " } (name::shown(&queue_name(view), 200)) }
+        h1 {
+            (verb) ": "
+            @match change {
+                Change::Pause | Change::Resume => {}
+                _ if change.is_of_jobs() => { (counted(count, "job")) " of " }
+                _ => { span.id { (name::shown(typed.raw(change.parameter()), 200)) } " of " }
+            }
+            (name::shown(&queue, 200))
+        }
         (typed.problem())
         @if change.is_of_jobs() && count == 0 {
             p { "No job is selected. " a href=(back) { "Back to the queue" } }
         } @else {
-            form.box.flow method="post" action={ (back) "/change" } {
-                (typed.hidden(&["act", "id"]))
+            form.box.flow method="post" action={ (queue_address(view)) "/change" } {
                 @if change.is_of_jobs() {
                     p #jobs {
                         @for (index, id) in typed.all("id").enumerate() {
                             @if index > 0 { ", " }
-                            a.id href=(calls::job_address(view, &queue_name(view), id)) { (name::shown(id, 200)) }
+                            a.id href=(calls::job_address(view, &queue, id)) { (name::shown(id, 200)) }
                         }
                     }
                 }
                 p { (effect) }
-                (buttons(change.class(), verb, &back))
+                @if change == Change::EditData { (typed.area("data", "Data", 12, "JSON.")) }
+                (buttons(change.class(), &button, &back))
+                (typed.hidden(&["act", change.parameter()]))
             }
         }
     };
@@ -134,23 +171,58 @@ async fn confirmation(view: &View, change: Change, typed: &Typed) -> Response {
 }
 
 pub(super) async fn change(view: View, mut typed: Typed) -> Result<Response, Failure> {
+    if let Some(asked) = Asked::of_jobs(&queue_name(&view), &typed) {
+        return bulk_action::start(&view, asked).await;
+    }
     let change = Change::of(&typed)?;
-    let done = if change.is_of_jobs() {
-        change_jobs(&view, change, &typed).await
-    } else {
-        change_queue(&view, change).await
-    };
-    if let Err(failure) = done {
+    if let Err(failure) = carry_out(&view, change, &mut typed).await {
         typed.refused(&failure);
+    }
+    if !typed.is_fine() {
         return Ok(confirmation(&view, change, &typed).await);
     }
-    Ok(Redirect::to(&queue_address(&view)).into_response())
+    Ok(Redirect::to(&change.back(&view, &typed)).into_response())
 }
 
-async fn change_jobs(view: &View, change: Change, typed: &Typed) -> Result<(), Failure> {
-    let mut outcomes =
-        calls::change(view, "", typed.all("id").map(|id| change.operation(id, None)).collect())
-            .await?;
+async fn carry_out(view: &View, change: Change, typed: &mut Typed) -> Result<(), Failure> {
+    let id = typed.raw(change.parameter()).to_owned();
+    let operation = match change {
+        Change::Retry => {
+            return change_jobs(view, typed, |id| Kind::Retry(Retry { id, ..Retry::default() })).await;
+        }
+        Change::Promote => return change_jobs(view, typed, |id| Kind::Promote(JobId { id })).await,
+        Change::Remove => {
+            let remove = |id| Kind::Remove(Remove { id, keep_children: false, in_steps: true });
+            return change_jobs(view, typed, remove).await;
+        }
+        Change::EditData => match prose::typed::json(typed.get("data")).map(|text| text.into_owned()) {
+            Ok(text) => Kind::ChangeData(ChangeData { id, data: Some(Json { text }) }),
+            Err(mistake) => {
+                typed.wrong("data", mistake.to_string());
+                return Ok(());
+            }
+        },
+        Change::RemoveScheduler => Kind::RemoveScheduler(SchedulerId { id }),
+        Change::PauseGroup | Change::ResumeGroup => {
+            // The operation replaces all settings of the group.
+            let list = ListGroups { id: Some(id.clone()), ..ListGroups::default() };
+            let limits = read!(view, Kind::Groups(list) => Groups).groups.pop().and_then(|it| it.limits);
+            Kind::ConfigureGroup(ConfigureGroup { id, limits, paused: change == Change::PauseGroup })
+        }
+        Change::Pause => Kind::Pause(Nothing {}),
+        Change::Resume => Kind::Resume(Nothing {}),
+    };
+    match calls::change(view, "", vec![operation]).await?.pop().transpose()? {
+        Some(outcome::Kind::Changed(changed)) if changed.count == 0 => {
+            Err(Failure::new(Failure::NOT_FOUND, "the queue has no such scheduler"))
+        }
+        _ => Ok(()),
+    }
+}
+
+async fn change_jobs(view: &View, typed: &Typed, operation: fn(String) -> Kind) -> Result<(), Failure> {
+    let operations = typed.all("id").map(str::to_owned).map(operation).collect();
+    let mut outcomes = calls::change(view, "", operations).await?;
     let end = Instant::now() + PATIENCE;
     for result in &mut outcomes {
         if let Ok(outcome::Kind::Changed(changed)) = result
@@ -182,22 +254,4 @@ async fn await_removal(view: &View, id: String, end: Instant) -> Result<(), Fail
         sleep(Duration::from_millis(50)).await;
     }
     Err(failure("the server is still removing a large flow"))
-}
-
-async fn change_queue(view: &View, change: Change) -> Result<(), Failure> {
-    let (end, mut cursor) = (Instant::now() + PATIENCE, None);
-    while Instant::now() < end {
-        match calls::change(view, "", vec![change.operation("", cursor)])
-            .await?
-            .pop()
-            .transpose()?
-        {
-            Some(outcome::Kind::Changed(page)) if page.cursor.is_some() => cursor = page.cursor,
-            _ => return Ok(()),
-        }
-    }
-    Err(Failure::new(
-        Failure::FAILED_PRECONDITION,
-        "many jobs are done, but not all; send the form again to go on",
-    ))
 }

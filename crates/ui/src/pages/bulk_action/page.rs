@@ -1,0 +1,204 @@
+//! The page that shows what a bulk action applies to, and starts it.
+
+use std::time::Duration;
+
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Markup, html};
+use proto::steadfast::api::v1::{
+    BulkAction, PreviewBulkActionRequest, PreviewBulkActionResponse, StartBulkActionRequest,
+};
+use proto::temporal::api::enums::v1::BatchOperationState;
+use proto::temporal::api::workflowservice::v1::DescribeBatchOperationRequest;
+use tokio::time::{sleep, timeout};
+
+use super::act::{Act, Asked};
+use super::words::{effect, is_final, list_address, noun, selection, source_address, table, title};
+use crate::api::Failure;
+use crate::component::form::{Typed, buttons, hidden, once, request_id};
+use crate::component::{none, work_filter};
+use crate::frame::{Page, Place};
+use crate::listing::{from_hex, to_hex};
+use crate::values::Values;
+use crate::view::View;
+use crate::words::{counted, number};
+
+/// The page counts no further when it has had this [`View::cost`]. With one more call, it still comes within 200 ms.
+const COST_MAX: f64 = 120.0;
+/// The answer to the form waits for the end of an action on at most so many.
+const SMALL: i64 = 100;
+const PATIENCE: Duration = Duration::from_secs(3);
+/// A script that posts the form without a preview expects that all is done when it gets the answer.
+const PATIENCE_OF_SCRIPTS: Duration = Duration::from_secs(20);
+
+/// A link must neither fill in the form, nor name a batch operation that exists.
+pub(crate) async fn form(view: &View, asked: Asked) -> Result<Response, Failure> {
+    show(view, &asked, &Typed::default()).await
+}
+
+pub(crate) async fn start(view: &View, asked: Asked) -> Result<Response, Failure> {
+    let mut typed = Typed::from(asked.values.clone());
+    let job_id = request_id(&typed);
+    let action = BulkAction { from_step: typed.get("step").to_owned(), ..asked.action(view)? };
+    let request = StartBulkActionRequest {
+        namespace: view.namespace.clone(),
+        job_id: job_id.clone(),
+        action: Some(action),
+        snapshot: typed.get("snapshot").to_owned(),
+        reason: typed.get("reason").to_owned(),
+    };
+    if let Err(failure) = view.call(request).await {
+        if failure.is_already_there() {
+            typed = typed.without(&["request"]).into();
+        }
+        typed.refused(&failure);
+        return show(view, &asked, &typed).await;
+    }
+    let patience = match typed.parsed::<i64>("shown") {
+        Some(shown) if shown > SMALL => Duration::ZERO,
+        Some(_) => PATIENCE,
+        None => PATIENCE_OF_SCRIPTS,
+    };
+    let _ = timeout(patience, until_it_ends(view, &job_id)).await;
+    Ok(Redirect::to(&view.link(["batch-operations", &job_id])).into_response())
+}
+
+async fn until_it_ends(view: &View, id: &str) {
+    let request =
+        DescribeBatchOperationRequest { namespace: view.namespace.clone(), job_id: id.to_owned() };
+    let mut pause = Duration::from_millis(5);
+    while view.call(request.clone()).await.is_ok_and(|it| it.state() == BatchOperationState::Running) {
+        sleep(pause).await;
+        pause = (pause * 2).min(Duration::from_millis(200));
+    }
+}
+
+/// Counts as long as the page has time. `page` is where an earlier page has stopped.
+async fn count(view: &View, action: &BulkAction, page: &str) -> Result<PreviewBulkActionResponse, Failure> {
+    let (namespace, action) = (&view.namespace, Some(action.clone()));
+    let ask = |next_page_token| {
+        view.call(PreviewBulkActionRequest { namespace: namespace.clone(), action: action.clone(), next_page_token })
+    };
+    let mut preview = ask(from_hex(page)).await?;
+    while !preview.next_page_token.is_empty() && view.cost() < COST_MAX {
+        preview = ask(preview.next_page_token).await?;
+    }
+    Ok(preview)
+}
+
+async fn show(view: &View, asked: &Asked, typed: &Typed) -> Result<Response, Failure> {
+    let (action, path) = (asked.action(view)?, asked.path(view));
+    let preview = match work_filter::is_readable(view, &asked.values) {
+        true => Some(count(view, &action, asked.values.get("page")).await?),
+        false => None,
+    };
+    let token = preview.as_ref().map(|it| &it.next_page_token).filter(|token| !token.is_empty());
+    let more = token.map(|token| asked.pinned(&action).with("page", to_hex(token)).after(&path));
+    let heading = title(&action, preview.as_ref().filter(|_| more.is_none()).map(|it| it.count));
+    let (place, source) = match asked.act.is_about_jobs() {
+        true => (Place::JobQueues, &*action.job_queue),
+        false if action.function_id.is_empty() => (Place::Functions, "Functions"),
+        false => (Place::Functions, &*action.function_id),
+    };
+    let main = html! {
+        p.crumb { a href=(source_address(view, &action)) { (prose::cut(source, 100)) } }
+        div.flow id="preview" data-load=[more.as_deref()] {
+            h1 { (heading) "?" }
+            p id="selection" { (selection(view, &action)) }
+            p class=(if is_final(&action) { "note is-bad" } else { "note is-run" }) {
+                @if is_final(&action) { b { "This cannot be undone. " } }
+                (effect(&action))
+            }
+            (typed.problem())
+            @match (&preview, &more) {
+                (None, _) => (none("The filter cannot be read", "Correct it below.")),
+                (Some(preview), None) if preview.count == 0 => {
+                    (none("Nothing to do", format!("No {} matches.", noun(&action))))
+                }
+                (Some(preview), more) => div.cols.main {
+                    (examples(view, &action, preview))
+                    @match more {
+                        Some(more) => (counting(view, &action, preview, more)),
+                        None => (confirmation(view, asked, &action, preview, typed)),
+                    }
+                },
+            }
+        }
+        section.flow {
+            div.head { h2 { "Change the filter" } (choices(asked, &path)) }
+            (work_filter::form(view, &path, &asked.values, &asked.kept()))
+        }
+    };
+    Ok(Page::new(place, format!("{heading}?"), main).show(view).await)
+}
+
+fn examples(view: &View, action: &BulkAction, preview: &PreviewBulkActionResponse) -> Markup {
+    let shown = preview.sample.len() as i64;
+    html! {
+        section id="sample" {
+            div.head {
+                h2 { @if shown < preview.count { "Examples" } @else { "What this affects" } }
+                span.soft { "nothing has been changed yet" }
+                @if shown < preview.count { a.end href=(list_address(view, action)) { "Show the list" } }
+            }
+            @if shown > 0 { (table(view, action, &preview.sample)) }
+        }
+    }
+}
+
+/// There is no button before the number is known. The script follows `more` by itself.
+fn counting(view: &View, action: &BulkAction, preview: &PreviewBulkActionResponse, more: &str) -> Markup {
+    let (progress, noun) = (preview.progress.unwrap_or_default(), noun(action));
+    html! {
+        div.box.flow id="counting" {
+            p { b { "Counting: " (counted(preview.count, noun)) " so far." } }
+            @if progress.total > 0 {
+                progress value=(progress.examined) max=(progress.total) aria-label="Counting" {}
+            }
+            p.soft { (work_filter::looked_at(view, &progress, noun)) }
+            p.row { a.btn href=(more) { "Go on counting" } }
+        }
+    }
+}
+
+fn confirmation(
+    view: &View,
+    asked: &Asked,
+    action: &BulkAction,
+    preview: &PreviewBulkActionResponse,
+    typed: &Typed,
+) -> Markup {
+    let class = if is_final(action) { "kill" } else { "" };
+    html! {
+        form.box.flow id="confirmation" method="post" action=(asked.path(view)) {
+            p {
+                "It applies to " @if preview.count == 1 { "this one" } @else { "these " (number(preview.count)) }
+                ", and to no " (noun(action)) " that comes to match later. You can stop it halfway."
+            }
+            @if asked.act == Act::Replay {
+                (typed.text("step", "From the step", "The steps before it keep their results. Empty: all steps run again."))
+            }
+            (typed.text("reason", "Reason", "Optional. The audit log keeps it."))
+            (buttons(class, &title(action, Some(preview.count)), &list_address(view, action)))
+            (hidden(asked.pinned(action).pairs()))
+            (once(typed))
+            input type="hidden" name="snapshot" value=(preview.snapshot);
+            input type="hidden" name="shown" value=(preview.count);
+        }
+    }
+}
+
+/// Links to the same filter with other states.
+fn choices(asked: &Asked, path: &str) -> Markup {
+    let names = asked.kept().into_iter().chain(work_filter::NAMES).filter(|name| *name != asked.tab());
+    let others = names.fold(Values::default(), |all, name| all.with(name, asked.values.raw(name)));
+    html! {
+        @if asked.act.choices().len() > 1 {
+            span.seg role="group" aria-label="State" {
+                @for (label, states) in asked.act.choices() {
+                    a href=(others.clone().with(asked.tab(), *states).after(path))
+                        aria-current=[(asked.states() == *states).then_some("true")] { (label) }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! A bulk action in words, for its confirmation and for its progress.
+
+use maud::{Markup, html};
+use proto::steadfast::api::v1::bulk_action::Verb;
+use proto::steadfast::api::v1::{BulkAction, BulkTarget, FunctionRunStatus};
+use proto::steadfast::jobs::v1::JobState;
+
+use crate::component::{name, work_filter};
+use crate::values::Values;
+use crate::view::View;
+use crate::words::{counted, time};
+
+fn is_about_jobs(action: &BulkAction) -> bool {
+    !action.job_queue.is_empty()
+}
+
+pub(crate) fn noun(action: &BulkAction) -> &'static str {
+    if is_about_jobs(action) { "job" } else { "run" }
+}
+
+/// "Retry 3 jobs", or "Retry jobs" while they are counted.
+pub(crate) fn title(action: &BulkAction, count: Option<i64>) -> String {
+    let verb = match action.verb() {
+        Verb::Unspecified => "Change",
+        Verb::Retry => "Retry",
+        Verb::Promote => "Promote",
+        Verb::Remove => "Remove",
+        Verb::Cancel => "Cancel",
+        Verb::Replay => "Replay",
+    };
+    let noun = noun(action);
+    format!("{verb} {}", count.map_or_else(|| format!("{noun}s"), |count| counted(count, noun)))
+}
+
+/// Whether it cannot be undone.
+pub(super) fn is_final(action: &BulkAction) -> bool {
+    matches!(action.verb(), Verb::Remove | Verb::Cancel)
+}
+
+pub(super) fn effect(action: &BulkAction) -> &'static str {
+    match action.verb() {
+        Verb::Unspecified => "",
+        Verb::Retry => "Each of them waits for a worker again, and gets one more attempt.",
+        Verb::Promote => "Each of them waits for a worker at once, also the next job of a scheduler.",
+        Verb::Remove => {
+            "Each of them is removed with its data and its log. Its children stay, and so does the next job of a scheduler."
+        }
+        Verb::Cancel => {
+            "Each of them ends at once and begins no further step. A step that runs now is not interrupted."
+        }
+        Verb::Replay => {
+            "For each of them, a new run gets the same events, also if it was replayed before. The old run stays as it is."
+        }
+    }
+}
+
+/// As the tabs of the lists have them.
+fn states(action: &BulkAction) -> Vec<String> {
+    let status = match action.run_status() {
+        FunctionRunStatus::Unspecified => return action.job_states().map(JobState::word).collect(),
+        FunctionRunStatus::Running if action.only_stuck => "stuck",
+        FunctionRunStatus::Running => "running",
+        FunctionRunStatus::Completed => "completed",
+        FunctionRunStatus::Failed => "failed",
+        FunctionRunStatus::Canceled => "canceled",
+    };
+    vec![status.to_owned()]
+}
+
+/// The page of the queue or the function.
+pub(super) fn source_address(view: &View, action: &BulkAction) -> String {
+    match &*action.function_id {
+        _ if is_about_jobs(action) => view.link(["job-queues", &action.job_queue]),
+        "" => view.link(["functions"]),
+        id => view.link(["functions", id]),
+    }
+}
+
+/// The list of what matches now.
+pub(crate) fn list_address(view: &View, action: &BulkAction) -> String {
+    let mut states = states(action);
+    let state = states.pop().filter(|_| states.is_empty()).unwrap_or_default();
+    let filter: Values = work_filter::values_of(&action.filter.clone().unwrap_or_default());
+    let tab = if is_about_jobs(action) { "state" } else { "status" };
+    filter.with(tab, state).after(&source_address(view, action))
+}
+
+/// "The failed jobs of the queue mail, with the error timeout, ended since 14:00."
+pub(crate) fn selection(view: &View, action: &BulkAction) -> Markup {
+    let states = states(action);
+    let has_ended = |state: &String| ["completed", "failed", "canceled"].contains(&&**state);
+    let event = match (states.iter().all(has_ended), states.iter().any(has_ended)) {
+        (true, _) => "ended",
+        (false, true) => "ended or added",
+        (false, false) if is_about_jobs(action) => "added",
+        (false, false) => "created",
+    };
+    let source = |name: &str| html! { a href=(source_address(view, action)) { (name::shown(name, 200)) } };
+    html! {
+        "The " b { (states.join(" or ")) } " " (noun(action)) "s of "
+        @if is_about_jobs(action) { "the queue " (source(&action.job_queue)) }
+        @else if action.function_id.is_empty() { "all functions" }
+        @else { "the function " (source(&action.function_id)) }
+        (work_filter::in_words(view, &action.filter.clone().unwrap_or_default(), event))
+        @if !action.ids.is_empty() { ", with the ids " code { (name::shown(&action.ids.join(", "), 500)) } }
+        @if !action.from_step.is_empty() { ", from the step " code { (name::shown(&action.from_step, 200)) } }
+        "."
+    }
+}
+
+/// Some targets, with links.
+pub(crate) fn table(view: &View, action: &BulkAction, targets: &[BulkTarget]) -> Markup {
+    let address = |id: &str| match is_about_jobs(action) {
+        true => view.link(["job-queues", &action.job_queue, "jobs", id]),
+        false => view.link(["function-runs", id]),
+    };
+    let has_errors = targets.iter().any(|target| !target.error.is_empty());
+    let has_times = targets.iter().any(|target| target.time.is_some());
+    html! {
+        table.cards {
+            thead { tr {
+                th { @if is_about_jobs(action) { "Job" } @else { "Run" } }
+                @if has_errors { th { "Error" } }
+                @if has_times { th.r { "When" } }
+            } }
+            tbody {
+                @for target in targets {
+                    tr {
+                        td.all {
+                            a href=(address(&target.id)) {
+                                b { (name::shown(&target.name, 100)) } " " span.id { (name::id(&target.id, 200)) }
+                            }
+                        }
+                        @if has_errors { td.all { (name::shown(&target.error, 300)) } }
+                        @if let Some(at) = time(target.time.as_ref()) { td.r.nw { (view.when(at)) } }
+                    }
+                }
+            }
+        }
+    }
+}
