@@ -60,7 +60,7 @@ impl FirstSteps {
             p {
                 @match template {
                     Template::Workflow => { "Connect an SDK of Temporal to " code { (grpc) } "." }
-                    Template::Job => { "Point BullMQ at " code { (http) } "." }
+                    Template::Job => { "Point BullMQ, with " code { "steadfast-bullmq" } ", at " code { (http) } "." }
                     Template::Function => { "Point an SDK of Inngest at " code { (http) } "." }
                 }
                 " Or start with a small project:"
@@ -68,21 +68,27 @@ impl FirstSteps {
             (code_block(&self.commands(template)))
             p {
                 "For Python, add " code { "--language python" } "."
-                @if self.needs_key { " Put an API key in " code { "TEMPORAL_API_KEY" } "." }
+                @if self.needs_key {
+                    " Put an API key in " code { "TEMPORAL_API_KEY" }
+                    @if template == Template::Function { ", and a signing key in " code { "INNGEST_SIGNING_KEY" } } "."
+                }
             }
         };
         html! { div data-first-steps { (none(title, how)) } }
     }
 
     fn commands(&self, template: Template) -> String {
-        let (kind, name, address, default) = match template {
-            Template::Workflow => ("workflow", "TEMPORAL_ADDRESS=", &self.grpc, DEFAULT_GRPC),
-            Template::Job => ("job", "STEADFAST_URL=http://", &self.http, DEFAULT_HTTP),
-            Template::Function => ("function", "STEADFAST_URL=http://", &self.http, DEFAULT_HTTP),
+        let kind = match template {
+            Template::Workflow => "workflow",
+            Template::Job => "job",
+            Template::Function => "function",
         };
         let mut variables = String::new();
-        if address != default {
-            variables += &format!("{name}{address} ");
+        if template == Template::Workflow && self.grpc != DEFAULT_GRPC {
+            variables += &format!("TEMPORAL_ADDRESS={} ", self.grpc);
+        }
+        if self.http != DEFAULT_HTTP {
+            variables += &format!("STEADFAST_URL=http://{} ", self.http);
         }
         if self.namespace != DEFAULT_NAMESPACE {
             variables +=
