@@ -57,7 +57,7 @@ test('an event shows what it did, and a run why it waits', async () => {
   await page.getByLabel('Name').fill('shop/order.paid');
   await page.getByLabel('Data').fill('{"order": 9007199254740993, ');
   await click(page, 'button', 'Send');
-  assert.match(await text(page), /This must be JSON/);
+  assert.match(await text(page), /This is not JSON/);
   await page.getByLabel('Data').fill('{"order": 9007199254740993, "customer": "nord"}');
   await click(page, 'button', 'Send');
   await shows(page, /shop-points Failed/);

@@ -35,6 +35,7 @@ mod inbox;
 mod inboxes;
 mod jobs;
 mod load;
+mod lookup;
 mod outbox;
 mod owned_rows;
 mod permits;

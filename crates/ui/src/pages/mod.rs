@@ -7,7 +7,7 @@ mod activities;
 mod audit;
 mod batches;
 mod bulk;
-mod bulk_action;
+pub(crate) mod bulk_action;
 mod deployments;
 mod events;
 pub(crate) mod failed_call;
