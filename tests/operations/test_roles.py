@@ -28,7 +28,7 @@ ALLOWS = {
 }
 # Their handlers have rules of their own, because a caller may use them on itself.
 DECIDED_BY_HANDLER = {"EndSessions", "ListPrincipals", "SetPassword"}
-READING = "Count Describe Explain Fetch Get List Poll Query Read Scan Summarize Validate".split()
+READING = "Count Describe Explain Fetch Find Get List Poll Preview Query Read Scan Summarize Validate".split()
 
 
 def documented_rules():

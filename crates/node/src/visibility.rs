@@ -119,9 +119,10 @@ fn with_execution_ids(filter: Filter) -> Filter {
         Filter::StartsWith { column: Column::WorkflowId, prefix } => {
             Filter::StartsWith { column: column.clone(), prefix: schedule::workflow_id(&prefix) }
         }
-        Filter::HasPart { column: Column::WorkflowId, text } => {
-            Filter::HasPart { column: Column::IdAfter(schedule::WORKFLOW_ID_PREFIX.len() as u8), text }
-        }
+        Filter::HasPart { column: Column::WorkflowId, text } => Filter::HasPart {
+            column: Column::IdAfter(schedule::WORKFLOW_ID_PREFIX.len() as u8),
+            text,
+        },
         part => part,
     })
 }
@@ -144,7 +145,12 @@ pub struct FirstPage(Option<Timestamp>);
 
 impl FirstPage {
     /// As [`fix_times`], for any page of a list. Takes the time off its token.
-    pub fn fix_times(query: &mut String, token: &mut Bytes, namespace: &Namespace, now: Timestamp) -> Self {
+    pub fn fix_times(
+        query: &mut String,
+        token: &mut Bytes,
+        namespace: &Namespace,
+        now: Timestamp,
+    ) -> Self {
         if with_fixed_times(query, namespace, now).is_none() {
             return Self(None);
         }

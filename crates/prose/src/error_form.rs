@@ -6,9 +6,9 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 /// A word with more digits is an id. Those with fewer are often status codes.
 const DIGITS_MAX: usize = 3;
 /// A number after one of these is an id, however short it is.
-const ID_NOUNS: [&str; 18] = [
-    "id", "account", "booking", "cart", "customer", "document", "invoice", "item", "job", "order", "product", "record", "row",
-    "session", "shipment", "tenant", "ticket", "user",
+const ID_NOUNS: [&str; 17] = [
+    "id", "account", "booking", "cart", "customer", "document", "invoice", "job", "order",
+    "product", "record", "row", "session", "shipment", "tenant", "ticket", "user",
 ];
 /// A path after one of these is that of a URL, and not of a file.
 const BEFORE_PATH: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "url:"];
@@ -42,7 +42,11 @@ fn is_number(word: &str) -> bool {
 }
 
 /// `replace` gets each part between two separators, and the result so far.
-fn replace_parts(text: &str, is_separator: fn(char) -> bool, replace: impl Fn(&str, &str) -> Option<String>) -> String {
+fn replace_parts(
+    text: &str,
+    is_separator: fn(char) -> bool,
+    replace: impl Fn(&str, &str) -> Option<String>,
+) -> String {
     let mut result = String::with_capacity(text.len());
     for with_separator in text.split_inclusive(is_separator) {
         let part = with_separator.trim_end_matches(is_separator);
@@ -70,7 +74,8 @@ fn last_word<'t>(text: &'t str, followed_by: &[char]) -> &'t str {
 
 /// The long codes of databases: `ORA-00942`, `SQLSTATE 23505`, `Error 1062`, `E11000`.
 fn is_error_code(word: &str, before: &str) -> bool {
-    let has_prefix = |prefix| word.strip_prefix(prefix).is_some_and(|rest| rest.len() == 5 && is_number(rest));
+    let has_prefix =
+        |prefix| word.strip_prefix(prefix).is_some_and(|rest| rest.len() == 5 && is_number(rest));
     let name = last_word(before, &[' ', ':', '=', '[']);
     let is_named = ["sqlstate", "errno"].iter().any(|it| name.eq_ignore_ascii_case(it))
         || last_word(before, &[' ']).eq_ignore_ascii_case("error") && word.len() == 4;
@@ -80,7 +85,8 @@ fn is_error_code(word: &str, before: &str) -> bool {
 fn is_hash(word: &str) -> bool {
     word.split(['-', '_']).any(|part| {
         let is_mixed = (1..part.len()).contains(&digits(part));
-        (part.len() >= 7 && is_mixed || part.len() >= 16 && !is_number(part)) && part.bytes().all(|it| it.is_ascii_hexdigit())
+        (part.len() >= 7 && is_mixed || part.len() >= 16 && !is_number(part))
+            && part.bytes().all(|it| it.is_ascii_hexdigit())
     })
 }
 
@@ -93,7 +99,9 @@ fn is_random(word: &str) -> bool {
     };
     let class = |byte: u8| (byte.is_ascii_digit(), byte.is_ascii_uppercase());
     let changes = random.as_bytes().windows(2).filter(|pair| class(pair[0]) != class(pair[1]));
-    random.len() >= length_min && random.bytes().all(|it| it.is_ascii_alphanumeric()) && 2 * changes.count() >= random.len()
+    random.len() >= length_min
+        && random.bytes().all(|it| it.is_ascii_alphanumeric())
+        && 2 * changes.count() >= random.len()
 }
 
 /// `order 17`, `order-17`, `userId: 17`
@@ -102,15 +110,22 @@ fn is_named_id(word: &str, before: &str) -> bool {
     if let Some((name, number)) = word.rsplit_once(['-', '_']) {
         return is_noun(name) && is_number(number);
     }
-    let is_field = |name: &str| name.eq_ignore_ascii_case("id") || name.ends_with("Id") || name.ends_with("_id");
-    is_number(word) && (is_noun(last_word(before, &[' ', '#'])) || is_field(last_word(before, &[' ', ':', '=', '"', '\''])))
+    let is_field = |name: &str| {
+        name.eq_ignore_ascii_case("id") || name.ends_with("Id") || name.ends_with("_id")
+    };
+    is_number(word)
+        && (is_noun(last_word(before, &[' ', '#']))
+            || is_field(last_word(before, &[' ', ':', '=', '"', '\''])))
 }
 
 fn without_addresses(text: &str) -> String {
     let is_separator = |c: char| c.is_whitespace() || "\"'`<>(){},;".contains(c);
     replace_parts(text, is_separator, |token, before| {
         let address = token.trim_end_matches(['.', ':', '!', '?', '…']);
-        let masked = url(address).or_else(|| path(address, before)).or_else(|| email(address)).or_else(|| ip(address))?;
+        let masked = url(address)
+            .or_else(|| path(address, before))
+            .or_else(|| email(address))
+            .or_else(|| ip(address))?;
         Some(masked + &token[address.len()..])
     })
 }
@@ -140,22 +155,32 @@ fn email(token: &str) -> Option<String> {
     let before = left.trim_end_matches(|c: char| c.is_alphanumeric() || "._%+-#".contains(c));
     let after = right.trim_start_matches(|c: char| c.is_alphanumeric() || ".-#".contains(c));
     let (_, top_level) = right[..right.len() - after.len()].rsplit_once('.')?;
-    let is_address = before.len() < left.len() && top_level.len() > 1 && top_level.chars().all(char::is_alphabetic);
+    let is_address = before.len() < left.len()
+        && top_level.len() > 1
+        && top_level.chars().all(char::is_alphabetic);
     is_address.then(|| format!("{before}#{after}"))
 }
 
 fn ip(token: &str) -> Option<String> {
     let is_port = |port: &str| port == "#" || is_number(port);
-    let without_port = token.rsplit_once(':').filter(|(_, port)| is_port(port)).map_or(token, |(host, _)| host);
-    let is_v6 = |host: &str| digits(host) > 0 && host.trim_matches(['[', ']']).replace('#', "0").parse::<Ipv6Addr>().is_ok();
+    let without_port =
+        token.rsplit_once(':').filter(|(_, port)| is_port(port)).map_or(token, |(host, _)| host);
+    let is_v6 = |host: &str| {
+        digits(host) > 0
+            && host.trim_matches(['[', ']']).replace('#', "0").parse::<Ipv6Addr>().is_ok()
+    };
     if is_v6(token) || is_v6(without_port) {
         return Some("#".to_owned());
     }
     let is_separator = |c: char| !(c.is_alphanumeric() || ".:#".contains(c));
     let masked = replace_parts(token, is_separator, |part, _| {
-        let host = part.rsplit_once(':').filter(|(_, port)| is_port(port)).map_or(part, |(host, _)| host);
+        let host =
+            part.rsplit_once(':').filter(|(_, port)| is_port(port)).map_or(part, |(host, _)| host);
         let address = host.rsplit(':').next()?;
-        address.parse::<Ipv4Addr>().ok().map(|_| format!("{}#", &host[..host.len() - address.len()]))
+        address
+            .parse::<Ipv4Addr>()
+            .ok()
+            .map(|_| format!("{}#", &host[..host.len() - address.len()]))
     });
     (masked != token).then_some(masked)
 }

@@ -57,7 +57,8 @@ impl Needle {
             }
             others
         });
-        let all = |letter| [&[letter][..], OTHERS.get(&letter).map_or(&[][..], Vec::as_slice)].concat();
+        let all =
+            |letter| [&[letter][..], OTHERS.get(&letter).map_or(&[][..], Vec::as_slice)].concat();
         self.folded.chars().map(all)
     }
 }
@@ -103,7 +104,8 @@ fn escaped(text: &str) -> Option<(char, usize)> {
         same @ (b'"' | b'\\' | b'/') => char::from(same),
         b'u' => {
             let second = unit(7).filter(|_| text.get(5..7) == Some("\\u"));
-            let character = char::decode_utf16([unit(1)?].into_iter().chain(second)).next()?.ok()?;
+            let character =
+                char::decode_utf16([unit(1)?].into_iter().chain(second)).next()?.ok()?;
             return Some((character, if character.len_utf16() == 1 { 5 } else { 11 }));
         }
         _ => return None,

@@ -62,7 +62,9 @@ pub(crate) use self::short_help::short_help;
 use self::tls::TlsFlags;
 pub(crate) use self::tools::{AlertsCommand, Doctor, Tool};
 use self::traces::TraceFlags;
-use self::values::{parse_ip, parse_origin, parse_search_attribute, parse_setting, parse_truth_value};
+use self::values::{
+    parse_ip, parse_origin, parse_search_attribute, parse_setting, parse_truth_value,
+};
 use crate::server::{AccessOptions, CodecOptions};
 use ::access::SignInOptions;
 

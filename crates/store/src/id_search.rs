@@ -53,7 +53,9 @@ impl IdSearch {
         let Some(after) = &self.after else { return Ok(None) };
         let Cursor { values, run_id } = Cursor::decode(after, &Order::new(&[])?)?;
         match values[..] {
-            [Value::Int(close_time), Value::Int(start_time)] => Ok(Some((close_time, start_time, run_id))),
+            [Value::Int(close_time), Value::Int(start_time)] => {
+                Ok(Some((close_time, start_time, run_id)))
+            }
             [_, Value::Int(start_time)] => Ok(Some((OPEN, start_time, run_id))),
             _ => Err(StoreError::InvalidCursor),
         }
@@ -68,7 +70,8 @@ impl IdSearch {
     }
 
     pub(crate) fn in_id(&self) -> Filter {
-        let column = if self.skipped == 0 { Column::WorkflowId } else { Column::IdAfter(self.skipped) };
+        let column =
+            if self.skipped == 0 { Column::WorkflowId } else { Column::IdAfter(self.skipped) };
         Filter::HasPart { column, text: self.text.clone() }
     }
 
@@ -95,7 +98,11 @@ impl IdSearch {
     }
 
     /// The result of a step that has looked at so many rows.
-    pub(crate) fn result(&self, examined: usize, read: Vec<Examined>) -> Result<Searched, StoreError> {
+    pub(crate) fn result(
+        &self,
+        examined: usize,
+        read: Vec<Examined>,
+    ) -> Result<Searched, StoreError> {
         let order = Order::new(&[])?;
         let found = read.iter().filter(|it| it.is_match).count();
         let is_cut = examined >= self.examined_max || found >= self.found_max;

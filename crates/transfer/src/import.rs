@@ -70,7 +70,8 @@ fn check(mut file: &File, progress: &dyn Progress) -> Result<Total, FormatError>
     }
     let total = Total::Bytes(found.len());
     progress.begin("Checking", total);
-    let mut reader = Reader::new(BufReader::new(Watched::new(file, |bytes| progress.reach(bytes))))?;
+    let mut reader =
+        Reader::new(BufReader::new(Watched::new(file, |bytes| progress.reach(bytes))))?;
     while reader.next_block()?.is_some() {}
     file.rewind()?;
     Ok(total)

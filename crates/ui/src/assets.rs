@@ -22,7 +22,11 @@ pub(crate) static ICON: Asset = Asset {
 pub(crate) static STYLE: Asset = Asset {
     path: "/style.css",
     content_type: "text/css",
-    text: concat!(include_str!("assets/style.css"), include_str!("assets/jobs.css"), include_str!("assets/functions.css")),
+    text: concat!(
+        include_str!("assets/style.css"),
+        include_str!("assets/jobs.css"),
+        include_str!("assets/functions.css")
+    ),
 };
 pub(crate) static SCRIPT: Asset = Asset {
     path: "/script.js",

@@ -240,7 +240,10 @@ fn attention(found: &ListProblemsResponse, place: Place) -> (i64, &'static str) 
         }
         Place::JobQueues => (count(|problem| !problem.job_queue.is_empty()), "stuck or failed"),
         Place::Functions => (count(|problem| !problem.function_id.is_empty()), "stuck or failed"),
-        Place::TaskQueues => (count(|problem| lacks_worker(problem) || problem.reason() == Reason::NoJobWorker), "without a worker"),
+        Place::TaskQueues => (
+            count(|problem| lacks_worker(problem) || problem.reason() == Reason::NoJobWorker),
+            "without a worker",
+        ),
         _ => (0, ""),
     }
 }

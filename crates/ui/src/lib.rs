@@ -38,7 +38,6 @@ mod offers;
 mod pages;
 mod payloads;
 mod routes;
-mod runbook;
 mod values;
 mod view;
 mod words;
@@ -50,7 +49,7 @@ pub use api::{Api, Codec, CodecCall, Failure, Visitor};
 pub use audit_export::AuditFormat;
 pub use forgery::is_same_origin;
 pub use headers::add_security_headers;
-pub use runbook::Runbook;
+pub use runbooks::Runbook;
 pub use view::{REFRESH, segment};
 
 use std::sync::Arc;

@@ -127,7 +127,7 @@ test('each page works with each role that it names', async () => {
     await Promise.all(ALLOWED[route.needs].map(async (role) => {
       const { status, html, headers } = await send(role, route);
       // These need more than the address, or are about something that not everybody has.
-      const mayFail = /\/(data|start-batch-operation|job-queues\/.*\/change|account\/password|principals\/.*)$/.test(route.path);
+      const mayFail = /\/(data|start-batch-operation|start-bulk-action|job-queues\/.*\/change|account\/password|principals\/.*)$/.test(route.path);
       assert.ok(status < 400 || (mayFail && [400, 404].includes(status)), `${about(role, route)}: ${status}`);
       assert.equal(headers.get('cache-control'), 'no-store', route.path);
       if (role === '*:admin' && headers.get('content-type')?.startsWith('text/html')) seen.set(route.path, html);

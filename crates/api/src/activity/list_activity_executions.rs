@@ -18,7 +18,10 @@ pub(crate) async fn list(
     let store = frontend.node.store.as_ref();
     let listed = visibility::list(store, namespace.id, &request, (&filter, &[]), info);
     let (executions, next_page_token) = listed.await?;
-    Ok(api::ListActivityExecutionsResponse { executions, next_page_token: first_page.token(next_page_token) })
+    Ok(api::ListActivityExecutionsResponse {
+        executions,
+        next_page_token: first_page.token(next_page_token),
+    })
 }
 
 pub(crate) async fn count(

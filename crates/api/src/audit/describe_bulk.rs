@@ -8,7 +8,11 @@ use telemetry::audit::Detail;
 
 use super::description::Description;
 
-pub(super) fn describe_bulk(to: &mut Description, request: &StartBulkActionRequest, limits: &Limits) {
+pub(super) fn describe_bulk(
+    to: &mut Description,
+    request: &StartBulkActionRequest,
+    limits: &Limits,
+) {
     // The server refuses any other action, whose entries could take much memory.
     let Ok(action) = normalized(request.action.clone(), limits) else { return };
     let snapshot = Snapshot::read(&request.snapshot, &action).ok();

@@ -36,7 +36,8 @@ pub(crate) async fn count_running(
     workflow_type: &str,
 ) -> Result<u64, WireError> {
     let of_type = visibility::text_is(Column::WorkflowType, workflow_type.to_owned());
-    let running = Filter::And(vec![visibility::kind_is(Kind::BatchOperation), visibility::open(), of_type]);
+    let running =
+        Filter::And(vec![visibility::kind_is(Kind::BatchOperation), visibility::open(), of_type]);
     let groups = frontend.node.store.count(namespace.id, &running, &[]).await?;
     Ok(groups.iter().map(|(_, count)| count).sum())
 }

@@ -22,7 +22,8 @@ pub(crate) async fn handle(
     let stop = Input::Stop(request.reason);
     let shards = &frontend.node.shards;
     shards.step(&namespace, request.job_id.as_str(), None, stop).await?;
-    let (which, until) = ((Kind::BatchOperation, request.job_id.into(), None), Instant::now() + PATIENCE);
+    let (which, until) =
+        ((Kind::BatchOperation, request.job_id.into(), None), Instant::now() + PATIENCE);
     // The stop is durable, whatever this says.
     let _ = shards.read_execution_when(&namespace, which, When::Closed, until, |_| ()).await;
     Ok(api::StopBatchOperationResponse {})

@@ -34,7 +34,8 @@ impl Driver {
         let calls = Calls::of_driver(frontend, namespace, &bulk.identity);
         let selection = Selection::new(calls, bulk.action.clone(), bulk.snapshot.clone());
         let given = job.request.as_ref().map_or("", |request| &request.reason);
-        let reason = format!("{} (bulk action {})", prose::cut(given, 120), prose::cut(job.id(), 100));
+        let reason =
+            format!("{} (bulk action {})", prose::cut(given, 120), prose::cut(job.id(), 100));
         Self { journal, selection, reason: reason.trim().to_owned(), pace }
     }
 
@@ -55,7 +56,9 @@ impl Driver {
         // Whatever has happened since the preview, the action never changes more than it has shown.
         let left = total - progress.completed - progress.failed;
         let at = Position::decode(progress.cursor.clone()).unwrap_or_default();
-        let Some(listed) = progress.under_way.take() else { return self.list(at, left, &progress).await };
+        let Some(listed) = progress.under_way.take() else {
+            return self.list(at, left, &progress).await;
+        };
         let effects = match self.selection.is_about_jobs() {
             true => self.change_jobs(&at, &listed.targets, progress.listed).await?,
             false => self.change_runs(&listed.targets).await,
@@ -64,7 +67,12 @@ impl Driver {
     }
 
     /// Records the next page of targets. Returns whether there may be more.
-    async fn list(&self, mut at: Position, left: i64, progress: &Progress) -> Result<bool, WireError> {
+    async fn list(
+        &self,
+        mut at: Position,
+        left: i64,
+        progress: &Progress,
+    ) -> Result<bool, WireError> {
         let size = if self.selection.is_about_jobs() { JOBS_PAGE } else { RUNS_PAGE };
         let limit = usize::try_from(left).unwrap_or(0).min(size);
         let (mut targets, mut next) = (Vec::new(), None);

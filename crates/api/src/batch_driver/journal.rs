@@ -70,7 +70,8 @@ impl Journal {
 
     pub(super) async fn progress(&self) -> Result<Progress, CallError> {
         let (shards, id, run_id) = (&self.frontend.node.shards, self.id.clone(), Some(self.run_id));
-        let found = shards.read_execution(&self.namespace, Kind::BatchOperation, id, run_id, progress);
+        let found =
+            shards.read_execution(&self.namespace, Kind::BatchOperation, id, run_id, progress);
         Ok(found.await?.unwrap_or_default())
     }
 

@@ -120,9 +120,15 @@ impl Selection {
         self.action.verb() == Verb::Remove && job.scheduler_id.is_some() && is_next
     }
 
-    async fn get_jobs(&self, state: JobState, at: &Position, limit: usize) -> Result<Found, WireError> {
+    async fn get_jobs(
+        &self,
+        state: JobState,
+        at: &Position,
+        limit: usize,
+    ) -> Result<Found, WireError> {
         let ids = self.named_at(at, limit);
-        let Jobs { jobs, rest, .. } = self.read_jobs(Kind::Get(Get { ids: ids.to_vec(), is_brief: true })).await?;
+        let Jobs { jobs, rest, .. } =
+            self.read_jobs(Kind::Get(Get { ids: ids.to_vec(), is_brief: true })).await?;
         let ids = &ids[..ids.len().saturating_sub(rest.len())];
         let misfit = ids.iter().find_map(|id| match jobs.iter().find(|job| job.id == *id) {
             None => Some(format!("the queue has no job {id:?}")),
@@ -171,7 +177,12 @@ impl Selection {
 
 fn target(job: Job) -> BulkTarget {
     let time = Timestamp::from_millis(job.finished_at.unwrap_or(job.added_at)).to_proto();
-    BulkTarget { id: job.id, name: job.name, error: job.error.unwrap_or_default(), time: Some(time) }
+    BulkTarget {
+        id: job.id,
+        name: job.name,
+        error: job.error.unwrap_or_default(),
+        time: Some(time),
+    }
 }
 
 fn effect(outcome: Outcome) -> Result<Effect, WireError> {

@@ -31,7 +31,11 @@ pub(crate) async fn handle(
         count: total.unwrap_or(preview.count),
         snapshot: preview.snapshot.text(),
         progress: Some(progress),
-        next_page_token: if total.is_some() { Bytes::new() } else { preview.encode_to_vec().into() },
+        next_page_token: if total.is_some() {
+            Bytes::new()
+        } else {
+            preview.encode_to_vec().into()
+        },
         sample: preview.sample,
     })
 }

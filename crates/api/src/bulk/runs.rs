@@ -9,7 +9,9 @@ use engine::workflows::batch::bulk::{leads_to_stuck, status_word};
 use prose::search::Needle;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::bulk_action::Verb;
-use proto::steadfast::api::v1::{BulkTarget, FunctionAttempt, FunctionRun, FunctionRunStatus, WorkFilter};
+use proto::steadfast::api::v1::{
+    BulkTarget, FunctionAttempt, FunctionRun, FunctionRunStatus, WorkFilter,
+};
 use tonic::Code;
 use uuid::Uuid;
 
@@ -25,7 +27,8 @@ impl Selection {
     /// `None` if there is no such run.
     async fn describe_run(&self, id: &str) -> Result<Option<FunctionRun>, WireError> {
         let (namespace, function_run_id) = (self.calls.namespace(), id.to_owned());
-        match self.calls.call(own::DescribeFunctionRunRequest { namespace, function_run_id }).await {
+        match self.calls.call(own::DescribeFunctionRunRequest { namespace, function_run_id }).await
+        {
             Err(error) if error.code == Code::NotFound => Ok(None),
             described => Ok(described?.run),
         }
@@ -81,9 +84,12 @@ impl Selection {
         if targets.is_empty() {
             return Ok(());
         }
-        let known = if names.is_empty() { "none".to_owned() } else { prose::cut(&names.join(", "), 300) };
+        let known =
+            if names.is_empty() { "none".to_owned() } else { prose::cut(&names.join(", "), 300) };
         let wanted = prose::cut(wanted, 200);
-        Err(WireError::invalid(format!("these runs have no step {wanted:?}; their steps are: {known}")))
+        Err(WireError::invalid(format!(
+            "these runs have no step {wanted:?}; their steps are: {known}"
+        )))
     }
 
     pub(super) async fn find_runs(&self, at: &Position, limit: usize) -> Result<Found, WireError> {
@@ -137,7 +143,9 @@ impl Selection {
                 Err(format!("is {}, not {}", status_word(run.status()), status_word(status)))
             }
             Some(run) if self.action.only_stuck && !run.is_stuck => Err("is not stuck".to_owned()),
-            Some(run) if self.needs_request(&run) => Err("is that of a durable endpoint".to_owned()),
+            Some(run) if self.needs_request(&run) => {
+                Err("is that of a durable endpoint".to_owned())
+            }
             Some(run) => Ok(run),
         }
     }
@@ -157,9 +165,10 @@ impl Selection {
         };
         changed.or_else(|error| match error.code {
             Code::NotFound => Ok(Effect::Skipped),
-            Code::Unavailable | Code::ResourceExhausted | Code::DeadlineExceeded | Code::Aborted => {
-                Err(error)
-            }
+            Code::Unavailable
+            | Code::ResourceExhausted
+            | Code::DeadlineExceeded
+            | Code::Aborted => Err(error),
             _ => Ok(Effect::Failed(error.message)),
         })
     }

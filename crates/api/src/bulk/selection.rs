@@ -48,7 +48,10 @@ impl Selection {
     }
 
     /// What matches now, and a preview that has counted none of it yet.
-    pub(super) async fn now(calls: Calls, action: BulkAction) -> Result<(Self, Preview), WireError> {
+    pub(super) async fn now(
+        calls: Calls,
+        action: BulkAction,
+    ) -> Result<(Self, Preview), WireError> {
         let snapshot = Snapshot::at(&action, calls.frontend.node.clock.now())?;
         let mut selection = Self::new(calls, action, snapshot);
         selection.check_source().await?;

@@ -48,7 +48,8 @@ pub(crate) async fn handle(
         return Err(Rejection::ConcurrentLimit(text).into());
     }
     let name = namespace.name.to_string();
-    let request = api::StartBatchOperationRequest { namespace: name, job_id, reason, ..Default::default() };
+    let request =
+        api::StartBatchOperationRequest { namespace: name, job_id, reason, ..Default::default() };
     let bulk = Bulk { action, snapshot, identity: identity(&frontend, &metadata) };
     let job = Job { request: Some(request), bulk: Some(Box::new(bulk)), ..Job::default() };
     let input = StartInput::BatchOperation(Box::new((job, Progress::default())));
@@ -76,7 +77,11 @@ async fn is_repeat(
 }
 
 /// The snapshot that the caller has sent, or a new one. Refuses an action that cannot apply.
-async fn checked_snapshot(calls: Calls, action: BulkAction, given: &str) -> Result<Snapshot, WireError> {
+async fn checked_snapshot(
+    calls: Calls,
+    action: BulkAction,
+    given: &str,
+) -> Result<Snapshot, WireError> {
     if !given.is_empty() {
         let snapshot = Snapshot::read(given, &action)?;
         let selection = Selection::new(calls, action, snapshot);

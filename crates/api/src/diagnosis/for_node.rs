@@ -36,10 +36,16 @@ impl ForNode {
 }
 
 impl Diagnostician for ForNode {
-    fn stuck_jobs<'a>(&'a self, namespace: Uuid, queue: &'a str, jobs: &'a [(String, bool)]) -> BoxFuture<'a, Result<Vec<String>, WireError>> {
+    fn stuck_jobs<'a>(
+        &'a self,
+        namespace: Uuid,
+        queue: &'a str,
+        jobs: &'a [(String, bool)],
+    ) -> BoxFuture<'a, Result<Vec<String>, WireError>> {
         Box::pin(async move {
             let Some((frontend, namespace)) = &self.open(namespace) else { return Ok(Vec::new()) };
-            let (metadata, inquiry) = (&Metadata::of(Caller::Program), &Inquiry::new(frontend, false));
+            let (metadata, inquiry) =
+                (&Metadata::of(Caller::Program), &Inquiry::new(frontend, false));
             let around = Around { frontend, namespace, metadata, inquiry };
             around.stuck_jobs(queue, jobs, &around.sound_server()).await
         })
@@ -47,10 +53,15 @@ impl Diagnostician for ForNode {
 
     fn jobs_and_functions(&self, namespace: Uuid) -> BoxFuture<'_, Result<Diagnosed, WireError>> {
         Box::pin(async move {
-            let Some((frontend, namespace)) = &self.open(namespace) else { return Ok(Diagnosed::default()) };
+            let Some((frontend, namespace)) = &self.open(namespace) else {
+                return Ok(Diagnosed::default());
+            };
             let mut problems = Vec::new();
-            for kind in [ProblemKind::JobQueues, ProblemKind::StuckFunctions, ProblemKind::FailedFunctions] {
-                let found = kind.search(frontend, namespace, PROBLEMS_MAX, &BTreeSet::new()).await?;
+            for kind in
+                [ProblemKind::JobQueues, ProblemKind::StuckFunctions, ProblemKind::FailedFunctions]
+            {
+                let found =
+                    kind.search(frontend, namespace, PROBLEMS_MAX, &BTreeSet::new()).await?;
                 problems.extend(found.listed.into_iter().take(PROBLEMS_MAX).map(|it| it.problem));
             }
             let (_, stuck) = function_counts(&frontend.node, namespace.id).await?;

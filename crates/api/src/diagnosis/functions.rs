@@ -42,9 +42,15 @@ pub(crate) fn stuck_runs() -> Filter {
 
 /// How many function runs are open, and how many of these are stuck.
 pub(crate) async fn function_counts(node: &Node, namespace: Uuid) -> Result<(i64, i64), WireError> {
-    let sum = |groups: Vec<(Vec<Value>, u64)>| groups.iter().map(|(_, count)| count.cast_signed()).sum::<i64>();
-    let running = sum(node.store.count(namespace, &Filter::And(vec![kind_is(Kind::FunctionRun), open()]), &[]).await?);
-    let stuck = if running == 0 { 0 } else { sum(node.store.count(namespace, &stuck_runs(), &[]).await?) };
+    let sum = |groups: Vec<(Vec<Value>, u64)>| {
+        groups.iter().map(|(_, count)| count.cast_signed()).sum::<i64>()
+    };
+    let running = sum(node
+        .store
+        .count(namespace, &Filter::And(vec![kind_is(Kind::FunctionRun), open()]), &[])
+        .await?);
+    let stuck =
+        if running == 0 { 0 } else { sum(node.store.count(namespace, &stuck_runs(), &[]).await?) };
     Ok((running, stuck))
 }
 
@@ -58,14 +64,20 @@ pub(crate) async fn with_what_waits(
     let (catalog, now) = (node.functions.apps.catalogs.of(namespace.id), node.clock.read().wall());
     let mut functions = BTreeMap::new();
     for function in catalog.functions().filter(|function| is_wanted(&function.id)) {
-        functions.insert(function.id.clone(), own::Function { crons: function.describe_crons(now), ..function.describe() });
+        functions.insert(
+            function.id.clone(),
+            own::Function { crons: function.describe_crons(now), ..function.describe() },
+        );
     }
     if functions.is_empty() {
         return Ok(functions);
     }
-    for read::Pause { function_id, reason, time, .. } in node.shards.read_bus(namespace, read::pauses).await? {
+    for read::Pause { function_id, reason, time, .. } in
+        node.shards.read_bus(namespace, read::pauses).await?
+    {
         let Some(function) = functions.get_mut(&function_id) else { continue };
-        (function.is_paused, function.pause_time, function.pause_reason) = (true, Some(Timestamp(time).to_proto()), reason);
+        (function.is_paused, function.pause_time, function.pause_reason) =
+            (true, Some(Timestamp(time).to_proto()), reason);
     }
     if with_held_back {
         for (id, held_back) in node.shards.read_bus(namespace, read::held_back).await? {
@@ -77,7 +89,11 @@ pub(crate) async fn with_what_waits(
 
 impl Around<'_> {
     /// The first `max` groups of stuck runs get an example.
-    pub(crate) async fn function_problems(self, server: &Surroundings, max: usize) -> Result<Problems, WireError> {
+    pub(crate) async fn function_problems(
+        self,
+        server: &Surroundings,
+        max: usize,
+    ) -> Result<Problems, WireError> {
         let (groups, mut problems) = self.groups(stuck_for(&[Reason::FunctionFails])).await?;
         // The problems for too many errors speak of workflows.
         for Listed { workflow_type, problem } in &mut problems.listed {
@@ -86,7 +102,10 @@ impl Around<'_> {
         for (index, counted) in groups.iter().enumerate() {
             let mut oldest = None;
             if index < max {
-                oldest = self.first(counted.filter(stuck_runs()), Column::StartTime).await?.map(|(run, at)| (run.workflow_id, at));
+                oldest = self
+                    .first(counted.filter(stuck_runs()), Column::StartTime)
+                    .await?
+                    .map(|(run, at)| (run.workflow_id, at));
             }
             let (id, group) = (&counted.group.workflow_type, &counted.group);
             let problem = function::stuck_runs(id, &group.error, group.count.cast_signed(), oldest);
@@ -97,25 +116,38 @@ impl Around<'_> {
     }
 
     async fn add_held_back(self, now: Timestamp, problems: &mut Problems) -> Result<(), WireError> {
-        let functions = with_what_waits(&self.frontend.node, self.namespace, |_| true, true).await?;
-        let has_lines = functions.values().any(|function| function.held_back.is_some_and(|counts| counts.waiting > 0));
+        let functions =
+            with_what_waits(&self.frontend.node, self.namespace, |_| true, true).await?;
+        let has_lines = functions
+            .values()
+            .any(|function| function.held_back.is_some_and(|counts| counts.waiting > 0));
         // Their lines have another cause, which has its own row.
-        let unreachable = if has_lines { self.functions_without_app().await? } else { BTreeSet::new() };
+        let unreachable =
+            if has_lines { self.functions_without_app().await? } else { BTreeSet::new() };
         for (id, function) in functions {
             let since = function.held_back.and_then(|counts| counts.waiting_since);
-            let listed_at = since.map(|since| Timestamp::from_proto(&since).after(LINE_LISTED_AFTER)).filter(|at| *at > now);
+            let listed_at = since
+                .map(|since| Timestamp::from_proto(&since).after(LINE_LISTED_AFTER))
+                .filter(|at| *at > now);
             problems.changes_at = problems.changes_at.into_iter().chain(listed_at).min();
-            let limited = function::limited(&function).filter(|_| listed_at.is_none() && !unreachable.contains(&id));
+            let limited = function::limited(&function)
+                .filter(|_| listed_at.is_none() && !unreachable.contains(&id));
             let found = function::paused_with_events(&function).into_iter().chain(limited);
-            problems.listed.extend(found.map(|problem| Listed { workflow_type: id.clone(), problem }));
+            problems
+                .listed
+                .extend(found.map(|problem| Listed { workflow_type: id.clone(), problem }));
         }
         Ok(())
     }
 
     async fn functions_without_app(self) -> Result<BTreeSet<String>, WireError> {
         let (store, filter) = (&*self.frontend.node.store, stuck_for(&[Reason::AppUnreachable]));
-        let groups = count_groups(store, self.namespace.id, &filter, &[Column::WorkflowType]).await?.unwrap_or_default();
+        let groups = count_groups(store, self.namespace.id, &filter, &[Column::WorkflowType])
+            .await?
+            .unwrap_or_default();
         let ids = groups.into_iter().flat_map(|(values, _)| values);
-        Ok(ids.filter_map(|value| if let Value::Text(id) = value { Some(id) } else { None }).collect())
+        Ok(ids
+            .filter_map(|value| if let Value::Text(id) = value { Some(id) } else { None })
+            .collect())
     }
 }

@@ -162,7 +162,17 @@ impl Counted {
             _ => String::new(),
         };
         let [workflow_type, problem, activity, error] = self::columns().map(text);
-        Self { group: Group { workflow_type, problem, activity, error, stored_errors: Vec::new(), count }, values }
+        Self {
+            group: Group {
+                workflow_type,
+                problem,
+                activity,
+                error,
+                stored_errors: Vec::new(),
+                count,
+            },
+            values,
+        }
     }
 
     /// The workflows of the group that also match another filter.
@@ -185,7 +195,8 @@ fn by_form(groups: Vec<Counted>) -> Vec<Counted> {
     for mut counted in groups {
         let Group { workflow_type, problem, activity, error, count, .. } = counted.group.clone();
         let form = prose::updated_fingerprint(&error);
-        let place = *places.entry((workflow_type, problem, activity, form.clone())).or_insert(joined.len());
+        let place =
+            *places.entry((workflow_type, problem, activity, form.clone())).or_insert(joined.len());
         if place == joined.len() {
             (counted.group.error, counted.group.count) = (form, 0);
             joined.push(counted);
@@ -235,7 +246,8 @@ impl Around<'_> {
             ProblemKind::TimedOut => new_failures(WorkflowExecutionStatus::TimedOut).await,
             ProblemKind::Schedules => self.schedules(server, max, schedules).await,
             ProblemKind::StuckFunctions => {
-                let (apps, mut found) = (self.unreachable_apps(max).await?, self.function_problems(server, max).await?);
+                let (apps, mut found) =
+                    (self.unreachable_apps(max).await?, self.function_problems(server, max).await?);
                 found.listed.splice(0..0, apps.listed);
                 Ok(Problems { is_complete: found.is_complete && apps.is_complete, ..found })
             }
@@ -331,10 +343,16 @@ impl Around<'_> {
 
     /// Workflows with the same error, in the order of [`take_turns`]. If the store refuses so many groups, the workflows with the
     /// most different errors come as coarser problems instead, so that they do not hide the others.
-    pub(super) async fn groups(self, filter: Filter) -> Result<(Vec<Counted>, Problems), WireError> {
+    pub(super) async fn groups(
+        self,
+        filter: Filter,
+    ) -> Result<(Vec<Counted>, Problems), WireError> {
         let by_error = columns();
         if let Some(groups) = self.count_by(&filter, &by_error).await? {
-            return Ok((take_turns(by_form(groups)), Problems { is_complete: true, ..Problems::default() }));
+            return Ok((
+                take_turns(by_form(groups)),
+                Problems { is_complete: true, ..Problems::default() },
+            ));
         }
         let [by_activity @ .., _] = &by_error;
         let (mut groups, mut problems) = (Vec::new(), Problems::default());

@@ -9,7 +9,9 @@ use access::Role;
 use engine::events::event_bus::read::{Line, line_of};
 use engine::execution::permits::Holder;
 use engine::explain::problem::quoted;
-use engine::explain::{Code, EARLIER_RUNS_MAX, EarlierRun, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow};
+use engine::explain::{
+    Code, EARLIER_RUNS_MAX, EarlierRun, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow,
+};
 use engine::routing::deployment::{Directive, Version};
 use engine::routing::matching::PresentWorker;
 use engine::values::rejection::Rejection;
@@ -214,10 +216,12 @@ impl Around<'_> {
 
     /// The latest closed runs of a workflow id. The explanation does without them if the store does not answer.
     async fn earlier_runs(self, id: &str) -> Option<Vec<EarlierRun>> {
-        let (filter, _) = filter_and_order(&format!("WorkflowId = {}", quoted(id)), self.namespace).ok()?;
+        let (filter, _) =
+            filter_and_order(&format!("WorkflowId = {}", quoted(id)), self.namespace).ok()?;
         let store = &self.frontend.node.store;
         // The open run comes first.
-        let page = store.list(self.namespace.id, &filter, &[], None, EARLIER_RUNS_MAX + 1).await.ok()?;
+        let page =
+            store.list(self.namespace.id, &filter, &[], None, EARLIER_RUNS_MAX + 1).await.ok()?;
         let runs = page.rows.into_iter().filter_map(|(_, row)| {
             Some(EarlierRun {
                 has_continued: row.status == i32::from(WorkflowExecutionStatus::ContinuedAsNew),

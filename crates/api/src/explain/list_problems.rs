@@ -60,15 +60,23 @@ impl Around<'_> {
         )
         .await;
         let unserved = unserved.into_iter().take(QUEUES_MAX);
-        let (unserved, behind_jobs): (Vec<_>, Vec<_>) = unserved.partition(|it| it.job_queue.is_empty());
+        let (unserved, behind_jobs): (Vec<_>, Vec<_>) =
+            unserved.partition(|it| it.job_queue.is_empty());
         let schedules = search(ProblemKind::Schedules, SCHEDULES_MAX).await;
         let job_queues = self.job_queues_with(behind_jobs, server).await;
         let stuck_functions = search(ProblemKind::StuckFunctions, FUNCTIONS_MAX).await;
         let functions = search(ProblemKind::FailedFunctions, LISTED_MAX).await;
         let mut failure = None;
-        for found in
-            [stuck_ones, Ok(unserved), job_queues, stuck_functions, failed, timed_out, functions, schedules]
-        {
+        for found in [
+            stuck_ones,
+            Ok(unserved),
+            job_queues,
+            stuck_functions,
+            failed,
+            timed_out,
+            functions,
+            schedules,
+        ] {
             match found {
                 Ok(found) => problems.extend(found),
                 Err(error) => failure = Some(error),
@@ -83,7 +91,8 @@ impl Around<'_> {
             tracing::warn!(%namespace, error = error.message, "some problems are not listed");
         }
         problems.sort_by_key(|problem| problem.level() == Level::Info);
-        let (running_function_count, stuck_function_count) = function_counts(&self.frontend.node, self.namespace.id).await?;
+        let (running_function_count, stuck_function_count) =
+            function_counts(&self.frontend.node, self.namespace.id).await?;
         let running_count = self.count(open()).await?;
         let stuck_count =
             match self.frontend.node.unserved().stuck(self.namespace.id).await.for_count() {
@@ -92,11 +101,23 @@ impl Around<'_> {
                 Err(_) => (self.count(stuck()).await? + waiting_count).min(running_count),
             };
         let search_time = Some(server.now.to_proto());
-        Ok(ListProblemsResponse { problems, running_count, stuck_count, search_time, running_function_count, stuck_function_count })
+        Ok(ListProblemsResponse {
+            problems,
+            running_count,
+            stuck_count,
+            search_time,
+            running_function_count,
+            stuck_function_count,
+        })
     }
 
     /// The worst problems of one kind. A last one says if there are more.
-    async fn worst(self, kind: ProblemKind, server: &Surroundings, max: usize) -> Result<Vec<Problem>, WireError> {
+    async fn worst(
+        self,
+        kind: ProblemKind,
+        server: &Surroundings,
+        max: usize,
+    ) -> Result<Vec<Problem>, WireError> {
         let found = self.search(kind, server, max, &BTreeSet::new()).await?;
         let mut listed: Vec<_> = found.listed.into_iter().map(|it| it.problem).collect();
         listed.sort_by_key(|problem| Reverse(problem.level));
@@ -108,7 +129,11 @@ impl Around<'_> {
     }
 
     /// The problems of job queues, with those of the workflows that wait for their jobs.
-    async fn job_queues_with(self, behind_jobs: Vec<Problem>, server: &Surroundings) -> Result<Vec<Problem>, WireError> {
+    async fn job_queues_with(
+        self,
+        behind_jobs: Vec<Problem>,
+        server: &Surroundings,
+    ) -> Result<Vec<Problem>, WireError> {
         let mut problems = self.worst(ProblemKind::JobQueues, server, QUEUES_MAX).await?;
         for waiting in behind_jobs {
             let example = waiting.example.clone().unwrap_or_default();
@@ -243,8 +268,14 @@ mod tests {
 
     #[tokio::test]
     async fn errors_that_an_earlier_version_has_stored_with_addresses_are_one_problem() {
-        let errors = ["no mailbox ann@example.com", "no mailbox bob@example.com", "no mailbox #", "it's full"];
-        let (_, env) = with_failures(errors.map(|it| ("Mail".to_owned(), it.to_owned())).into()).await;
+        let errors = [
+            "no mailbox ann@example.com",
+            "no mailbox bob@example.com",
+            "no mailbox #",
+            "it's full",
+        ];
+        let (_, env) =
+            with_failures(errors.map(|it| ("Mail".to_owned(), it.to_owned())).into()).await;
         assert_eq!(counts(&env).await.unwrap(), [3, 1]);
     }
 

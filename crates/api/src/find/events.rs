@@ -16,32 +16,47 @@ pub(super) async fn look_up(search: &Search<'_>) -> Result<Vec<FoundWork>, WireE
         return Ok(Vec::new());
     }
     let (shards, ids) = (&search.node.shards, &search.likely_ids);
-    let events = shards.look_up(search.namespace, BUS, |found| lookup::with_ids(ids, found)).await?;
+    let events =
+        shards.look_up(search.namespace, BUS, |found| lookup::with_ids(ids, found)).await?;
     let names = if search.wants(WorkKind::EventName) { names(search).await? } else { Vec::new() };
     Ok(shown(search, events, names))
 }
 
 /// The text as a name, and the usual names that have it. A search finds the others, but may take long to reach them.
 async fn names(search: &Search<'_>) -> Result<Vec<(String, i64)>, WireError> {
-    let (shards, apps, namespace) = (&search.node.shards, &search.node.functions.apps, search.namespace);
+    let (shards, apps, namespace) =
+        (&search.node.shards, &search.node.functions.apps, search.namespace);
     let mut names = search.likely_ids.clone();
     if !search.request.is_exact {
         let catalog = apps.catalogs.of(namespace.id);
-        let of_rules = Vec::from_iter(apps.rules.list(namespace.id).into_iter().map(|rule| rule.event));
-        let usual = shards.look_up(namespace, BUS, |found| lookup::usual_names(&catalog, &of_rules, found));
-        names.extend(usual.await?.into_iter().filter(|name| search.needle.is_in(name)).take(FOUND_MAX));
+        let of_rules =
+            Vec::from_iter(apps.rules.list(namespace.id).into_iter().map(|rule| rule.event));
+        let usual =
+            shards.look_up(namespace, BUS, |found| lookup::usual_names(&catalog, &of_rules, found));
+        names.extend(
+            usual.await?.into_iter().filter(|name| search.needle.is_in(name)).take(FOUND_MAX),
+        );
     }
     Ok(shards.look_up(namespace, BUS, |found| lookup::in_use(&names, found)).await?)
 }
 
-pub(super) async fn go_on(search: &Search<'_>, position: &mut Option<i64>) -> Result<Haul, WireError> {
+pub(super) async fn go_on(
+    search: &Search<'_>,
+    position: &mut Option<i64>,
+) -> Result<Haul, WireError> {
     let (shards, needle, mut haul) = (&search.node.shards, &search.needle, Haul::default());
     while let Some(before) = *position {
-        let step = shards.look_up(search.namespace, BUS, |found| lookup::search(needle, before, FOUND_MAX, found));
+        let step = shards.look_up(search.namespace, BUS, |found| {
+            lookup::search(needle, before, FOUND_MAX, found)
+        });
         let mut step = step.await?;
         *position = step.reached.filter(|_| !step.is_complete);
         step.names.retain(|(name, _)| haul.found.iter().all(|work| work.id != *name));
-        haul.add(shown(search, step.events, step.names), step.examined, step.reached.map(Timestamp));
+        haul.add(
+            shown(search, step.events, step.names),
+            step.examined,
+            step.reached.map(Timestamp),
+        );
         if search.is_over(&haul) {
             break;
         }

@@ -56,11 +56,13 @@ pub(super) async fn look_up(search: &Search<'_>) -> Result<Vec<FoundWork>, WireE
 
 /// The kinds that may have the text, and how many rows they have.
 pub(super) async fn begin(search: &Search<'_>) -> Result<(Vec<InIndex>, u64), WireError> {
-    let counts = search.node.store.count(search.namespace.id, &any_division(), &[Column::Division]).await?;
+    let counts =
+        search.node.store.count(search.namespace.id, &any_division(), &[Column::Division]).await?;
     let (mut positions, mut total) = (Vec::new(), 0);
     for (work_kind, kind) in KINDS {
         let division = [kind.division().map_or(Value::Null, |name| Value::Text(name.to_owned()))];
-        let count = counts.iter().find(|(group, _)| *group == division).map_or(0, |(_, count)| *count);
+        let count =
+            counts.iter().find(|(group, _)| *group == division).map_or(0, |(_, count)| *count);
         let is_possible = kind != Kind::FunctionRun || may_be_in_ulid(search.text);
         if count > 0 && is_possible && search.wants(work_kind) {
             positions.push(InIndex { kind: work_kind.into(), ..InIndex::default() });
@@ -72,7 +74,8 @@ pub(super) async fn begin(search: &Search<'_>) -> Result<(Vec<InIndex>, u64), Wi
 
 /// ULIDs have 26 digits and letters, but no I, L, O or U.
 fn may_be_in_ulid(text: &str) -> bool {
-    let is_digit = |byte: u8| byte.is_ascii_alphanumeric() && !b"ILOU".contains(&byte.to_ascii_uppercase());
+    let is_digit =
+        |byte: u8| byte.is_ascii_alphanumeric() && !b"ILOU".contains(&byte.to_ascii_uppercase());
     text.len() <= 26 && text.bytes().all(is_digit)
 }
 
@@ -108,9 +111,15 @@ fn shown(search: &Search<'_>, key: &ExecutionKey, row: &Row) -> Option<FoundWork
     let (work_kind, kind) = KINDS.into_iter().find(|(_, kind)| kind.number() == key.kind)?;
     let state = match kind {
         Kind::Schedule => return shown_schedule(search, key, row),
-        Kind::Activity => ActivityExecutionStatus::try_from(row.status).unwrap_or_default().as_str_name(),
-        Kind::FunctionRun if Listed::of_memo(&row.memo).is_some_and(|listed| listed.is_stuck) => "stuck",
-        Kind::FunctionRun => FunctionRunStatus::try_from(row.status).unwrap_or_default().as_str_name(),
+        Kind::Activity => {
+            ActivityExecutionStatus::try_from(row.status).unwrap_or_default().as_str_name()
+        }
+        Kind::FunctionRun if Listed::of_memo(&row.memo).is_some_and(|listed| listed.is_stuck) => {
+            "stuck"
+        }
+        Kind::FunctionRun => {
+            FunctionRunStatus::try_from(row.status).unwrap_or_default().as_str_name()
+        }
         _ => WorkflowExecutionStatus::try_from(row.status).unwrap_or_default().as_str_name(),
     };
     let run_id = if kind == Kind::FunctionRun { String::new() } else { key.run_id.to_string() };
@@ -126,7 +135,8 @@ fn shown(search: &Search<'_>, key: &ExecutionKey, row: &Row) -> Option<FoundWork
 
 fn shown_schedule(search: &Search<'_>, key: &ExecutionKey, row: &Row) -> Option<FoundWork> {
     let id = key.id.strip_prefix(WORKFLOW_ID_PREFIX).filter(|_| row.close_time.is_none())?;
-    let info = schedule::list_info(&Memo::decode(row.memo.clone()).unwrap_or_default()).unwrap_or_default();
+    let info = schedule::list_info(&Memo::decode(row.memo.clone()).unwrap_or_default())
+        .unwrap_or_default();
     Some(FoundWork {
         name: info.workflow_type.unwrap_or_default().name,
         state: if info.paused { "paused".to_owned() } else { String::new() },

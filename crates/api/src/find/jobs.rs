@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use engine::execution::Kind;
-use engine::jobs::api::{self, Counts, Get, Job, JobState, ListSchedulers, Operation, Queue, Scheduler, operation, outcome};
+use engine::jobs::api::{
+    self, Counts, Get, Job, JobState, ListSchedulers, Operation, Queue, Scheduler, operation,
+    outcome,
+};
 use engine::jobs::lookup::{self, Place};
 use engine::jobs::set_of;
 use engine::values::time::Timestamp;
@@ -22,8 +25,11 @@ const STEP: u64 = 2000;
 const PLACES_MAX: usize = 50;
 
 pub(super) async fn look_up(search: &Search<'_>) -> Result<Vec<FoundWork>, WireError> {
-    let has_any = |queue: &&Queue| size(search, queue, WorkKind::Job) + size(search, queue, WorkKind::JobScheduler) > 0;
-    let sets = BTreeSet::from_iter(search.queues.iter().filter(has_any).map(|queue| set_of(&queue.name)));
+    let has_any = |queue: &&Queue| {
+        size(search, queue, WorkKind::Job) + size(search, queue, WorkKind::JobScheduler) > 0
+    };
+    let sets =
+        BTreeSet::from_iter(search.queues.iter().filter(has_any).map(|queue| set_of(&queue.name)));
     let mut places = Vec::new();
     for sets in Vec::from_iter(sets).chunks(AT_A_TIME) {
         let found = try_join_all(sets.iter().map(|set| places_in(search, set))).await?;
@@ -36,13 +42,18 @@ pub(super) async fn look_up(search: &Search<'_>) -> Result<Vec<FoundWork>, WireE
 
 async fn places_in(search: &Search<'_>, set: &str) -> Result<Vec<Place>, WireError> {
     let (shards, ids) = (&search.node.shards, &search.likely_ids);
-    Ok(shards.look_up(search.namespace, (Kind::QueueSet, set), |found| lookup::places(ids, found)).await?)
+    Ok(shards
+        .look_up(search.namespace, (Kind::QueueSet, set), |found| lookup::places(ids, found))
+        .await?)
 }
 
 async fn get(search: &Search<'_>, place: &Place) -> Result<Vec<FoundWork>, WireError> {
     let id = place.id.clone();
     let kind = match place.is_scheduler {
-        true => operation::Kind::Schedulers(ListSchedulers { id: Some(id), ..ListSchedulers::default() }),
+        true => operation::Kind::Schedulers(ListSchedulers {
+            id: Some(id),
+            ..ListSchedulers::default()
+        }),
         false => operation::Kind::Get(Get { ids: vec![id], is_brief: true }),
     };
     Ok(read(search, &place.queue, kind).await?.0.found)
@@ -50,7 +61,8 @@ async fn get(search: &Search<'_>, place: &Place) -> Result<Vec<FoundWork>, WireE
 
 /// How many jobs and schedulers there are to look at.
 pub(super) fn count(search: &Search<'_>) -> u64 {
-    let both = |queue| size(search, queue, WorkKind::Job) + size(search, queue, WorkKind::JobScheduler);
+    let both =
+        |queue| size(search, queue, WorkKind::Job) + size(search, queue, WorkKind::JobScheduler);
     search.queues.iter().map(both).sum()
 }
 
@@ -60,7 +72,9 @@ fn size(search: &Search<'_>, queue: &Queue, kind: WorkKind) -> u64 {
         queue.counts.unwrap_or_default();
     match kind {
         _ if !search.wants(kind) => 0,
-        WorkKind::Job => waiting + prioritized + delayed + waiting_children + active + completed + failed,
+        WorkKind::Job => {
+            waiting + prioritized + delayed + waiting_children + active + completed + failed
+        }
         _ => queue.schedulers,
     }
 }
@@ -110,7 +124,11 @@ fn next_turn(search: &Search<'_>, kind: WorkKind, at: &mut InQueues) -> Vec<InQu
     turn
 }
 
-async fn step(search: &Search<'_>, kind: WorkKind, at: &InQueue) -> Result<(Haul, Option<String>), WireError> {
+async fn step(
+    search: &Search<'_>,
+    kind: WorkKind,
+    at: &InQueue,
+) -> Result<(Haul, Option<String>), WireError> {
     let cursor = at.cursor.clone();
     let kind = match kind {
         WorkKind::Job => operation::Kind::Search(api::Search {
@@ -120,7 +138,11 @@ async fn step(search: &Search<'_>, kind: WorkKind, at: &InQueue) -> Result<(Haul
             cursor,
             ..api::Search::default()
         }),
-        _ => operation::Kind::Schedulers(ListSchedulers { by_id: true, cursor, ..ListSchedulers::default() }),
+        _ => operation::Kind::Schedulers(ListSchedulers {
+            by_id: true,
+            cursor,
+            ..ListSchedulers::default()
+        }),
     };
     let (mut haul, cursor) = read(search, &at.name, kind).await?;
     haul.found.retain(|work| search.needle.is_in(&work.id));
@@ -128,19 +150,35 @@ async fn step(search: &Search<'_>, kind: WorkKind, at: &InQueue) -> Result<(Haul
 }
 
 /// The jobs or schedulers that an operation returns, and its cursor.
-async fn read(search: &Search<'_>, queue: &str, kind: operation::Kind) -> Result<(Haul, Option<String>), WireError> {
+async fn read(
+    search: &Search<'_>,
+    queue: &str,
+    kind: operation::Kind,
+) -> Result<(Haul, Option<String>), WireError> {
     let operation = Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
     let (node, mut haul) = (search.node, Haul::default());
-    let outcome = node.shards.read_jobs(search.namespace, set_of(queue), &operation, node.clock.now()).await?;
+    let outcome = node
+        .shards
+        .read_jobs(search.namespace, set_of(queue), &operation, node.clock.now())
+        .await?;
     let cursor = match outcome.kind {
         Some(outcome::Kind::Jobs(page)) => {
-            let (examined, reached) = (page.examined() as usize, page.reached_at.map(Timestamp::from_millis));
-            haul.add(page.jobs.into_iter().map(|job| shown_job(search, queue, job)), examined, reached);
+            let (examined, reached) =
+                (page.examined() as usize, page.reached_at.map(Timestamp::from_millis));
+            haul.add(
+                page.jobs.into_iter().map(|job| shown_job(search, queue, job)),
+                examined,
+                reached,
+            );
             page.cursor
         }
         Some(outcome::Kind::Schedulers(page)) => {
             let examined = page.schedulers.len();
-            haul.add(page.schedulers.into_iter().map(|it| shown_scheduler(search, queue, it)), examined, None);
+            haul.add(
+                page.schedulers.into_iter().map(|it| shown_scheduler(search, queue, it)),
+                examined,
+                None,
+            );
             page.cursor
         }
         // One damaged row must not hide what the other queues have.

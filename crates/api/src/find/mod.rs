@@ -26,7 +26,9 @@ use node::Node;
 use prose::search::Needle;
 use prost::Message as _;
 use proto::Request as _;
-use proto::steadfast::api::v1::{FindWorkRequest, FindWorkResponse, FoundWork, SearchProgress, WorkKind};
+use proto::steadfast::api::v1::{
+    FindWorkRequest, FindWorkResponse, FoundWork, SearchProgress, WorkKind,
+};
 use store::PART_BYTES_MAX;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -67,7 +69,12 @@ struct Haul {
 }
 
 impl Haul {
-    fn add(&mut self, found: impl IntoIterator<Item = FoundWork>, examined: usize, reached: Option<Timestamp>) {
+    fn add(
+        &mut self,
+        found: impl IntoIterator<Item = FoundWork>,
+        examined: usize,
+        reached: Option<Timestamp>,
+    ) {
         self.found.extend(found);
         self.examined += examined;
         self.reached = self.reached.into_iter().chain(reached).min();
@@ -82,7 +89,9 @@ pub(crate) async fn handle(
     let earlier = tokens.position(&request.next_page_token)?;
     let search = Search::new(&frontend.node, &namespace, &request).await?;
     let (mut position, mut found) = match earlier {
-        Some(bytes) => (Position::decode(bytes).map_err(|_| WireError::invalid_page_token())?, Vec::new()),
+        Some(bytes) => {
+            (Position::decode(bytes).map_err(|_| WireError::invalid_page_token())?, Vec::new())
+        }
         None => tokio::try_join!(search.begin(), search.look_up())?,
     };
     found.retain(|work| position.is_new(work, true));
@@ -91,7 +100,9 @@ pub(crate) async fn handle(
     found.extend(haul.found.into_iter().filter(|work| position.is_new(work, is_name(work))));
     found.retain(|work| search.wants(work.kind()) && (work.is_exact || !request.is_exact));
     let newest = |work: &FoundWork| work.create_time.as_ref().map(Timestamp::from_proto);
-    found.sort_by_key(|work| std::cmp::Reverse((work.is_exact, search.is_whole(&work.id), newest(work))));
+    found.sort_by_key(|work| {
+        std::cmp::Reverse((work.is_exact, search.is_whole(&work.id), newest(work)))
+    });
     let progress = SearchProgress {
         examined: i64::try_from(haul.examined).unwrap_or(i64::MAX),
         // The bus does not count its events.
@@ -99,11 +110,16 @@ pub(crate) async fn handle(
         reached_time: haul.reached.map(Timestamp::to_proto),
     };
     let next = (!position.is_at_end()).then(|| tokens.token(&position.encode_to_vec()));
-    Ok(FindWorkResponse { found, progress: Some(progress), next_page_token: next.unwrap_or_default() })
+    Ok(FindWorkResponse {
+        found,
+        progress: Some(progress),
+        next_page_token: next.unwrap_or_default(),
+    })
 }
 
 fn check(request: &FindWorkRequest) -> Result<(), WireError> {
-    let is_known = |kind: &i32| WorkKind::try_from(*kind).is_ok_and(|kind| kind != WorkKind::Unspecified);
+    let is_known =
+        |kind: &i32| WorkKind::try_from(*kind).is_ok_and(|kind| kind != WorkKind::Unspecified);
     if request.text.is_empty() || request.text.len() > TEXT_MAX {
         return Err(WireError::invalid(format!(
             "`text` must be an id or a part of one, with 1 to {TEXT_MAX} bytes."
@@ -121,9 +137,11 @@ impl<'s> Search<'s> {
         namespace: &'s Arc<Namespace>,
         request: &'s FindWorkRequest,
     ) -> Result<Self, WireError> {
-        let text = Some(request.text.trim()).filter(|text| !text.is_empty()).unwrap_or(&request.text);
+        let text =
+            Some(request.text.trim()).filter(|text| !text.is_empty()).unwrap_or(&request.text);
         let exact_ids = exact_ids(&request.text, text);
-        let other_cases = [text.to_lowercase(), text.to_uppercase()].into_iter().filter(|_| !request.is_exact);
+        let other_cases =
+            [text.to_lowercase(), text.to_uppercase()].into_iter().filter(|_| !request.is_exact);
         let mut search = Self {
             node,
             namespace,
@@ -165,7 +183,12 @@ impl<'s> Search<'s> {
 
     /// A result with what all kinds have.
     fn found(&self, kind: WorkKind, id: &str) -> FoundWork {
-        FoundWork { kind: kind.into(), id: id.to_owned(), is_exact: self.is_exact(id), ..FoundWork::default() }
+        FoundWork {
+            kind: kind.into(),
+            id: id.to_owned(),
+            is_exact: self.is_exact(id),
+            ..FoundWork::default()
+        }
     }
 
     /// All that needs no scan.
@@ -190,7 +213,9 @@ impl<'s> Search<'s> {
             executions,
             jobs: self.wants(WorkKind::Job).then(Default::default),
             schedulers: self.wants(WorkKind::JobScheduler).then(Default::default),
-            events_before: self.wants_any(&[WorkKind::Event, WorkKind::EventName]).then_some(i64::MAX),
+            events_before: self
+                .wants_any(&[WorkKind::Event, WorkKind::EventName])
+                .then_some(i64::MAX),
             ..Position::default()
         })
     }
@@ -239,7 +264,10 @@ mod tests {
         let ids = |text: &str| exact_ids(text, text.trim());
         assert_eq!(ids(" Order-1"), [" Order-1", "Order-1"]);
         assert_eq!(ids("01jq8z5v0000000000000000ab")[0], "01JQ8Z5V0000000000000000AB");
-        assert_eq!(ids("0192AAAA-0000-7000-8000-000000000001")[1], "0192aaaa-0000-7000-8000-000000000001");
+        assert_eq!(
+            ids("0192AAAA-0000-7000-8000-000000000001")[1],
+            "0192aaaa-0000-7000-8000-000000000001"
+        );
     }
 
     #[test]

@@ -21,17 +21,22 @@ pub(super) async fn find(search: &Search<'_>) -> Result<Vec<FoundWork>, WireErro
     });
     let mut found = matching(search, queues);
     let catalog = search.node.functions.apps.catalogs.of(search.namespace.id);
-    let functions = catalog.functions().map(|function| search.found(WorkKind::Function, &function.id));
+    let functions =
+        catalog.functions().map(|function| search.found(WorkKind::Function, &function.id));
     found.extend(matching(search, functions));
     if search.wants(WorkKind::TaskQueue) {
         let names = task_queues(search).await?;
-        found.extend(matching(search, names.iter().map(|name| search.found(WorkKind::TaskQueue, name))));
+        found.extend(matching(
+            search,
+            names.iter().map(|name| search.found(WorkKind::TaskQueue, name)),
+        ));
     }
     Ok(found)
 }
 
 fn matching(search: &Search<'_>, all: impl Iterator<Item = FoundWork>) -> Vec<FoundWork> {
-    let mut found = Vec::from_iter(all.filter(|work| work.is_exact || search.needle.is_in(&work.id)));
+    let mut found =
+        Vec::from_iter(all.filter(|work| work.is_exact || search.needle.is_in(&work.id)));
     found.sort_by_key(|work| !work.is_exact);
     found.truncate(FOUND_MAX);
     found

@@ -143,7 +143,14 @@ pub(crate) async fn list(
     Call { frontend, request, namespace, .. }: Call<own::ListFunctionsRequest>,
 ) -> Result<own::ListFunctionsResponse, WireError> {
     Ok(own::ListFunctionsResponse {
-        apps: frontend.node.functions.apps.list(namespace.id).iter().map(|registered| without_secrets(registered)).collect(),
+        apps: frontend
+            .node
+            .functions
+            .apps
+            .list(namespace.id)
+            .iter()
+            .map(|registered| without_secrets(registered))
+            .collect(),
         functions: describe_functions(&frontend, &namespace, None, request.includes_counts).await?,
     })
 }
@@ -155,20 +162,35 @@ pub(crate) async fn describe_functions(
     only: Option<&str>,
     with_counts: bool,
 ) -> Result<Vec<own::Function>, WireError> {
-    let mut functions = with_what_waits(&frontend.node, namespace, |id| only.is_none_or(|only| only == id), with_counts).await?;
+    let mut functions = with_what_waits(
+        &frontend.node,
+        namespace,
+        |id| only.is_none_or(|only| only == id),
+        with_counts,
+    )
+    .await?;
     if with_counts && !functions.is_empty() {
-        let of_function = only.map_or(Filter::True, |id| text_is(Column::WorkflowType, id.to_owned()));
+        let of_function =
+            only.map_or(Filter::True, |id| text_is(Column::WorkflowType, id.to_owned()));
         add_counts(&frontend.node, namespace, of_function, &mut functions).await?;
     }
     Ok(functions.into_values().collect())
 }
 
-async fn add_counts(node: &Node, namespace: &Namespace, of_function: Filter, functions: &mut BTreeMap<String, own::Function>) -> Result<(), WireError> {
+async fn add_counts(
+    node: &Node,
+    namespace: &Namespace,
+    of_function: Filter,
+    functions: &mut BTreeMap<String, own::Function>,
+) -> Result<(), WireError> {
     // The names of durable endpoints may contain ids, so they would make too many groups.
-    let among = |runs| Filter::all(vec![runs, of_function.clone(), Filter::Not(Box::new(of_endpoints()))]);
+    let among =
+        |runs| Filter::all(vec![runs, of_function.clone(), Filter::Not(Box::new(of_endpoints()))]);
     let (store, by) = (node.store.as_ref(), [Column::WorkflowType, Column::Status]);
     for (runs, are_stuck) in [(kind_is(Kind::FunctionRun), false), (stuck_runs(), true)] {
-        for (group, count) in count_groups(store, namespace.id, &among(runs), &by).await?.unwrap_or_default() {
+        for (group, count) in
+            count_groups(store, namespace.id, &among(runs), &by).await?.unwrap_or_default()
+        {
             let [Value::Text(id), Value::Int(status)] = &group[..] else { continue };
             let Some(function) = functions.get_mut(id.as_str()) else { continue };
             *match FunctionRunStatus::try_from(*status as i32) {

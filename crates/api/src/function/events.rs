@@ -54,15 +54,22 @@ pub(crate) async fn list(
     Call { frontend, request, namespace, .. }: Call<own::ListEventsRequest>,
 ) -> Result<own::ListEventsResponse, WireError> {
     let read = |condition: &str| Expression::optional(condition, Variables::Event);
-    let condition = read(&request.condition).or_else(|_| read(&prose::typed::plain_quotes(&request.condition))).map_err(WireError::invalid)?;
+    let condition = read(&request.condition)
+        .or_else(|_| read(&prose::typed::plain_quotes(&request.condition)))
+        .map_err(WireError::invalid)?;
     let after = moment(&frontend, "after", &request.after)?.unwrap_or(Timestamp::MIN);
     let before = moment(&frontend, "before", &request.before)?.unwrap_or(Timestamp(i64::MAX));
     let (count, now) = (page_size(request.page_size, PAGE_MAX), frontend.node.clock.read().wall());
     let search = Search { request, condition, within: after..before, count, now };
     let page = frontend.node.shards.read_bus(&namespace, |found| search.page(found)).await?;
-    let progress = own::SearchProgress { examined: page.examined as i64, total: 0, reached_time: page.reached.map(Timestamp::to_proto) };
+    let progress = own::SearchProgress {
+        examined: page.examined as i64,
+        total: 0,
+        reached_time: page.reached.map(Timestamp::to_proto),
+    };
     Ok(own::ListEventsResponse {
-        events: described(&frontend, &namespace, &page.events, search.request.includes_large).await?,
+        events: described(&frontend, &namespace, &page.events, search.request.includes_large)
+            .await?,
         next_before: page.next.map(Timestamp::to_proto),
         progress: (page.examined > 0).then_some(progress),
     })
@@ -106,10 +113,13 @@ async fn described(
             Filter::In { column: Column::WorkflowId, values },
         ]);
         let page = frontend.node.store.list(namespace.id, &filter, &[], None, some.len()).await?;
-        statuses.extend(page.rows.into_iter().map(|(key, row)| (key.id, (row.status, Listed::of_memo(&row.memo).is_some_and(|listed| listed.is_stuck)))));
+        statuses.extend(page.rows.into_iter().map(|(key, row)| {
+            (key.id, (row.status, Listed::of_memo(&row.memo).is_some_and(|listed| listed.is_stuck)))
+        }));
     }
     for outcome in started {
-        (outcome.run_status, outcome.is_run_stuck) = statuses.get(&*outcome.run_id).copied().unwrap_or_default();
+        (outcome.run_status, outcome.is_run_stuck) =
+            statuses.get(&*outcome.run_id).copied().unwrap_or_default();
     }
     Ok(events)
 }

@@ -57,8 +57,15 @@ pub(crate) async fn describe(
 }
 
 /// A run, from whichever node has it.
-pub(super) async fn described(frontend: &Arc<Frontend>, namespace: &Namespace, id: &str) -> Result<own::FunctionRun, WireError> {
-    let request = own::DescribeFunctionRunRequest { namespace: namespace.name.to_string(), function_run_id: id.to_owned() };
+pub(super) async fn described(
+    frontend: &Arc<Frontend>,
+    namespace: &Namespace,
+    id: &str,
+) -> Result<own::FunctionRun, WireError> {
+    let request = own::DescribeFunctionRunRequest {
+        namespace: namespace.name.to_string(),
+        function_run_id: id.to_owned(),
+    };
     Ok(call(frontend, request).await?.run.unwrap_or_default())
 }
 

@@ -41,7 +41,10 @@ fn check_signing_key(
 }
 
 /// Calls the server's own API, which finds the node of an execution.
-async fn call<R: proto::Request>(frontend: &Arc<Frontend>, request: R) -> Result<R::Response, WireError> {
+async fn call<R: proto::Request>(
+    frontend: &Arc<Frontend>,
+    request: R,
+) -> Result<R::Response, WireError> {
     let reply = frontend.invoke_own(R::METHOD, request.encode_to_vec().into()).await?;
     R::Response::decode(reply).map_err(WireError::internal)
 }
@@ -51,8 +54,10 @@ fn moment(frontend: &Frontend, field: &str, text: &str) -> Result<Option<Timesta
     if text.trim().is_empty() {
         return Ok(None);
     }
-    let now = jiff::Timestamp::from_nanosecond(frontend.node.clock.now().0.into()).unwrap_or_default();
-    let moment = prose::typed::moment(text, now, &TimeZone::UTC).map_err(|mistake| WireError::invalid(format!("{field}: {mistake}")))?;
+    let now =
+        jiff::Timestamp::from_nanosecond(frontend.node.clock.now().0.into()).unwrap_or_default();
+    let moment = prose::typed::moment(text, now, &TimeZone::UTC)
+        .map_err(|mistake| WireError::invalid(format!("{field}: {mistake}")))?;
     Ok(Some(Timestamp(moment.as_nanosecond().clamp(0, i64::MAX.into()) as i64)))
 }
 

@@ -46,7 +46,14 @@ impl Candidate {
         let events: Vec<&RawValue> = serde_json::from_str(&whole.events_json).unwrap_or_default();
         self.has_text = events.iter().any(|event| text.is_in_json(data_of(event.get().as_bytes())));
         let own::FunctionRun { event_name, event_id, event_summary, error, is_stuck, .. } = whole;
-        self.run = own::FunctionRun { event_name, event_id, event_summary, error, is_stuck, ..std::mem::take(&mut self.run) };
+        self.run = own::FunctionRun {
+            event_name,
+            event_id,
+            event_summary,
+            error,
+            is_stuck,
+            ..std::mem::take(&mut self.run)
+        };
     }
 }
 
@@ -62,7 +69,13 @@ pub(super) struct Wanted {
 impl Wanted {
     pub(super) fn new(filter: &own::WorkFilter) -> Self {
         let own::WorkFilter { name, error, text, id, .. } = filter;
-        Self { name: name.to_lowercase(), id: Needle::new(id), error: Needle::new(error), form: error.clone(), text: Needle::new(text) }
+        Self {
+            name: name.to_lowercase(),
+            id: Needle::new(id),
+            error: Needle::new(error),
+            form: error.clone(),
+            text: Needle::new(text),
+        }
     }
 
     /// Whether it leaves anything out.
@@ -75,16 +88,20 @@ impl Wanted {
     }
 
     pub(super) fn fits_without_text(&self, run: &own::FunctionRun) -> bool {
-        let fits_error = || self.error.matches_error(&run.error) || form_of(&run.error) == self.form;
+        let fits_error =
+            || self.error.matches_error(&run.error) || form_of(&run.error) == self.form;
         self.id.is_in(&run.id)
             && (self.name.is_empty() || run.event_name.to_lowercase() == self.name)
             && (self.error.is_empty() || !run.error.is_empty() && fits_error())
     }
 
     pub(super) fn finds_text(&self, Candidate { run, listed, has_text }: &Candidate) -> bool {
-        let in_memo = |listed: &Listed| self.text.is_in(&listed.own_id) || self.text.is_in_json(&listed.data);
+        let in_memo =
+            |listed: &Listed| self.text.is_in(&listed.own_id) || self.text.is_in_json(&listed.data);
         *has_text
-            || [&run.id, &run.event_name, &run.event_id, &run.error].into_iter().any(|part| self.text.is_in(part))
+            || [&run.id, &run.event_name, &run.event_id, &run.error]
+                .into_iter()
+                .any(|part| self.text.is_in(part))
             || listed.as_ref().is_some_and(in_memo)
     }
 
@@ -94,7 +111,13 @@ impl Wanted {
             None if self.needs_memo() && self.id.is_in(&candidate.run.id) => LOAD_BYTES,
             None => 0,
             Some(listed) if listed.has_all_data && listed.event_count == 1 => 0,
-            Some(_) if self.text.is_empty() || !self.fits_without_text(&candidate.run) || self.finds_text(candidate) => 0,
+            Some(_)
+                if self.text.is_empty()
+                    || !self.fits_without_text(&candidate.run)
+                    || self.finds_text(candidate) =>
+            {
+                0
+            }
             Some(listed) if listed.event_count == 1 => listed.events_size.max(1),
             Some(listed) => listed.events_size.max(LOAD_BYTES),
         }

@@ -10,8 +10,8 @@ use proto::steadfast::api::v1::function_step::Kind as StepKind;
 use proto::steadfast::api::v1::{Explanation, FunctionRunStatus};
 
 use super::apps::describe_functions;
-use super::function_runs::{described, read as read_run};
 use super::call;
+use super::function_runs::{described, read as read_run};
 use crate::WireError;
 use crate::diagnosis::surroundings::Around;
 
@@ -23,8 +23,15 @@ const TRIGGERS_MAX: usize = 5;
 
 impl Around<'_> {
     /// Only the node that has the run knows whether it can reach the app.
-    pub(crate) async fn function_run(self, id: &str, server: &Surroundings) -> Result<Explanation, WireError> {
-        let (run, node) = (read_run(self.frontend, self.namespace, id, explain::FunctionRun::of).await?, &self.frontend.node);
+    pub(crate) async fn function_run(
+        self,
+        id: &str,
+        server: &Surroundings,
+    ) -> Result<Explanation, WireError> {
+        let (run, node) = (
+            read_run(self.frontend, self.namespace, id, explain::FunctionRun::of).await?,
+            &self.frontend.node,
+        );
         let catalog = node.functions.apps.catalogs.of(self.namespace.id);
         let mut facts = RunFacts {
             is_registered: catalog.function(&run.function_id).is_some(),
@@ -35,13 +42,25 @@ impl Around<'_> {
             return Ok(explain::function_run(&run, &facts, server));
         }
         if let Some(claim) = run.waiting_claim() {
-            facts.line = node.shards.read_bus(self.namespace, |found| read::line(id, claim, &catalog, found)).await?;
-            let holders = node.shards.read_bus(self.namespace, |found| read::holders(id, claim, found)).await?;
-            facts.holders = join_all(holders.iter().map(|id| self.holder(id))).await.into_iter().flatten().collect();
+            facts.line = node
+                .shards
+                .read_bus(self.namespace, |found| read::line(id, claim, &catalog, found))
+                .await?;
+            let holders = node
+                .shards
+                .read_bus(self.namespace, |found| read::holders(id, claim, found))
+                .await?;
+            facts.holders = join_all(holders.iter().map(|id| self.holder(id)))
+                .await
+                .into_iter()
+                .flatten()
+                .collect();
         }
         if let Some(name) = run.awaited_event() {
-            let latest = node.shards.read_bus(self.namespace, |found| search::newest(name, found)).await?;
-            facts.latest_event = Some((name.to_owned(), latest.map(|event| (event.id, Timestamp(event.time)))));
+            let latest =
+                node.shards.read_bus(self.namespace, |found| search::newest(name, found)).await?;
+            facts.latest_event =
+                Some((name.to_owned(), latest.map(|event| (event.id, Timestamp(event.time)))));
         }
         if let Some(invocation) = run.invocation() {
             facts.invoked = self.invoked(invocation.map(str::to_owned), server).await;
@@ -51,9 +70,15 @@ impl Around<'_> {
 
     async fn holder(self, id: &str) -> Option<Holder> {
         let run = described(self.frontend, self.namespace, id).await.ok()?;
-        let step = run.steps.iter().find(|step| step.end_time.is_none() && step.kind() == StepKind::Run);
+        let step =
+            run.steps.iter().find(|step| step.end_time.is_none() && step.kind() == StepKind::Run);
         let step = step.map(|step| step.name.clone()).unwrap_or_default();
-        Some(Holder { is_open: run.close_time.is_none(), run_id: run.id, function_id: run.function_id, step })
+        Some(Holder {
+            is_open: run.close_time.is_none(),
+            run_id: run.id,
+            function_id: run.function_id,
+            step,
+        })
     }
 
     /// Walks to the first run that waits for no invocation, so its explanation follows no further chain. `None` if that is too far, or
@@ -67,15 +92,29 @@ impl Around<'_> {
                     Some(event) => read::outcome(&event, &function_id, found),
                     None => Ok(None),
                 };
-                run_id = self.frontend.node.shards.read_bus(self.namespace, outcome).await.ok()?.unwrap_or_default().run_id;
+                run_id = self
+                    .frontend
+                    .node
+                    .shards
+                    .read_bus(self.namespace, outcome)
+                    .await
+                    .ok()?
+                    .unwrap_or_default()
+                    .run_id;
             }
             if run_id.is_empty() {
                 let why = self.what_holds_events(&function_id, server).await?;
                 return Some(Invoked { between, function_id, run_id, why });
             }
             let run = described(self.frontend, self.namespace, &run_id).await.ok()?;
-            let Some(step) = run.steps.into_iter().find(|step| step.id == run.awaited_step_id) else {
-                return Some(Invoked { between, function_id, why: self.explained_run(&run_id).await?, run_id });
+            let Some(step) = run.steps.into_iter().find(|step| step.id == run.awaited_step_id)
+            else {
+                return Some(Invoked {
+                    between,
+                    function_id,
+                    why: self.explained_run(&run_id).await?,
+                    run_id,
+                });
             };
             between.push((function_id, run_id));
             invocation = [step.target, step.event_id, step.source_id];
@@ -85,26 +124,42 @@ impl Around<'_> {
 
     /// Why the events of a function wait, if a pause or its flow control holds any back.
     async fn what_holds_events(self, id: &str, server: &Surroundings) -> Option<Explanation> {
-        let function = describe_functions(self.frontend, self.namespace, Some(id), true).await.ok()?.pop()?;
+        let function =
+            describe_functions(self.frontend, self.namespace, Some(id), true).await.ok()?.pop()?;
         let counts = own::HeldBack { waiting: 0, ..function.held_back? };
-        let facts = Facts { function: own::Function { held_back: Some(counts), ..function }, is_registered: true, ..Facts::default() };
-        (counts.paused + counts.debounced + counts.batched > 0).then(|| explain::function::explain(&facts, server))
+        let facts = Facts {
+            function: own::Function { held_back: Some(counts), ..function },
+            is_registered: true,
+            ..Facts::default()
+        };
+        (counts.paused + counts.debounced + counts.batched > 0)
+            .then(|| explain::function::explain(&facts, server))
     }
 
     async fn explained_run(self, id: &str) -> Option<Explanation> {
-        let request = own::ExplainExecutionRequest { namespace: self.namespace.name.to_string(), function_run_id: id.to_owned(), ..Default::default() };
+        let request = own::ExplainExecutionRequest {
+            namespace: self.namespace.name.to_string(),
+            function_run_id: id.to_owned(),
+            ..Default::default()
+        };
         call(self.frontend, request).await.ok()?.explanation
     }
 
     /// # Errors
     /// NOT_FOUND if no app has the function, and the server has no run of it.
-    pub(crate) async fn function(self, id: &str, server: &Surroundings) -> Result<Explanation, WireError> {
-        let function = describe_functions(self.frontend, self.namespace, Some(id), true).await?.pop();
+    pub(crate) async fn function(
+        self,
+        id: &str,
+        server: &Surroundings,
+    ) -> Result<Explanation, WireError> {
+        let function =
+            describe_functions(self.frontend, self.namespace, Some(id), true).await?.pop();
         let (stuck, newest) = (self.runs(id, true).await?, self.runs(id, false).await?);
         if function.is_none() && newest.is_empty() {
             return Err(WireError::not_found(format!("there is no function {id}")));
         }
-        let (open, ended): (Vec<_>, Vec<_>) = newest.into_iter().partition(|run| run.status() == FunctionRunStatus::Running);
+        let (open, ended): (Vec<_>, Vec<_>) =
+            newest.into_iter().partition(|run| run.status() == FunctionRunStatus::Running);
         let is_registered = function.is_some();
         let function = function.unwrap_or_else(|| own::Function {
             id: id.to_owned(),
@@ -112,14 +167,26 @@ impl Around<'_> {
             stuck_count: stuck.len() as i64,
             ..own::Function::default()
         });
-        let mut facts = Facts { function, is_registered, open: None, ended, latest_event: self.latest_event(id).await? };
-        if let Some(run) = stuck.last().or(open.iter().find(|run| !run.error.is_empty())).or(open.first()) {
+        let mut facts = Facts {
+            function,
+            is_registered,
+            open: None,
+            ended,
+            latest_event: self.latest_event(id).await?,
+        };
+        if let Some(run) =
+            stuck.last().or(open.iter().find(|run| !run.error.is_empty())).or(open.first())
+        {
             facts.open = self.explained_run(&run.id).await.map(|why| (run.id.clone(), why));
         }
         Ok(explain::function::explain(&facts, server))
     }
 
-    async fn runs(self, function_id: &str, only_stuck: bool) -> Result<Vec<own::FunctionRun>, WireError> {
+    async fn runs(
+        self,
+        function_id: &str,
+        only_stuck: bool,
+    ) -> Result<Vec<own::FunctionRun>, WireError> {
         let request = own::ListFunctionRunsRequest {
             namespace: self.namespace.name.to_string(),
             function_id: function_id.to_owned(),
@@ -138,13 +205,24 @@ impl Around<'_> {
             for (name, condition) in function.event_triggers().take(TRIGGERS_MAX) {
                 all.extend(search::newest(name, found)?.map(|event| (event, condition)));
             }
-            let Some((event, condition)) = all.into_iter().max_by_key(|(event, _)| event.time) else { return Ok(None) };
+            let Some((event, condition)) = all.into_iter().max_by_key(|(event, _)| event.time)
+            else {
+                return Ok(None);
+            };
             // Without an outcome yet, it would look as if it had not matched.
-            if read::describe(std::slice::from_ref(&event), false, found)?.iter().any(|event| event.is_pending) {
+            if read::describe(std::slice::from_ref(&event), false, found)?
+                .iter()
+                .any(|event| event.is_pending)
+            {
                 return Ok(None);
             }
             let outcome = read::outcome(&event, id, found)?;
-            Ok(Some(LatestEvent { id: event.id, time: Timestamp(event.time), condition: condition.to_owned(), outcome }))
+            Ok(Some(LatestEvent {
+                id: event.id,
+                time: Timestamp(event.time),
+                condition: condition.to_owned(),
+                outcome,
+            }))
         };
         Ok(self.frontend.node.shards.read_bus(self.namespace, latest).await?)
     }

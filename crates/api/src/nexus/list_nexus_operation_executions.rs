@@ -19,7 +19,10 @@ pub(crate) async fn list(
     let store = frontend.node.store.as_ref();
     let listed = visibility::list(store, namespace.id, &request, (&filter, &[]), info);
     let (operations, next_page_token) = listed.await?;
-    Ok(api::ListNexusOperationExecutionsResponse { operations, next_page_token: first_page.token(next_page_token) })
+    Ok(api::ListNexusOperationExecutionsResponse {
+        operations,
+        next_page_token: first_page.token(next_page_token),
+    })
 }
 
 pub(crate) async fn count(

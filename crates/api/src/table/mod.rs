@@ -351,7 +351,8 @@ mod tests {
         for Method { rule, counts, waits, .. } in served() {
             let name = rule.method;
             // A batch operation starts no execution.
-            let starts = name.contains("Start") && !["StartBatchOperation", "StartBulkAction"].contains(&name);
+            let starts = name.contains("Start")
+                && !["StartBatchOperation", "StartBulkAction"].contains(&name);
             if starts || rule.scope == Registered {
                 assert_eq!(counts, Counts::AsStart, "{name} needs the mark `starts`");
             }

@@ -24,7 +24,10 @@ pub(crate) async fn list(
     let filter = frontend.node.unserved().resolve(namespace.id, filter).await?.filter;
     let listed = page(&frontend, &namespace, &request, filter, &order);
     let (executions, next_page_token) = listed.await?;
-    Ok(api::ListWorkflowExecutionsResponse { executions, next_page_token: first_page.token(next_page_token) })
+    Ok(api::ListWorkflowExecutionsResponse {
+        executions,
+        next_page_token: first_page.token(next_page_token),
+    })
 }
 
 pub(crate) async fn scan(
@@ -36,7 +39,10 @@ pub(crate) async fn scan(
     let filter = frontend.node.unserved().resolve(namespace.id, filter).await?.filter;
     let listed = page(&frontend, &namespace, &request, filter, &order);
     let (executions, next_page_token) = listed.await?;
-    Ok(api::ScanWorkflowExecutionsResponse { executions, next_page_token: first_page.token(next_page_token) })
+    Ok(api::ScanWorkflowExecutionsResponse {
+        executions,
+        next_page_token: first_page.token(next_page_token),
+    })
 }
 
 pub(crate) async fn list_open(

@@ -88,7 +88,9 @@ fn waits_for_job(activity: &Activity, around: &Surroundings) -> Option<Finding> 
     };
     let mut finding = Finding::new(condition, reason, sentence.words(words(&why.sentence)));
     finding.evidence.extend(why.evidence.iter().map(|it| (it.level(), words(&it.text))));
-    finding.next_steps.extend(why.next_steps.iter().map(|step| (words(&step.text), step.action.clone())));
+    finding
+        .next_steps
+        .extend(why.next_steps.iter().map(|step| (words(&step.text), step.action.clone())));
     finding.since = why.since.as_ref().map(Timestamp::from_proto);
     Some(finding.step(&activity.kind, &why.summary))
 }

@@ -10,12 +10,20 @@ use proto::temporal::api::enums::v1::TaskQueueType;
 use sdks::Place;
 
 use super::recent::Recent;
-use super::runaway::EarlierRun;
 use super::words::{Target, Words};
 use crate::events::event_bus::read::Line;
 use crate::routing::matching::{Presence, PresentWorker};
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
+
+/// A closed run with the same workflow id.
+#[derive(Clone, Copy, Debug)]
+pub struct EarlierRun {
+    pub has_continued: bool,
+    pub start_time: Timestamp,
+    pub close_time: Timestamp,
+    pub event_count: i64,
+}
 
 /// A task queue, as an execution names it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -69,7 +69,9 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
 pub(super) fn put_first(findings: &mut [Finding], workflow: &Workflow) {
     // One task without an answer more likely means that its worker has crashed.
     let has_error = workflow.problem.as_ref().is_some_and(|problem| problem.failure.is_some());
-    let is_of_code = |it: &Finding| matches!(it.reason, Reason::WorkflowCodeFails | Reason::WorkflowCodeTimesOut);
+    let is_of_code = |it: &Finding| {
+        matches!(it.reason, Reason::WorkflowCodeFails | Reason::WorkflowCodeTimesOut)
+    };
     let is_stuck = findings.first().is_some_and(|first| first.condition == Condition::Stuck);
     if let Some(place) = findings.iter().position(is_of_code).filter(|_| has_error && is_stuck) {
         findings[place].condition = Condition::Stuck;

@@ -3,7 +3,9 @@
 
 use prose::counted;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
-use proto::steadfast::api::v1::{self as api, ActionKind, Condition, EventOutcome, Explanation, HeldBack, Level, Problem, Reason};
+use proto::steadfast::api::v1::{
+    self as api, ActionKind, Condition, EventOutcome, Explanation, HeldBack, Level, Problem, Reason,
+};
 
 use super::around::Surroundings;
 use super::words::{Target, Words, say};
@@ -92,7 +94,9 @@ fn with_verb(count: i64, noun: &str, [one, many]: [&str; 2]) -> String {
 /// Explains a function.
 pub fn explain(facts: &Facts, around: &Surroundings) -> Explanation {
     let rules = [is_gone, paused, troubled, failed, held_back, dropped];
-    let found = whole::refuses_writes(around).into_iter().chain(rules.into_iter().filter_map(|rule| rule(facts)));
+    let found = whole::refuses_writes(around)
+        .into_iter()
+        .chain(rules.into_iter().filter_map(|rule| rule(facts)));
     explanation(found.chain([is_well(facts)]).collect())
 }
 
@@ -100,40 +104,64 @@ fn is_gone(facts: &Facts) -> Option<Finding> {
     let api::Function { id, running_count, stuck_count, .. } = &facts.function;
     let condition = if *stuck_count > 0 { Condition::Stuck } else { Condition::Waiting };
     let sentence = say("No app has the function ").code(id).text(" any more.").strong();
-    let open = (*running_count > 0).then(|| say(&with_verb(*running_count, "run", ["is still open.", "are still open."])));
+    let open = (*running_count > 0)
+        .then(|| say(&with_verb(*running_count, "run", ["is still open.", "are still open."])));
     let finding = Finding::new(condition, Reason::FunctionFails, sentence)
         .know(Level::Warning, open)
-        .todo(say("If events should start it, deploy the app with this function, and let it register."));
+        .todo(say(
+            "If events should start it, deploy the app with this function, and let it register.",
+        ));
     (!facts.is_registered).then_some(finding)
 }
 
 fn paused(Facts { function, .. }: &Facts) -> Option<Finding> {
     let since = Timestamp::from_proto(function.pause_time.as_ref()?);
-    let waiting = with_verb(function.held_back.unwrap_or_default().paused, "event", ["waits", "wait"]);
+    let waiting =
+        with_verb(function.held_back.unwrap_or_default().paused, "event", ["waits", "wait"]);
     let sentence = say("The function is paused").strong().text(format!("; {waiting} for it."));
-    let reason = (!function.pause_reason.is_empty()).then(|| say("The reason: ").code(&function.pause_reason).text("."));
+    let reason = (!function.pause_reason.is_empty())
+        .then(|| say("The reason: ").code(&function.pause_reason).text("."));
     let finding = Finding::new(Condition::Paused, Reason::Paused, sentence)
-        .know(Level::Info, say("It was paused at ").time(since).text(". Runs that were open go on."))
+        .know(
+            Level::Info,
+            say("It was paused at ").time(since).text(". Runs that were open go on."),
+        )
         .know(Level::Info, reason)
-        .can(say("Resume it. The events then start it in their order."), action(ActionKind::ResumeFunction, &function.id));
+        .can(
+            say("Resume it. The events then start it in their order."),
+            action(ActionKind::ResumeFunction, &function.id),
+        );
     Some(finding.since(since))
 }
 
 /// Takes over what the explanation of one run says.
 fn as_run(sentence: Words, (id, why): &(String, Explanation)) -> Finding {
-    let mut finding = Finding::new(why.condition(), why.reason(), sentence).know(Level::Info, say("That is the run ").words(run_link(id)).text("."));
-    finding.evidence.extend(why.evidence.iter().map(|it| (it.level(), it.text.clone().unwrap_or_default().into())));
-    let steps = why.next_steps.iter().filter(|step| step.action.as_ref().is_none_or(|it| it.kind() == ActionKind::ResumeFunction));
-    finding.next_steps.extend(steps.map(|step| (step.text.clone().unwrap_or_default().into(), step.action.clone())));
+    let mut finding = Finding::new(why.condition(), why.reason(), sentence)
+        .know(Level::Info, say("That is the run ").words(run_link(id)).text("."));
+    finding.evidence.extend(
+        why.evidence.iter().map(|it| (it.level(), it.text.clone().unwrap_or_default().into())),
+    );
+    let steps = why.next_steps.iter().filter(|step| {
+        step.action.as_ref().is_none_or(|it| it.kind() == ActionKind::ResumeFunction)
+    });
+    finding.next_steps.extend(
+        steps.map(|step| (step.text.clone().unwrap_or_default().into(), step.action.clone())),
+    );
     Finding { since: why.since.as_ref().map(Timestamp::from_proto), ..finding }
 }
 
 fn troubled(Facts { function, open, .. }: &Facts) -> Option<Finding> {
     let run @ (_, why) = open.as_ref()?;
     let subject = match why.condition() {
-        Condition::Stuck => with_verb(function.stuck_count.max(1), "run", ["is stuck", "are stuck"]),
+        Condition::Stuck => {
+            with_verb(function.stuck_count.max(1), "run", ["is stuck", "are stuck"])
+        }
         Condition::Retrying => "A run is retrying".to_owned(),
-        _ if why.reason() == Reason::WaitsForChild && !why.summary.starts_with("Nothing is wrong") => "A run waits".to_owned(),
+        _ if why.reason() == Reason::WaitsForChild
+            && !why.summary.starts_with("Nothing is wrong") =>
+        {
+            "A run waits".to_owned()
+        }
         _ => return None,
     };
     Some(as_run(say(&subject).strong().text(": ").words(quoted_sentence(why).inside()), run))
@@ -142,20 +170,31 @@ fn troubled(Facts { function, open, .. }: &Facts) -> Option<Finding> {
 /// The runs that have ended last have failed.
 fn failed(Facts { ended, .. }: &Facts) -> Option<Finding> {
     let has_failed = |run: &&api::FunctionRun| run.status() == api::FunctionRunStatus::Failed;
-    let (last, count) = (ended.first().filter(has_failed)?, ended.iter().take_while(has_failed).count());
+    let (last, count) =
+        (ended.first().filter(has_failed)?, ended.iter().take_while(has_failed).count());
     let subject = match count {
         1 => say("The run that has ended last has failed with "),
         _ => say(&format!("The {count} runs that have ended last have failed, the latest with ")),
     };
-    let finding = Finding::new(Condition::Failed, Reason::Failed, subject.strong().code(&last.error).text("."))
-        .know(Level::Error, say("That is the run ").words(run_link(&last.id)).text("."))
-        .can(say("Fix the cause and deploy the app. Then run what has failed again."), action(ActionKind::RerunFunction, &last.id));
+    let finding = Finding::new(
+        Condition::Failed,
+        Reason::Failed,
+        subject.strong().code(&last.error).text("."),
+    )
+    .know(Level::Error, say("That is the run ").words(run_link(&last.id)).text("."))
+    .can(
+        say("Fix the cause and deploy the app. Then run what has failed again."),
+        action(ActionKind::RerunFunction, &last.id),
+    );
     Some(Finding { since: last.close_time.as_ref().map(Timestamp::from_proto), ..finding })
 }
 
 /// The limits of a function that make calls wait.
 fn limits(function: &api::Function) -> (Reason, String) {
-    let limits = function.flow_control.iter().filter(|option| option.starts_with("concurrency") || option.starts_with("throttle"));
+    let limits = function
+        .flow_control
+        .iter()
+        .filter(|option| option.starts_with("concurrency") || option.starts_with("throttle"));
     let limits = Vec::from_iter(limits.map(String::as_str));
     let only_throttles = limits.iter().all(|limit| limit.starts_with("throttle"));
     (if only_throttles { Reason::RateLimit } else { Reason::ConcurrencyLimit }, limits.join("; "))
@@ -163,59 +202,127 @@ fn limits(function: &api::Function) -> (Reason, String) {
 
 fn held_back(Facts { function, open, .. }: &Facts) -> Option<Finding> {
     let HeldBack { waiting, debounced, batched, paused, waiting_since } = function.held_back?;
-    let option = |name: &str| function.flow_control.iter().find(|option| option.starts_with(name)).cloned().unwrap_or_default();
-    let holds = |count, noun| say(&format!("Its flow control holds back {}: ", counted(count, noun))).strong();
+    let option = |name: &str| {
+        function
+            .flow_control
+            .iter()
+            .find(|option| option.starts_with(name))
+            .cloned()
+            .unwrap_or_default()
+    };
+    let holds = |count, noun| {
+        say(&format!("Its flow control holds back {}: ", counted(count, noun))).strong()
+    };
     if waiting > 0 {
         let (reason, limits) = limits(function);
         let sentence = holds(waiting, "call").code(limits).text(".");
-        let finding = match open.as_ref().filter(|(_, why)| matches!(why.reason(), Reason::ConcurrencyLimit | Reason::RateLimit)) {
+        let finding = match open
+            .as_ref()
+            .filter(|(_, why)| matches!(why.reason(), Reason::ConcurrencyLimit | Reason::RateLimit))
+        {
             Some(run) => as_run(sentence, run),
-            None => Finding::new(Condition::Waiting, reason, sentence).todo(say("If this takes too long, raise the limit and let the app register again.")),
+            None => Finding::new(Condition::Waiting, reason, sentence).todo(say(
+                "If this takes too long, raise the limit and let the app register again.",
+            )),
         };
-        return Some(Finding { since: waiting_since.as_ref().map(Timestamp::from_proto), ..finding });
+        return Some(Finding {
+            since: waiting_since.as_ref().map(Timestamp::from_proto),
+            ..finding
+        });
     }
     let sentence = match (debounced, batched, paused) {
         (1.., ..) => holds(debounced, "event").code(option("debounce")).text("."),
         (_, 1.., _) => holds(batched, "event").code(option("batch")).text("."),
-        (.., 1..) if !function.is_paused => say("It was resumed, ").strong().text(format!("and still has a backlog of {}.", counted(paused, "event"))),
+        (.., 1..) if !function.is_paused => say("It was resumed, ")
+            .strong()
+            .text(format!("and still has a backlog of {}.", counted(paused, "event"))),
         _ => return None,
     };
-    Some(Finding::new(Condition::Waiting, Reason::WaitsForTurn, sentence).todo(say("Nothing. These events start it by themselves.")))
+    Some(
+        Finding::new(Condition::Waiting, Reason::WaitsForTurn, sentence)
+            .todo(say("Nothing. These events start it by themselves.")),
+    )
 }
 
 /// The latest event has started no run.
 fn dropped(Facts { latest_event, .. }: &Facts) -> Option<Finding> {
     let LatestEvent { id, time, condition, outcome } = latest_event.as_ref()?;
-    let subject = say("Its latest event").link(Target::Event(id.clone())).text(" has started no run: ").strong();
+    let subject = say("Its latest event")
+        .link(Target::Event(id.clone()))
+        .text(" has started no run: ")
+        .strong();
     let (why, todo) = match outcome.as_ref().map(|outcome| (outcome.kind(), &outcome.detail)) {
-        Some((OutcomeKind::Skipped, why)) => (subject.code(why), "Nothing, if that is what its flow control is for."),
-        Some((OutcomeKind::Failed, why)) => (subject.code(why), "Compare the expression with the data of the event."),
+        Some((OutcomeKind::Skipped, why)) => {
+            (subject.code(why), "Nothing, if that is what its flow control is for.")
+        }
+        Some((OutcomeKind::Failed, why)) => {
+            (subject.code(why), "Compare the expression with the data of the event.")
+        }
         Some(_) => return None,
-        None if condition.is_empty() => (subject.text("it came before the function had this trigger"), "If it should start a run, send it again."),
-        None => (subject.text("it did not match ").code(condition), "If it should have started a run, compare the expression with its data."),
+        None if condition.is_empty() => (
+            subject.text("it came before the function had this trigger"),
+            "If it should start a run, send it again.",
+        ),
+        None => (
+            subject.text("it did not match ").code(condition),
+            "If it should have started a run, compare the expression with its data.",
+        ),
     };
-    Some(Finding::new(Condition::Waiting, Reason::WaitsForEvent, why.text(".")).todo(say(todo)).since(*time))
+    Some(
+        Finding::new(Condition::Waiting, Reason::WaitsForEvent, why.text("."))
+            .todo(say(todo))
+            .since(*time),
+    )
 }
 
 fn is_well(Facts { function, latest_event, .. }: &Facts) -> Finding {
     let well = say("Nothing is wrong. ").strong();
     if function.running_count > 0 {
-        return Finding::new(Condition::Running, Reason::FunctionRuns, well.text(with_verb(function.running_count, "run", ["is open.", "are open."])));
+        return Finding::new(
+            Condition::Running,
+            Reason::FunctionRuns,
+            well.text(with_verb(function.running_count, "run", ["is open.", "are open."])),
+        );
     }
-    if let Some(next) = function.crons.iter().filter_map(|cron| cron.next_time.as_ref()).map(Timestamp::from_proto).min() {
-        return Finding::new(Condition::Waiting, Reason::Sleeps, well.text("Its cron starts it next at ").time(next).text("."));
+    if let Some(next) = function
+        .crons
+        .iter()
+        .filter_map(|cron| cron.next_time.as_ref())
+        .map(Timestamp::from_proto)
+        .min()
+    {
+        return Finding::new(
+            Condition::Waiting,
+            Reason::Sleeps,
+            well.text("Its cron starts it next at ").time(next).text("."),
+        );
     }
     let triggers = function.triggers.iter().filter(|trigger| !trigger.starts_with("canceled by "));
     let triggers = Vec::from_iter(triggers.map(String::as_str)).join("; ");
     if triggers.is_empty() {
-        return Finding::new(Condition::Waiting, Reason::WaitsForEvent, well.text("It has no trigger, and waits to be invoked."));
+        return Finding::new(
+            Condition::Waiting,
+            Reason::WaitsForEvent,
+            well.text("It has no trigger, and waits to be invoked."),
+        );
     }
     let has_none = latest_event.is_none() && !triggers.contains('*');
     let none = has_none.then(|| say("The server has no event with this name. Does the sender use this namespace, and the same letter case?"));
-    Finding::new(Condition::Waiting, Reason::WaitsForEvent, well.text("It waits for an event ").code(triggers).text(".")).know(Level::Info, none)
+    Finding::new(
+        Condition::Waiting,
+        Reason::WaitsForEvent,
+        well.text("It waits for an event ").code(triggers).text("."),
+    )
+    .know(Level::Info, none)
 }
 
-fn problem(level: Level, reason: Reason, function_id: &str, count: i64, [sentence, detail]: [Words; 2]) -> Problem {
+fn problem(
+    level: Level,
+    reason: Reason,
+    function_id: &str,
+    count: i64,
+    [sentence, detail]: [Words; 2],
+) -> Problem {
     Problem {
         level: level.into(),
         reason: reason.into(),
@@ -228,14 +335,34 @@ fn problem(level: Level, reason: Reason, function_id: &str, count: i64, [sentenc
 }
 
 /// Runs whose attempts fail with errors of this form, or with too many forms to name. `oldest` is one of them, and when it was created.
-pub fn stuck_runs(function_id: &str, form: &str, count: i64, oldest: Option<(String, Timestamp)>) -> Problem {
+pub fn stuck_runs(
+    function_id: &str,
+    form: &str,
+    count: i64,
+    oldest: Option<(String, Timestamp)>,
+) -> Problem {
     let runs = say(&format!("{} of ", counted(count, "run")));
-    let runs = if function_id.is_empty() { runs.text("many functions") } else { runs.words(function_link(function_id)) };
+    let runs = if function_id.is_empty() {
+        runs.text("many functions")
+    } else {
+        runs.words(function_link(function_id))
+    };
     let sentence = runs.strong().text(if count == 1 { " is stuck" } else { " are stuck" });
-    let sentence = if form.is_empty() { sentence.text(", with many different errors.") } else { sentence.text(": ").code(form).text(".") };
+    let sentence = if form.is_empty() {
+        sentence.text(", with many different errors.")
+    } else {
+        sentence.text(": ").code(form).text(".")
+    };
     let (example, since) = oldest.unzip();
-    let began = example.as_ref().zip(since).map(|(id, at)| say("The oldest").link(Target::FunctionRunId(id.clone())).text(" began at ").time(at).text(". "));
-    let detail = began.unwrap_or_default().text("The server retries as long as a run has attempts left.");
+    let began = example.as_ref().zip(since).map(|(id, at)| {
+        say("The oldest")
+            .link(Target::FunctionRunId(id.clone()))
+            .text(" began at ")
+            .time(at)
+            .text(". ")
+    });
+    let detail =
+        began.unwrap_or_default().text("The server retries as long as a run has attempts left.");
     Problem {
         error: form.to_owned(),
         function_run_id: example.unwrap_or_default(),
@@ -247,18 +374,32 @@ pub fn stuck_runs(function_id: &str, form: &str, count: i64, oldest: Option<(Str
 /// A paused function for which events wait.
 pub fn paused_with_events(function: &api::Function) -> Option<Problem> {
     let (since, count) = (function.pause_time?, function.held_back?.paused);
-    let sentence = say("The function ").words(function_link(&function.id)).text(" is paused").strong();
+    let sentence =
+        say("The function ").words(function_link(&function.id)).text(" is paused").strong();
     let sentence = sentence.text(format!("; {}.", with_verb(count, "event", ["waits", "wait"])));
     let detail = say("Since ").time(Timestamp::from_proto(&since)).text(". No event is lost.");
-    (count > 0).then(|| Problem { since: Some(since), ..problem(Level::Info, Reason::Paused, &function.id, count, [sentence, detail]) })
+    (count > 0).then(|| Problem {
+        since: Some(since),
+        ..problem(Level::Info, Reason::Paused, &function.id, count, [sentence, detail])
+    })
 }
 
 /// A function whose calls wait in a line.
 pub fn limited(function: &api::Function) -> Option<Problem> {
-    let (HeldBack { waiting, waiting_since: since, .. }, (reason, limits)) = (function.held_back?, limits(function));
-    let sentence = say(&format!("{} of ", counted(waiting, "call"))).words(function_link(&function.id)).strong();
-    let sentence = sentence.text(if waiting == 1 { " waits" } else { " wait" }).text(" for its flow control: ").code(limits).text(".");
+    let (HeldBack { waiting, waiting_since: since, .. }, (reason, limits)) =
+        (function.held_back?, limits(function));
+    let sentence = say(&format!("{} of ", counted(waiting, "call")))
+        .words(function_link(&function.id))
+        .strong();
+    let sentence = sentence
+        .text(if waiting == 1 { " waits" } else { " wait" })
+        .text(" for its flow control: ")
+        .code(limits)
+        .text(".");
     let began = since.map(|since| say("Since ").time(Timestamp::from_proto(&since)).text(". "));
     let detail = began.unwrap_or_default().text("They go on by themselves.");
-    (waiting > 0).then(|| Problem { since, ..problem(Level::Info, reason, &function.id, waiting, [sentence, detail]) })
+    (waiting > 0).then(|| Problem {
+        since,
+        ..problem(Level::Info, reason, &function.id, waiting, [sentence, detail])
+    })
 }

@@ -2,7 +2,9 @@
 
 use prose::counted;
 use proto::steadfast::api::v1::function_step::Kind as StepKind;
-use proto::steadfast::api::v1::{ActionKind, Condition, Explanation, FunctionRunStatus, Level, Reason};
+use proto::steadfast::api::v1::{
+    ActionKind, Condition, Explanation, FunctionRunStatus, Level, Reason,
+};
 
 use super::around::Surroundings;
 use super::function::{Holder, Invoked, RunFacts, function_link, quoted_sentence, run_link};
@@ -53,12 +55,16 @@ impl FunctionRun {
         };
         let awaited = state.awaited_step();
         let is_other = |step: &&FunctionStep| awaited.is_none_or(|awaited| awaited.id != step.id);
-        let waits = state.open_steps().filter(|step| !stored.calls.contains_key(&step.id)).filter(is_other);
+        let waits =
+            state.open_steps().filter(|step| !stored.calls.contains_key(&step.id)).filter(is_other);
         Self {
             id: state.identity().id.to_string(),
             is_stuck: state.is_stuck(),
             awaited: awaited.cloned(),
-            reported: awaited.and_then(|step| stored.reports.get(&step.id)).map(|it| it.run_id.clone()).unwrap_or_default(),
+            reported: awaited
+                .and_then(|step| stored.reports.get(&step.id))
+                .map(|it| it.run_id.clone())
+                .unwrap_or_default(),
             failed_step: state.last_failed_step().map(|step| step.name.clone()),
             function_id: start.function_id.clone(),
             app: start.app.clone(),
@@ -89,7 +95,10 @@ impl FunctionRun {
 
     /// The name of the first event that it waits for.
     pub fn awaited_event(&self) -> Option<&str> {
-        self.waits.iter().find(|step| step.kind() == StepKind::WaitForEvent).map(|step| &*step.target)
+        self.waits
+            .iter()
+            .find(|step| step.kind() == StepKind::WaitForEvent)
+            .map(|step| &*step.target)
     }
 
     /// The number of a claim that waits for a slot.
@@ -107,9 +116,12 @@ pub fn function_run(run: &FunctionRun, facts: &RunFacts, around: &Surroundings) 
     if let Some(found) = end.or_else(|| whole::refuses_writes(around)) {
         return explanation(vec![found]);
     }
-    let calls = run.calls.iter().map(|(call, phase, name)| of_call(run, (call, *phase, name), facts));
+    let calls =
+        run.calls.iter().map(|(call, phase, name)| of_call(run, (call, *phase, name), facts));
     let invokes = run.awaited.iter().map(|step| invokes(run, step, facts.invoked.as_ref()));
-    let mut findings = Vec::from_iter(calls.chain(invokes).chain(run.waits.iter().map(|step| waiting(step, facts))));
+    let mut findings = Vec::from_iter(
+        calls.chain(invokes).chain(run.waits.iter().map(|step| waiting(step, facts))),
+    );
     findings.sort_by_key(super::urgency);
     if !facts.is_registered && !run.is_endpoint {
         let condition = findings.first().map_or(Condition::Waiting, |first| first.condition);
@@ -157,26 +169,54 @@ fn ended(run: &FunctionRun, closed: &Closed) -> Finding {
 }
 
 fn failed(run: &FunctionRun, error: &str) -> Finding {
-    let finding = Finding::new(Condition::Failed, Reason::Failed, say("It has failed with ").code(error).text(".").strong())
-        .know(Level::Error, run.failed_step.as_ref().map(|name| say("Its last step, ").code(name).text(", has failed.")));
+    let finding = Finding::new(
+        Condition::Failed,
+        Reason::Failed,
+        say("It has failed with ").code(error).text(".").strong(),
+    )
+    .know(
+        Level::Error,
+        run.failed_step
+            .as_ref()
+            .map(|name| say("Its last step, ").code(name).text(", has failed.")),
+    );
     if run.is_endpoint {
-        return finding.todo(say("Fix the cause, and send the request again. Every step then runs again."));
+        return finding
+            .todo(say("Fix the cause, and send the request again. Every step then runs again."));
     }
-    let again = say("Fix the cause, and run the function again with the same event: from the beginning, or from a step.");
+    let again = say(
+        "Fix the cause, and run the function again with the same event: from the beginning, or from a step.",
+    );
     finding.can(again, action(ActionKind::RerunFunction, &run.id))
 }
 
 /// `condition` is what the run would have otherwise.
 fn is_gone(run: &FunctionRun, condition: Condition) -> Finding {
-    let sentence = say("No app has the function ").words(function_link(&run.function_id)).text(" any more.").strong();
+    let sentence = say("No app has the function ")
+        .words(function_link(&run.function_id))
+        .text(" any more.")
+        .strong();
     Finding::new(condition, Reason::FunctionFails, sentence)
-        .know(Level::Warning, say("The app ").code(&run.app).text(" was removed, or has registered without it."))
-        .know(Level::Info, say("Each call counts as a failed attempt. The run fails when it has none left."))
+        .know(
+            Level::Warning,
+            say("The app ").code(&run.app).text(" was removed, or has registered without it."),
+        )
+        .know(
+            Level::Info,
+            say("Each call counts as a failed attempt. The run fails when it has none left."),
+        )
         .todo(say("Deploy the app with this function, and let it register."))
-        .can(say("If the function was removed on purpose, cancel the run."), action(ActionKind::CancelFunctionRun, &run.id))
+        .can(
+            say("If the function was removed on purpose, cancel the run."),
+            action(ActionKind::CancelFunctionRun, &run.id),
+        )
 }
 
-fn of_call(run: &FunctionRun, (call, phase, name): (&Call, CallPhase, &str), facts: &RunFacts) -> Finding {
+fn of_call(
+    run: &FunctionRun,
+    (call, phase, name): (&Call, CallPhase, &str),
+    facts: &RunFacts,
+) -> Finding {
     let subject = if name.is_empty() { say("The function") } else { say("The step ").code(name) };
     let own_try = (call.unreachable_since > 0).then_some(call.failure.as_str());
     match (phase, facts.unreachable.as_deref()) {
@@ -276,7 +316,8 @@ fn held_back(line: Option<&Line>, holders: &[Holder]) -> Finding {
         sentence = sentence.text(", for the key ").code(key);
     }
     if let ([holder], 1) = (holders, held) {
-        sentence = sentence.text("; the run ").words(run_link(&holder.run_id)).text(" has the slot");
+        sentence =
+            sentence.text("; the run ").words(run_link(&holder.run_id)).text(" has the slot");
     }
     let mut finding = Finding::new(
         Condition::Waiting,
@@ -287,9 +328,17 @@ fn held_back(line: Option<&Line>, holders: &[Holder]) -> Finding {
     .know(Level::Info, say(&format!("Calls in this line: {waiting}.")))
     .todo(say("If this takes too long, raise the limit and let the app register again."));
     for Holder { run_id, function_id, is_open, step } in holders {
-        let words = say("The run ").words(run_link(run_id)).text(" of ").words(function_link(function_id)).text(" has a slot");
+        let words = say("The run ")
+            .words(run_link(run_id))
+            .text(" of ")
+            .words(function_link(function_id))
+            .text(" has a slot");
         let words = if step.is_empty() { words } else { words.text(", for its step ").code(step) };
-        let end = if *is_open { "." } else { ". It has ended, but the app still works on its last call." };
+        let end = if *is_open {
+            "."
+        } else {
+            ". It has ended, but the app still works on its last call."
+        };
         finding = finding.know(Level::Info, words.text(end));
     }
     finding
@@ -301,37 +350,64 @@ fn invokes(run: &FunctionRun, step: &FunctionStep, invoked: Option<&Invoked>) ->
     let subject = say("The step ").code(&step.name).text(" waits for ");
     let Some(Invoked { between, function_id, run_id, why }) = invoked else {
         let finding = waiting(step, &RunFacts::default());
-        let sentence = subject.text("a run of ").words(function_link(&step.target)).text(" that is stuck.").strong();
+        let sentence = subject
+            .text("a run of ")
+            .words(function_link(&step.target))
+            .text(" that is stuck.")
+            .strong();
         return if run.is_stuck { Finding { condition, sentence, ..finding } } else { finding };
     };
     let through = |words: Words, (function_id, run_id): &(String, String)| {
-        words.text("a run of ").code(function_id).link(Target::FunctionRunId(run_id.clone())).text(", which waits for ")
+        words
+            .text("a run of ")
+            .code(function_id)
+            .link(Target::FunctionRunId(run_id.clone()))
+            .text(", which waits for ")
     };
     let subject = between.iter().fold(subject, through).text("a run of ");
-    let subject = if run_id.is_empty() { subject.words(function_link(function_id)) } else { subject.code(function_id).link(Target::FunctionRunId(run_id.clone())) };
+    let subject = if run_id.is_empty() {
+        subject.words(function_link(function_id))
+    } else {
+        subject.code(function_id).link(Target::FunctionRunId(run_id.clone()))
+    };
     let sentence = match why.summary.starts_with("Nothing is wrong") {
         true => say("Nothing is wrong. ").strong().words(subject).text("."),
         false => subject.strong().text(": ").words(quoted_sentence(why).inside()),
     };
-    let mut finding = Finding::new(condition, Reason::WaitsForChild, sentence).since(Timestamp(step.begin_time));
-    finding.evidence.extend(why.evidence.iter().map(|it| (it.level(), say("There: ").words(Words::from(it.text.clone().unwrap_or_default()).inside()))));
+    let mut finding =
+        Finding::new(condition, Reason::WaitsForChild, sentence).since(Timestamp(step.begin_time));
+    finding.evidence.extend(why.evidence.iter().map(|it| {
+        (
+            it.level(),
+            say("There: ").words(Words::from(it.text.clone().unwrap_or_default()).inside()),
+        )
+    }));
     // What would cancel or repeat the other run belongs on its own page.
-    let steps = why.next_steps.iter().filter(|step| step.action.as_ref().is_none_or(|it| it.kind() == ActionKind::ResumeFunction));
-    finding.next_steps.extend(steps.map(|step| (step.text.clone().unwrap_or_default().into(), step.action.clone())));
+    let steps = why.next_steps.iter().filter(|step| {
+        step.action.as_ref().is_none_or(|it| it.kind() == ActionKind::ResumeFunction)
+    });
+    finding.next_steps.extend(
+        steps.map(|step| (step.text.clone().unwrap_or_default().into(), step.action.clone())),
+    );
     finding.know(Level::Info, timeout_of(step))
 }
 
 fn timeout_of(step: &FunctionStep) -> Option<Words> {
-    (step.due > 0 && step.kind() != StepKind::Sleep).then(|| say("It waits no longer than until ").time(Timestamp(step.due)).text("."))
+    (step.due > 0 && step.kind() != StepKind::Sleep)
+        .then(|| say("It waits no longer than until ").time(Timestamp(step.due)).text("."))
 }
 
 /// What has become of the latest event with the name that a step waits for.
 fn latest_event(step: &FunctionStep, facts: &RunFacts) -> Option<Words> {
-    let (name, latest) = facts.latest_event.as_ref().filter(|_| step.kind() == StepKind::WaitForEvent)?;
+    let (name, latest) =
+        facts.latest_event.as_ref().filter(|_| step.kind() == StepKind::WaitForEvent)?;
     let Some((id, time)) = latest.as_ref().filter(|_| *name == step.target) else {
         return (*name == step.target).then(|| say("The server has no event with this name."));
     };
-    let words = say("The latest event with this name").link(Target::Event(id.clone())).text(" came at ").time(*time);
+    let words = say("The latest event with this name")
+        .link(Target::Event(id.clone()))
+        .text(" came at ")
+        .time(*time);
     Some(match time.0 < step.begin_time {
         true => words.text(", before this wait began."),
         false if step.condition.is_empty() => words.text("."),
@@ -349,9 +425,10 @@ fn waiting(step: &FunctionStep, facts: &RunFacts) -> Finding {
         StepKind::WaitForSignal => {
             (Reason::WaitsForSignal, subject.text(" waits for the signal ").code(&step.target))
         }
-        StepKind::Invoke => {
-            (Reason::WaitsForChild, subject.text(" waits for a run of ").words(function_link(&step.target)))
-        }
+        StepKind::Invoke => (
+            Reason::WaitsForChild,
+            subject.text(" waits for a run of ").words(function_link(&step.target)),
+        ),
         _ => (Reason::WaitsForEvent, subject.text(" waits for an event ").code(&step.target)),
     };
     let condition = (!step.condition.is_empty())

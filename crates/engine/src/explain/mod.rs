@@ -46,14 +46,14 @@ use proto::steadfast::api::v1::{
     WorkflowSummary,
 };
 
-pub use self::around::{Code, Endpoint, Queue, QueueName, Surroundings};
+pub use self::around::{Code, EarlierRun, Endpoint, Queue, QueueName, Surroundings};
 pub use self::attempt::Attempt;
 pub use self::awaited_job::AwaitedJob;
 pub use self::function_run::{FunctionRun, function_run};
 pub use self::job::{NEGLECTED_AFTER, jobs_wait_since};
 pub use self::queue::similar;
 pub use self::recent::Recent;
-pub use self::runaway::{EARLIER_RUNS_MAX, EarlierRun};
+pub use self::runaway::EARLIER_RUNS_MAX;
 pub use self::schedule::{schedule, schedule_depends_on};
 pub use self::standalone::{Standalone, standalone};
 pub use self::words::plain;

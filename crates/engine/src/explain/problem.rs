@@ -11,7 +11,9 @@ use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::TaskQueueType;
 use uuid::Uuid;
 
-pub use self::other_kinds::{many_function_failures, new_function_failure, unreachable_app, waiting_for_jobs, with_cause};
+pub use self::other_kinds::{
+    many_function_failures, new_function_failure, unreachable_app, waiting_for_jobs, with_cause,
+};
 use super::around::Surroundings;
 use super::words::{Target, Words, say};
 use crate::routing::deployment::Version;
@@ -52,7 +54,8 @@ impl Group {
         if self.stored_errors.is_empty() {
             return self.query_by_form();
         }
-        let values = Vec::from_iter(self.stored_errors.iter().map(|error| quoted(error))).join(", ");
+        let values =
+            Vec::from_iter(self.stored_errors.iter().map(|error| quoted(error))).join(", ");
         let by_form = format!("{PROBLEM_ERROR} = {}", quoted(&self.error));
         self.query_by_form().replacen(&by_form, &format!("{PROBLEM_ERROR} IN ({values})"), 1)
     }
@@ -111,7 +114,8 @@ pub fn query_with_form(query: &str) -> Option<String> {
             other => error.push(other),
         }
     }
-    let (form, status) = (quoted(&prose::updated_fingerprint(&error)), rest.rsplit_once(" AND ")?.1);
+    let (form, status) =
+        (quoted(&prose::updated_fingerprint(&error)), rest.rsplit_once(" AND ")?.1);
     Some(format!("{before} AND {PROBLEM_ERROR} = {form} AND {status}"))
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use prose::{number, size};
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
 
-use super::around::Surroundings;
+use super::around::{EarlierRun, Surroundings};
 use super::words::{Words, say};
 use super::workflow::Workflow;
 use super::{Finding, action};
@@ -23,15 +23,6 @@ const LOOP_MIN: usize = 10;
 const IDLE_LOOP_MIN: usize = 3;
 /// The events of a run that does nothing: its start, one workflow task, and its end.
 const IDLE_EVENTS: i64 = 5;
-
-/// A closed run with the same workflow id.
-#[derive(Clone, Copy, Debug)]
-pub struct EarlierRun {
-    pub has_continued: bool,
-    pub start_time: Timestamp,
-    pub close_time: Timestamp,
-    pub event_count: i64,
-}
 
 impl Workflow {
     /// Whether [`Surroundings::earlier_runs`] matter.
@@ -74,34 +65,54 @@ fn long_history(workflow: &Workflow, around: &Surroundings) -> Option<(Words, i6
     let (of_events, of_bytes) = (percent(events, events_max), percent(bytes, bytes_max));
     let has = match of_events >= of_bytes {
         true => format!("{} of at most {} events", number(events), number(events_max)),
-        false => format!("{} of at most {}", size(bytes.unsigned_abs()), size(bytes_max.unsigned_abs())),
+        false => {
+            format!("{} of at most {}", size(bytes.unsigned_abs()), size(bytes_max.unsigned_abs()))
+        }
     };
-    let sentence = say(&format!("Its history has {has}.")).strong().text(" At the limit, the server terminates it.");
+    let sentence = say(&format!("Its history has {has}."))
+        .strong()
+        .text(" At the limit, the server terminates it.");
     Some((sentence, of_events.max(of_bytes))).filter(|(_, percent)| *percent >= LONG_PERCENT)
 }
 
 fn near_limit(sentence: Words) -> Finding {
-    let change = say("Let its code continue as new.").strong().text(" The new run begins with an empty history.");
-    let data = say("Are its payloads large?").strong().text(" Store them elsewhere, and pass their addresses.");
-    Finding::new(Condition::Running, Reason::HistoryNearLimit, sentence).todo(change).todo(data).step("", "its history is near the limit")
+    let change = say("Let its code continue as new.")
+        .strong()
+        .text(" The new run begins with an empty history.");
+    let data = say("Are its payloads large?")
+        .strong()
+        .text(" Store them elsewhere, and pass their addresses.");
+    Finding::new(Condition::Running, Reason::HistoryNearLimit, sentence)
+        .todo(change)
+        .todo(data)
+        .step("", "its history is near the limit")
 }
 
 fn endless(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
-    let is_short = |run: &&EarlierRun| run.has_continued && run.close_time.since(run.start_time) < SHORT;
+    let is_short =
+        |run: &&EarlierRun| run.has_continued && run.close_time.since(run.start_time) < SHORT;
     let runs: Vec<_> = around.earlier_runs.iter().take_while(is_short).collect();
     let is_idle = runs.iter().all(|run| run.event_count <= IDLE_EVENTS);
-    if runs.len() < if is_idle { IDLE_LOOP_MIN } else { LOOP_MIN } || !workflow.has_just_continued(around.now) {
+    if runs.len() < if is_idle { IDLE_LOOP_MIN } else { LOOP_MIN }
+        || !workflow.has_just_continued(around.now)
+    {
         return None;
     }
-    let (since, at_least) = (runs.last()?.start_time, if runs.len() >= EARLIER_RUNS_MAX { "at least " } else { "" });
+    let (since, at_least) =
+        (runs.last()?.start_time, if runs.len() >= EARLIER_RUNS_MAX { "at least " } else { "" });
     let sentence = say(&format!("It has continued as new {at_least}{} times in ", runs.len()));
     let sentence = sentence.span(around.now.since(since)).text(", and may never end.").strong();
     let finding = Finding::new(Condition::Running, Reason::EndlessContinueAsNew, sentence);
     let finding = match is_idle {
-        true => finding.know(Level::Warning, say("None of these runs has started an activity, a timer or a child.")),
+        true => finding.know(
+            Level::Warning,
+            say("None of these runs has started an activity, a timer or a child."),
+        ),
         false => finding.todo(say("Nothing").strong().text(", if it works through a long list.")),
     };
-    let check = say("Check when its code ends.").strong().text(" Does each run pass its progress on to the next one?");
+    let check = say("Check when its code ends.")
+        .strong()
+        .text(" Does each run pass its progress on to the next one?");
     let terminate = say("Must it stop now?").strong().text(" Terminate it.");
     let finding = finding.todo(check).can(terminate, action(ActionKind::TerminateWorkflow, ""));
     Some(finding.since(since).step("", "continues as new again and again"))

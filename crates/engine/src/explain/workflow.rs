@@ -295,8 +295,10 @@ impl Workflow {
     /// The jobs that its activities wait for. The queues take turns, because the caller may explain only a few jobs.
     pub fn jobs(&self) -> impl Iterator<Item = &JobKey> {
         let jobs: Vec<_> = self.activities.iter().filter_map(|it| it.job.as_ref()).collect();
-        let turn = |index: usize| jobs[..index].iter().filter(|it| it.queue == jobs[index].queue).count();
-        let mut with_turns: Vec<_> = (0..jobs.len()).map(|index| (turn(index), jobs[index])).collect();
+        let turn =
+            |index: usize| jobs[..index].iter().filter(|it| it.queue == jobs[index].queue).count();
+        let mut with_turns: Vec<_> =
+            (0..jobs.len()).map(|index| (turn(index), jobs[index])).collect();
         with_turns.sort_by_key(|(turn, _)| *turn);
         with_turns.into_iter().map(|(_, job)| job)
     }

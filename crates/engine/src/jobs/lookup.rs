@@ -32,7 +32,8 @@ pub fn places(ids: &[String], found: &[FoundRows]) -> Result<Vec<Place>, RowQuer
         let Ok(head) = QueueHead::decode(value.clone()) else { continue };
         let (queue, keys) = (String::from_utf8_lossy(&key[name_at..]), Keys(head.number));
         for id in ids {
-            let place = |is_scheduler| Place { queue: queue.to_string(), id: id.clone(), is_scheduler };
+            let place =
+                |is_scheduler| Place { queue: queue.to_string(), id: id.clone(), is_scheduler };
             let job = keys::number_in(id).map_or_else(|| keys.id(id), |number| keys.job(number));
             possible.push((job, place(false)));
             possible.extend((head.schedulers > 0).then(|| (keys.scheduler(id), place(true))));

@@ -141,8 +141,13 @@ impl State {
     ) -> Advanced<Vec<Outcome>> {
         self.driver.rows.set_durable(commits.0);
         self.driver.rows.uses = 0;
-        let mut round =
-            Round { now, is_gone, events: BTreeMap::new(), ended: (0, 0), advanced: Advanced::default() };
+        let mut round = Round {
+            now,
+            is_gone,
+            events: BTreeMap::new(),
+            ended: (0, 0),
+            advanced: Advanced::default(),
+        };
         let mut first_has_moved = false;
         self.remove_answered(&mut round);
         loop {

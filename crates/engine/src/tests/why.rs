@@ -46,11 +46,17 @@ pub(crate) fn around(words: &mut Words, now: Timestamp) -> Surroundings {
         _ => Timestamp::default(),
     };
     let url = words.text("endpoint").map(Endpoint::Url);
-    let history_max = (words.number("events-max").unwrap_or(0), words.number("bytes-max").unwrap_or(0));
+    let history_max =
+        (words.number("events-max").unwrap_or(0), words.number("bytes-max").unwrap_or(0));
     let event_count = words.number("events-each").unwrap_or(5);
     let earlier_runs = (0..words.number("continued").unwrap_or(0).unsigned_abs()).map(|back| {
         let close_time = now.before(Duration::from_secs(back));
-        EarlierRun { has_continued: true, start_time: close_time.before(Duration::from_secs(1)), close_time, event_count }
+        EarlierRun {
+            has_continued: true,
+            start_time: close_time.before(Duration::from_secs(1)),
+            close_time,
+            event_count,
+        }
     });
     Surroundings {
         now,

@@ -27,8 +27,7 @@ pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answ
     let depth = text(&headers, "tracestate")
         .split(',')
         .find_map(|entry| entry.trim().strip_prefix("steadfast=")?.parse().ok());
-    let (events, id_seed) =
-        (body.events()?, text(&headers, "x-inngest-event-id-seed").to_owned());
+    let (events, id_seed) = (body.events()?, text(&headers, "x-inngest-event-id-seed").to_owned());
     let sent = client.call(|namespace| own::SendEventsRequest {
         namespace,
         json: events,
@@ -43,7 +42,10 @@ pub(super) async fn send(client: Client, headers: HeaderMap, body: Body) -> Answ
     }
     if !unknown_fields.is_empty() {
         let fields = unknown_fields.join(", ");
-        answer["warning"] = format!("These fields are kept, but functions expect their input in the field `data`: {fields}").into();
+        answer["warning"] = format!(
+            "These fields are kept, but functions expect their input in the field `data`: {fields}"
+        )
+        .into();
     }
     json(&answer)
 }

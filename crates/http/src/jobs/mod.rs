@@ -102,11 +102,9 @@ fn read(name: &str, body: &[u8]) -> Result<operation::Kind, Refusal> {
             serde_json::from_str(&mended).map_err(invalid)?
         }
     };
-    kind_of(name, Some(arguments)).map_err(|refusal| {
-        match wrong_field(name, arguments, &refusal) {
-            Some(field) => invalid(format!("field {field:?}: {}", refusal.message)),
-            None => refusal,
-        }
+    kind_of(name, Some(arguments)).map_err(|refusal| match wrong_field(name, arguments, &refusal) {
+        Some(field) => invalid(format!("field {field:?}: {}", refusal.message)),
+        None => refusal,
     })
 }
 
@@ -116,10 +114,13 @@ fn wrong_field(name: &str, arguments: &RawValue, refusal: &Refusal) -> Option<St
     const SIZE_MAX: usize = 64 << 10;
     let text = Some(arguments.get()).filter(|text| text.len() <= SIZE_MAX)?;
     let fields: BTreeMap<String, &RawValue> = serde_json::from_str(text).ok()?;
-    let cause = refusal.message.split(" at line ").next().filter(|it| it.starts_with("invalid "))?;
+    let cause =
+        refusal.message.split(" at line ").next().filter(|it| it.starts_with("invalid "))?;
     let is_wrong = |field: &(String, &RawValue)| {
         let alone = serde_json::value::to_raw_value(&BTreeMap::from([field.clone()]));
-        alone.is_ok_and(|it| kind_of(name, Some(&*it)).is_err_and(|it| it.message.starts_with(cause)))
+        alone.is_ok_and(|it| {
+            kind_of(name, Some(&*it)).is_err_and(|it| it.message.starts_with(cause))
+        })
     };
     fields.into_iter().find(is_wrong).map(|(field, _)| field)
 }

@@ -122,7 +122,8 @@ impl Wrong {
 
 fn in_fields(fields: &Map<String, Value>, message: &MessageDescriptor) -> Result<(), Wrong> {
     fields.iter().try_for_each(|(name, value)| {
-        let field = message.get_field_by_json_name(name).or_else(|| message.get_field_by_name(name));
+        let field =
+            message.get_field_by_json_name(name).or_else(|| message.get_field_by_name(name));
         let checked = match field {
             Some(field) => in_field(value, &field),
             None => Err(unknown(name, message)),

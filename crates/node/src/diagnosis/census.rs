@@ -17,7 +17,9 @@ use engine::search::search_attributes::PROBLEM;
 use engine::values::time::Timestamp;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus as Status;
 use store::{Column, Filter, SearchAttributeType, StoreError, Value};
-use telemetry::metrics::{Exposition, Labels, OTHER, ROWS_MAX, expose_job_queues, expose_problems, names};
+use telemetry::metrics::{
+    Exposition, Labels, OTHER, ROWS_MAX, expose_job_queues, expose_problems, names,
+};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
@@ -153,7 +155,8 @@ impl Node {
         let (found, behind_jobs) = self.unserved().stuck_and_behind_jobs(namespace).await;
         let mut parts = vec![(found.filter.clone(), NO_WORKER)];
         if let Some(behind_jobs) = behind_jobs {
-            let others = Filter::And(vec![found.filter.clone(), Filter::Not(Box::new(behind_jobs.clone()))]);
+            let others =
+                Filter::And(vec![found.filter.clone(), Filter::Not(Box::new(behind_jobs.clone()))]);
             parts = vec![(others, NO_WORKER), (behind_jobs, JOB_STUCK)];
         }
         let mut found_count = 0;
@@ -216,7 +219,13 @@ impl OfNamespace {
         }
         types.push((OTHER.to_owned(), other));
         types.shrink_to_fit();
-        Self { at: Instant::now(), types, job_queues, functions: Functions::new(), diagnosed: Diagnosed::default() }
+        Self {
+            at: Instant::now(),
+            types,
+            job_queues,
+            functions: Functions::new(),
+            diagnosed: Diagnosed::default(),
+        }
     }
 }
 

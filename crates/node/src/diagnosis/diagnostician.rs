@@ -12,7 +12,12 @@ use crate::Node;
 /// The API implements it: only the API can ask the node of a job queue for its workers.
 pub trait Diagnostician: Send + Sync {
     /// The ids of those jobs that are stuck or paused. Each job has its id, and whether a worker has ever taken it.
-    fn stuck_jobs<'a>(&'a self, namespace: Uuid, queue: &'a str, jobs: &'a [(String, bool)]) -> BoxFuture<'a, Result<Vec<String>, WireError>>;
+    fn stuck_jobs<'a>(
+        &'a self,
+        namespace: Uuid,
+        queue: &'a str,
+        jobs: &'a [(String, bool)],
+    ) -> BoxFuture<'a, Result<Vec<String>, WireError>>;
 
     fn jobs_and_functions(&self, namespace: Uuid) -> BoxFuture<'_, Result<Diagnosed, WireError>>;
 }

@@ -164,15 +164,23 @@ pub(crate) async fn lost(attempts: &RunningAttempts, survey: &Survey, namespace:
 }
 
 /// Adds the workflows of this node's shards whose jobs are stuck.
-pub(crate) async fn add_stuck_jobs(lost: &mut Lost, attempts: &RunningAttempts, diagnostician: &dyn Diagnostician, namespace: Uuid) -> Result<(), WireError> {
+pub(crate) async fn add_stuck_jobs(
+    lost: &mut Lost,
+    attempts: &RunningAttempts,
+    diagnostician: &dyn Diagnostician,
+    namespace: Uuid,
+) -> Result<(), WireError> {
     let mut by_queue = BTreeMap::<String, Vec<(ExecutionKey, AwaitedJob)>>::new();
     for (key, job) in attempts.awaited_jobs(namespace) {
         by_queue.entry(job.queue.clone()).or_default().push((key, job));
     }
     for (queue, mut jobs) in by_queue {
         jobs.sort_unstable_by_key(|(_, job)| job.since);
-        let asked = Vec::from_iter(jobs.iter().take(LISTED_MAX).map(|(key, job)| (job.id(key.run_id), job.is_taken)));
-        let stuck: HashSet<_> = diagnostician.stuck_jobs(namespace, &queue, &asked).await?.into_iter().collect();
+        let asked = Vec::from_iter(
+            jobs.iter().take(LISTED_MAX).map(|(key, job)| (job.id(key.run_id), job.is_taken)),
+        );
+        let stuck: HashSet<_> =
+            diagnostician.stuck_jobs(namespace, &queue, &asked).await?.into_iter().collect();
         // If no worker takes any of the oldest jobs, none takes the later ones.
         let mut untaken = asked.iter().filter(|(_, is_taken)| !is_taken).peekable();
         let holds_all = untaken.peek().is_some() && untaken.all(|(id, _)| stuck.contains(id));

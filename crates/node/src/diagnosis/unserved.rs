@@ -83,8 +83,14 @@ impl Node {
 
 impl Unserved {
     /// `started` is when the node started.
-    pub(crate) fn new(shards: &Shards, matching: &Matching, diagnostician: &DiagnosticianSlot, started: Timestamp) -> Self {
-        let (attempts, diagnostician) = (shards.running_attempts().clone(), Arc::clone(diagnostician));
+    pub(crate) fn new(
+        shards: &Shards,
+        matching: &Matching,
+        diagnostician: &DiagnosticianSlot,
+        started: Timestamp,
+    ) -> Self {
+        let (attempts, diagnostician) =
+            (shards.running_attempts().clone(), Arc::clone(diagnostician));
         Self { matching: matching.clone(), attempts, diagnostician, started }
     }
 
@@ -92,8 +98,12 @@ impl Unserved {
     async fn lost(&self, survey: &Survey, request: &AskStranded) -> (Lost, bool) {
         let namespace = id_of(&request.namespace);
         let mut lost = stranded::lost(&self.attempts, survey, namespace).await;
-        let Some(diagnostician) = self.diagnostician.get().filter(|_| request.with_jobs) else { return (lost, true) };
-        let added = stranded::add_stuck_jobs(&mut lost, &self.attempts, diagnostician.as_ref(), namespace).await;
+        let Some(diagnostician) = self.diagnostician.get().filter(|_| request.with_jobs) else {
+            return (lost, true);
+        };
+        let added =
+            stranded::add_stuck_jobs(&mut lost, &self.attempts, diagnostician.as_ref(), namespace)
+                .await;
         (lost, added.is_ok())
     }
 
@@ -128,8 +138,10 @@ impl Unserved {
         let (queues, parts): (Vec<_>, _) =
             chosen.filter_map(|(name, kinds)| judge.unserved(name, kinds)).unzip();
         let named_max = named_max.map(|max| max as u64);
-        let request = AskStranded { namespace: namespace.into(), queues: parts, named_max, with_jobs: true };
-        let ((lost, has_all_lost), remote) = tokio::join!(self.lost(survey, &request), survey.ask(&request));
+        let request =
+            AskStranded { namespace: namespace.into(), queues: parts, named_max, with_jobs: true };
+        let ((lost, has_all_lost), remote) =
+            tokio::join!(self.lost(survey, &request), survey.ask(&request));
         let local = Stranded::find(&self.matching, &request, &lost);
         let mut found = Found {
             queues: queues.into_iter().zip(local.queues).collect(),
@@ -155,7 +167,10 @@ impl Unserved {
     }
 
     /// As [`Self::stuck`], with a filter for those of them that wait for a job, if any does.
-    pub(super) async fn stuck_and_behind_jobs(&self, namespace: Uuid) -> (Resolved, Option<Filter>) {
+    pub(super) async fn stuck_and_behind_jobs(
+        &self,
+        namespace: Uuid,
+    ) -> (Resolved, Option<Filter>) {
         let found = self.find(&self.survey(), namespace, &|_| true, Some(LISTED_MAX)).await;
         let is_of_jobs = |queue: &str| job_queue(queue).is_some();
         let has_jobs = found.lost.keys().any(|queue| is_of_jobs(queue));

@@ -27,7 +27,9 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use uuid::Uuid;
 
 use self::departures::Departures;
-pub use self::network::{AUTH, BULK_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL};
+pub use self::network::{
+    AUTH, BULK_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
+};
 pub use self::request::{Kind, Look, Looked, PeerRequest, Received, Status, id_of, refusal};
 pub use self::transport::{PeerHandler, Transport, TransportError};
 

@@ -22,7 +22,8 @@ impl Shards {
         look: impl Fn(&[FoundRows]) -> Result<T, RowQuery>,
     ) -> Result<T, CallError> {
         let run_id = run_of_owner(namespace.id, id);
-        let (key, mut found) = (target(namespace, kind, id.into(), Some(run_id)).key(run_id), Vec::new());
+        let (key, mut found) =
+            (target(namespace, kind, id.into(), Some(run_id)).key(run_id), Vec::new());
         loop {
             match look(&found) {
                 Ok(answer) => return Ok(answer),

@@ -179,7 +179,8 @@ impl Shard {
             cell.state.advance(&mut now, commits, &is_gone, surroundings)
         }));
         self.steps.used(&now);
-        let Ok(Advanced { writes, writers, answers, messages, observations, reads }) = advanced else {
+        let Ok(Advanced { writes, writers, answers, messages, observations, reads }) = advanced
+        else {
             self.step_broke(run_id);
             return;
         };

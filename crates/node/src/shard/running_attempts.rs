@@ -50,7 +50,9 @@ impl RunningAttempts {
     pub(crate) fn awaited_jobs(&self, namespace: Uuid) -> Vec<(ExecutionKey, AwaitedJob)> {
         let mut all = Vec::new();
         for shard in self.0.iter() {
-            for (key, _, jobs) in lock(&shard.0).values().filter(|(key, ..)| key.namespace == namespace) {
+            for (key, _, jobs) in
+                lock(&shard.0).values().filter(|(key, ..)| key.namespace == namespace)
+            {
                 all.extend(jobs.iter().map(|job| (key.clone(), job.clone())));
             }
         }

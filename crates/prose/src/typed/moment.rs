@@ -10,8 +10,18 @@ use super::{Mistake, tidy};
 const FORM: &str = "a date and a time, such as 2026-03-17 04:00, yesterday or 2 hours ago";
 
 const MONTHS: [&str; 12] = [
-    "january", "february", "march", "april", "may", "june", "july", "august", "september",
-    "october", "november", "december",
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
 ];
 const WEEKDAYS: [&str; 7] =
     ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
@@ -142,7 +152,8 @@ fn take_time(words: &mut Vec<&str>) -> Result<Option<Time>, Wrong> {
     };
     words.truncate(words.len() - count);
     let clock = text.strip_suffix("am").or_else(|| text.strip_suffix("pm"));
-    let (hour, rest) = clock.unwrap_or(&text).split_once(':').unwrap_or((clock.unwrap_or(""), "00"));
+    let (hour, rest) =
+        clock.unwrap_or(&text).split_once(':').unwrap_or((clock.unwrap_or(""), "00"));
     let hour = match (hour.parse::<u8>().map_err(|_| Wrong::Form)?, clock) {
         (hour, None) => hour,
         (hour @ 1..=12, Some(_)) => hour % 12 + if text.ends_with("pm") { 12 } else { 0 },

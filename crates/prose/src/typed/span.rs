@@ -132,7 +132,8 @@ fn unit(name: &str) -> Option<u128> {
 /// So many units, exactly.
 fn times(number: &str, unit: u128) -> Result<u128, Wrong> {
     const FRACTION_DIGITS_MAX: usize = 18;
-    let (whole, fraction) = split_fraction(number).ok_or_else(|| Wrong::Comma(number.to_owned()))?;
+    let (whole, fraction) =
+        split_fraction(number).ok_or_else(|| Wrong::Comma(number.to_owned()))?;
     let whole = without_groups(whole).ok_or(Wrong::Form)?;
     let digits = format!("{whole}{fraction}");
     if digits.is_empty() || !digits.bytes().all(|it| it.is_ascii_digit()) {

@@ -84,11 +84,17 @@ fn in_berlin(text: &str) -> Result<String, Mistake> {
 fn moments_are_read_as_people_write_them() {
     for (texts, expected) in [
         ("now|Now|0s|13:00|1 PM|today at 1pm|13:00:00|12:00 UTC", "2026-03-17T12:00:00Z"),
-        ("1h|-1h|1 Hour ago|an hour ago|in the last hour|past 60 min|now-1h", "2026-03-17T11:00:00Z"),
+        (
+            "1h|-1h|1 Hour ago|an hour ago|in the last hour|past 60 min|now-1h",
+            "2026-03-17T11:00:00Z",
+        ),
         ("in 1 hour|+1h|1h from now|now + 1h", "2026-03-17T13:00:00Z"),
         ("Yesterday|2026-03-16|20260316|2026/3/16|16.03.2026|3/16/2026", "2026-03-15T23:00:00Z"),
         ("16/03/2026|16 Mar 2026|Mon, March 16th|16-Mar-2026|“2026‑03‑16”", "2026-03-15T23:00:00Z"),
-        ("tomorrow noon|2026-03-18 12:00|2026-03-18T12:00|Mar 18, 2026 12:00 PM", "2026-03-18T11:00:00Z"),
+        (
+            "tomorrow noon|2026-03-18 12:00|2026-03-18T12:00|Mar 18, 2026 12:00 PM",
+            "2026-03-18T11:00:00Z",
+        ),
         ("2026-07-01 4:00|2026-07-01T02:00Z|2026-07-01 02:00:00 utc", "2026-07-01T02:00:00Z"),
         ("2026-07-01 07:30 +05:30|2026-07-01 11:00 Asia/Tokyo", "2026-07-01T02:00:00Z"),
         ("Wed, 01 Jul 2026 02:00:00 GMT|2026-07-01T11:00[Asia/Tokyo]", "2026-07-01T02:00:00Z"),
@@ -202,7 +208,8 @@ fn a_byte_order_mark_tells_the_encoding() {
     let units = || "\u{feff}[\"ü😀\"]".encode_utf16();
     let little: Vec<u8> = units().flat_map(u16::to_le_bytes).collect();
     let big: Vec<u8> = units().flat_map(u16::to_be_bytes).collect();
-    for bytes in [&little[..], &big[..], "\u{feff}[\"ü😀\"]".as_bytes(), "[\"ü😀\"]".as_bytes()] {
+    for bytes in [&little[..], &big[..], "\u{feff}[\"ü😀\"]".as_bytes(), "[\"ü😀\"]".as_bytes()]
+    {
         assert_eq!(&*utf8(bytes).unwrap(), "[\"ü😀\"]".as_bytes());
     }
     assert!(utf8(&little[..5]).unwrap_err().to_string().contains("UTF-16"));

@@ -38,12 +38,13 @@ pub(super) struct Alert {
 impl Alert {
     /// Whether it is about runs or jobs that have ended. Some always fail, so the alert ends when their error is no longer new.
     pub(super) fn is_failure(&self) -> bool {
-        self.reason == "JobsFailed" || matches!(
-            self.source,
-            Source::Store(
-                ProblemKind::Failed | ProblemKind::TimedOut | ProblemKind::FailedFunctions
+        self.reason == "JobsFailed"
+            || matches!(
+                self.source,
+                Source::Store(
+                    ProblemKind::Failed | ProblemKind::TimedOut | ProblemKind::FailedFunctions
+                )
             )
-        )
     }
 }
 

@@ -50,10 +50,19 @@ pub(super) fn reasons_of(kind: ProblemKind) -> Vec<String> {
         ProblemKind::Stuck => problem::open_problems().collect(),
         ProblemKind::Failed => vec![name(Reason::Failed)],
         ProblemKind::TimedOut => vec![name(Reason::TimedOut)],
-        ProblemKind::JobQueues => {
-            [Reason::NoJobWorker, Reason::JobWorkerGone, Reason::JobFails, Reason::JobsFailed, Reason::DeadFlow, Reason::ScheduleMissedRuns].map(name).into()
+        ProblemKind::JobQueues => [
+            Reason::NoJobWorker,
+            Reason::JobWorkerGone,
+            Reason::JobFails,
+            Reason::JobsFailed,
+            Reason::DeadFlow,
+            Reason::ScheduleMissedRuns,
+        ]
+        .map(name)
+        .into(),
+        ProblemKind::StuckFunctions => {
+            [Reason::AppUnreachable, Reason::FunctionFails].map(name).into()
         }
-        ProblemKind::StuckFunctions => [Reason::AppUnreachable, Reason::FunctionFails].map(name).into(),
         ProblemKind::FailedFunctions => vec![name(Reason::FunctionFails)],
         ProblemKind::Schedules => {
             [Reason::ScheduleMissedRuns, Reason::ScheduleActionFails, Reason::ScheduleExhausted]
@@ -87,7 +96,8 @@ pub(super) fn of_problem(
     let id = match (source, problem.error.as_str()) {
         // The failed runs of a function are one alert, whatever their errors.
         (_, "") | (Source::Store(ProblemKind::FailedFunctions), _) => {
-            id_by_form(&reason, namespace, &page).unwrap_or_else(|| fingerprint(&[&reason, namespace, &page]))
+            id_by_form(&reason, namespace, &page)
+                .unwrap_or_else(|| fingerprint(&[&reason, namespace, &page]))
         }
         (_, error) => fingerprint(&[&reason, namespace, &page, error]),
     };
@@ -325,8 +335,13 @@ mod tests {
 
     #[test]
     fn an_error_without_an_address_has_the_id_that_earlier_versions_gave_it() {
-        let group = Group { problem: "ActivityFails".to_owned(), error: "it's \\ AND gone".to_owned(), ..Group::default() };
-        let alert = of_problem("a", &problem::stuck(&group, None), Source::Store(ProblemKind::Stuck), ZERO);
+        let group = Group {
+            problem: "ActivityFails".to_owned(),
+            error: "it's \\ AND gone".to_owned(),
+            ..Group::default()
+        };
+        let alert =
+            of_problem("a", &problem::stuck(&group, None), Source::Store(ProblemKind::Stuck), ZERO);
         let page = format!("workflows?query={}", segment(&group.query()));
         assert_eq!(alert.id, fingerprint(&["ActivityFails", "a", &page]));
         assert_eq!(later_id(&alert), None);
@@ -336,7 +351,12 @@ mod tests {
     fn each_error_of_a_job_queue_has_an_alert_and_earlier_versions_can_read_its_source() {
         let id = |error: &str| {
             let (job_queue, error) = ("mail".to_owned(), error.to_owned());
-            let problem = Problem { reason: Reason::JobsFailed.into(), job_queue, error, ..Problem::default() };
+            let problem = Problem {
+                reason: Reason::JobsFailed.into(),
+                job_queue,
+                error,
+                ..Problem::default()
+            };
             of_problem("a", &problem, Source::Store(ProblemKind::JobQueues), ZERO).id
         };
         assert_ne!(id("refused"), id("timed out"));

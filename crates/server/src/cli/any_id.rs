@@ -97,7 +97,9 @@ fn explainable(session: &Session<'_>, found: &FoundWork) -> Option<Target> {
 fn described(found: &FoundWork) -> String {
     let kind = find::kind_word(found.kind()).replace('-', " ");
     match found.job_queue.as_str() {
-        queue if queue.is_empty() || found.kind() == WorkKind::JobQueue => format!("the {kind} {}", found.id),
+        queue if queue.is_empty() || found.kind() == WorkKind::JobQueue => {
+            format!("the {kind} {}", found.id)
+        }
         queue => format!("the {kind} {} in {queue}", found.id),
     }
 }

@@ -18,7 +18,10 @@ impl Bar {
             return Self::hidden();
         }
         let terminal = Box::new(console::Term::buffered_stderr());
-        Self(ProgressBar::with_draw_target(None, ProgressDrawTarget::term_like_with_hz(terminal, 10)))
+        Self(ProgressBar::with_draw_target(
+            None,
+            ProgressDrawTarget::term_like_with_hz(terminal, 10),
+        ))
     }
 
     pub(super) fn hidden() -> Self {
@@ -61,12 +64,14 @@ impl Bar {
 impl Progress for Bar {
     fn begin(&self, stage: &'static str, total: Total) {
         let (template, length) = match total {
-            Total::Bytes(bytes) => {
-                ("{prefix} [{wide_bar}] {decimal_bytes} of {decimal_total_bytes}, {eta} left", Some(bytes))
-            }
-            Total::About(bytes) => {
-                ("{prefix} [{wide_bar}] {decimal_bytes} of about {decimal_total_bytes}", Some(bytes))
-            }
+            Total::Bytes(bytes) => (
+                "{prefix} [{wide_bar}] {decimal_bytes} of {decimal_total_bytes}, {eta} left",
+                Some(bytes),
+            ),
+            Total::About(bytes) => (
+                "{prefix} [{wide_bar}] {decimal_bytes} of about {decimal_total_bytes}",
+                Some(bytes),
+            ),
             Total::Unknown => ("{spinner} {prefix} {decimal_bytes}, {decimal_bytes_per_sec}", None),
             Total::Unmeasured => ("{spinner} {prefix}, {elapsed}", None),
         };

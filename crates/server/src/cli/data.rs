@@ -47,6 +47,7 @@ fn text_of(input: impl Read) -> io::Result<String> {
     if input.take(SIZE_MAX + 1).read_to_end(&mut bytes)? as u64 > SIZE_MAX {
         return Err(io::Error::other("it has more than 128 MiB"));
     }
-    let bytes = prose::typed::utf8(&bytes).map_err(|mistake| io::Error::other(mistake.to_string()))?;
+    let bytes =
+        prose::typed::utf8(&bytes).map_err(|mistake| io::Error::other(mistake.to_string()))?;
     String::from_utf8(bytes.into_owned()).map_err(|_| io::Error::other("it is not text in UTF-8"))
 }

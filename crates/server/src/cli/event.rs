@@ -39,7 +39,8 @@ async fn send(session: &Session<'_>, asked: &SendEvent) -> Result<(), String> {
             object! { "name": name, "id": asked.id, "data": json::raw(&data) }.get().to_owned()
         }
     };
-    let request = SendEventsRequest { namespace: session.namespace.clone(), json, ..Default::default() };
+    let request =
+        SendEventsRequest { namespace: session.namespace.clone(), json, ..Default::default() };
     let ids = session.call(request).await?.ids;
     let sentence = match (ids.as_slice(), data) {
         ([id], Some(_)) => format!("Sent the event {id}."),
@@ -104,7 +105,8 @@ fn parts(event: &Event) -> Parts {
 }
 
 impl Item for Event {
-    const COLUMNS: &'static [Column] = &[Whole("ID"), Whole("TIME"), Cut("NAME"), Cut("DATA"), Cut("OUTCOME")];
+    const COLUMNS: &'static [Column] =
+        &[Whole("ID"), Whole("TIME"), Cut("NAME"), Cut("DATA"), Cut("OUTCOME")];
 
     fn cells(&self, session: &Session<'_>) -> Vec<String> {
         let data = match parts(self).data {

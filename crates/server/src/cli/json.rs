@@ -124,7 +124,8 @@ mod tests {
     fn values_keep_their_digits_and_their_order() {
         let data = raw(r#" {"z": 12345678901234567890123, "a": [ ], "s": "a\\\", {"} "#);
         let whole = object! { "id": "7", "error": given(""), "data": data };
-        let expected = r#"{"id":"7","error":null,"data":{"z":12345678901234567890123,"a":[],"s":"a\\\", {"}}"#;
+        let expected =
+            r#"{"id":"7","error":null,"data":{"z":12345678901234567890123,"a":[],"s":"a\\\", {"}}"#;
         assert_eq!(in_one_line(whole.get()), expected);
         assert_eq!(indented(r#"{"a":[1,{}]}"#), "{\n  \"a\": [\n    1,\n    {}\n  ]\n}");
     }

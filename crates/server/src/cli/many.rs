@@ -138,7 +138,10 @@ impl Report {
             }
         };
         if self.skipped > 0 {
-            text += &format!(" It has skipped {} that had changed or must stay.", counted(self.skipped, noun));
+            text += &format!(
+                " It has skipped {} that had changed or must stay.",
+                counted(self.skipped, noun)
+            );
         }
         if self.failed > 0 {
             text += &format!(" It has failed for {}.", counted(self.failed, noun));
@@ -178,7 +181,8 @@ pub(super) async fn act(
     scope: &str,
 ) -> Result<ExitCode, String> {
     let verb = action.verb();
-    let PreviewBulkActionResponse { count, sample, snapshot, .. } = preview(session, &action).await?;
+    let PreviewBulkActionResponse { count, sample, snapshot, .. } =
+        preview(session, &action).await?;
     let mut report = Report { verb, count, sample, ..Report::default() };
     let needs_consent = !many.yes && !many.dry_run && action.ids.is_empty();
     let shown = shown(session, &report, scope);
@@ -218,7 +222,8 @@ async fn preview(
     let (bar, mut next_page_token) = (Bar::new(), Default::default());
     loop {
         let (namespace, action) = (session.namespace.clone(), Some(action.clone()));
-        let page = session.call(PreviewBulkActionRequest { namespace, action, next_page_token }).await?;
+        let page =
+            session.call(PreviewBulkActionRequest { namespace, action, next_page_token }).await?;
         if page.next_page_token.is_empty() {
             return Ok(page);
         }
@@ -254,7 +259,9 @@ fn ask(what: &str) -> Result<(), String> {
     }
     remark(&format!("Do you want to {what}? [y/N] "));
     let mut answer = String::new();
-    stdin().read_line(&mut answer).map_err(|error| format!("the answer cannot be read: {error}"))?;
+    stdin()
+        .read_line(&mut answer)
+        .map_err(|error| format!("the answer cannot be read: {error}"))?;
     match answer.trim().to_lowercase().as_str() {
         "y" | "yes" => Ok(()),
         _ => Err("you have not agreed, so nothing has changed".to_owned()),
@@ -291,7 +298,8 @@ async fn follow(session: &Session<'_>, report: &mut Report) -> Result<(), String
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PAUSES.1);
         let found = describe(session, &report.id).await?;
-        (report.done, report.failed) = (found.complete_operation_count, found.failure_operation_count);
+        (report.done, report.failed) =
+            (found.complete_operation_count, found.failure_operation_count);
         report.count = report.count.max(found.total_operation_count);
         report.state = match found.state() {
             BatchOperationState::Completed => State::Done,
@@ -312,17 +320,25 @@ fn details_of(session: &Session<'_>, id: &str) -> DescribeBulkActionRequest {
     DescribeBulkActionRequest { namespace: session.namespace.clone(), job_id: id.to_owned() }
 }
 
-async fn describe(session: &Session<'_>, id: &str) -> Result<DescribeBatchOperationResponse, String> {
+async fn describe(
+    session: &Session<'_>,
+    id: &str,
+) -> Result<DescribeBatchOperationResponse, String> {
     let (began, namespace) = (Instant::now(), session.namespace.clone());
     let request = DescribeBatchOperationRequest { namespace, job_id: id.to_owned() };
     loop {
         match session.client.call(request.clone()).await {
             Ok(found) => return Ok(found),
-            Err(status) if client::is_answer(&status) => return Err(refusal(session, id, &status).await),
+            Err(status) if client::is_answer(&status) => {
+                return Err(refusal(session, id, &status).await);
+            }
             Err(_) if began.elapsed() < PATIENCE => tokio::time::sleep(PAUSES.1).await,
             Err(status) => {
                 let watch = session.command("batch watch", &[id], &[]).unwrap_or_default();
-                return Err(format!("{}; when it is back, see {watch}", session.refusal(&status).await));
+                return Err(format!(
+                    "{}; when it is back, see {watch}",
+                    session.refusal(&status).await
+                ));
             }
         }
     }

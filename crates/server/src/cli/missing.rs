@@ -94,7 +94,8 @@ fn hint(name: &str, names: &[String]) -> String {
         return format!("; did you mean {similar}?");
     }
     let more = names.len().saturating_sub(NAMESPACES_NAMED_MAX);
-    let named = names.iter().take(NAMESPACES_NAMED_MAX).map(String::as_str).collect::<Vec<_>>().join(", ");
+    let named =
+        names.iter().take(NAMESPACES_NAMED_MAX).map(String::as_str).collect::<Vec<_>>().join(", ");
     match (names.len(), more) {
         (0, _) => String::new(),
         (_, 0) => format!("; there are: {named}"),

@@ -162,7 +162,9 @@ async fn work(asked: &Work, look: page::Look) -> Result<ExitCode, String> {
         Work::Why(asked) => why::why(session, asked).await,
         Work::Find(asked) => find::find(session, asked).await.map(|()| ExitCode::SUCCESS),
         Work::Job(asked) => job::job(session, &asked.command).await,
-        Work::Event(asked) => event::event(session, &asked.command).await.map(|()| ExitCode::SUCCESS),
+        Work::Event(asked) => {
+            event::event(session, &asked.command).await.map(|()| ExitCode::SUCCESS)
+        }
         Work::Function(asked) => function::function(session, &asked.command).await,
         Work::Batch(asked) => many::batch(session, &asked.command).await,
     }

@@ -39,7 +39,9 @@ async fn export(asked: &Export) -> Result<String, MoveError> {
         return Err(refused("name a file for the export, or pipe it into `steadfast import`"));
     }
     if file.is_none() && asked.output == TextOrJson::Json {
-        return Err(refused("-o json needs a file for the export, which would take the standard output"));
+        return Err(refused(
+            "-o json needs a file for the export, which would take the standard output",
+        ));
     }
     // An import at the other end of a pipe draws its own bar on the same line.
     let is_piped = file.is_none() && !Path::new("/dev/stdout").is_file();
@@ -47,7 +49,8 @@ async fn export(asked: &Export) -> Result<String, MoveError> {
     let counts = transfer::export::export(&place, file, asked.live, asked.overwrite, &bar).await?;
     // That import may still fail, and a report from here would read like its success.
     let Some(file) = file.map(|file| file.display().to_string()) else { return Ok(String::new()) };
-    let json = object! { "store": place.to_string(), "file": file, "counts": summary::json(&counts) };
+    let json =
+        object! { "store": place.to_string(), "file": file, "counts": summary::json(&counts) };
     Ok(chosen(asked.output, &json, format!("Exported {place} to {file}:\n{counts}")))
 }
 
@@ -71,7 +74,11 @@ async fn import(asked: &Import) -> Result<(String, ExitCode), MoveError> {
             true => format!("Servers can now start on {place}.\n"),
             false => format!("{place} has no unfinished import.\n"),
         };
-        chosen(asked.output, &object! { "store": place.to_string(), "wasUnfinished": was_unfinished }, text)
+        chosen(
+            asked.output,
+            &object! { "store": place.to_string(), "wasUnfinished": was_unfinished },
+            text,
+        )
     } else if file.is_none() && stdin().is_terminal() {
         return Err(refused("name the file of an export, pipe one in, or pass --from-temporal"));
     } else {
@@ -79,7 +86,8 @@ async fn import(asked: &Import) -> Result<(String, ExitCode), MoveError> {
         let counts = transfer::import::import(&place, file, bar.clone()).await;
         bar.end();
         let (counts, file) = (counts?, file.map(|file| file.display().to_string()));
-        let json = object! { "store": place.to_string(), "file": file, "counts": summary::json(&counts) };
+        let json =
+            object! { "store": place.to_string(), "file": file, "counts": summary::json(&counts) };
         chosen(asked.output, &json, format!("Imported into {place}:\n{counts}"))
     };
     Ok((text, ExitCode::SUCCESS))
@@ -103,7 +111,8 @@ async fn import_from_temporal(
                  accept them with `steadfast import --accept-partial`.\n";
     }
     let namespaces = Vec::from_iter(reports.iter().map(summary::json_of_namespace));
-    let json = object! { "store": place.to_string(), "isComplete": is_complete, "namespaces": namespaces };
+    let json =
+        object! { "store": place.to_string(), "isComplete": is_complete, "namespaces": namespaces };
     Ok((chosen(asked.output, &json, text), ExitCode::from(u8::from(!is_complete))))
 }
 
@@ -121,7 +130,8 @@ fn back_up(asked: &Backup) -> Result<String, MoveError> {
 
 fn restore(asked: &Restore) -> Result<String, MoveError> {
     let database = database(&asked.store, "pg_restore")?;
-    let backup::Restored { copy, kept } = backup::restore(&asked.file, &database, asked.replace, &Bar::new())?;
+    let backup::Restored { copy, kept } =
+        backup::restore(&asked.file, &database, asked.replace, &Bar::new())?;
     let (store, file) = (database.display().to_string(), asked.file.display().to_string());
     let kept = Vec::from_iter(kept.iter().map(|file| file.display().to_string()));
     let mut text = format!("Restored {store} from {file}: {}", summary::of_copy(&copy));

@@ -34,7 +34,10 @@ struct Row {
 /// The counts of one kind of work, as JSON and in words.
 type Counts = (Json, String);
 
-pub(super) async fn status(session: &Session<'_>, asked: &StatusArguments) -> Result<ExitCode, String> {
+pub(super) async fn status(
+    session: &Session<'_>,
+    asked: &StatusArguments,
+) -> Result<ExitCode, String> {
     let health = health(session).await?;
     let mut rows = health.as_ref().map(problems_of_server).unwrap_or_default();
     let [workflows, jobs, functions] = match work(session).await {
@@ -120,7 +123,11 @@ fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
 async fn work(session: &Session<'_>) -> Result<([Counts; 3], Vec<Problem>), String> {
     let request = ListProblemsRequest { namespace: session.namespace.clone(), accept_old: false };
     let found = session.call(request).await?;
-    let counts = [workflows(session, &found).await?, jobs(session).await?, functions(session, &found).await?];
+    let counts = [
+        workflows(session, &found).await?,
+        jobs(session).await?,
+        functions(session, &found).await?,
+    ];
     Ok((counts, found.problems))
 }
 
@@ -130,16 +137,27 @@ async fn workflows(session: &Session<'_>, found: &ListProblemsResponse) -> Resul
     let ended: i64 = types.iter().map(|it| it.closed_count).sum();
     let failed: i64 = types.iter().map(|it| it.failed_count).sum();
     let (running, stuck) = (found.running_count, found.stuck_count);
-    let json = object! { "running": running, "stuck": stuck, "endedIn24h": ended, "failedIn24h": failed };
+    let json =
+        object! { "running": running, "stuck": stuck, "endedIn24h": ended, "failedIn24h": failed };
     let [running, stuck, ended, failed] = [running, stuck, ended, failed].map(number);
-    Ok((json, format!("{running} running ({stuck} stuck); in 24 h, {ended} ended ({failed} failed)")))
+    Ok((
+        json,
+        format!("{running} running ({stuck} stuck); in 24 h, {ended} ended ({failed} failed)"),
+    ))
 }
 
 async fn jobs(session: &Session<'_>) -> Result<Counts, String> {
     let queues = job::all_queues(session).await?;
     let mut sums = [0; 6];
     for it in queues.iter().filter_map(|queue| queue.counts) {
-        let counts = [it.waiting + it.prioritized, it.active, it.delayed, it.waiting_children, it.completed, it.failed];
+        let counts = [
+            it.waiting + it.prioritized,
+            it.active,
+            it.delayed,
+            it.waiting_children,
+            it.completed,
+            it.failed,
+        ];
         sums = std::array::from_fn(|index| sums[index] + counts[index]);
     }
     let [waiting, active, delayed, parents, completed, failed] = sums;
@@ -147,9 +165,16 @@ async fn jobs(session: &Session<'_>) -> Result<Counts, String> {
         "queues": queues.len(), "waiting": waiting, "active": active, "delayed": delayed,
         "waitingChildren": parents, "completed": completed, "failed": failed,
     };
-    let [waiting, active, delayed, completed, failed] = [waiting + parents, active, delayed, completed, failed].map(number);
+    let [waiting, active, delayed, completed, failed] =
+        [waiting + parents, active, delayed, completed, failed].map(number);
     let open = format!("{waiting} waiting, {active} active, {delayed} delayed");
-    Ok((json, format!("{}: {open}, {completed} completed, {failed} failed", counted(queues.len(), "queue"))))
+    Ok((
+        json,
+        format!(
+            "{}: {open}, {completed} completed, {failed} failed",
+            counted(queues.len(), "queue")
+        ),
+    ))
 }
 
 async fn functions(session: &Session<'_>, found: &ListProblemsResponse) -> Result<Counts, String> {
@@ -209,11 +234,14 @@ impl Row {
 }
 
 fn problems(session: &Session<'_>, rows: &[Row], urgent: usize) -> String {
-    let (look, heading) = (session.look, match urgent {
-        0 => "Nothing needs attention.".to_owned(),
-        1 => "1 thing needs attention.".to_owned(),
-        _ => format!("{urgent} things need attention."),
-    });
+    let (look, heading) = (
+        session.look,
+        match urgent {
+            0 => "Nothing needs attention.".to_owned(),
+            1 => "1 thing needs attention.".to_owned(),
+            _ => format!("{urgent} things need attention."),
+        },
+    );
     let mut text = format!("\n{}\n", look.bold(&heading));
     for row in rows {
         let mark = if row.level == Level::Info { "-".to_owned() } else { look.red("!") };

@@ -25,7 +25,8 @@ pub(super) fn json(counts: &Counts) -> Json {
 
 pub(super) fn of_copy(copy: &Copied) -> String {
     let (executions, records) = (copy.check.executions, copy.check.records);
-    let mut text = format!("{}, {}.\n", counted(executions, "execution"), counted(records, "record"));
+    let mut text =
+        format!("{}, {}.\n", counted(executions, "execution"), counted(records, "record"));
     text.extend(copy.counts.as_ref().map(Counts::to_string));
     if copy.is_damaged() {
         text += "warning: the copy is exact, but some executions in it are damaged; `steadfast doctor` says more.\n";

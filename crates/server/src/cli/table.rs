@@ -73,7 +73,8 @@ impl Table {
         let may_be_cut = |index: &usize| matches!(self.columns[*index], Column::Cut(_));
         let mut cut = Vec::from_iter((0..self.columns.len()).filter(may_be_cut));
         loop {
-            let spare: usize = cut.iter().map(|index| self.widths[*index].saturating_sub(CUT_MIN)).sum();
+            let spare: usize =
+                cut.iter().map(|index| self.widths[*index].saturating_sub(CUT_MIN)).sum();
             match cut.pop_if(|_| self.width() - spare > room) {
                 Some(last) => self.widths[last] = 0,
                 None => break,
@@ -169,7 +170,10 @@ mod tests {
     fn ids_stay_whole_and_the_last_columns_give_way() {
         let row = ["order-1009", "mail", "the server\nhas refused it", "{\"to\":\"ada@example\"}"];
         let line = |room| printed(room, row);
-        assert_eq!(line(None), "order-1009  mail  the server has refused it  {\"to\":\"ada@example\"}\n");
+        assert_eq!(
+            line(None),
+            "order-1009  mail  the server has refused it  {\"to\":\"ada@example\"}\n"
+        );
         assert_eq!(line(Some(44)), "order-1009  mail  the server …  {\"to\":\"ada@…\n");
         assert_eq!(line(Some(32)), "order-1009  mail  the server ha…\n");
         assert_eq!(line(Some(6)), "order…\n");

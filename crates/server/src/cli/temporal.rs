@@ -118,7 +118,9 @@ fn own_command(action: &Action, target: &Target) -> Option<String> {
         ActionKind::PromoteJob => own("job promote", &[queue, id], &[], target),
         ActionKind::ResumeJobQueue => own("job resume", &[queue], &[], target),
         ActionKind::RetryFailedJobs => own("job retry", &[queue], &[("--error", name)], target),
-        ActionKind::ResumeFunction => own("function resume", &[&named_or(&target.function_id)], &[], target),
+        ActionKind::ResumeFunction => {
+            own("function resume", &[&named_or(&target.function_id)], &[], target)
+        }
         ActionKind::RerunFunction => own("function rerun", &[&run], &[], target),
         ActionKind::CancelFunctionRun => own("function cancel", &[&run], &[], target),
         _ => None,
@@ -126,7 +128,12 @@ fn own_command(action: &Action, target: &Target) -> Option<String> {
 }
 
 /// A command of this program. Flags without a value are left out.
-pub(super) fn own(name: &str, arguments: &[&str], flags: &[(&str, &str)], target: &Target) -> Option<String> {
+pub(super) fn own(
+    name: &str,
+    arguments: &[&str],
+    flags: &[(&str, &str)],
+    target: &Target,
+) -> Option<String> {
     let line = Line(Some(format!("steadfast {name}")));
     let flags = flags.iter().copied();
     let tls = if target.is_plain_by_default { Vec::new() } else { target.tls.clone() };
@@ -184,7 +191,9 @@ impl Line {
         let given = flags.into_iter().filter(|(_, value)| !value.is_empty());
         given.fold(self, |line, (flag, value)| match quoted(value) {
             // After a space, the value would look like a flag.
-            Some(word) if value.starts_with('-') => Self(line.0.map(|line| format!("{line} {flag}={word}"))),
+            Some(word) if value.starts_with('-') => {
+                Self(line.0.map(|line| format!("{line} {flag}={word}")))
+            }
             Some(word) => line.blank(flag, &word),
             None => Self(None),
         })
@@ -264,7 +273,8 @@ mod tests {
 
     #[test]
     fn jobs_and_functions_get_our_own_commands() {
-        let target = Target { job_queue: "mail".to_owned(), job_id: "7".to_owned(), ..Target::default() };
+        let target =
+            Target { job_queue: "mail".to_owned(), job_id: "7".to_owned(), ..Target::default() };
         for (kind, name, expected) in [
             (ActionKind::RetryJob, "", "job retry mail 7"),
             (ActionKind::PromoteJob, "", "job promote mail 7"),
@@ -275,7 +285,10 @@ mod tests {
             (ActionKind::RerunFunction, "01K", "function rerun 01K"),
             (ActionKind::CancelFunctionRun, "01K", "function cancel 01K"),
         ] {
-            assert_eq!(command(&action(kind, name), &target), Some(format!("steadfast {expected}")));
+            assert_eq!(
+                command(&action(kind, name), &target),
+                Some(format!("steadfast {expected}"))
+            );
         }
     }
 

@@ -117,7 +117,8 @@ fn subject(target: &Target) -> (&'static str, &str) {
         ("schedule", &target.schedule_id),
         ("activity", &target.activity_id),
     ];
-    let (kind, id) = ids.into_iter().find(|(_, id)| !id.is_empty()).unwrap_or(("workflow", &target.workflow_id));
+    let (kind, id) =
+        ids.into_iter().find(|(_, id)| !id.is_empty()).unwrap_or(("workflow", &target.workflow_id));
     (kind, id)
 }
 
@@ -128,7 +129,9 @@ impl Answer {
             (subject(&self.target).0, self.why.condition(), self.why.reason()),
             ("job-queue", _, Reason::JobsFailed) | ("function", Condition::Failed, _)
         );
-        self.why.condition() == Condition::Stuck || self.why.reason() == Reason::DeadFlow || is_failing
+        self.why.condition() == Condition::Stuck
+            || self.why.reason() == Reason::DeadFlow
+            || is_failing
     }
 
     fn page(&self, session: &Session<'_>) -> Option<String> {
@@ -140,14 +143,16 @@ impl Answer {
     }
 
     fn text(&self, session: &Session<'_>) -> String {
-        let mut text = page::explanation(&self.why, &session.zone, session.look, |it| self.command(it));
+        let mut text =
+            page::explanation(&self.why, &session.zone, session.look, |it| self.command(it));
         if let Some(help) = self.runbook {
             text += &format!("\nRunbook: {}\n  {}\n", help.title(), runbook::command(help));
             text.extend(self.origin.iter().map(|origin| format!("  {origin}{}\n", help.path())));
         }
         if let Some(page) = self.page(session) {
             let mut actions = self.why.next_steps.iter().filter_map(|step| step.action.as_ref());
-            let is_ours = |action| self.command(action).is_some_and(|it| it.starts_with("steadfast "));
+            let is_ours =
+                |action| self.command(action).is_some_and(|it| it.starts_with("steadfast "));
             let note = match actions.all(is_ours) {
                 true => "The same with all steps, as a page:",
                 false => "Without the program temporal, use the buttons of this page:",

@@ -89,7 +89,11 @@ fn default(flag: &Arg) -> String {
     let help = flag.get_help().map(StyledStr::to_string).unwrap_or_default();
     let in_words = help.split(". ").find_map(|sentence| sentence.strip_prefix("Default: "));
     let value = flag.get_default_values().first().map(|value| value.display().to_string());
-    value.as_deref().or(in_words).map(|default| format!(" [default: {default}]")).unwrap_or_default()
+    value
+        .as_deref()
+        .or(in_words)
+        .map(|default| format!(" [default: {default}]"))
+        .unwrap_or_default()
 }
 
 fn wrapped(text: &str) -> String {

@@ -13,7 +13,8 @@ pub(super) fn read(search: IdSearch) -> Result<Read<Searched>, StoreError> {
     let mut compiler = Compiler::new(search.namespace);
     let mut rows = compiler.rows(&search.division_filter());
     if let Some((close_time, start_time, run_id)) = search.cursor()? {
-        let [close_time, start_time] = [close_time, start_time].map(|time| compiler.parameters.bind(time));
+        let [close_time, start_time] =
+            [close_time, start_time].map(|time| compiler.parameters.bind(time));
         let run_id = compiler.parameters.bind(run_id);
         rows += &format!(
             " AND (e.close_time, e.start_time, e.run_id) < ({close_time}, {start_time}, {run_id})"

@@ -9,7 +9,11 @@ use super::statement::Parameters;
 use filter::Needle;
 
 /// For an expression with a run id, or with a text in its [stored form](escape).
-pub(super) fn in_column(parameters: &mut Parameters<'static>, expression: &str, text: &str) -> String {
+pub(super) fn in_column(
+    parameters: &mut Parameters<'static>,
+    expression: &str,
+    text: &str,
+) -> String {
     let needle = Needle::new(text);
     // These occur in escapes, too. A match must begin after a whole one.
     if text.bytes().any(|byte| byte <= 2) {
@@ -20,7 +24,9 @@ pub(super) fn in_column(parameters: &mut Parameters<'static>, expression: &str, 
     let (mut folded, mut others) = (String::new(), BTreeMap::new());
     for spellings in needle.spellings() {
         folded.push(spellings[0]);
-        others.extend(spellings[1..].iter().filter(|it| !it.is_ascii()).map(|it| (*it, spellings[0])));
+        others.extend(
+            spellings[1..].iter().filter(|it| !it.is_ascii()).map(|it| (*it, spellings[0])),
+        );
     }
     // With this collation, `lower` changes only ASCII letters.
     let mut searched = format!("lower({expression}::text COLLATE \"C\")");

@@ -9,7 +9,9 @@ use uuid::Uuid;
 
 use crate::cursor::Cursor;
 use crate::sql::{OPEN, attribute_id, behind_prefix, operator, run_id};
-use filter::{Column, Comparison, Filter, Kind, Needle, OrderBy, Value, phrase, ties_descend, words};
+use filter::{
+    Column, Comparison, Filter, Kind, Needle, OrderBy, Value, phrase, ties_descend, words,
+};
 
 /// Registers the functions that the SQL uses.
 pub(super) fn add_functions(conn: &Connection) -> rusqlite::Result<()> {

@@ -95,7 +95,8 @@ pub(crate) fn a_part_is_found_in_any_letter_case(store: &dyn Store) {
         let key = key(id, number);
         shard.begin(&key, with(row(&key), &[("k", AttributeValue::Keyword(id.to_owned()))]));
     }
-    let has = |column: &Column, text: &str| Filter::HasPart { column: column.clone(), text: text.into() };
+    let has =
+        |column: &Column, text: &str| Filter::HasPart { column: column.clone(), text: text.into() };
     let keyword = attribute("k", SearchAttributeType::Keyword);
     for column in [&Column::WorkflowId, &Column::RootWorkflowId, &keyword] {
         for (text, expected) in [
@@ -166,7 +167,11 @@ pub(crate) fn a_search_of_ids_sees_each_row_once(store: &dyn Store) {
         let found = all(IdSearch { examined_max, found_max, ..first.clone() });
         assert_eq!(found, (vec![19, 18, 17, 16, 15, 14, 13, 11, 10, 1], 29));
     }
-    let other = |text: &str| IdSearch { division: Some("other".into()), text: text.into(), ..first.clone() };
+    let other = |text: &str| IdSearch {
+        division: Some("other".into()),
+        text: text.into(),
+        ..first.clone()
+    };
     assert_eq!(all(other("R-3")), (vec![30], 1));
     assert_eq!(all(IdSearch { skipped: 5, ..other("R-3") }), (vec![], 1));
     assert_eq!(all(IdSearch { text: "0000C".into(), in_run_ids: true, ..first.clone() }).0, [12]);

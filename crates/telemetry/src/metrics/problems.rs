@@ -10,8 +10,14 @@ use super::table::OTHER;
 /// Problems that differ only in their error share a series.
 pub fn expose_problems(problems: &[Problem], namespace: &Labels, out: &mut Exposition) {
     // A series that is always there tells "no problem" from "no data".
-    for (metric, subject) in [(&names::JOB_PROBLEMS, "queue"), (&names::FUNCTION_PROBLEMS, "function")] {
-        out.count(metric, &namespace.with(subject, OTHER).with("problem", OTHER).with("level", "info"), 0);
+    for (metric, subject) in
+        [(&names::JOB_PROBLEMS, "queue"), (&names::FUNCTION_PROBLEMS, "function")]
+    {
+        out.count(
+            metric,
+            &namespace.with(subject, OTHER).with("problem", OTHER).with("level", "info"),
+            0,
+        );
     }
     for problem in problems {
         let (metric, labels) = match (problem.job_queue.as_str(), problem.function_id.as_str()) {

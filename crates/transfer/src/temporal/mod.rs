@@ -1,4 +1,4 @@
-//! Takes namespaces over from a Temporal server, through its public API (docs/migrate/between-stores.md#from-temporal).
+//! Takes namespaces over from a Temporal server, through its public API (docs/migrate/from-temporal.md#import-from-a-running-server).
 //!
 //! The import only reads there. That server goes on firing timers and schedules, so the import reads all open runs a second
 //! time, and replaces those that have changed. A later import does the same, unless a server has started here since.

@@ -15,9 +15,9 @@ use uuid::Uuid;
 use super::failed_call::{names_the_store, sentence};
 use super::{icon, runbook};
 use crate::api::Failure;
-use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::View;
+use runbooks::Runbook;
 
 /// Makes a form work once, however often it is sent. [`once`] keeps it in the form.
 pub(crate) fn request_id(typed: &Values) -> String {

@@ -21,11 +21,11 @@ use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Link, Span, Text};
 
 pub(crate) use self::condition::{Look, look, st};
-use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::{View, encoded};
 use crate::words;
 use proto::job_queue;
+use runbooks::Runbook;
 
 /// An icon of `assets/icons.svg`.
 pub(crate) fn icon(name: &str) -> Markup {
@@ -182,8 +182,13 @@ pub(crate) fn address(view: &View, link: &Link) -> Option<String> {
         Target::ScheduleId(id) => view.link(["schedules", id]),
         Target::Job(job) if job.id.is_empty() => view.link(["job-queues", &job.queue]),
         Target::Job(job) => view.link(["job-queues", &job.queue, "jobs", &job.id]),
-        Target::JobGroup(group) => Values::of([("id", &group.id[..])]).after(&view.link(["job-queues", &group.queue, "groups"])),
-        Target::FailedJobs(jobs) => Values::of([("state", "failed"), ("error", &jobs.id[..])]).after(&view.link(["job-queues", &jobs.queue])),
+        Target::JobGroup(group) => Values::of([("id", &group.id[..])]).after(&view.link([
+            "job-queues",
+            &group.queue,
+            "groups",
+        ])),
+        Target::FailedJobs(jobs) => Values::of([("state", "failed"), ("error", &jobs.id[..])])
+            .after(&view.link(["job-queues", &jobs.queue])),
         Target::FunctionId(id) => view.link(["functions", id]),
         Target::FunctionRunId(id) => view.link(["function-runs", id]),
         Target::Event(id) => view.link(["events", id]),
@@ -228,8 +233,12 @@ mod tests {
 
     #[test]
     fn the_word_before_a_time_fits_its_day() {
-        let said = ["06:00:00", "tomorrow 06:00", "3 Mar 06:00"].map(|time| before_time("It is due at ", time) + time);
-        assert_eq!(said, ["It is due at 06:00:00", "It is due tomorrow 06:00", "It is due on 3 Mar 06:00"]);
+        let said = ["06:00:00", "tomorrow 06:00", "3 Mar 06:00"]
+            .map(|time| before_time("It is due at ", time) + time);
+        assert_eq!(
+            said,
+            ["It is due at 06:00:00", "It is due tomorrow 06:00", "It is due on 3 Mar 06:00"]
+        );
         assert_eq!(before_time("its last heartbeat ", "3 Mar 06:00"), "its last heartbeat ");
     }
 }

@@ -4,11 +4,11 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::link::Target;
 use proto::steadfast::api::v1::{Action, ActionKind, Level, Problem, Reason};
 
-use super::{level_icon, text, workflow_address};
 use super::bulk_link;
-use crate::runbook::Runbook;
+use super::{level_icon, text, workflow_address};
 use crate::values::Values;
 use crate::view::View;
+use runbooks::Runbook;
 
 /// An entry of a `ul.prob`.
 pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
@@ -35,7 +35,8 @@ pub(crate) fn needs_attention(problem: &Problem) -> bool {
 fn explaining_page(view: &View, problem: &Problem) -> Option<String> {
     let Problem { job_queue, job_id, function_id, function_run_id, .. } = problem;
     let example = problem.example.as_ref().filter(|run| !run.workflow_id.is_empty());
-    let is_of_one_job = matches!(problem.reason(), Reason::DeadFlow | Reason::JobFails) && !job_id.is_empty();
+    let is_of_one_job =
+        matches!(problem.reason(), Reason::DeadFlow | Reason::JobFails) && !job_id.is_empty();
     Some(match (&problem.schedule_id[..], example, &problem.task_queue[..]) {
         _ if is_of_one_job => view.link(["job-queues", job_queue, "jobs", job_id]),
         _ if !job_queue.is_empty() => view.link(["job-queues", job_queue]),
@@ -58,18 +59,24 @@ fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str
             (Values::of(all).after(&view.link(["start-batch-operation"])), "Retry all…")
         }
         // Without an example, the queue has not kept the jobs.
-        Reason::JobsFailed if !problem.job_id.is_empty() => (bulk_link::for_jobs(view, job_queue, "retry-all", &with_error), "Retry all…"),
-        Reason::FunctionFails if problem.level() == Level::Error && !error.is_empty() => {
-            (bulk_link::for_runs(view, function_id, "replay", &with_error.with("status", "Failed")), "Replay all…")
+        Reason::JobsFailed if !problem.job_id.is_empty() => {
+            (bulk_link::for_jobs(view, job_queue, "retry-all", &with_error), "Retry all…")
         }
-        Reason::Paused if !function_id.is_empty() => (view.link(["functions", function_id, "resume"]), "Resume…"),
+        Reason::FunctionFails if problem.level() == Level::Error && !error.is_empty() => (
+            bulk_link::for_runs(view, function_id, "replay", &with_error.with("status", "Failed")),
+            "Replay all…",
+        ),
+        Reason::Paused if !function_id.is_empty() => {
+            (view.link(["functions", function_id, "resume"]), "Resume…")
+        }
         _ => return None,
     })
 }
 
 fn buttons(view: &View, problem: &Problem) -> Markup {
     let texts = [&problem.sentence, &problem.detail].into_iter().flatten();
-    let links = texts.flat_map(|text| &text.spans).filter_map(|span| span.link.as_ref()?.target.as_ref());
+    let links =
+        texts.flat_map(|text| &text.spans).filter_map(|span| span.link.as_ref()?.target.as_ref());
     let deployment = links.into_iter().find_map(|target| match target {
         Target::WorkerDeployment(name) => Some(view.link(["worker-deployments", name])),
         _ => None,
@@ -86,15 +93,28 @@ fn buttons(view: &View, problem: &Problem) -> Markup {
 /// The button for an action on a job, a job queue, a function or a run of one. Nothing for other actions.
 pub(crate) fn action_button(view: &View, action: &Action) -> Markup {
     let (job, name) = (action.job.clone().unwrap_or_default(), action.name.as_str());
-    let change = |act: &str, id: &str| Values::of([("act", act), ("id", id)]).after(&view.link(["job-queues", &job.queue, "change"]));
+    let change = |act: &str, id: &str| {
+        Values::of([("act", act), ("id", id)]).after(&view.link([
+            "job-queues",
+            &job.queue,
+            "change",
+        ]))
+    };
     let (address, words) = match action.kind() {
         ActionKind::RetryJob => (change("retry", &job.id), "Retry job…"),
         ActionKind::PromoteJob => (change("promote", &job.id), "Promote…"),
         ActionKind::ResumeJobQueue => (change("resume", ""), "Resume queue…"),
-        ActionKind::RetryFailedJobs => (bulk_link::for_jobs(view, &job.queue, "retry-all", &Values::of([("error", name)])), "Retry these jobs…"),
-        ActionKind::ResumeFunction => (view.link(["functions", name, "resume"]), "Resume function…"),
+        ActionKind::RetryFailedJobs => (
+            bulk_link::for_jobs(view, &job.queue, "retry-all", &Values::of([("error", name)])),
+            "Retry these jobs…",
+        ),
+        ActionKind::ResumeFunction => {
+            (view.link(["functions", name, "resume"]), "Resume function…")
+        }
         ActionKind::RerunFunction => (view.link(["function-runs", name, "rerun"]), "Rerun…"),
-        ActionKind::CancelFunctionRun => (view.link(["function-runs", name, "cancel"]), "Cancel run…"),
+        ActionKind::CancelFunctionRun => {
+            (view.link(["function-runs", name, "cancel"]), "Cancel run…")
+        }
         _ => return html! {},
     };
     html! { a.btn href=(address) { (words) } }

@@ -279,7 +279,8 @@ pub(crate) fn looks_like_filter(text: &str) -> bool {
     match first.find(ends_name) {
         Some(end) if is_name(&first[..end]) => {
             let rest = first[end..].trim_start().to_uppercase();
-            let words = ["IN ", "IN(", "IS ", "NOT ", "BETWEEN ", "STARTS_WITH ", "CONTAINS ", "LIKE "];
+            let words =
+                ["IN ", "IN(", "IS ", "NOT ", "BETWEEN ", "STARTS_WITH ", "CONTAINS ", "LIKE "];
             rest.starts_with(['=', '!', '<', '>'])
                 || words.iter().any(|word| rest.starts_with(word))
         }

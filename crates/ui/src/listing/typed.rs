@@ -42,7 +42,8 @@ pub(crate) struct Reader<'r> {
 impl<'r> Reader<'r> {
     /// `attributes` has the types of the namespace's own.
     pub(crate) fn of(view: &'r View, attributes: &'r BTreeMap<String, i32>) -> Self {
-        let times = attributes.iter().filter(|(_, kind)| **kind == IndexedValueType::Datetime as i32);
+        let times =
+            attributes.iter().filter(|(_, kind)| **kind == IndexedValueType::Datetime as i32);
         let times = times.map(|(name, _)| name.as_str()).collect();
         Self { now: view.now, zone: &view.zone, times, fixes_times: false }
     }
@@ -60,7 +61,8 @@ impl<'r> Reader<'r> {
             let is_time = TIMES.contains(&name) || self.times.contains(&name);
             if is_time && let Some((other_operator, time, length)) = self.time(&operator, rest) {
                 if let Some(other) = other_operator {
-                    mended = format!("{} {other} ", mended.trim_end().trim_end_matches('=').trim_end());
+                    mended =
+                        format!("{} {other} ", mended.trim_end().trim_end_matches('=').trim_end());
                 }
                 mended += &time;
                 rest = &rest[length..];
@@ -69,16 +71,24 @@ impl<'r> Reader<'r> {
             }
             let (piece, length) = next_piece(rest);
             let is_word = |word: &str| piece.eq_ignore_ascii_case(word);
-            if piece.starts_with(['=', '<', '>', '!']) || is_word("BETWEEN") || is_word("IN") || is_word("IS") {
+            if piece.starts_with(['=', '<', '>', '!'])
+                || is_word("BETWEEN")
+                || is_word("IN")
+                || is_word("IS")
+            {
                 operator = piece.to_ascii_uppercase();
             } else if is_word("AND") && (operator == "BETWEEN" || operator == "BETWEEN …") {
                 "BETWEEN … AND".clone_into(&mut operator);
             } else if JOINING.into_iter().any(is_word) || piece == "&" || piece == "|" {
                 (name, operator) = ("", String::new());
-            } else if name.is_empty() && !is_word("NOT") && piece.starts_with(|it| it == '`' || is_of_word(it)) {
+            } else if name.is_empty()
+                && !is_word("NOT")
+                && piece.starts_with(|it| it == '`' || is_of_word(it))
+            {
                 name = rest[..length].trim_matches('`');
             }
-            mended += &status(&piece).filter(|_| name == STATUS && !operator.is_empty()).unwrap_or(piece);
+            mended +=
+                &status(&piece).filter(|_| name == STATUS && !operator.is_empty()).unwrap_or(piece);
             rest = &rest[length..];
         }
         mended
@@ -91,10 +101,13 @@ impl<'r> Reader<'r> {
         let is_bound = matches!(operator, "<" | "<=" | ">" | ">=" | "BETWEEN" | "BETWEEN … AND");
         // As in `StartTime in the last hour`.
         let is_phrase = operator.is_empty() && text.to_ascii_lowercase().starts_with("in the ");
-        if !(is_bound || is_phrase || operator == "=") || (is_number && ![10, 13].contains(&text.len())) {
+        if !(is_bound || is_phrase || operator == "=")
+            || (is_number && ![10, 13].contains(&text.len()))
+        {
             return None;
         }
-        let (time, in_utc) = (moment(&text, self.now, self.zone).ok()?, moment(&text, self.now, &TimeZone::UTC));
+        let (time, in_utc) =
+            (moment(&text, self.now, self.zone).ok()?, moment(&text, self.now, &TimeZone::UTC));
         let is_exact = text.parse::<Timestamp>().is_ok() && text.contains('T');
         let is_fixed = is_number || (self.fixes_times && !is_exact) || in_utc.ok() != Some(time);
         let written = match is_fixed {
@@ -107,7 +120,12 @@ impl<'r> Reader<'r> {
             "=" if is_exact || is_number => (None, written),
             "=" if text.to_ascii_lowercase().contains("last") => (Some(">"), written),
             "=" if local.start_of_day().is_ok_and(|start| start == local) => {
-                let end = local.tomorrow().ok()?.timestamp().checked_sub(jiff::SignedDuration::from_nanos(1)).ok()?;
+                let end = local
+                    .tomorrow()
+                    .ok()?
+                    .timestamp()
+                    .checked_sub(jiff::SignedDuration::from_nanos(1))
+                    .ok()?;
                 (Some("BETWEEN"), format!("{} AND {}", self.written(time), self.written(end)))
             }
             "=" => (None, self.written(time)),
@@ -182,7 +200,9 @@ fn in_curly_quotes(rest: &str, first: char) -> Option<(&str, usize)> {
 fn status(piece: &str) -> Option<String> {
     let text = unquoted(piece)?;
     let plain = text.replace([' ', '_', '-'], "");
-    let is_meant = |(name, other): &(&str, &str)| plain.eq_ignore_ascii_case(name) || plain.eq_ignore_ascii_case(other);
+    let is_meant = |(name, other): &(&str, &str)| {
+        plain.eq_ignore_ascii_case(name) || plain.eq_ignore_ascii_case(other)
+    };
     let (name, _) = STATUSES.into_iter().find(is_meant)?;
     (text != name || text == piece).then(|| quoted(name))
 }
@@ -192,7 +212,8 @@ mod tests {
     use super::*;
 
     fn mended(query: &str, fixes_times: bool) -> String {
-        let (now, zone) = ("2026-03-17T12:00:00Z".parse().unwrap(), TimeZone::fixed(jiff::tz::offset(1)));
+        let (now, zone) =
+            ("2026-03-17T12:00:00Z".parse().unwrap(), TimeZone::fixed(jiff::tz::offset(1)));
         Reader { now, zone: &zone, times: vec!["Due"], fixes_times }.mended(query)
     }
 
@@ -201,8 +222,14 @@ mod tests {
         for (typed, expected) in [
             ("WorkflowType = “Payment”", "WorkflowType = 'Payment'"),
             ("A IN (‘it’s’, „b“) OR B==“c\"", "A IN ('it’s', 'b') OR B='c'"),
-            ("ExecutionStatus == \"running\" AND A = 'running'", "ExecutionStatus = 'Running' AND A = 'running'"),
-            ("NOT ExecutionStatus IN ('Cancelled', TIMED_OUT, Failed)", "NOT ExecutionStatus IN ('Canceled', 'TimedOut', 'Failed')"),
+            (
+                "ExecutionStatus == \"running\" AND A = 'running'",
+                "ExecutionStatus = 'Running' AND A = 'running'",
+            ),
+            (
+                "NOT ExecutionStatus IN ('Cancelled', TIMED_OUT, Failed)",
+                "NOT ExecutionStatus IN ('Canceled', 'TimedOut', 'Failed')",
+            ),
             ("StartTime > \"2026-01-01\"", "StartTime > '2026-01-01T00:00:00+01:00'"),
             ("(Due>=2026-01-01 09:30) AND A=1", "(Due>='2026-01-01T09:30:00+01:00') AND A=1"),
             ("CloseTime < 1767225600000", "CloseTime < '2026-01-01T01:00:00+01:00'"),

@@ -67,9 +67,12 @@ impl Described {
     fn title(&self) -> String {
         let total = self.batch.total_operation_count;
         match &self.bulk {
-            Some(DescribeBulkActionResponse { action: Some(action), is_counted, skipped_count, .. }) => {
-                bulk_words::title(action, is_counted.then_some(total + skipped_count))
-            }
+            Some(DescribeBulkActionResponse {
+                action: Some(action),
+                is_counted,
+                skipped_count,
+                ..
+            }) => bulk_words::title(action, is_counted.then_some(total + skipped_count)),
             _ => {
                 let (verb, what) = words(self.batch.operation_type());
                 format!("{verb} {}", crate::words::counted(total, what))
@@ -97,7 +100,8 @@ fn state(state: BatchOperationState) -> Markup {
 
 async fn describe(view: &View, id: &str) -> Result<Described, Failure> {
     let (namespace, job_id) = (view.namespace.clone(), id.to_owned());
-    let request = DescribeBatchOperationRequest { namespace: namespace.clone(), job_id: job_id.clone() };
+    let request =
+        DescribeBatchOperationRequest { namespace: namespace.clone(), job_id: job_id.clone() };
     let batch = view.call(request).await?;
     // Temporal's API has no type for a bulk action.
     let bulk = match batch.operation_type() {

@@ -16,10 +16,10 @@ use crate::component::failed_call::{Kind, is_harmless, kind, names_the_store};
 use crate::component::{coloured_icon, icon, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Lacks;
-use crate::runbook::Runbook;
 use crate::view::{View, segment};
 use crate::words::{size, time};
 use prose::mistyped::similar;
+use runbooks::Runbook;
 
 /// Shows failed calls as pages: what happened, that nothing was changed, and what to do.
 pub(crate) async fn show_failures(

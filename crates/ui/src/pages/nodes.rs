@@ -14,9 +14,9 @@ use crate::api::Failure;
 use crate::component::{icon, level_icon, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::runbook::Runbook;
 use crate::view::View;
 use crate::words::{counted, size, span, span_text, time};
+use runbooks::Runbook;
 
 const EVENTS_MAX: usize = 30;
 /// Shards move a few at a time. Steps within so many seconds are one event.

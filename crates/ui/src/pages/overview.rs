@@ -7,8 +7,8 @@ use futures_util::future::{join, join4};
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse,
-    ListTaskQueuesRequest, Problem, Reason, StatisticsPoint, WorkflowTypeStatistics,
+    GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse, ListTaskQueuesRequest,
+    Problem, Reason, StatisticsPoint, WorkflowTypeStatistics,
 };
 
 use proto::temporal::api::workflowservice::v1::list_worker_deployments_response::WorkerDeploymentSummary;
@@ -56,19 +56,27 @@ async fn overview(view: View) -> Result<Response, Failure> {
         view.call(ListTaskQueuesRequest { namespace: namespace(), ..Default::default() }),
         view.call(ListWorkerDeploymentsRequest { namespace: namespace(), ..Default::default() }),
     );
-    let ((found, statistics, listed, deployments), others) = join(of_workflows, OtherKinds::read(&view)).await;
+    let ((found, statistics, listed, deployments), others) =
+        join(of_workflows, OtherKinds::read(&view)).await;
     let found = found?;
-    let (problems, notes): (Vec<_>, Vec<_>) = found.problems.iter().partition(|it| problem::needs_attention(it));
+    let (problems, notes): (Vec<_>, Vec<_>) =
+        found.problems.iter().partition(|it| problem::needs_attention(it));
     let old =
         time(found.search_time.as_ref()).filter(|at| view.now.duration_since(*at).as_mins() > 0);
     // The page is useful without the numbers.
     let statistics = statistics.unwrap_or_default();
     let queues = queues(listed.unwrap_or_default().task_queues);
     let has_no_workflows = found.running_count == 0 && statistics.workflow_types.is_empty();
-    if has_no_workflows && found.problems.is_empty() && others.is_empty() && has_no_closed_work(&view).await {
+    if has_no_workflows
+        && found.problems.is_empty()
+        && others.is_empty()
+        && has_no_closed_work(&view).await
+    {
         return Ok(first_steps(&view).await);
     }
-    let has_workflows = !has_no_workflows || others.is_empty() || statistics.points.iter().any(|it| it.started_count > 0);
+    let has_workflows = !has_no_workflows
+        || others.is_empty()
+        || statistics.points.iter().any(|it| it.started_count > 0);
     let (title, rest) = (title(problems.len()), rest(found, has_workflows));
     let new_build = new_build(&view, &deployments.unwrap_or_default().worker_deployments);
     let main = html! {
@@ -152,11 +160,16 @@ fn title(problems: usize) -> String {
 
 /// What is fine.
 fn rest(found: &ListProblemsResponse, has_workflows: bool) -> String {
-    let all_wait = found.problems.iter().any(|problem| problem.reason() == Reason::ServerRefusesWrites);
+    let all_wait =
+        found.problems.iter().any(|problem| problem.reason() == Reason::ServerRefusesWrites);
     let progress = |running: i64, stuck: i64, one: &str| match running {
         _ if all_wait => format!("{} in total.", counted(running, one)),
         1 if stuck > 0 => format!("The {one} is stuck."),
-        _ if stuck > 0 => format!("{} of {} make progress or wait as designed.", number(running - stuck), counted(running, one)),
+        _ if stuck > 0 => format!(
+            "{} of {} make progress or wait as designed.",
+            number(running - stuck),
+            counted(running, one)
+        ),
         1 => format!("The {one} makes progress or waits as designed."),
         _ => format!("All {} make progress or wait as designed.", counted(running, one)),
     };
@@ -165,7 +178,8 @@ fn rest(found: &ListProblemsResponse, has_workflows: bool) -> String {
         running => Some(progress(running, found.stuck_count, "running workflow")),
     };
     let running = found.running_function_count;
-    let functions = (running > 0).then(|| progress(running, found.stuck_function_count, "open function run"));
+    let functions =
+        (running > 0).then(|| progress(running, found.stuck_function_count, "open function run"));
     Vec::from_iter(workflows.into_iter().chain(functions)).join(" ")
 }
 
@@ -228,7 +242,10 @@ fn charts(
     stuck_now: i64,
     event: Option<&Event>,
 ) -> Markup {
-    let of_workflows = |it: &StatisticsPoint| it.started_count + it.completed_count + it.failed_count + it.stuck_count > 0 || it.wait_p99.is_some();
+    let of_workflows = |it: &StatisticsPoint| {
+        it.started_count + it.completed_count + it.failed_count + it.stuck_count > 0
+            || it.wait_p99.is_some()
+    };
     let points: Vec<_> = statistics.points.iter().copied().filter(of_workflows).collect();
     let series = Series::new(&points, view.now);
     let Some(last) = series.recent.last() else {
@@ -388,8 +405,15 @@ mod tests {
             stuck_count,
             ..ListProblemsResponse::default()
         };
-        let with_functions = ListProblemsResponse { running_function_count: 4, stuck_function_count: 1, ..found(0, 0) };
-        assert_eq!(rest(&with_functions, false), "3 of 4 open function runs make progress or wait as designed.");
+        let with_functions = ListProblemsResponse {
+            running_function_count: 4,
+            stuck_function_count: 1,
+            ..found(0, 0)
+        };
+        assert_eq!(
+            rest(&with_functions, false),
+            "3 of 4 open function runs make progress or wait as designed."
+        );
         let rest = |found: &ListProblemsResponse| rest(found, true);
         assert_eq!(rest(&found(0, 0)), "No workflow is running.");
         assert_eq!(

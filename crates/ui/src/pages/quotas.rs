@@ -11,9 +11,9 @@ use crate::component::form::{Typed, buttons};
 use crate::component::{none, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::runbook::Runbook;
 use crate::view::{View, encoded};
 use crate::words::{number, time};
+use runbooks::Runbook;
 
 /// A refusal needs attention for this many seconds.
 const RECENT: i64 = 300;

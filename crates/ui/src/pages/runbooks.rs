@@ -9,12 +9,11 @@ use crate::account::Need;
 use crate::component::code_block;
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::runbook::{Runbook, title};
 use crate::view::View;
+use runbooks::{Runbook, WHY_IS_IT_STUCK, title};
 
 const INDEX_PATH: &str = "/runbooks";
 /// The runbooks build on this page, so it is served with them.
-const STUCK_WORKFLOWS: &str = include_str!("../../manual/why-is-it-stuck.md");
 const STUCK_WORKFLOWS_PATH: &str = "/runbooks/reference/stuck-workflows";
 /// The folder of the runbooks in the source.
 const FOLDER: &str = "docs/operate/runbooks";
@@ -23,7 +22,7 @@ pub(crate) fn routes() -> Routes {
     Routes::new()
         .page(INDEX_PATH, Need::SignedIn, |view| show(view, FOLDER, Runbook::INDEX))
         .page(STUCK_WORKFLOWS_PATH, Need::SignedIn, |view| {
-            show(view, "docs/start", STUCK_WORKFLOWS)
+            show(view, "docs/start", WHY_IS_IT_STUCK)
         })
         .page("/runbooks/{name}", Need::SignedIn, named)
 }

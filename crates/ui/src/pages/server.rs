@@ -13,9 +13,9 @@ use crate::component::chart::bar;
 use crate::component::{icon, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::runbook::Runbook;
 use crate::view::View;
 use crate::words::{size, span, span_text, time};
+use runbooks::Runbook;
 
 /// With a smaller part of the disk free, somebody should look.
 const DISK_FREE_MIN: f64 = 0.1;

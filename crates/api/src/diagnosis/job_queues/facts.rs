@@ -4,7 +4,8 @@ use engine::explain::Surroundings;
 use engine::explain::job::{FAILURES_COUNT_FOR, JobQueue, Suspicion, Workers};
 use engine::jobs::api::operation::Kind;
 use engine::jobs::api::{
-    Batch, Counts, Job, JobState, ListErrors, ListGroups, ListSchedulers, Nothing, Operation, Queue, Search, outcome,
+    Batch, Counts, Job, JobState, ListErrors, ListGroups, ListSchedulers, Nothing, Operation,
+    Queue, Search, outcome,
 };
 use engine::jobs::{set_of, validate};
 use engine::values::time::Timestamp;
@@ -32,7 +33,8 @@ pub(super) struct Effort {
 }
 
 impl Effort {
-    pub(super) const FULL: Self = Self { errors: 1000, descendants: 500, explains_descendants: true };
+    pub(super) const FULL: Self =
+        Self { errors: 1000, descendants: 500, explains_descendants: true };
 
     /// For each of these queues. Together, they get about the full effort of four.
     pub(super) fn shared(all: &[(Suspicion, Queue)]) -> Self {
@@ -45,7 +47,11 @@ impl Effort {
             errors /= 2;
         }
         let with_flows = all.iter().filter(|(signs, _)| signs.flows).count();
-        Self { errors, descendants: 4 * Self::FULL.descendants / with_flows.max(4), explains_descendants: false }
+        Self {
+            errors,
+            descendants: 4 * Self::FULL.descendants / with_flows.max(4),
+            explains_descendants: false,
+        }
     }
 }
 
@@ -81,7 +87,11 @@ impl Around<'_> {
             queue.errors = read!(self, name, Kind::Errors(list) => Errors);
         }
         if signs.schedulers {
-            let list = ListSchedulers { limit: SCHEDULERS_MAX, with_outlook: true, ..ListSchedulers::default() };
+            let list = ListSchedulers {
+                limit: SCHEDULERS_MAX,
+                with_outlook: true,
+                ..ListSchedulers::default()
+            };
             queue.schedulers = read!(self, name, Kind::Schedulers(list) => Schedulers).schedulers;
         }
         if signs.flows {
@@ -91,7 +101,12 @@ impl Around<'_> {
     }
 
     /// Reads what the explanation of one job needs of its queue.
-    pub(super) async fn around_job(self, described: Queue, job: &Job, server: &Surroundings) -> Result<JobQueue, WireError> {
+    pub(super) async fn around_job(
+        self,
+        described: Queue,
+        job: &Job,
+        server: &Surroundings,
+    ) -> Result<JobQueue, WireError> {
         if job.finished_at.is_some() || job.state() == JobState::WaitingChildren {
             return Ok(JobQueue { described, ..JobQueue::default() });
         }
@@ -106,13 +121,20 @@ impl Around<'_> {
     async fn with_workers(self, described: Queue, now: Timestamp) -> Result<JobQueue, WireError> {
         let (name, counts) = (&described.name, described.counts.unwrap_or_default());
         // To ask would create the queue's set.
-        let mut workers = if counts == Counts::default() { None } else { self.connected_workers(name).await };
+        let mut workers =
+            if counts == Counts::default() { None } else { self.connected_workers(name).await };
         let mut active: Vec<Job> = Vec::new();
         // Lost locks are among the oldest jobs, and those of live workers among the newest.
         for oldest_first in [true, false] {
             if counts.active > active.len() as u64 {
                 let state = JobState::Active.into();
-                let search = Search { state, limit: ACTIVE_MAX, is_brief: true, oldest_first, ..Search::default() };
+                let search = Search {
+                    state,
+                    limit: ACTIVE_MAX,
+                    is_brief: true,
+                    oldest_first,
+                    ..Search::default()
+                };
                 let mut found = read!(self, name, Kind::Search(search) => Jobs).jobs;
                 found.retain(|job| active.iter().all(|known| known.id != job.id));
                 active.extend(found);
@@ -120,17 +142,25 @@ impl Around<'_> {
         }
         if let Some(workers) = workers.as_mut().filter(|workers| workers.count == 0) {
             // A script that works on a job shows itself only by its lock.
-            workers.count = active.iter().any(|job| Timestamp::from_millis(job.locked_until()) > now).into();
+            workers.count =
+                active.iter().any(|job| Timestamp::from_millis(job.locked_until()) > now).into();
         }
         Ok(JobQueue { described, workers, active, ..JobQueue::default() })
     }
 
     /// Only the node of the queue knows them, and a call of the API finds that node.
     async fn connected_workers(self, queue: &str) -> Option<Workers> {
-        let batch = Batch { operations: vec![operation(queue, Kind::Clients(Nothing {}))], ..Batch::default() };
-        let request = ReadJobsRequest { namespace: self.namespace.name.to_string(), batch: Some(batch) };
-        let reply = self.frontend.invoke_own(ReadJobsRequest::METHOD, request.encode_to_vec().into()).await;
-        let outcome::Kind::Clients(found) = JobsResponse::decode(reply.ok()?).ok()?.outcomes.pop()?.kind? else {
+        let batch = Batch {
+            operations: vec![operation(queue, Kind::Clients(Nothing {}))],
+            ..Batch::default()
+        };
+        let request =
+            ReadJobsRequest { namespace: self.namespace.name.to_string(), batch: Some(batch) };
+        let reply =
+            self.frontend.invoke_own(ReadJobsRequest::METHOD, request.encode_to_vec().into()).await;
+        let outcome::Kind::Clients(found) =
+            JobsResponse::decode(reply.ok()?).ok()?.outcomes.pop()?.kind?
+        else {
             return None;
         };
         let attending = found.clients.iter().filter(|client| client.is_worker).count();
@@ -138,9 +168,14 @@ impl Around<'_> {
         Some(Workers { count: attending.max(is_one_idle.into()), is_one_idle })
     }
 
-    pub(super) async fn read_jobs(self, queue: &str, kind: Kind) -> Result<Option<outcome::Kind>, WireError> {
+    pub(super) async fn read_jobs(
+        self,
+        queue: &str,
+        kind: Kind,
+    ) -> Result<Option<outcome::Kind>, WireError> {
         let (node, set, operation) = (&self.frontend.node, set_of(queue), operation(queue, kind));
-        validate(&operation, set, &self.frontend.limits).map_err(|refusal| WireError::invalid(refusal.to_string()))?;
+        validate(&operation, set, &self.frontend.limits)
+            .map_err(|refusal| WireError::invalid(refusal.to_string()))?;
         match node.shards.read_jobs(self.namespace, set, &operation, node.clock.now()).await?.kind {
             Some(outcome::Kind::Refusal(refusal)) => Err(WireError::internal(refusal.message)),
             outcome => Ok(outcome),

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine::explain::Surroundings;
 use engine::explain::job::{Chain, JobQueue, Member, of_job};
 use engine::jobs::api::operation::Kind;
-use engine::jobs::api::{ChildState, Get, Job, JobKey, JobState, List, ListChildren, Nothing, Queue};
+use engine::jobs::api::{
+    ChildState, Get, Job, JobKey, JobState, List, ListChildren, Nothing, Queue,
+};
 use engine::jobs::read::{Family, families};
 use engine::jobs::set_of;
 
@@ -35,7 +37,12 @@ struct Walked {
 
 impl Around<'_> {
     /// The descendant that a job waits for, or that has failed it.
-    pub(super) async fn chain_of(self, queue: &str, job: &Job, server: &Surroundings) -> Result<Option<Chain>, WireError> {
+    pub(super) async fn chain_of(
+        self,
+        queue: &str,
+        job: &Job,
+        server: &Surroundings,
+    ) -> Result<Option<Chain>, WireError> {
         if job.state() != JobState::WaitingChildren {
             return Ok(self.cause_of(queue, job).await?.map(|end| failed(end, server)));
         }
@@ -44,16 +51,32 @@ impl Around<'_> {
     }
 
     /// The oldest parents of a queue, because those that cannot go on gather there.
-    pub(super) async fn flows_of(self, queue: &str, effort: Effort, server: &Surroundings) -> Result<Vec<(Job, Chain)>, WireError> {
+    pub(super) async fn flows_of(
+        self,
+        queue: &str,
+        effort: Effort,
+        server: &Surroundings,
+    ) -> Result<Vec<(Job, Chain)>, WireError> {
         let limit = (effort.descendants / PARENTS_SHARE).max(1).try_into().unwrap_or(u32::MAX);
-        let list = List { state: JobState::WaitingChildren.into(), limit, ids_only: true, ..List::default() };
+        let list = List {
+            state: JobState::WaitingChildren.into(),
+            limit,
+            ids_only: true,
+            ..List::default()
+        };
         let parents = read!(self, queue, Kind::List(list) => Jobs).jobs;
-        let walked = self.walk(queue, parents.into_iter().map(|job| job.id).collect(), effort).await?;
+        let walked =
+            self.walk(queue, parents.into_iter().map(|job| job.id).collect(), effort).await?;
         self.chains(walked, effort, server).await
     }
 
     /// Reads generation after generation, with one read for each queue.
-    async fn walk(self, queue: &str, ids: Vec<String>, effort: Effort) -> Result<Vec<Walked>, WireError> {
+    async fn walk(
+        self,
+        queue: &str,
+        ids: Vec<String>,
+        effort: Effort,
+    ) -> Result<Vec<Walked>, WireError> {
         let mut walked = Vec::from_iter(ids.iter().map(|_| Walked::default()));
         let mut next = Generation::from([(queue.to_owned(), ids.into_iter().zip(0..).collect())]);
         // A job can become the child of its own descendant.
@@ -77,7 +100,9 @@ impl Around<'_> {
                     }
                     if depth == 0 {
                         walked[index].parent = job;
-                    } else if ![JobState::WaitingChildren, JobState::Completed].contains(&job.state()) {
+                    } else if ![JobState::WaitingChildren, JobState::Completed]
+                        .contains(&job.state())
+                    {
                         walked[index].ends.push(Member { queue: queue.clone(), job, depth });
                     }
                 }
@@ -87,13 +112,27 @@ impl Around<'_> {
         Ok(walked)
     }
 
-    async fn families(self, queue: &str, ids: Vec<String>, children_max: usize) -> Result<Vec<Family>, WireError> {
+    async fn families(
+        self,
+        queue: &str,
+        ids: Vec<String>,
+        children_max: usize,
+    ) -> Result<Vec<Family>, WireError> {
         let shards = &self.frontend.node.shards;
-        Ok(shards.read_set(self.namespace, set_of(queue), |found| families(queue, &ids, children_max, found)).await?)
+        Ok(shards
+            .read_set(self.namespace, set_of(queue), |found| {
+                families(queue, &ids, children_max, found)
+            })
+            .await?)
     }
 
     /// For each parent, the descendant that matters most. Parents without a known one are left out.
-    async fn chains(self, walked: Vec<Walked>, effort: Effort, server: &Surroundings) -> Result<Vec<(Job, Chain)>, WireError> {
+    async fn chains(
+        self,
+        walked: Vec<Walked>,
+        effort: Effort,
+        server: &Surroundings,
+    ) -> Result<Vec<(Job, Chain)>, WireError> {
         let (mut chains, mut explained) = (Vec::new(), BTreeSet::new());
         let mut is_traced = false;
         for Walked { parent, mut ends } in walked {
@@ -111,8 +150,12 @@ impl Around<'_> {
             ends.sort_by_key(|end| std::cmp::Reverse(end.job.attempts_made));
             for end in ends {
                 let kind = (end.queue.clone(), end.job.group.clone(), end.job.state);
-                if effort.explains_descendants && explained.len() < EXPLAINED_MAX && explained.insert(kind) {
-                    let described: Queue = read!(self, &end.queue, Kind::Describe(Nothing {}) => Queue);
+                if effort.explains_descendants
+                    && explained.len() < EXPLAINED_MAX
+                    && explained.insert(kind)
+                {
+                    let described: Queue =
+                        read!(self, &end.queue, Kind::Describe(Nothing {}) => Queue);
                     let queue = self.around_job(described, &end.job, server).await?;
                     found.push(Chain { why: of_job(&end.job, &queue, None, server), end });
                 }
@@ -125,10 +168,21 @@ impl Around<'_> {
     /// The descendant whose failure has failed a job, or will.
     async fn cause_of(self, queue: &str, job: &Job) -> Result<Option<Member>, WireError> {
         let mut last = Member { queue: queue.to_owned(), job: job.clone(), depth: 0 };
-        while last.depth < CAUSES_MAX && last.job.children.is_some_and(|children| children.failed > 0) {
+        while last.depth < CAUSES_MAX
+            && last.job.children.is_some_and(|children| children.failed > 0)
+        {
             let state = ChildState::Failed.into();
-            let list = ListChildren { id: last.job.id.clone(), state, limit: 1, ..ListChildren::default() };
-            let Some(child) = read!(self, &last.queue, Kind::Children(list) => Children).children.pop() else { break };
+            let list = ListChildren {
+                id: last.job.id.clone(),
+                state,
+                limit: 1,
+                ..ListChildren::default()
+            };
+            let Some(child) =
+                read!(self, &last.queue, Kind::Children(list) => Children).children.pop()
+            else {
+                break;
+            };
             let get = Get { ids: vec![child.id.clone()], is_brief: true };
             let found: Option<Job> = read!(self, &child.queue, Kind::Get(get) => Jobs).jobs.pop();
             let Some(job) = found.filter(|job| job.state() == JobState::Failed) else { break };
@@ -140,6 +194,9 @@ impl Around<'_> {
 
 /// The explanation of a failed job needs nothing of its queue but the name.
 fn failed(end: Member, server: &Surroundings) -> Chain {
-    let queue = JobQueue { described: Queue { name: end.queue.clone(), ..Queue::default() }, ..JobQueue::default() };
+    let queue = JobQueue {
+        described: Queue { name: end.queue.clone(), ..Queue::default() },
+        ..JobQueue::default()
+    };
     Chain { why: of_job(&Job { parent: None, ..end.job.clone() }, &queue, None, server), end }
 }

@@ -49,7 +49,11 @@ impl Around<'_> {
     ///
     /// # Errors
     /// NOT_FOUND if there is no such job or queue, and errors of the store.
-    pub(crate) async fn job(self, key: &JobKey, server: &Surroundings) -> Result<Explanation, WireError> {
+    pub(crate) async fn job(
+        self,
+        key: &JobKey,
+        server: &Surroundings,
+    ) -> Result<Explanation, WireError> {
         let JobKey { queue: name, id } = key;
         let described: Queue = read!(self, name, Kind::Describe(Nothing {}) => Queue);
         if !described.exists {
@@ -58,17 +62,25 @@ impl Around<'_> {
         if id.is_empty() {
             let (signs, _) = suspicion(&described, server.now);
             let signs = Suspicion { workers: true, schedulers: described.schedulers > 0, ..signs };
-            return Ok(of_queue(&self.job_queue(described, signs, Effort::FULL, server).await?, server));
+            return Ok(of_queue(
+                &self.job_queue(described, signs, Effort::FULL, server).await?,
+                server,
+            ));
         }
         let get = Get { ids: vec![id.clone()], is_brief: false };
         let job: Option<Job> = read!(self, name, Kind::Get(get) => Jobs).jobs.pop();
-        let job = job.ok_or_else(|| WireError::not_found(format!("the job queue {name} has no job {id}")))?;
+        let job = job
+            .ok_or_else(|| WireError::not_found(format!("the job queue {name} has no job {id}")))?;
         let chain = self.chain_of(name, &job, server).await?;
         Ok(of_job(&job, &self.around_job(described, &job, server).await?, chain.as_ref(), server))
     }
 
     /// Explains the first of these jobs, by their ids. A job that is gone or cannot be read is missing.
-    pub(crate) async fn jobs(self, keys: Vec<&JobKey>, server: &Surroundings) -> BTreeMap<String, Explanation> {
+    pub(crate) async fn jobs(
+        self,
+        keys: Vec<&JobKey>,
+        server: &Surroundings,
+    ) -> BTreeMap<String, Explanation> {
         let mut explained = BTreeMap::new();
         for key in keys.into_iter().take(JOBS_MAX) {
             explained.extend(self.job(key, server).await.ok().map(|why| (key.id.clone(), why)));
@@ -89,15 +101,22 @@ impl Around<'_> {
         let described: Queue = read!(self, queue, Kind::Describe(Nothing {}) => Queue);
         let signs = Suspicion { workers: true, limits: true, ..Suspicion::default() };
         let facts = self.job_queue(described, signs, Effort::FULL, server).await?;
-        let is_stuck = |why: Explanation| matches!(why.condition(), Condition::Stuck | Condition::Paused);
-        let may_hold_any = is_stuck(of_queue(&facts, server)) || facts.groups.groups.iter().any(|it| it.paused);
-        let mut ids = Vec::from_iter(jobs.iter().filter(|(_, was_taken)| *was_taken || may_hold_any).map(|(id, _)| id.clone()));
+        let is_stuck =
+            |why: Explanation| matches!(why.condition(), Condition::Stuck | Condition::Paused);
+        let may_hold_any =
+            is_stuck(of_queue(&facts, server)) || facts.groups.groups.iter().any(|it| it.paused);
+        let mut ids = Vec::from_iter(
+            jobs.iter()
+                .filter(|(_, was_taken)| *was_taken || may_hold_any)
+                .map(|(id, _)| id.clone()),
+        );
         let mut stuck = Vec::new();
         while !ids.is_empty() {
             let get = Get { ids: ids.split_off(ids.len().saturating_sub(IDS_MAX)), is_brief: true };
             let found = read!(self, queue, Kind::Get(get) => Jobs);
             ids.extend(found.rest);
-            let found = found.jobs.into_iter().filter(|job| is_stuck(of_job(job, &facts, None, server)));
+            let found =
+                found.jobs.into_iter().filter(|job| is_stuck(of_job(job, &facts, None, server)));
             stuck.extend(found.map(|job| job.id));
         }
         Ok(stuck)
@@ -107,7 +126,11 @@ impl Around<'_> {
     ///
     /// # Errors
     /// Errors of the store.
-    pub(crate) async fn job_problems(self, server: &Surroundings, max: usize) -> Result<JobProblems, WireError> {
+    pub(crate) async fn job_problems(
+        self,
+        server: &Surroundings,
+        max: usize,
+    ) -> Result<JobProblems, WireError> {
         let (mut suspects, mut changes_at) = (Vec::new(), None::<Timestamp>);
         for queue in self.frontend.node.shards.all_job_queues(self.namespace, server.now).await? {
             let (signs, at) = suspicion(&queue, server.now);
@@ -129,13 +152,18 @@ impl Around<'_> {
             let queues: Vec<JobQueue> = try_join_all(reads).await?;
             for (queue, (signs, _)) in queues.iter().zip(some) {
                 // Just after a start, no queue counts as one without a worker.
-                is_complete &= !signs.workers || queue.workers.is_some() && !server.has_just_started();
+                is_complete &=
+                    !signs.workers || queue.workers.is_some() && !server.has_just_started();
                 rows.extend(problems(queue, server).into_iter().enumerate());
             }
         }
         // The queues take turns, so that many errors of one hide no other if the list is cut.
         rows.sort_by_key(|(turn, row)| (row.level() == Level::Info, *turn, Reverse(row.count)));
-        Ok(JobProblems { problems: rows.into_iter().map(|(_, row)| row).collect(), is_complete, changes_at })
+        Ok(JobProblems {
+            problems: rows.into_iter().map(|(_, row)| row).collect(),
+            is_complete,
+            changes_at,
+        })
     }
 }
 

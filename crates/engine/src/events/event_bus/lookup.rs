@@ -53,12 +53,16 @@ pub fn usual_names(
 pub fn with_ids(ids: &[String], found: &[FoundRows]) -> Result<Vec<Event>, RowQuery> {
     let of_server = ids.iter().map(|id| just(&Table::EventIds.row(id)));
     let of_sender = ids.iter().map(|id| Table::Filed.key().bytes(&keys::own_id_bucket(id)).range());
-    let query = || RowQuery { reverse: true, ..RowQuery::of(of_server.chain(of_sender).collect(), EVENTS_MAX) };
+    let query = || RowQuery {
+        reverse: true,
+        ..RowQuery::of(of_server.chain(of_sender).collect(), EVENTS_MAX)
+    };
     let time = |(key, row): &(Bytes, Bytes)| match Table::Filed.has(key) {
         true => Some(signed_at(key, keys::FILED_TIME_AT)),
         false => Some(EventId::decode(row.clone()).ok()?.time),
     };
-    let times = BTreeSet::from_iter(found.first().ok_or_else(query)?.iter().flatten().filter_map(time));
+    let times =
+        BTreeSet::from_iter(found.first().ok_or_else(query)?.iter().flatten().filter_map(time));
     if times.is_empty() {
         return Ok(Vec::new());
     }
@@ -72,7 +76,9 @@ pub fn with_ids(ids: &[String], found: &[FoundRows]) -> Result<Vec<Event>, RowQu
 /// The next query.
 pub fn in_use(names: &[String], found: &[FoundRows]) -> Result<Vec<(String, i64)>, RowQuery> {
     let filed = names.iter().map(|name| Table::Filed.key().bytes(&keys::name_bucket(name)).range());
-    let rows = found.first().ok_or_else(|| RowQuery { reverse: true, ..RowQuery::of(filed.collect(), 1) })?;
+    let rows = found
+        .first()
+        .ok_or_else(|| RowQuery { reverse: true, ..RowQuery::of(filed.collect(), 1) })?;
     let latest = names.iter().zip(rows).filter_map(|(name, rows)| {
         Some((name.clone(), signed_at(&rows.first()?.0, keys::FILED_TIME_AT)))
     });

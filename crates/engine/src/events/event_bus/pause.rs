@@ -29,7 +29,11 @@ fn cron_of<'p>(event: &Event, parsed: &'p Value) -> Option<&'p str> {
 
 impl Transaction<'_> {
     pub(super) fn pause_of(&mut self, function_id: &str) -> Decided<Option<Pause>> {
-        if self.head.pause_count == 0 { Ok(None) } else { self.get(&Table::Pauses.row(function_id)) }
+        if self.head.pause_count == 0 {
+            Ok(None)
+        } else {
+            self.get(&Table::Pauses.row(function_id))
+        }
     }
 
     /// A repeat changes nothing.
@@ -60,7 +64,12 @@ impl Transaction<'_> {
     }
 
     /// As after an outage of the server, only the first of the times that a cron has missed gets a run.
-    pub(super) fn add_to_backlog(&mut self, mut pause: Pause, event: &Event, parsed: &Value) -> Decided {
+    pub(super) fn add_to_backlog(
+        &mut self,
+        mut pause: Pause,
+        event: &Event,
+        parsed: &Value,
+    ) -> Decided {
         let id = pause.function_id.clone();
         if let Some(cron) = cron_of(event, parsed) {
             if pause.crons.iter().any(|waiting| waiting == cron) {
@@ -72,7 +81,11 @@ impl Transaction<'_> {
             self.save_pause(&pause);
         }
         self.put(keys::backlog(&id).signed(event.time).done(), event);
-        let why = if pause.is_resumed { "earlier events still wait after a pause" } else { "the function is paused" };
+        let why = if pause.is_resumed {
+            "earlier events still wait after a pause"
+        } else {
+            "the function is paused"
+        };
         self.note_function(&id, event, OutcomeKind::Held, "", why);
         self.change_counts(&id, |counts| counts.paused += 1)
     }
@@ -83,19 +96,23 @@ impl Transaction<'_> {
         if self.pause_of(&function_id)?.is_none() {
             return self.release_held(row);
         }
-        self.rows.set(keys::backlog(&function_id).signed(due).bytes(row).done(), Some(Bytes::new()));
+        self.rows
+            .set(keys::backlog(&function_id).signed(due).bytes(row).done(), Some(Bytes::new()));
         Ok(())
     }
 
     /// The key of a timer, if it belongs into the backlog that this transaction works off.
     pub(super) fn timer_in_backlog(&self, time: i64, row: &[u8]) -> Option<Bytes> {
-        let id = self.resumed.as_ref().filter(|_| Table::Windows.has(row) || Table::Held.has(row))?;
+        let id =
+            self.resumed.as_ref().filter(|_| Table::Windows.has(row) || Table::Held.has(row))?;
         Some(keys::backlog(id).signed(time).bytes(row).done())
     }
 
     /// Takes the next entries out of a backlog. A timer goes on with it, so the events of other functions have their turns in between.
     pub(super) fn work_off_backlog(&mut self, key: &Bytes) -> Decided {
-        let Some(mut pause) = self.get::<Pause>(key)?.filter(|pause| pause.is_resumed) else { return Ok(()) };
+        let Some(mut pause) = self.get::<Pause>(key)?.filter(|pause| pause.is_resumed) else {
+            return Ok(());
+        };
         let around = self.around;
         let Some(function) = around.catalog.function(&pause.function_id) else {
             // Its events go on waiting for an app that has it.
@@ -104,7 +121,8 @@ impl Transaction<'_> {
         };
         let (now, uses_max, mut done) = (self.moment, self.rows.uses + USES_MAX, Ok(()));
         while self.rows.uses < uses_max {
-            let Some((entry, row)) = self.rows.scan(keys::backlog(&function.id).range(), 1)?.pop() else {
+            let Some((entry, row)) = self.rows.scan(keys::backlog(&function.id).range(), 1)?.pop()
+            else {
                 self.remove(key.clone());
                 self.head.pause_count = self.head.pause_count.saturating_sub(1);
                 return done;
@@ -120,8 +138,15 @@ impl Transaction<'_> {
     }
 
     /// The backlog has all the function's events up to `now`.
-    fn take_from_backlog(&mut self, function: &Function, pause: &mut Pause, (entry, row): (&Bytes, Bytes), now: i64) -> Decided {
-        let (time, timed) = (signed_at(entry, keys::FILED_TIME_AT), entry.slice(ROW_AT.min(entry.len())..));
+    fn take_from_backlog(
+        &mut self,
+        function: &Function,
+        pause: &mut Pause,
+        (entry, row): (&Bytes, Bytes),
+        now: i64,
+    ) -> Decided {
+        let (time, timed) =
+            (signed_at(entry, keys::FILED_TIME_AT), entry.slice(ROW_AT.min(entry.len())..));
         if !timed.is_empty() && time > now {
             self.set_timer(time, &timed);
             return Ok(());

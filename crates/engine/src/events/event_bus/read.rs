@@ -49,12 +49,13 @@ impl<'f> Found<'f> {
     }
 
     /// The last rows of a range, and whether it may have more.
-    pub(super) fn newest(&mut self, range: Range<Bytes>, count: usize) -> Read<(&'f [(Bytes, Bytes)], bool)> {
-        let query = RowQuery {
-            reverse: true,
-            bytes_max: BYTES_MAX,
-            ..RowQuery::of(vec![range], count)
-        };
+    pub(super) fn newest(
+        &mut self,
+        range: Range<Bytes>,
+        count: usize,
+    ) -> Read<(&'f [(Bytes, Bytes)], bool)> {
+        let query =
+            RowQuery { reverse: true, bytes_max: BYTES_MAX, ..RowQuery::of(vec![range], count) };
         let rows = self.query(query.clone())?.first().map_or(&[][..], Vec::as_slice);
         Ok((rows, query.is_cut(rows)))
     }
@@ -77,7 +78,8 @@ pub fn event(id: &str, found: &mut Found<'_>) -> Read<Option<Event>> {
 
 /// Whether a row of a bus is an event that somebody has sent.
 pub fn is_sent_event(key: &[u8], value: &Bytes) -> bool {
-    Table::Events.has(key) && Event::decode(value.clone()).is_ok_and(|event| !event.name.starts_with(INTERNAL))
+    Table::Events.has(key)
+        && Event::decode(value.clone()).is_ok_and(|event| !event.name.starts_with(INTERNAL))
 }
 
 /// Those of these events that the bus still has. The caller limits their size.
@@ -85,11 +87,15 @@ pub fn is_sent_event(key: &[u8], value: &Bytes) -> bool {
 /// # Errors
 /// The next query.
 pub fn events(ids: &[&str], found: &mut Found<'_>) -> Read<Vec<Event>> {
-    let named = found.query(RowQuery::of(ids.iter().map(|id| just(&Table::EventIds.row(id))).collect(), 1))?;
+    let named = found
+        .query(RowQuery::of(ids.iter().map(|id| just(&Table::EventIds.row(id))).collect(), 1))?;
     events_at(decoded::<EventId>(named.iter().flatten()).map(|id| id.time), found)
 }
 
-pub(super) fn events_at(times: impl Iterator<Item = i64>, found: &mut Found<'_>) -> Read<Vec<Event>> {
+pub(super) fn events_at(
+    times: impl Iterator<Item = i64>,
+    found: &mut Found<'_>,
+) -> Read<Vec<Event>> {
     let ranges = Vec::from_iter(times.map(|time| just(&keys::event(time))));
     if ranges.is_empty() {
         return Ok(Vec::new());
@@ -101,7 +107,11 @@ pub(super) fn events_at(times: impl Iterator<Item = i64>, found: &mut Found<'_>)
 ///
 /// # Errors
 /// The next query.
-pub fn outcome(event: &Event, function_id: &str, found: &mut Found<'_>) -> Read<Option<api::EventOutcome>> {
+pub fn outcome(
+    event: &Event,
+    function_id: &str,
+    found: &mut Found<'_>,
+) -> Read<Option<api::EventOutcome>> {
     found.get(&keys::outcomes(event.time).bytes(&keys::digest(&["function", function_id])).done())
 }
 
@@ -211,8 +221,14 @@ pub fn holders(run_id: &str, number: u64, found: &mut Found<'_>) -> Read<Vec<Str
     // The ids of the runs of about a year begin with the same three characters. That leaves out the claims of workflows.
     let of_runs = Table::Claims.key().text(run_id.get(..3).unwrap_or_default()).range();
     let rows = found.query(RowQuery::of(vec![of_runs], CLAIMS_EXAMINED))?;
-    let has_passed = |claim: &Claim| claim.gates.iter().take(claim.passed as usize).any(|used| used.gate == next.gate);
-    Ok(decoded::<Claim>(rows.iter().flatten()).filter(has_passed).map(|claim| claim.run_id).take(HOLDERS_NAMED).collect())
+    let has_passed = |claim: &Claim| {
+        claim.gates.iter().take(claim.passed as usize).any(|used| used.gate == next.gate)
+    };
+    Ok(decoded::<Claim>(rows.iter().flatten())
+        .filter(has_passed)
+        .map(|claim| claim.run_id)
+        .take(HOLDERS_NAMED)
+        .collect())
 }
 
 /// As [`fn@line`], for a workflow or an activity.

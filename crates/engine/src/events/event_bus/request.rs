@@ -151,7 +151,9 @@ impl Transaction<'_> {
             Some(Kind::Answer(answer)) => {
                 self.tell(&answer.run_id, news::Kind::Resume(answer.resume))
             }
-            Some(Kind::Report(report)) => self.tell(&report.to.run_id.clone(), news::Kind::Report(report)),
+            Some(Kind::Report(report)) => {
+                self.tell(&report.to.run_id.clone(), news::Kind::Report(report))
+            }
             Some(Kind::Closed(true)) => {
                 return self.run_closed(run_id, &mut run, true).map(|()| None);
             }

@@ -45,11 +45,18 @@ impl Rerun {
         }
         let events: Vec<&RawValue> = serde_json::from_str(&run.events_json).unwrap_or_default();
         let events = run.event_ids.into_iter().zip(events).map(|(id, json)| {
-            let Written { name, id: shown_id, .. } = serde_json::from_str(json.get()).unwrap_or_default();
+            let Written { name, id: shown_id, .. } =
+                serde_json::from_str(json.get()).unwrap_or_default();
             let own_id = shown_id.filter(|shown| *shown != id).unwrap_or_default();
             Event { id, name, own_id, json: json.get().to_owned().into(), ..Event::default() }
         });
-        Ok(Self { events: events.collect(), of: run.id, function_id: run.function_id, kept, request_id })
+        Ok(Self {
+            events: events.collect(),
+            of: run.id,
+            function_id: run.function_id,
+            kept,
+            request_id,
+        })
     }
 }
 
@@ -57,13 +64,17 @@ impl Rerun {
 fn kept_before(run: &FunctionRun, from: &str) -> Result<Vec<KeptStep>, Rejection> {
     let time = |time: &Option<proto::Timestamp>| time.as_ref().map(Timestamp::from_proto);
     let by_id = run.steps.iter().position(|step| step.id == from);
-    let still_fails = || run.attempts.iter().any(|attempt| attempt.step_id == from || attempt.step_name == from);
-    let (earlier, began) = match by_id.or_else(|| run.steps.iter().position(|step| step.name == from)) {
-        Some(index) => (&run.steps[..index], time(&run.steps[index].begin_time)),
-        None if still_fails() => (&run.steps[..], None),
-        None => return Err(no_such_step(run, from)),
+    let still_fails =
+        || run.attempts.iter().any(|attempt| attempt.step_id == from || attempt.step_name == from);
+    let (earlier, began) =
+        match by_id.or_else(|| run.steps.iter().position(|step| step.name == from)) {
+            Some(index) => (&run.steps[..index], time(&run.steps[index].begin_time)),
+            None if still_fails() => (&run.steps[..], None),
+            None => return Err(no_such_step(run, from)),
+        };
+    let has_ended = |step: &&FunctionStep| {
+        time(&step.end_time).is_some_and(|end| began.is_none_or(|began| end <= began))
     };
-    let has_ended = |step: &&FunctionStep| time(&step.end_time).is_some_and(|end| began.is_none_or(|began| end <= began));
     let mut kept = Vec::from_iter(earlier.iter().filter(has_ended));
     kept.sort_by_key(|step| time(&step.end_time));
     let keep = |step: &FunctionStep| KeptStep {
@@ -80,32 +91,54 @@ fn kept_before(run: &FunctionRun, from: &str) -> Result<Vec<KeptStep>, Rejection
 
 fn no_such_step(run: &FunctionRun, from: &str) -> Rejection {
     const NAMED_MAX: usize = 10;
-    let failing = run.attempts.last().map(|attempt| &attempt.step_name).filter(|name| !name.is_empty());
+    let failing =
+        run.attempts.last().map(|attempt| &attempt.step_name).filter(|name| !name.is_empty());
     let names = run.steps.iter().map(|step| &step.name).chain(failing).take(NAMED_MAX);
     let names = Vec::from_iter(names.map(|name| format!("{:?}", prose::cut(name, 60))));
-    let known = if names.is_empty() { "It has no steps".to_owned() } else { format!("Its first steps are {}", names.join(", ")) };
-    Rejection::InvalidArgument(format!("from_step: the run has no step {:?}. {known}.", prose::cut(from, 60)))
+    let known = if names.is_empty() {
+        "It has no steps".to_owned()
+    } else {
+        format!("Its first steps are {}", names.join(", "))
+    };
+    Rejection::InvalidArgument(format!(
+        "from_step: the run has no step {:?}. {known}.",
+        prose::cut(from, 60)
+    ))
 }
 
 impl Transaction<'_> {
     /// Starts a run, whatever would drop or hold back its events, except a singleton. Returns its id.
     pub(super) fn rerun(&mut self, asked: &Rerun) -> Decided<Option<String>> {
         let Rerun { of, function_id, events, kept, request_id } = asked;
-        let request = (!request_id.is_empty()).then(|| Table::Reruns.row(keys::digest(&[of, request_id])));
+        let request =
+            (!request_id.is_empty()).then(|| Table::Reruns.row(keys::digest(&[of, request_id])));
         if let Some(row) = &request
             && let Some(run_id) = self.get::<String>(row)?
         {
             return Ok(Some(run_id));
         }
         let around = self.around;
-        let Some((function, first)) = around.catalog.function(function_id).zip(events.first()) else { return Ok(None) };
+        let Some((function, first)) = around.catalog.function(function_id).zip(events.first())
+        else {
+            return Ok(None);
+        };
         // The run is new: the events between the first run and this one neither resume nor cancel it.
         self.head.last_time = self.time() + 1;
-        let events = events.iter().map(|event| Event { time: self.head.last_time, ..event.clone() }).collect();
+        let events = events
+            .iter()
+            .map(|event| Event { time: self.head.last_time, ..event.clone() })
+            .collect();
         let start = Start { events, rerun_of: of.clone(), kept: kept.clone(), ..Start::default() };
-        let Some(run_id) = self.start_run_from(function, start, &first.parsed())? else { return Ok(None) };
+        let Some(run_id) = self.start_run_from(function, start, &first.parsed())? else {
+            return Ok(None);
+        };
         if let Some(EventId { time, .. }) = self.get(&Table::EventIds.row(&first.id))? {
-            self.note_run(&Event { time, ..Event::default() }, function_id, &run_id, OutcomeKind::Started);
+            self.note_run(
+                &Event { time, ..Event::default() },
+                function_id,
+                &run_id,
+                OutcomeKind::Started,
+            );
         }
         if let Some(row) = request {
             self.set_timer(later(self.time(), REQUEST_ID_TIME), &row);

@@ -70,7 +70,12 @@ impl Transaction<'_> {
     }
 
     /// As [`Self::start_run`]. `given` has the events, and what a rerun adds.
-    pub(super) fn start_run_from(&mut self, function: &Function, given: Start, parsed: &Value) -> Decided<Option<String>> {
+    pub(super) fn start_run_from(
+        &mut self,
+        function: &Function,
+        given: Start,
+        parsed: &Value,
+    ) -> Decided<Option<String>> {
         let Start { mut events, rerun_of, kept, .. } = given;
         let run_id = new_id(self.now);
         let mut singleton_row = Bytes::new();

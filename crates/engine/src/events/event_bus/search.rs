@@ -65,8 +65,14 @@ pub fn newest(name: &str, found: &mut Found<'_>) -> Read<Option<Event>> {
 }
 
 /// The newest events of a bucket, and where older ones begin.
-fn filed(bucket: &[u8], times: Range<i64>, count: usize, found: &mut Found<'_>) -> Read<(Vec<Event>, Option<Timestamp>)> {
-    let (filed, has_more) = found.newest(keys::filed(bucket, times.start)..keys::filed(bucket, times.end), count)?;
+fn filed(
+    bucket: &[u8],
+    times: Range<i64>,
+    count: usize,
+    found: &mut Found<'_>,
+) -> Read<(Vec<Event>, Option<Timestamp>)> {
+    let (filed, has_more) =
+        found.newest(keys::filed(bucket, times.start)..keys::filed(bucket, times.end), count)?;
     let (mut events, mut size, mut chunks) = (Vec::new(), 0, filed.chunks(READ_AT_A_TIME));
     let mut before = times.end;
     while size < BYTES_MAX
@@ -101,19 +107,27 @@ impl Search {
         // The index finds the events of a rare name without a look at all others.
         let (mut events, rest) = if name.is_empty() {
             let count = if is_plain { 4 * self.count } else { EXAMINED_MAX.0 };
-            let (rows, has_more) = found.newest(keys::event(times.start)..keys::event(times.end), count)?;
+            let (rows, has_more) =
+                found.newest(keys::event(times.start)..keys::event(times.end), count)?;
             let events = Vec::from_iter(decoded::<Event>(rows));
             let last = events.last().map_or(times.end, |event| event.time);
             (events, has_more.then_some(Timestamp(last)))
         } else {
-            filed(&keys::name_bucket(name), times, if is_plain { self.count } else { EXAMINED_MAX.1 }, found)?
+            filed(
+                &keys::name_bucket(name),
+                times,
+                if is_plain { self.count } else { EXAMINED_MAX.1 },
+                found,
+            )?
         };
         events.retain(|event| exact.iter().all(|shown| shown.time != event.time));
         Ok(self.select(events, rest, false))
     }
 
     fn times(&self) -> Range<i64> {
-        let nanos = |time: &Option<proto::Timestamp>| time.as_ref().map(|time| Timestamp::from_proto(time).0);
+        let nanos = |time: &Option<proto::Timestamp>| {
+            time.as_ref().map(|time| Timestamp::from_proto(time).0)
+        };
         let after = nanos(&self.request.received_after).map_or(0, |time| time.saturating_add(1));
         let before = nanos(&self.request.received_before).unwrap_or(i64::MAX);
         after.max(self.within.start.0)..before.min(self.within.end.0)
@@ -122,7 +136,8 @@ impl Search {
     /// The page from these events, which are the newest first. `rest` is where older ones begin. Who asks for an exact id also gets an
     /// event of the server.
     fn select(&self, all: Vec<Event>, rest: Option<Timestamp>, are_exact: bool) -> Page {
-        let api::ListEventsRequest { name, contains, id_part, includes_internal, .. } = &self.request;
+        let api::ListEventsRequest { name, contains, id_part, includes_internal, .. } =
+            &self.request;
         let (text, id) = (Needle::new(contains), Needle::new(id_part));
         let (mut page, mut spent) = (Page { next: rest, ..Page::default() }, 0);
         for event in all {
@@ -138,8 +153,13 @@ impl Search {
             let mut work = Work::at(self.now);
             let matches = is_named
                 && (id.is_in(&event.id) || id.is_in(&event.own_id))
-                && (text.is_empty() || event.id.eq_ignore_ascii_case(contains) || text.is_in_json(&String::from_utf8_lossy(&event.json)))
-                && self.condition.as_ref().is_none_or(|test| test.matches(&event.parsed(), &mut work) == Ok(true));
+                && (text.is_empty()
+                    || event.id.eq_ignore_ascii_case(contains)
+                    || text.is_in_json(&String::from_utf8_lossy(&event.json)))
+                && self
+                    .condition
+                    .as_ref()
+                    .is_none_or(|test| test.matches(&event.parsed(), &mut work) == Ok(true));
             spent += work.amount();
             page.events.extend(matches.then_some(event));
         }

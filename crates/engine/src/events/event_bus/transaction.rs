@@ -69,7 +69,15 @@ impl<'t> Transaction<'t> {
             .get(&Table::Head.row([]))?
             .and_then(|row| Head::decode(row).ok())
             .unwrap_or_default();
-        Ok(Self { rows, now, around, moment: head.last_time, resumed: None, stored: head.clone(), head })
+        Ok(Self {
+            rows,
+            now,
+            around,
+            moment: head.last_time,
+            resumed: None,
+            stored: head.clone(),
+            head,
+        })
     }
 
     pub(super) fn finish(self) -> Finished {

@@ -16,7 +16,13 @@ const KEPT_MAX: (usize, usize) = (10, 50);
 const ERROR_BYTES_MAX: usize = 8 << 10;
 
 /// Records the failure of a call that has begun at `began`. `retry_time` is 0 if this was the last attempt.
-pub(super) fn record(step: &mut Step<'_>, call: &Call, began: Timestamp, failure: &Failure, retry_time: i64) {
+pub(super) fn record(
+    step: &mut Step<'_>,
+    call: &Call,
+    began: Timestamp,
+    failure: &Failure,
+    retry_time: i64,
+) {
     let (step_id, step_name) = match step.state.stored.steps.get(&call.step_id) {
         Some(own) if call.step_id != DISCOVERY => (own.id.clone(), &own.name),
         _ => (failure.step_id.clone(), &failure.step),
@@ -26,7 +32,11 @@ pub(super) fn record(step: &mut Step<'_>, call: &Call, began: Timestamp, failure
         step_name: step_name.clone(),
         number: call.attempt + 1,
         // The call may have run other steps before this one.
-        begin_time: if call.step_id == DISCOVERY { began.0.max(step.state.stored.last_end).min(step.time().0) } else { began.0 },
+        begin_time: if call.step_id == DISCOVERY {
+            began.0.max(step.state.stored.last_end).min(step.time().0)
+        } else {
+            began.0
+        },
         end_time: step.time().0,
         error: shortened(&failure.error),
         retry_time,
@@ -41,12 +51,16 @@ fn shortened(error: &Bytes) -> Bytes {
     let parsed: Value = json_tree::parse(error).unwrap_or_default();
     let field = |name: &str, chars_max| parsed[name].as_str().map(|text| cut(text, chars_max));
     let message = field("message", 1000).unwrap_or_else(|| cut(&error_text(error), 1000));
-    json!({ "name": field("name", 100), "message": message, "stack": field("stack", 4000) }).to_string().into()
+    json!({ "name": field("name", 100), "message": message, "stack": field("stack", 4000) })
+        .to_string()
+        .into()
 }
 
 impl Stored {
     pub(super) fn add_attempt(&mut self, new: FailedAttempt) {
-        let of_step = Vec::from_iter((0..self.attempts.len()).filter(|index| self.attempts[*index].step_id == new.step_id));
+        let of_step = Vec::from_iter(
+            (0..self.attempts.len()).filter(|index| self.attempts[*index].step_id == new.step_id),
+        );
         if of_step.len() >= KEPT_MAX.0 {
             self.attempts.remove(of_step[1]);
         } else if self.attempts.len() >= KEPT_MAX.1 {

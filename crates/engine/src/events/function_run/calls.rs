@@ -45,12 +45,17 @@ pub(super) fn looked_at_again(call: &Call, since: Timestamp) -> Timestamp {
 /// The app is back, and works on a long step. So the run is no longer stuck.
 fn note_reached(step: &mut Step<'_>) {
     let has_reached = |call: &&Call| {
-        call.unreachable_since > 0 && matches!(step.state.phase(call), CallPhase::Running(since) if since.after(REACHED_AFTER) <= step.time())
+        call.unreachable_since > 0
+            && matches!(step.state.phase(call), CallPhase::Running(since) if since.after(REACHED_AFTER) <= step.time())
     };
     for call in Vec::from_iter(step.state.stored.calls.values().filter(has_reached).cloned()) {
-        let is_own = |attempt: &&FailedAttempt| call.step_id == DISCOVERY || attempt.step_id == call.step_id;
-        let last = step.state.stored.attempts.iter().rev().find(is_own).filter(|_| call.attempt > 0);
-        let failure = last.map(|attempt| cut(&error_text(&attempt.error), ERROR_CHARS_MAX)).unwrap_or_default();
+        let is_own =
+            |attempt: &&FailedAttempt| call.step_id == DISCOVERY || attempt.step_id == call.step_id;
+        let last =
+            step.state.stored.attempts.iter().rev().find(is_own).filter(|_| call.attempt > 0);
+        let failure = last
+            .map(|attempt| cut(&error_text(&attempt.error), ERROR_CHARS_MAX))
+            .unwrap_or_default();
         step.change(ChangeKind::Call(Call { unreachable_since: 0, failure, ..call }));
     }
 }
@@ -58,7 +63,9 @@ fn note_reached(step: &mut Step<'_>) {
 /// Notes that a call cannot reach its app, unless the run knows that.
 pub(super) fn waits_for_app(step: &mut Step<'_>, step_id: &str, why: &str) {
     let state = &*step.state;
-    let is_news = |call: &&Call| call.unreachable_since == 0 && state.is_open() && !state.running.contains_key(step_id);
+    let is_news = |call: &&Call| {
+        call.unreachable_since == 0 && state.is_open() && !state.running.contains_key(step_id)
+    };
     if let Some(call) = state.stored.calls.get(step_id).filter(is_news).cloned() {
         let (unreachable_since, failure) = (step.time().0, cut(why, ERROR_CHARS_MAX));
         step.change(ChangeKind::Call(Call { unreachable_since, failure, ..call }));
@@ -345,7 +352,8 @@ fn fail(step: &mut Step<'_>, call: Call, began: Timestamp, failure: Failure) {
     let is_last = failure.is_final || call.attempt + 1 >= step.state.start().attempts_max;
     let has_ended = has_step && step.state.open_step(&call.step_id).is_none();
     // The SDK throws the error of a step that has failed for good. That is no attempt of its own.
-    let is_rethrown = is_last && call.attempt == 0 && !has_step && step.state.last_failed_step().is_some();
+    let is_rethrown =
+        is_last && call.attempt == 0 && !has_step && step.state.last_failed_step().is_some();
     if is_last && !has_ended && !is_rethrown {
         attempts::record(step, &call, began, &failure, 0);
     }

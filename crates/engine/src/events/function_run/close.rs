@@ -49,7 +49,9 @@ pub(super) fn close(step: &mut Step<'_>, status: Status, output: Bytes) {
         time: step.time().0,
     }));
     if status != Status::Canceled {
-        step.effect(Effect::Observe(Observation::FunctionRunEnded { has_failed: status == Status::Failed }));
+        step.effect(Effect::Observe(Observation::FunctionRunEnded {
+            has_failed: status == Status::Failed,
+        }));
     }
     step.change(Request::Closed(false));
     answer_parents(step, status, &output);

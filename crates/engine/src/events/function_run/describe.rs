@@ -47,7 +47,11 @@ impl State {
         let mut spans = Vec::from_iter(self.stored.spans.values().cloned());
         spans.sort_by_key(|span| span.start_time.map(|time| (time.seconds, time.nanos)));
         let listed = self.listed();
-        let without_step = self.stored.attempts.iter().filter(|attempt| !self.stored.steps.contains_key(&attempt.step_id));
+        let without_step = self
+            .stored
+            .attempts
+            .iter()
+            .filter(|attempt| !self.stored.steps.contains_key(&attempt.step_id));
         api::FunctionRun {
             id: self.id.to_string(),
             function_id: self.start().function_id.clone(),
@@ -99,8 +103,18 @@ impl State {
                 .calls
                 .get(&step.id)
                 .map_or(ended.failed_attempts, |call| call.attempt),
-            source_id: self.stored.reports.get(&step.id).map_or(ended.source_id, |report| report.run_id.clone()),
-            attempts: self.stored.attempts.iter().filter(|attempt| attempt.step_id == step.id).map(describe_attempt).collect(),
+            source_id: self
+                .stored
+                .reports
+                .get(&step.id)
+                .map_or(ended.source_id, |report| report.run_id.clone()),
+            attempts: self
+                .stored
+                .attempts
+                .iter()
+                .filter(|attempt| attempt.step_id == step.id)
+                .map(describe_attempt)
+                .collect(),
             is_kept: step.is_kept,
             event_id: step.event_id.clone(),
         }

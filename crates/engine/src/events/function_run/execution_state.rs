@@ -50,11 +50,7 @@ impl State {
         &self,
         of_call: impl Fn(CallPhase, &Call) -> Option<Timestamp>,
     ) -> Option<Timestamp> {
-        let calls = self
-            .stored
-            .calls
-            .values()
-            .filter_map(|call| of_call(self.phase(call), call));
+        let calls = self.stored.calls.values().filter_map(|call| of_call(self.phase(call), call));
         match self.is_open() {
             true => calls
                 .chain(self.open_steps().filter_map(FunctionStep::deadline))

@@ -17,7 +17,8 @@ use crate::values::formats::functions::request::Kind as Request;
 use crate::values::spelling::camel;
 
 /// Why a run is stuck: its attempts fail, the server cannot reach its app, or it has invoked a run that is stuck.
-pub const STUCK_REASONS: [Reason; 3] = [Reason::FunctionFails, Reason::AppUnreachable, Reason::WaitsForChild];
+pub const STUCK_REASONS: [Reason; 3] =
+    [Reason::FunctionFails, Reason::AppUnreachable, Reason::WaitsForChild];
 pub(super) const ERROR_CHARS_MAX: usize = 1000;
 /// A list has so many characters of an event's data.
 const DATA_CHARS_MAX: usize = 160;
@@ -68,11 +69,17 @@ impl State {
         let calls = || self.stored.calls.values();
         let unreachable = calls().find(|call| call.unreachable_since > 0);
         let failing = calls().filter(|call| call.attempt > 0).max_by_key(|call| call.attempt);
-        let of = |stuck, error: &String| Trouble { stuck, error: error.clone(), attempt: failing.map_or(0, |call| call.attempt) };
+        let of = |stuck, error: &String| Trouble {
+            stuck,
+            error: error.clone(),
+            attempt: failing.map_or(0, |call| call.attempt),
+        };
         let reported = self.stored.reports.values().find(|report| report.is_stuck);
         match (unreachable, failing, reported) {
             (Some(call), ..) => Some(of(Some(Reason::AppUnreachable), &call.failure)),
-            (_, Some(call), _) if call.has_failed_often() => Some(of(Some(Reason::FunctionFails), &call.failure)),
+            (_, Some(call), _) if call.has_failed_often() => {
+                Some(of(Some(Reason::FunctionFails), &call.failure))
+            }
             (.., Some(report)) => Some(of(Some(Reason::WaitsForChild), &report.error)),
             (_, failing, _) => failing.map(|call| of(None, &call.failure)),
         }
@@ -86,8 +93,13 @@ impl State {
     pub(crate) fn awaited_step(&self) -> Option<&FunctionStep> {
         let stuck = self.stored.reports.values().find(|report| report.is_stuck);
         match self.trouble() {
-            Some(Trouble { stuck: Some(Reason::WaitsForChild), .. }) => self.open_step(&stuck?.to.step_id),
-            None if self.is_open() => self.open_steps().filter(|step| step.kind() == StepKind::Invoke).min_by_key(|step| step.number),
+            Some(Trouble { stuck: Some(Reason::WaitsForChild), .. }) => {
+                self.open_step(&stuck?.to.step_id)
+            }
+            None if self.is_open() => self
+                .open_steps()
+                .filter(|step| step.kind() == StepKind::Invoke)
+                .min_by_key(|step| step.number),
             _ => None,
         }
     }
@@ -121,11 +133,24 @@ impl State {
 
     /// The search attributes by which the overview and the alerts find its problem.
     pub(super) fn problem(&self) -> Vec<(String, Value)> {
-        let has_failed = self.stored.closed.as_ref().is_some_and(|closed| closed.status() == FunctionRunStatus::Failed);
-        let reason = if has_failed { Some(Reason::Failed) } else { self.trouble().and_then(|trouble| trouble.stuck) };
+        let has_failed = self
+            .stored
+            .closed
+            .as_ref()
+            .is_some_and(|closed| closed.status() == FunctionRunStatus::Failed);
+        let reason = if has_failed {
+            Some(Reason::Failed)
+        } else {
+            self.trouble().and_then(|trouble| trouble.stuck)
+        };
         let keyword = |name: &str, text| (name.to_owned(), Value::Keyword(text));
-        let error = matches!(reason, Some(Reason::Failed | Reason::FunctionFails)).then(|| keyword(PROBLEM_ERROR, form_of(&self.error())));
-        reason.map(|reason| keyword(PROBLEM, problem_name(reason))).into_iter().chain(error).collect()
+        let error = matches!(reason, Some(Reason::Failed | Reason::FunctionFails))
+            .then(|| keyword(PROBLEM_ERROR, form_of(&self.error())));
+        reason
+            .map(|reason| keyword(PROBLEM, problem_name(reason)))
+            .into_iter()
+            .chain(error)
+            .collect()
     }
 }
 
@@ -136,21 +161,33 @@ pub(super) fn keep_up(step: &mut Step<'_>, before: Option<Trouble>) {
         return;
     }
     step.row_changed = true;
-    let [was, is] = [before, now].map(|trouble| trouble.filter(|trouble| trouble.stuck.is_some()).map(|trouble| trouble.error));
+    let [was, is] = [before, now].map(|trouble| {
+        trouble.filter(|trouble| trouble.stuck.is_some()).map(|trouble| trouble.error)
+    });
     // The end of the run reaches the step that has invoked it anyway.
     if was == is || !step.state.is_open() {
         return;
     }
-    for to in Vec::from_iter(step.state.start().events.iter().filter_map(|event| event.parent.clone())) {
+    for to in
+        Vec::from_iter(step.state.start().events.iter().filter_map(|event| event.parent.clone()))
+    {
         let number = step.state.stored.answered + step.state.stored.outbox.len() as u64 + 1;
         let (run_id, error) = (step.state.id.to_string(), is.clone().unwrap_or_default());
-        step.change(Request::Report(Box::new(Report { to, run_id, number, is_stuck: is.is_some(), error })));
+        step.change(Request::Report(Box::new(Report {
+            to,
+            run_id,
+            number,
+            is_stuck: is.is_some(),
+            error,
+        })));
     }
 }
 
 pub(super) fn hear(step: &mut Step<'_>, report: Box<Report>) {
     let (state, id) = (&*step.state, &report.to.step_id);
-    if state.open_step(id).is_some() && state.stored.reports.get(id).is_none_or(|known| known.number < report.number) {
+    if state.open_step(id).is_some()
+        && state.stored.reports.get(id).is_none_or(|known| known.number < report.number)
+    {
         step.change(ChangeKind::Reported(report));
     }
 }

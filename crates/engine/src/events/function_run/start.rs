@@ -64,11 +64,29 @@ pub(crate) fn start(
 }
 
 /// Takes over a step of the run that this one repeats. It ends at the time of the event, from which the next wait then counts.
-fn keep(step: &mut Step<'_>, KeptStep { id, name, kind, target, result, has_failed, source_id }: KeptStep) {
+fn keep(
+    step: &mut Step<'_>,
+    KeptStep { id, name, kind, target, result, has_failed, source_id }: KeptStep,
+) {
     let time = step.state.stored.last_end;
-    let begun = FunctionStep { id: id.clone(), name, kind, target, begin_time: time, is_kept: true, ..FunctionStep::default() };
+    let begun = FunctionStep {
+        id: id.clone(),
+        name,
+        kind,
+        target,
+        begin_time: time,
+        is_kept: true,
+        ..FunctionStep::default()
+    };
     step.change(ChangeKind::StepBegun(Box::new(begun)));
-    step.change(ChangeKind::StepEnded(StepEnded { id, result, has_failed, source_id, time, ..StepEnded::default() }));
+    step.change(ChangeKind::StepEnded(StepEnded {
+        id,
+        result,
+        has_failed,
+        source_id,
+        time,
+        ..StepEnded::default()
+    }));
 }
 
 /// `current` is the run with this id, if the app repeats its first checkpoint.

@@ -74,7 +74,8 @@ impl State {
 
     /// The step that has ended last, if it has failed.
     pub(crate) fn last_failed_step(&self) -> Option<&FunctionStep> {
-        let is_it = |ended: &StepEnded| ended.has_failed && ended.order + 1 == self.stored.ended_count;
+        let is_it =
+            |ended: &StepEnded| ended.has_failed && ended.order + 1 == self.stored.ended_count;
         self.stored.steps.values().find(|step| step.ended.as_ref().is_some_and(is_it))
     }
 
@@ -209,7 +210,9 @@ impl Journaled for State {
                 stored.spans.insert(span.id.clone(), *span);
             }
             ChangeKind::AttemptFailed(attempt) => stored.add_attempt(*attempt),
-            ChangeKind::Reported(report) => drop(stored.reports.insert(report.to.step_id.clone(), *report)),
+            ChangeKind::Reported(report) => {
+                drop(stored.reports.insert(report.to.step_id.clone(), *report))
+            }
             ChangeKind::Warning(warning) => stored.warnings.push(warning),
             ChangeKind::RequestEnded(has_ended) => stored.has_request_ended = has_ended,
             ChangeKind::Streamed(part) => {

@@ -92,12 +92,18 @@ pub(super) fn carry_out(
             _ if is_repeat => continue,
             OperationKind::Ran(data) => (wrapped("data", &data), false),
             OperationKind::Failed { error, is_final } if is_final || is_last => {
-                let failure = Failure { error, step: new.name.clone(), step_id: id.clone(), ..Failure::default() };
+                let failure = Failure {
+                    error,
+                    step: new.name.clone(),
+                    step_id: id.clone(),
+                    ..Failure::default()
+                };
                 attempts::record(step, call, began, &failure, 0);
                 (wrapped("error", &failure.error), true)
             }
             OperationKind::Failed { error, .. } => {
-                done.failure = Some(Failure { error, step: new.name, step_id: id, ..headers.clone() });
+                done.failure =
+                    Some(Failure { error, step: new.name, step_id: id, ..headers.clone() });
                 continue;
             }
             OperationKind::Nothing => continue,

@@ -147,7 +147,9 @@ impl Written<'_> {
         let meta = self.meta.map(|meta| json_tree::parse(meta.get().as_bytes())).transpose();
         let meta = meta.map_err(|error| format!("its meta cannot be read: {error}"))?;
         rest.extend(meta.map(|meta| format!(r#","meta":{}"#, with_final_sessions(meta))));
-        rest.extend(self.unknown.iter().map(|(field, value)| format!(",{}:{value}", quoted(field))));
+        rest.extend(
+            self.unknown.iter().map(|(field, value)| format!(",{}:{value}", quoted(field))),
+        );
         let unknown = self.unknown.iter().take(UNKNOWN_NAMED.0);
         let unknown_fields = unknown.map(|(field, _)| prose::cut(field, UNKNOWN_NAMED.1)).collect();
         let shown_id = if own_id.is_empty() { &id } else { &own_id };

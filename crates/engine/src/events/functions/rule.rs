@@ -99,7 +99,11 @@ impl Rule {
         };
         Ok((
             workflow_id,
-            target.message(json_payloads(input), format!("event rule {name}, for the event {}", event.id), request_id),
+            target.message(
+                json_payloads(input),
+                format!("event rule {name}, for the event {}", event.id),
+                request_id,
+            ),
         ))
     }
 }

@@ -24,7 +24,10 @@ pub(crate) struct Written<'j> {
     pub(super) unknown: Vec<(String, &'j RawValue)>,
 }
 
-fn read<'j, T: Deserialize<'j>>(value: &'j RawValue, rule: &'static str) -> Result<T, &'static str> {
+fn read<'j, T: Deserialize<'j>>(
+    value: &'j RawValue,
+    rule: &'static str,
+) -> Result<T, &'static str> {
     serde_json::from_str(value.get()).or(Err(rule))
 }
 
@@ -41,7 +44,9 @@ impl<'j> Written<'j> {
             "id" => self.id = read(value, "`id` must be a text")?,
             "ts" => self.ts = read(value, "`ts` must be a number of milliseconds")?,
             "v" => self.v = read(value, "`v` must be a text")?,
-            _ if self.unknown.len() == UNKNOWN_MAX => return Err("it has too many unknown fields; put them into `data`"),
+            _ if self.unknown.len() == UNKNOWN_MAX => {
+                return Err("it has too many unknown fields; put them into `data`");
+            }
             _ => self.unknown.push((field.to_owned(), value)),
         }
         Ok(())

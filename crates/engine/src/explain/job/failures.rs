@@ -43,22 +43,32 @@ fn times(group: &ErrorGroup) -> Words {
     let last = Timestamp::from_millis(group.last_at);
     match group.count {
         1 => say("Time of the failure: ").time(last).text("."),
-        _ => say("From ").time(Timestamp::from_millis(group.first_at)).text(" to ").time(last).text("."),
+        _ => say("From ")
+            .time(Timestamp::from_millis(group.first_at))
+            .text(" to ")
+            .time(last)
+            .text("."),
     }
 }
 
 /// What the findings about one form have in common.
 fn of_form(finding: Finding, group: &ErrorGroup) -> Trouble {
-    let example = (group.count > 1 && group.error != group.form).then(|| say("For example: ").code(&group.error));
+    let example = (group.count > 1 && group.error != group.form)
+        .then(|| say("For example: ").code(&group.error));
     let finding = finding.know(Level::Info, example).know(Level::Info, of_stalls(&group.error));
-    let mut trouble = Trouble::of(finding.since(Timestamp::from_millis(group.first_at)), group.count);
+    let mut trouble =
+        Trouble::of(finding.since(Timestamp::from_millis(group.first_at)), group.count);
     trouble.row.error.clone_from(&group.form);
     trouble
 }
 
 fn retry_all(queue: &JobQueue, finding: Finding, count: u64, form: &str) -> Finding {
-    let retry = Action { name: form.to_owned(), ..action_on(ActionKind::RetryFailedJobs, queue.name(), "") };
-    let then = verb(count, " Then retry the job, or remove it.", " Then retry the jobs, or remove them.");
+    let retry = Action {
+        name: form.to_owned(),
+        ..action_on(ActionKind::RetryFailedJobs, queue.name(), "")
+    };
+    let then =
+        verb(count, " Then retry the job, or remove it.", " Then retry the jobs, or remove them.");
     finding.can(say("Fix the cause.").strong().text(then), retry)
 }
 
@@ -68,15 +78,22 @@ pub(super) fn failed(queue: &JobQueue) -> Vec<Trouble> {
     let kept = queue.described.counts.unwrap_or_default().failed;
     let has_older = !has_more && groups.iter().map(|group| group.count).sum::<u64>() < kept;
     let finding = |count, form: &str, what: Words| {
-        let sentence = subject(count, has_more).link(Target::FailedJobs(key(queue.name(), form))).strong();
+        let sentence =
+            subject(count, has_more).link(Target::FailedJobs(key(queue.name(), form))).strong();
         let sentence = sentence.text(" of ").words(job_queue_link(queue.name()));
         let sentence = sentence.text(verb(count, " has failed", " have failed"));
-        let sentence = sentence.text(if has_older { " in the last 24 hours" } else { "" }).words(what).text(".");
+        let sentence = sentence
+            .text(if has_older { " in the last 24 hours" } else { "" })
+            .words(what)
+            .text(".");
         retry_all(queue, Finding::new(Condition::Failed, Reason::JobsFailed, sentence), count, form)
     };
-    let cut = has_more.then(|| say(&format!("Of the {} that have failed, only the latest were looked at.", jobs(kept))));
+    let cut = has_more.then(|| {
+        say(&format!("Of the {} that have failed, only the latest were looked at.", jobs(kept)))
+    });
     let one = |group: &ErrorGroup| {
-        let finding = finding(group.count, &group.form, with_error(group)).know(Level::Info, cut.clone());
+        let finding =
+            finding(group.count, &group.form, with_error(group)).know(Level::Info, cut.clone());
         of_form(finding.know(Level::Info, times(group)), group).of_job(&group.job_id)
     };
     let (shown, rest) = groups.split_at(groups.len().min(FORMS_MAX));
@@ -90,14 +107,27 @@ pub(super) fn failed(queue: &JobQueue) -> Vec<Trouble> {
 /// The jobs that were removed as soon as they had failed.
 pub(super) fn removed(queue: &JobQueue, around: &Surroundings) -> Vec<Trouble> {
     let one = |group: &ErrorGroup| {
-        let sentence = subject(group.count, false).strong().text(" of ").words(job_queue_link(queue.name()));
-        let sentence = sentence.text(verb(group.count, " has failed", " have failed")).words(with_error(group));
-        let sentence = sentence.text(verb(group.count, ", and was removed at once.", ", and were removed at once."));
-        let keep = say("Fix the cause.").strong().text(" To retry failed jobs, keep them: give ").code("removeOnFail");
-        let finding = Finding::new(Condition::Failed, Reason::JobsFailed, sentence).know(Level::Info, times(group));
+        let sentence =
+            subject(group.count, false).strong().text(" of ").words(job_queue_link(queue.name()));
+        let sentence = sentence
+            .text(verb(group.count, " has failed", " have failed"))
+            .words(with_error(group));
+        let sentence = sentence.text(verb(
+            group.count,
+            ", and was removed at once.",
+            ", and were removed at once.",
+        ));
+        let keep = say("Fix the cause.")
+            .strong()
+            .text(" To retry failed jobs, keep them: give ")
+            .code("removeOnFail");
+        let finding = Finding::new(Condition::Failed, Reason::JobsFailed, sentence)
+            .know(Level::Info, times(group));
         of_form(finding.todo(keep.text(" a count or an age.")), group)
     };
-    let is_recent = |group: &&ErrorGroup| around.now.since(Timestamp::from_millis(group.last_at)) < REMOVED_FAILURES_FOR;
+    let is_recent = |group: &&ErrorGroup| {
+        around.now.since(Timestamp::from_millis(group.last_at)) < REMOVED_FAILURES_FOR
+    };
     queue.errors.removed.iter().filter(is_recent).take(FORMS_MAX).map(one).collect()
 }
 
@@ -110,11 +140,14 @@ pub(super) fn retrying(queue: &JobQueue) -> Vec<Trouble> {
             Condition::Stuck => verb(count, " fails again and again", " fail again and again"),
             _ => verb(count, " is retried after a failure", " are retried after failures"),
         });
-        let most = say("The job ").code(&group.job_id).link(Target::Job(key(queue.name(), &group.job_id)));
-        let most = most.text(format!(" has failed {}.", prose::counted(group.attempts_made, "attempt")));
-        let finding = Finding::new(condition, Reason::JobFails, sentence.words(with_error(group)).text("."))
-            .know(Level::Warning, most)
-            .todo(say("Fix the cause.").strong().text(" The next attempt comes by itself."));
+        let most =
+            say("The job ").code(&group.job_id).link(Target::Job(key(queue.name(), &group.job_id)));
+        let most =
+            most.text(format!(" has failed {}.", prose::counted(group.attempts_made, "attempt")));
+        let finding =
+            Finding::new(condition, Reason::JobFails, sentence.words(with_error(group)).text("."))
+                .know(Level::Warning, most)
+                .todo(say("Fix the cause.").strong().text(" The next attempt comes by itself."));
         of_form(finding, group).of_job(&group.job_id)
     };
     let mut groups = Vec::from_iter(&queue.errors.retrying);
@@ -123,17 +156,25 @@ pub(super) fn retrying(queue: &JobQueue) -> Vec<Trouble> {
 }
 
 pub(super) fn stopped_schedulers(queue: &JobQueue) -> Option<Trouble> {
-    let has_stopped = queue.schedulers.iter().filter(|it| it.outlook.as_ref().is_some_and(|it| it.has_stopped));
+    let has_stopped =
+        queue.schedulers.iter().filter(|it| it.outlook.as_ref().is_some_and(|it| it.has_stopped));
     let stopped = Vec::from_iter(has_stopped);
     let (first, others) = stopped.split_first()?;
-    let sentence = say("The scheduler ").code(&first.id).text(" of ").words(job_queue_link(queue.name()));
-    let sentence = sentence.text(" has stopped").strong().text(": no worker has added its next job.");
+    let sentence =
+        say("The scheduler ").code(&first.id).text(" of ").words(job_queue_link(queue.name()));
+    let sentence =
+        sentence.text(" has stopped").strong().text(": no worker has added its next job.");
     let since = Timestamp::from_millis(first.next_at());
-    let others = (!others.is_empty()).then(|| say(&format!("So has each of {}.", prose::counted(others.len(), "other scheduler"))));
+    let others = (!others.is_empty()).then(|| {
+        say(&format!("So has each of {}.", prose::counted(others.len(), "other scheduler")))
+    });
     let finding = Finding::new(Condition::Stuck, Reason::ScheduleMissedRuns, sentence)
         .know(Level::Warning, say("Its last job was for ").time(since).text("."))
         .know(Level::Warning, others)
-        .know(Level::Info, say("A scheduler that BullMQ has made stops if another kind of worker takes its job."))
+        .know(
+            Level::Info,
+            say("A scheduler that BullMQ has made stops if another kind of worker takes its job."),
+        )
         .todo(say("Upsert the scheduler again").strong().text(", or remove it."))
         .since(since);
     Some(Trouble::of(finding, stopped.len() as u64))

@@ -55,8 +55,12 @@ impl Chain {
 
     /// Adds the evidence and the next steps of the descendant.
     pub(super) fn explains(&self, mut finding: Finding) -> Finding {
-        finding.evidence.extend(self.why.evidence.iter().map(|it| (it.level(), words_of(&it.text))));
-        finding.next_steps.extend(self.why.next_steps.iter().map(|it| (words_of(&it.text), it.action.clone())));
+        finding
+            .evidence
+            .extend(self.why.evidence.iter().map(|it| (it.level(), words_of(&it.text))));
+        finding
+            .next_steps
+            .extend(self.why.next_steps.iter().map(|it| (words_of(&it.text), it.action.clone())));
         Finding { since: self.why.since.as_ref().map(Timestamp::from_proto), ..finding }
     }
 
@@ -68,8 +72,9 @@ impl Chain {
             Condition::Paused => (Condition::Paused, Reason::WaitsForChild),
             _ => (Condition::Waiting, Reason::WaitsForChild),
         };
-        let dead = (reason == Reason::DeadFlow)
-            .then(|| say("A parent waits for a failed child until somebody retries or removes the child."));
+        let dead = (reason == Reason::DeadFlow).then(|| {
+            say("A parent waits for a failed child until somebody retries or removes the child.")
+        });
         let sentence = subject.text(" waits for ").strong().words(self.words());
         self.explains(Finding::new(condition, reason, sentence).know(Level::Warning, dead))
     }
@@ -85,27 +90,41 @@ pub(super) fn waits_for_children(job: &Job, chain: Option<&Chain>) -> Finding {
         let all = (pending > 1).then(|| say(&format!("{pending} of its children are pending.")));
         return chain.finding(say("It")).know(Level::Info, all);
     }
-    let pending = if pending == 0 { "children that are not added yet".to_owned() } else { jobs(pending) };
-    let look = say("Look at its pending children.").strong().text(" One that has failed counts until somebody retries or removes it.");
-    Finding::new(Condition::Waiting, Reason::WaitsForChild, say(&format!("It waits for {pending}.")).strong()).todo(look)
+    let pending =
+        if pending == 0 { "children that are not added yet".to_owned() } else { jobs(pending) };
+    let look = say("Look at its pending children.")
+        .strong()
+        .text(" One that has failed counts until somebody retries or removes it.");
+    Finding::new(
+        Condition::Waiting,
+        Reason::WaitsForChild,
+        say(&format!("It waits for {pending}.")).strong(),
+    )
+    .todo(look)
 }
 
 /// The flow of the queue that is worst off. If it is dead, the count is that of the dead flows which begin here, and otherwise 0:
 /// what hinders a descendant is a problem of its own queue.
 pub(super) fn of_queue(queue: &JobQueue) -> Option<Trouble> {
-    let (parent, chain) = queue.flows.iter().min_by_key(|(job, chain)| (chain.rank(), job.parent.is_some()))?;
+    let (parent, chain) =
+        queue.flows.iter().min_by_key(|(job, chain)| (chain.rank(), job.parent.is_some()))?;
     let named = |words: &str| say(words).words(job_link(queue.name(), parent));
     if chain.why.condition() != Condition::Failed {
         return Some(Trouble::of(chain.finding(named("The job ")), 0));
     }
-    let dead = queue.flows.iter().filter(|(job, chain)| job.parent.is_none() && chain.why.condition() == Condition::Failed);
+    let dead = queue
+        .flows
+        .iter()
+        .filter(|(job, chain)| job.parent.is_none() && chain.why.condition() == Condition::Failed);
     let count = dead.count() as u64;
-    let has_more = queue.described.counts.unwrap_or_default().waiting_children > queue.flows.len() as u64;
+    let has_more =
+        queue.described.counts.unwrap_or_default().waiting_children > queue.flows.len() as u64;
     let flows = match count {
         0 | 1 => "A flow".to_owned(),
         count => format!("{}{}", if has_more { "At least " } else { "" }, counted(count, "flow")),
     };
-    let subject = say(&flows).text(" of ").words(job_queue_link(queue.name())).text(" cannot finish: ");
+    let subject =
+        say(&flows).text(" of ").words(job_queue_link(queue.name())).text(" cannot finish: ");
     let subject = subject.words(named(verb(count.max(1), "the job ", "for example, the job ")));
     Some(Trouble::of(chain.finding(subject), count).of_job(&parent.id))
 }

@@ -24,16 +24,21 @@ fn held(reason: Reason, sentence: Words) -> Finding {
 }
 
 fn at_rate_limit(limited_ms: u64) -> Words {
-    say(" has reached its rate limit, for another ").span(Duration::from_secs(limited_ms.div_ceil(1000)))
+    say(" has reached its rate limit, for another ")
+        .span(Duration::from_secs(limited_ms.div_ceil(1000)))
 }
 
 pub(super) fn paused(queue: &JobQueue) -> Option<Trouble> {
     let count = ready_count(&queue.described);
     let resume = say("Resume it").strong().text(" when the reason for the pause is gone.");
     queue.described.paused.then(|| {
-        let finding = Finding::new(Condition::Paused, Reason::Paused, queue.named().text(" is paused.").strong())
-            .know(Level::Info, waiting(count))
-            .can(resume, action_on(ActionKind::ResumeJobQueue, queue.name(), ""));
+        let finding = Finding::new(
+            Condition::Paused,
+            Reason::Paused,
+            queue.named().text(" is paused.").strong(),
+        )
+        .know(Level::Info, waiting(count))
+        .can(resume, action_on(ActionKind::ResumeJobQueue, queue.name(), ""));
         Trouble::of(finding, count)
     })
 }
@@ -47,7 +52,10 @@ pub(super) fn of_queue(queue: &JobQueue, around: &Surroundings) -> Option<Troubl
         held(Reason::RateLimit, queue.named().words(at_rate_limit(described.limited_ms)))
     } else {
         let max = max.filter(|max| active >= *max)?;
-        let limit = format!(" is at its concurrency limit: it allows {} at a time, and has {active}", jobs(max));
+        let limit = format!(
+            " is at its concurrency limit: it allows {} at a time, and has {active}",
+            jobs(max)
+        );
         held(Reason::ConcurrencyLimit, queue.named().text(limit))
     };
     let count = ready_count(described);
@@ -56,13 +64,17 @@ pub(super) fn of_queue(queue: &JobQueue, around: &Surroundings) -> Option<Troubl
 
 /// "`big-corp` is paused", if something holds its jobs back.
 fn hold_of(queue: &JobQueue, group: &Group) -> Option<Words> {
-    let named = Words::default().code(&group.id).link(Target::JobGroup(key(queue.name(), &group.id)));
+    let named =
+        Words::default().code(&group.id).link(Target::JobGroup(key(queue.name(), &group.id)));
     if group.paused {
         Some(named.text(" is paused"))
     } else if group.limited_ms > 0 {
         Some(named.words(at_rate_limit(group.limited_ms)))
     } else {
-        let limit = format!(" is at its concurrency limit: it has {} active, and may have no more", jobs(group.active));
+        let limit = format!(
+            " is at its concurrency limit: it has {} active, and may have no more",
+            jobs(group.active)
+        );
         group.is_at_concurrency.then(|| named.text(limit))
     }
 }
@@ -83,7 +95,8 @@ pub(super) fn of_group(queue: &JobQueue, group: &Group) -> Option<Finding> {
 /// The groups that hold their jobs back. The count is that of these jobs.
 pub(super) fn of_groups(queue: &JobQueue) -> Option<Trouble> {
     let with_jobs = queue.groups.groups.iter().filter(|group| group.waiting > 0);
-    let mut all = Vec::from_iter(with_jobs.filter_map(|group| Some((group, hold_of(queue, group)?))));
+    let mut all =
+        Vec::from_iter(with_jobs.filter_map(|group| Some((group, hold_of(queue, group)?))));
     all.sort_by_key(|(group, _)| std::cmp::Reverse(group.waiting));
     let known = all.iter().map(|(group, _)| group.waiting).sum();
     // There may be more groups than the server has read.
@@ -93,12 +106,18 @@ pub(super) fn of_groups(queue: &JobQueue) -> Option<Trouble> {
     let finding = match &all[..] {
         _ if count == 0 => return None,
         [] => held(Reason::GroupLimit, subject.text("their groups are paused or at their limits")),
-        [(group, hold)] => held_in(group, Reason::GroupLimit, subject.text("the group ").words(hold.clone())),
+        [(group, hold)] => {
+            held_in(group, Reason::GroupLimit, subject.text("the group ").words(hold.clone()))
+        }
         [(group, hold), others @ ..] => {
             let more = counted(number(signed(others.len() as u64)), "other group");
             let sentence = subject.text("the group ").words(hold.clone());
             let is = verb(others.len() as u64, "is", "are");
-            let finding = held_in(group, Reason::GroupLimit, sentence.text(format!("; {more} {is} held back, too")));
+            let finding = held_in(
+                group,
+                Reason::GroupLimit,
+                sentence.text(format!("; {more} {is} held back, too")),
+            );
             others.iter().take(GROUPS_SHOWN).fold(finding, |finding, (_, hold)| {
                 finding.know(Level::Info, say("The group ").words(hold.clone()).text("."))
             })

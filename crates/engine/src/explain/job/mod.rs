@@ -118,7 +118,11 @@ fn key(queue: &str, id: &str) -> JobKey {
 
 /// The name and the id of a job, with its link.
 fn job_link(queue: &str, job: &Job) -> Words {
-    let name = if job.name.is_empty() { Words::default() } else { Words::default().code(&job.name).text(" ") };
+    let name = if job.name.is_empty() {
+        Words::default()
+    } else {
+        Words::default().code(&job.name).text(" ")
+    };
     name.code(&job.id).link(Target::Job(key(queue, &job.id)))
 }
 

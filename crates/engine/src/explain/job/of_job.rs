@@ -13,17 +13,27 @@ use crate::explain::{Finding, explanation, whole};
 use crate::values::time::Timestamp;
 
 /// Explains a job. The groups of `queue` must have the job's. `chain` leads to the descendant that it waits for, or that has failed it.
-pub fn of_job(job: &Job, queue: &JobQueue, chain: Option<&Chain>, around: &Surroundings) -> Explanation {
+pub fn of_job(
+    job: &Job,
+    queue: &JobQueue,
+    chain: Option<&Chain>,
+    around: &Surroundings,
+) -> Explanation {
     let open = || match job.state() {
         JobState::Active => active(job, queue, around),
         JobState::WaitingChildren => waits_for_children(job, chain),
-        JobState::Delayed if Timestamp::from_millis(job.due_at()) > around.now => delayed(job, queue),
+        JobState::Delayed if Timestamp::from_millis(job.due_at()) > around.now => {
+            delayed(job, queue)
+        }
         _ => waiting(job, queue, chain, around),
     };
-    let finding = ended(job, queue, chain).or_else(|| whole::refuses_writes(around)).unwrap_or_else(open);
+    let finding =
+        ended(job, queue, chain).or_else(|| whole::refuses_writes(around)).unwrap_or_else(open);
     let stalled = (job.stalled_count > 0 && of_stalls(job.error()).is_none()).then(|| {
         let times = counted(job.stalled_count, "time");
-        say(&format!("It has lost its worker {times}: the worker died, or was too busy to extend the lock."))
+        say(&format!(
+            "It has lost its worker {times}: the worker died, or was too busy to extend the lock."
+        ))
     });
     explanation(vec![finding.know(Level::Warning, stalled)])
 }
@@ -35,12 +45,15 @@ fn attempt(job: &Job, number: u32) -> String {
 
 fn last_failure(job: &Job) -> Option<Words> {
     let error = job.error.as_ref().filter(|_| job.attempts_made > 0)?;
-    Some(say(&format!("Its {} failed with ", attempt(job, job.attempts_made))).code(error).text("."))
+    Some(
+        say(&format!("Its {} failed with ", attempt(job, job.attempts_made))).code(error).text("."),
+    )
 }
 
 /// A job that fails again and again is stuck, also while it runs or waits for its turn.
 fn keeps_failing(job: &Job) -> Option<Finding> {
-    let failure = last_failure(job).filter(|_| condition_after(job.attempts_made) == Condition::Stuck)?;
+    let failure =
+        last_failure(job).filter(|_| condition_after(job.attempts_made) == Condition::Stuck)?;
     let todo = say("Fix the cause.").strong().text(" The next attempt comes by itself.");
     Some(Finding::new(Condition::Stuck, Reason::JobFails, failure.strong()).todo(todo))
 }
@@ -59,20 +72,29 @@ fn ended(job: &Job, queue: &JobQueue, chain: Option<&Chain>) -> Option<Finding> 
     let retry = action_on(ActionKind::RetryJob, queue.name(), &job.id);
     let finding = match chain {
         Some(chain) => {
-            let finding = chain.explains(failed(say("It failed because of ").strong().words(chain.words())));
-            finding.can(say("Then retry this job").strong().text(", and the jobs between the two."), retry)
+            let finding =
+                chain.explains(failed(say("It failed because of ").strong().words(chain.words())));
+            finding.can(
+                say("Then retry this job").strong().text(", and the jobs between the two."),
+                retry,
+            )
         }
         None => {
             let attempts = counted(job.attempts_made.max(1), "attempt");
-            let todo = say("Fix the cause.").strong().text(" Then retry the failed job. Its handler runs again from the beginning.");
+            let todo = say("Fix the cause.")
+                .strong()
+                .text(" Then retry the failed job. Its handler runs again from the beginning.");
             let sentence = say(&format!("It failed after {attempts}: ")).code(job.error()).strong();
             failed(sentence).know(Level::Warning, of_stalls(job.error())).can(todo, retry)
         }
     };
-    let parent = job.parent.as_ref().filter(|parent| parent.on_failure() == OnFailure::Wait).map(|parent| {
-        let named = say("The parent ").code(&parent.id).link(Target::Job(key(&parent.queue, &parent.id)));
-        named.text(" cannot run before this child has completed or is removed.")
-    });
+    let parent =
+        job.parent.as_ref().filter(|parent| parent.on_failure() == OnFailure::Wait).map(|parent| {
+            let named = say("The parent ")
+                .code(&parent.id)
+                .link(Target::Job(key(&parent.queue, &parent.id)));
+            named.text(" cannot run before this child has completed or is removed.")
+        });
     let then = job.then_error.as_ref().map(|error| Words::default().code(error));
     Some(finding.know(Level::Warning, parent).know(Level::Warning, then).since(at))
 }
@@ -83,7 +105,10 @@ fn active(job: &Job, queue: &JobQueue, around: &Surroundings) -> Finding {
     }
     let since = Timestamp::from_millis(job.started_at());
     let attempt = attempt(job, job.attempts_made.saturating_add(1));
-    let sentence = workers::worker_of(job).text(" has had it since ").time(since).text(format!(", in {attempt}."));
+    let sentence = workers::worker_of(job)
+        .text(" has had it since ")
+        .time(since)
+        .text(format!(", in {attempt}."));
     if let Some(failing) = keeps_failing(job) {
         return failing.know(Level::Info, sentence);
     }
@@ -119,7 +144,10 @@ fn delayed(job: &Job, queue: &JobQueue) -> Finding {
 fn waiting(job: &Job, queue: &JobQueue, chain: Option<&Chain>, around: &Surroundings) -> Finding {
     let group = queue.groups.groups.iter().find(|group| Some(&group.id) == job.group.as_ref());
     let of_group = || limits::of_group(queue, group?);
-    let lost_all = || workers::lost_locks(queue, around).filter(|lost| lost.row.count.unsigned_abs() >= queue.active_count());
+    let lost_all = || {
+        workers::lost_locks(queue, around)
+            .filter(|lost| lost.row.count.unsigned_abs() >= queue.active_count())
+    };
     let hindrance = limits::paused(queue)
         .map(|it| it.finding)
         .or_else(|| of_group().filter(|it| it.condition == Condition::Paused))
@@ -133,10 +161,17 @@ fn waiting(job: &Job, queue: &JobQueue, chain: Option<&Chain>, around: &Surround
         .or_else(|| limits::of_queue(queue, around).map(|it| it.finding))
         .or_else(of_group)
         .or_else(|| workers::silent(queue, around).map(|it| it.finding))
-        .unwrap_or_else(|| workers::in_turn(queue, ready_count(&queue.described), around).know(Level::Info, place(job, group)));
+        .unwrap_or_else(|| {
+            workers::in_turn(queue, ready_count(&queue.described), around)
+                .know(Level::Info, place(job, group))
+        });
     let doomed = match (chain, &job.deferred_error) {
-        (Some(chain), Some(_)) => Some(say("When a worker takes it, it fails because of ").words(chain.words())),
-        (None, Some(error)) => Some(say("When a worker takes it, it fails with ").code(error).text(".")),
+        (Some(chain), Some(_)) => {
+            Some(say("When a worker takes it, it fails because of ").words(chain.words()))
+        }
+        (None, Some(error)) => {
+            Some(say("When a worker takes it, it fails with ").code(error).text("."))
+        }
         (_, None) => None,
     };
     finding.know(Level::Error, doomed).know(Level::Warning, last_failure(job))
@@ -145,9 +180,13 @@ fn waiting(job: &Job, queue: &JobQueue, chain: Option<&Chain>, around: &Surround
 /// Which jobs go before it.
 fn place(job: &Job, group: Option<&Group>) -> Option<Words> {
     let Some(Group { id, waiting, active, .. }) = group else {
-        let priority = format!("It has the priority {}. Jobs without one go first, and then those with a lower number.", job.priority);
+        let priority = format!(
+            "It has the priority {}. Jobs without one go first, and then those with a lower number.",
+            job.priority
+        );
         return (job.priority > 0).then(|| say(&priority));
     };
-    let counts = format!(" has {waiting} waiting and {active} active. Jobs without a group go first.");
+    let counts =
+        format!(" has {waiting} waiting and {active} active. Jobs without a group go first.");
     Some(say("Groups take turns. Its group ").code(id).text(counts))
 }

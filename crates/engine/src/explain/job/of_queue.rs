@@ -3,7 +3,10 @@
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Problem, Reason};
 use proto::steadfast::jobs::v1::Queue;
 
-use super::{FAILURES_COUNT_FOR, JobQueue, SETTLED_AFTER, Trouble, failures, flows, jobs, jobs_wait_since, key, limits, verb, workers};
+use super::{
+    FAILURES_COUNT_FOR, JobQueue, SETTLED_AFTER, Trouble, failures, flows, jobs, jobs_wait_since,
+    key, limits, verb, workers,
+};
 use crate::explain::around::{Surroundings, ready_count};
 use crate::explain::words::{Target, Words, job_queue_link, say};
 use crate::explain::{Finding, explanation, whole};
@@ -27,7 +30,8 @@ pub struct Suspicion {
 /// Also returns when time alone may change that.
 pub fn suspicion(queue: &Queue, now: Timestamp) -> (Suspicion, Option<Timestamp>) {
     let time = |millis: Option<i64>| millis.map(Timestamp::from_millis);
-    let settled = jobs_wait_since(queue).filter(|_| !queue.paused).map(|since| since.after(SETTLED_AFTER));
+    let settled =
+        jobs_wait_since(queue).filter(|_| !queue.paused).map(|since| since.after(SETTLED_AFTER));
     let failures_end = [
         time(queue.failed_at).map(|at| at.after(FAILURES_COUNT_FOR)),
         time(queue.removed_failure_at).map(|at| at.after(REMOVED_FAILURES_FOR)),
@@ -39,7 +43,8 @@ pub fn suspicion(queue: &Queue, now: Timestamp) -> (Suspicion, Option<Timestamp>
         || queue.grouped.is_some()
         || queue.settings.as_ref().is_some_and(|settings| settings.concurrency.is_some());
     let suspicion = Suspicion {
-        failures: queue.retrying.is_some() || failures_end.into_iter().flatten().any(|end| now < end),
+        failures: queue.retrying.is_some()
+            || failures_end.into_iter().flatten().any(|end| now < end),
         workers: has_come(settled) || has_come(stall_at),
         schedulers: has_come(scheduler_at),
         limits: has_limit && ready_count(queue) > 0,
@@ -79,7 +84,8 @@ fn urgency(finding: &Finding, free: u64) -> u8 {
     match (finding.condition, finding.reason) {
         (_, Reason::Paused) | (Condition::Stuck, _) => 0,
         (_, Reason::GroupLimit) if free > 0 => 5,
-        (_, Reason::GroupLimit | Reason::RateLimit | Reason::ConcurrencyLimit) | (Condition::Paused, _) => 1,
+        (_, Reason::GroupLimit | Reason::RateLimit | Reason::ConcurrencyLimit)
+        | (Condition::Paused, _) => 1,
         // The workers have taken no job for long.
         (_, Reason::WaitsForTurn) if finding.since.is_some() => 1,
         (Condition::Failed, _) => 2,
@@ -100,20 +106,30 @@ pub fn of_queue(queue: &JobQueue, around: &Surroundings) -> Explanation {
 
 fn nothing_wrong(queue: &JobQueue) -> Finding {
     let counts = queue.described.counts.unwrap_or_default();
-    let active = (counts.active > 0).then(|| say(&format!("{} {} active.", jobs(counts.active), verb(counts.active, "is", "are"))));
+    let active = (counts.active > 0).then(|| {
+        say(&format!("{} {} active.", jobs(counts.active), verb(counts.active, "is", "are")))
+    });
     let delayed = queue.described.due_at.map(|at| {
-        let delayed = format!("{} {} delayed until ", jobs(counts.delayed), verb(counts.delayed, "is", "are"));
+        let delayed = format!(
+            "{} {} delayed until ",
+            jobs(counts.delayed),
+            verb(counts.delayed, "is", "are")
+        );
         say(&delayed).time(Timestamp::from_millis(at)).text(verb(counts.delayed, ".", " or later."))
     });
     let old = (counts.failed > 0).then(|| {
         let failed = say(&jobs(counts.failed)).link(Target::FailedJobs(key(queue.name(), "")));
         failed.text(" failed more than a day ago.")
     });
-    Finding::new(Condition::Running, Reason::NoJobWaits, say("Nothing is wrong. No job waits for a worker.").strong())
-        .know(Level::Info, active)
-        .know(Level::Info, delayed)
-        .know(Level::Info, old)
-        .todo(say("Nothing.").strong())
+    Finding::new(
+        Condition::Running,
+        Reason::NoJobWaits,
+        say("Nothing is wrong. No job waits for a worker.").strong(),
+    )
+    .know(Level::Info, active)
+    .know(Level::Info, delayed)
+    .know(Level::Info, old)
+    .todo(say("Nothing.").strong())
 }
 
 /// The rows of a queue, the most important first. Those of the level `Info` are about what holds jobs back as designed.
@@ -128,7 +144,10 @@ pub fn problems(queue: &JobQueue, around: &Surroundings) -> Vec<Problem> {
         };
         let (sentence, detail) = match (finding.reason, finding.since) {
             (Reason::NoJobWorker, Some(since)) => unserved(queue, row.count.unsigned_abs(), since),
-            _ => (finding.sentence, finding.evidence.into_iter().next().unzip().1.unwrap_or_default()),
+            _ => (
+                finding.sentence,
+                finding.evidence.into_iter().next().unzip().1.unwrap_or_default(),
+            ),
         };
         Some(Problem {
             level: level.into(),
@@ -145,7 +164,11 @@ pub fn problems(queue: &JobQueue, around: &Surroundings) -> Vec<Problem> {
 
 /// The sentence and the detail of a queue without a worker, as those of a task queue.
 fn unserved(queue: &JobQueue, count: u64, since: Timestamp) -> (Words, Words) {
-    let sentence = say("No worker").strong().text(" is connected to the job queue ").words(job_queue_link(queue.name()));
-    let sentence = sentence.text(format!("; {} {} waiting.", jobs(count), verb(count, "is", "are")));
+    let sentence = say("No worker")
+        .strong()
+        .text(" is connected to the job queue ")
+        .words(job_queue_link(queue.name()));
+    let sentence =
+        sentence.text(format!("; {} {} waiting.", jobs(count), verb(count, "is", "are")));
     (sentence, say("Since ").time(since).text(". Jobs run as soon as a worker starts."))
 }

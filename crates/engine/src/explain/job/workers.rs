@@ -15,12 +15,15 @@ fn has_none(queue: &JobQueue) -> bool {
 }
 
 fn start_a_worker() -> Words {
-    say("Start a worker.").strong().text(" If one runs, check that it has the same queue, prefix and namespace.")
+    say("Start a worker.")
+        .strong()
+        .text(" If one runs, check that it has the same queue, prefix and namespace.")
 }
 
 /// Jobs wait, and no worker is connected.
 pub(super) fn missing(queue: &JobQueue, around: &Surroundings) -> Option<Trouble> {
-    let since = queue.waits_since(around.now).filter(|_| has_none(queue) && !around.has_just_started())?;
+    let since =
+        queue.waits_since(around.now).filter(|_| has_none(queue) && !around.has_just_started())?;
     let sentence = say("No worker is connected to the queue ").words(job_queue_link(queue.name()));
     let finding = Finding::new(Condition::Stuck, Reason::NoJobWorker, sentence.text(".").strong())
         .know(Level::Warning, say("Jobs have been waiting since ").time(since).text("."))
@@ -33,7 +36,8 @@ pub(super) fn missing(queue: &JobQueue, around: &Surroundings) -> Option<Trouble
 /// When the lock of an active job has ended, if it has. After a restart, each lock has its full time again.
 fn lost_since(job: &Job, around: &Surroundings) -> Option<Timestamp> {
     let until = Timestamp::from_millis(job.locked_until?);
-    let may_return = around.has_just_started() && Timestamp::from_millis(job.started_at()) < around.server_started;
+    let may_return = around.has_just_started()
+        && Timestamp::from_millis(job.started_at()) < around.server_started;
     (until < around.now && !may_return).then_some(until)
 }
 
@@ -43,15 +47,23 @@ pub(super) fn worker_of(job: &Job) -> Words {
 }
 
 /// The worker of an active job has not extended `lock`, which names the lock.
-pub(super) fn gone(job: &Job, lock: Words, queue: &JobQueue, around: &Surroundings) -> Option<Finding> {
+pub(super) fn gone(
+    job: &Job,
+    lock: Words,
+    queue: &JobQueue,
+    around: &Surroundings,
+) -> Option<Finding> {
     let since = lost_since(job, around)?;
-    let sentence = worker_of(job).text(" has not extended ").words(lock).text(" since ").time(since);
+    let sentence =
+        worker_of(job).text(" has not extended ").words(lock).text(" since ").time(since);
     let sentence = sentence.text(", and may have died or be blocked.").strong();
     let todo = match queue.workers {
         Some(Workers { is_one_idle: true, .. }) => {
             say("Nothing.").strong().text(" A free worker gets the job when the stall is noticed.")
         }
-        _ if has_none(queue) => say("Start a worker.").strong().text(" None is connected. It then gets the job."),
+        _ if has_none(queue) => {
+            say("Start a worker.").strong().text(" None is connected. It then gets the job.")
+        }
         _ => say("Look at that worker.").strong().text(" The next free worker gets the job."),
     };
     Some(Finding::new(Condition::Stuck, Reason::JobWorkerGone, sentence).todo(todo).since(since))
@@ -70,16 +82,22 @@ pub(super) fn lost_locks(queue: &JobQueue, around: &Surroundings) -> Option<Trou
 
 /// Workers have announced themselves, but none has a job or asks for one.
 pub(super) fn silent(queue: &JobQueue, around: &Surroundings) -> Option<Trouble> {
-    let workers = queue.workers.filter(|it| it.count > 0 && !it.is_one_idle && queue.active_count() == 0)?;
-    let since = queue.waits_since(around.now).filter(|since| around.now.since(*since) > SETTLED_AFTER)?;
+    let workers =
+        queue.workers.filter(|it| it.count > 0 && !it.is_one_idle && queue.active_count() == 0)?;
+    let since =
+        queue.waits_since(around.now).filter(|since| around.now.since(*since) > SETTLED_AFTER)?;
     let (count, of) = (workers.count as u64, job_queue_link(queue.name()));
-    let sentence = say(&format!("The {} of ", verb(count, "worker", "workers"))).words(of).text(verb(
-        count,
-        " asks for no job: it is paused or blocked, or has just died.",
-        " ask for no job: they are paused or blocked, or have just died.",
-    ));
+    let sentence =
+        say(&format!("The {} of ", verb(count, "worker", "workers"))).words(of).text(verb(
+            count,
+            " asks for no job: it is paused or blocked, or has just died.",
+            " ask for no job: they are paused or blocked, or have just died.",
+        ));
     let finding = Finding::new(Condition::Stuck, Reason::JobWorkerGone, sentence.strong())
-        .know(Level::Warning, say("Jobs have been waiting since ").time(since).text(", and none is active."))
+        .know(
+            Level::Warning,
+            say("Jobs have been waiting since ").time(since).text(", and none is active."),
+        )
         .know(Level::Info, say("A worker counts for 30 seconds after it was last heard of."))
         .todo(say("Resume or restart the workers.").strong())
         .since(since);
@@ -88,7 +106,9 @@ pub(super) fn silent(queue: &JobQueue, around: &Surroundings) -> Option<Trouble>
 
 /// Nothing but the workers keeps so many jobs waiting. 0 stands for a delayed job that is due.
 pub(super) fn in_turn(queue: &JobQueue, count: u64, around: &Surroundings) -> Finding {
-    let waiting = |sentence: Words| Finding::new(Condition::Waiting, Reason::WaitsForTurn, sentence.text(".").strong());
+    let waiting = |sentence: Words| {
+        Finding::new(Condition::Waiting, Reason::WaitsForTurn, sentence.text(".").strong())
+    };
     let (name, since) = (job_queue_link(queue.name()), queue.waits_since(around.now));
     let waited = since.map(|since| around.now.since(since)).unwrap_or_default();
     if has_none(queue) {
@@ -101,22 +121,39 @@ pub(super) fn in_turn(queue: &JobQueue, count: u64, around: &Surroundings) -> Fi
         count => say(&format!("{} {}", jobs(count), verb(count, "waits", "wait"))),
     };
     if queue.workers.is_some_and(|workers| workers.is_one_idle) && waited > SETTLED_AFTER {
-        let sentence = subject.text(" in ").words(name).text(" for an idle worker that gathers a batch, or has a limit of its own");
-        return waiting(sentence).todo(say("Nothing").strong().text(", or change the options of the workers."));
+        let sentence = subject
+            .text(" in ")
+            .words(name)
+            .text(" for an idle worker that gathers a batch, or has a limit of its own");
+        return waiting(sentence)
+            .todo(say("Nothing").strong().text(", or change the options of the workers."));
     }
     let sentence = subject.text(" for a free worker of ").words(name);
     let busy = queue.workers.map(|workers| {
         let (workers, active) = (counted(workers.count, "worker"), queue.active_count());
-        say(&format!("The queue has {workers}, and {} {} active.", jobs(active), verb(active, "is", "are")))
+        say(&format!(
+            "The queue has {workers}, and {} {} active.",
+            jobs(active),
+            verb(active, "is", "are")
+        ))
     });
     let longest = queue.active.iter().min_by_key(|job| job.started_at);
     let Some((job, since)) = longest.zip(since).filter(|_| waited > NEGLECTED_AFTER) else {
-        return waiting(sentence).know(Level::Info, busy).todo(say("Nothing").strong().text(", or add workers."));
+        return waiting(sentence)
+            .know(Level::Info, busy)
+            .todo(say("Nothing").strong().text(", or add workers."));
     };
-    let sentence = sentence.text(", and the job ").words(job_link(queue.name(), job)).text(" has kept one busy since ");
+    let sentence = sentence
+        .text(", and the job ")
+        .words(job_link(queue.name(), job))
+        .text(" has kept one busy since ");
     waiting(sentence.time(Timestamp::from_millis(job.started_at())))
         .know(Level::Warning, say("No worker has taken a job since ").time(since).text("."))
         .know(Level::Info, busy)
-        .todo(say("Restart the workers").strong().text(" if their jobs hang. If the jobs take this long, add workers."))
+        .todo(
+            say("Restart the workers")
+                .strong()
+                .text(" if their jobs hang. If the jobs take this long, add workers."),
+        )
         .since(since)
 }

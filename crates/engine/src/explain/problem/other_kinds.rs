@@ -33,13 +33,27 @@ fn waiting_workflows(waiting: &Problem) -> Words {
 
 /// Puts a problem of [`waiting_for_jobs`] among those of job queues. `why` explains its example. If the cause has a row of its
 /// own, that row names the workflows.
-pub fn with_cause(mut waiting: Problem, why: Option<Explanation>, of_job_queues: &mut Vec<Problem>) {
+pub fn with_cause(
+    mut waiting: Problem,
+    why: Option<Explanation>,
+    of_job_queues: &mut Vec<Problem>,
+) {
     if let Some(why) = why.filter(|why| why.condition() == Condition::Stuck) {
         (waiting.reason, waiting.detail) = (why.reason, why.sentence);
     }
-    let is_cause = |it: &&mut Problem| it.job_queue == waiting.job_queue && it.reason == waiting.reason && it.level() != Level::Info;
-    let Some(cause) = of_job_queues.iter_mut().find(is_cause) else { return of_job_queues.push(waiting) };
-    let wait = if waiting.count == 1 { " waits for a job of this queue." } else { " wait for jobs of this queue." };
+    let is_cause = |it: &&mut Problem| {
+        it.job_queue == waiting.job_queue
+            && it.reason == waiting.reason
+            && it.level() != Level::Info
+    };
+    let Some(cause) = of_job_queues.iter_mut().find(is_cause) else {
+        return of_job_queues.push(waiting);
+    };
+    let wait = if waiting.count == 1 {
+        " waits for a job of this queue."
+    } else {
+        " wait for jobs of this queue."
+    };
     let detail = Words::from(cause.detail.take().unwrap_or_default()).text(" ");
     cause.detail = Some(detail.words(waiting_workflows(&waiting)).text(wait).end());
     (cause.query, cause.example) = (waiting.query, waiting.example);
@@ -53,7 +67,9 @@ pub fn unreachable_app(app: &str, function_id: &str, count: u64) -> Problem {
         level: Level::Warning.into(),
         reason: Reason::AppUnreachable.into(),
         sentence: Some(say("The server cannot reach the app ").code(app).strong().text(".").end()),
-        detail: Some(say(&format!("{} {wait} as soon as it answers.", counted(count, "run"))).end()),
+        detail: Some(
+            say(&format!("{} {wait} as soon as it answers.", counted(count, "run"))).end(),
+        ),
         count,
         function_id: function_id.to_owned(),
         ..Problem::default()
@@ -63,8 +79,10 @@ pub fn unreachable_app(app: &str, function_id: &str, count: u64) -> Problem {
 /// Runs of a function that failed with an error that none had before, with the first of them. The function is the group's type.
 pub fn new_function_failure(group: &Group, (first, at): (WorkflowExecution, Timestamp)) -> Problem {
     let count = usize::try_from(group.count).unwrap_or(usize::MAX);
-    let sentence =
-        say(&format!("{} of ", counted(count, "run"))).code(&group.workflow_type).link(Target::FunctionId(group.workflow_type.clone())).strong();
+    let sentence = say(&format!("{} of ", counted(count, "run")))
+        .code(&group.workflow_type)
+        .link(Target::FunctionId(group.workflow_type.clone()))
+        .strong();
     let sentence = sentence.text(" failed with an error not seen before: ").code(&group.error);
     Problem {
         level: Level::Error.into(),

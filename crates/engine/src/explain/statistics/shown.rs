@@ -66,8 +66,10 @@ impl Point {
         self.failed = self.failed.saturating_add(other.failed);
         self.jobs_completed = self.jobs_completed.saturating_add(other.jobs_completed);
         self.jobs_failed = self.jobs_failed.saturating_add(other.jobs_failed);
-        self.function_runs_completed = self.function_runs_completed.saturating_add(other.function_runs_completed);
-        self.function_runs_failed = self.function_runs_failed.saturating_add(other.function_runs_failed);
+        self.function_runs_completed =
+            self.function_runs_completed.saturating_add(other.function_runs_completed);
+        self.function_runs_failed =
+            self.function_runs_failed.saturating_add(other.function_runs_failed);
         // Each server counts all stuck workflows of the namespace.
         self.stuck = self.stuck.max(other.stuck);
         self.waits.merge(&other.waits);

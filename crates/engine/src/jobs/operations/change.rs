@@ -14,7 +14,8 @@ impl Transaction<'_> {
     pub(super) fn check_guard(&mut self, id: &str) -> Decided<()> {
         let batch = self.batch;
         let Some(guard) = &batch.guard else { return Ok(()) };
-        let (job, snapshot) = (self.job(id)?, Cursor::read(Some(&guard.snapshot))?.unwrap_or_default());
+        let (job, snapshot) =
+            (self.job(id)?, Cursor::read(Some(&guard.snapshot))?.unwrap_or_default());
         job.expect(guard.state())?;
         let is_covered = snapshot.queue == self[job.queue].number
             && position_of(&job.stored.place, job.lock.as_ref()) <= snapshot.position;

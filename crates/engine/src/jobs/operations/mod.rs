@@ -1,4 +1,4 @@
-//! The rules of the operations that change rows. They follow those of BullMQ, unless docs/guides/jobs.md#differences says otherwise.
+//! The rules of the operations that change rows. They follow those of BullMQ, unless docs/migrate/bullmq-differences.md says otherwise.
 
 mod add;
 mod change;

@@ -23,10 +23,16 @@ impl<'r> Reader<'r> {
     pub(super) fn errors(&mut self, head: &QueueHead, list: &ListErrors) -> Read<Errors> {
         let (keys, after) = (Keys(head.number), list.after.unwrap_or(i64::MIN));
         let limit = if list.limit == 0 { LIMIT.1 } else { LIMIT.1.min(list.limit as usize) };
-        let (mut failed, mut retrying, mut removed) = (Sample::default(), Sample::default(), Vec::new());
+        let (mut failed, mut retrying, mut removed) =
+            (Sample::default(), Sample::default(), Vec::new());
         if head.counts.failed > 0 {
             let line = keys.line(JobState::Failed);
-            failed = self.sample(keys, line.clone().signed(after).done()..line.range().end, true, limit)?;
+            failed = self.sample(
+                keys,
+                line.clone().signed(after).done()..line.range().end,
+                true,
+                limit,
+            )?;
         }
         if head.retrying > 0 {
             retrying = self.sample(keys, keys.retrying().range(), false, limit)?;
@@ -78,7 +84,8 @@ fn grouped(sample: &Sample<'_>, is_meant: fn(&Job) -> bool) -> Read<Vec<ErrorGro
             last_at: at,
             ..ErrorGroup::default()
         });
-        if group.count == 0 || job.finished_at.is_none() && job.attempts_made > group.attempts_made {
+        if group.count == 0 || job.finished_at.is_none() && job.attempts_made > group.attempts_made
+        {
             (group.error, group.attempts_made) = (beginning_of(job.error()), job.attempts_made);
             group.job_id = job.id;
         }

@@ -40,7 +40,8 @@ impl Reader<'_> {
         let (jobs, _) = self.brief_jobs(keys, &numbers)?;
         let waits = |job: &Job| job.state() == JobState::WaitingChildren;
         let parents = jobs.iter().filter(|(_, job)| waits(job));
-        let ranges = parents.map(|(number, _)| keys.children_in(*number, ChildState::Pending).range());
+        let ranges =
+            parents.map(|(number, _)| keys.children_in(*number, ChildState::Pending).range());
         let ranges = Vec::from_iter(ranges);
         let mut found = match children_max.checked_div(ranges.len()) {
             Some(each) => self.query(RowQuery::of(ranges, each.max(2)))?.iter(),

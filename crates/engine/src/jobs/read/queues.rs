@@ -24,7 +24,8 @@ fn lines_of(head: &QueueHead) -> [Option<Range<Bytes>>; 3] {
 
 impl Reader<'_> {
     pub(super) fn describe(&mut self, heads: Vec<(String, QueueHead)>) -> Read<Vec<api::Queue>> {
-        let firsts = self.ends(heads.iter().flat_map(|(_, head)| lines_of(head)).collect(), false)?;
+        let firsts =
+            self.ends(heads.iter().flat_map(|(_, head)| lines_of(head)).collect(), false)?;
         let failed = heads.iter().map(|(_, head)| {
             (head.counts.failed > 0).then(|| Keys(head.number).line(JobState::Failed).range())
         });
@@ -91,7 +92,8 @@ fn of_head(head: QueueHead, has_turn: bool, now: i64) -> api::Queue {
     let window_ms = until(head.window.end, now);
     let has_groups = head.grouped > 0;
     // If no group has a turn while no job is active, the jobs wait for their groups and not for a worker.
-    let is_held = has_groups && !has_turn && head.grouped == head.ready() && head.counts.active == 0;
+    let is_held =
+        has_groups && !has_turn && head.grouped == head.ready() && head.counts.active == 0;
     api::Queue {
         exists: head.number != 0,
         limited_ms: head.window.full_for(head.settings.rate_limit, now),

@@ -17,7 +17,11 @@ const SCHEDULERS_CHUNK: usize = 5;
 const TIMES: usize = 5;
 
 impl<'r> Reader<'r> {
-    pub(super) fn schedulers(&mut self, keys: Keys, list: &api::ListSchedulers) -> Read<api::Schedulers> {
+    pub(super) fn schedulers(
+        &mut self,
+        keys: Keys,
+        list: &api::ListSchedulers,
+    ) -> Read<api::Schedulers> {
         let paging = Paging {
             reverse: list.reverse,
             skip: list.skip,
@@ -33,8 +37,9 @@ impl<'r> Reader<'r> {
             None => self.schedulers_by_time(keys, paging)?,
         };
         // The empty `next_options` of a stored scheduler only says who advances it.
-        let shown =
-            |row: &Bytes| Ok(Scheduler { next_options: None, outlook: None, ..decode(row.clone())? });
+        let shown = |row: &Bytes| {
+            Ok(Scheduler { next_options: None, outlook: None, ..decode(row.clone())? })
+        };
         let mut schedulers = rows.into_iter().map(shown).collect::<Read<Vec<_>>>()?;
         if list.with_outlook {
             self.add_outlooks(keys, &mut schedulers)?;
@@ -45,7 +50,8 @@ impl<'r> Reader<'r> {
     fn add_outlooks(&mut self, keys: Keys, schedulers: &mut [Scheduler]) -> Read<()> {
         let ids = Vec::from_iter(schedulers.iter().map(|it| last_job_id(it).unwrap_or_default()));
         let numbers = self.numbers(keys, &ids)?;
-        let time_key = |it: &Scheduler| keys.scheduler_times().signed(it.next_at()).text(&it.id).done();
+        let time_key =
+            |it: &Scheduler| keys.scheduler_times().signed(it.next_at()).text(&it.id).done();
         // A scheduler may have gone on meanwhile. So its time is read again, at the same moment as its job.
         let job_keys = numbers.iter().map(|number| keys.job(*number));
         let rows = self.values(job_keys.chain(schedulers.iter().map(time_key)))?;

@@ -136,7 +136,8 @@ impl<'r> Reader<'r> {
         let has_state = state != JobState::Unspecified;
         let snapshot = snapshot_of(head, search)?;
         // The queue of an earlier snapshot may have been obliterated.
-        let wanted = Wanted::new(search, if snapshot.queue == head.number { snapshot.position } else { 0 });
+        let wanted =
+            Wanted::new(search, if snapshot.queue == head.number { snapshot.position } else { 0 });
         let total = total_of(head, state);
         let is_all = !wanted.needs_rows() && !wanted.has_times() && wanted.id_part.is_empty();
         let mut reached = Reached::default();
@@ -146,7 +147,8 @@ impl<'r> Reader<'r> {
         } else {
             let exact = self.exact(keys, &wanted)?;
             let rest = Wanted { limit: wanted.limit - exact.len(), ..wanted };
-            reached = if has_state { self.in_line(keys, &rest)? } else { self.in_all(keys, &rest)? };
+            reached =
+                if has_state { self.in_line(keys, &rest)? } else { self.in_all(keys, &rest)? };
             reached.jobs.splice(0..0, exact);
         }
         let count = (reached.counted + reached.jobs.len()) as u64;
@@ -173,7 +175,8 @@ impl<'r> Reader<'r> {
         }
         let state = wanted.search.state();
         if state != JobState::Unspecified {
-            let key = if state == JobState::Active { keys.lock(number) } else { stored.place.clone() };
+            let key =
+                if state == JobState::Active { keys.lock(number) } else { stored.place.clone() };
             let entry = self.row::<LineEntry>(key.clone())?;
             if !entry.is_some_and(|entry| wanted.has_entry(&key, &entry)) {
                 return Ok(Vec::new());
@@ -200,7 +203,8 @@ impl<'r> Reader<'r> {
     fn in_line(&mut self, keys: Keys, wanted: &Wanted<'_>) -> Read<Reached> {
         let (search, line) = (wanted.search, wanted.line(keys));
         let only_entries = search.only_counts && !wanted.needs_rows();
-        let rows_max = if wanted.needs_rows() { LOOKED_UP } else { wanted.limit.clamp(1, LOOKED_UP) };
+        let rows_max =
+            if wanted.needs_rows() { LOOKED_UP } else { wanted.limit.clamp(1, LOOKED_UP) };
         let limit = if only_entries || !wanted.id_part.is_empty() { COUNTED } else { rows_max };
         let (cursor, reverse) = (search.cursor.as_deref(), !search.oldest_first);
         let from = if reverse { line.end.clone() } else { line.start.clone() };
@@ -216,7 +220,8 @@ impl<'r> Reader<'r> {
             }
         }
         let counted = if only_entries { std::mem::take(&mut chosen).len() } else { 0 };
-        let rows = self.job_rows(keys, &Vec::from_iter(chosen.iter().map(|at| spots[*at].number)))?;
+        let rows =
+            self.job_rows(keys, &Vec::from_iter(chosen.iter().map(|at| spots[*at].number)))?;
         spots.truncate(chosen.get(rows.len()).copied().unwrap_or(usize::MAX));
         for (at, row) in chosen.into_iter().zip(rows) {
             spots[at].row = row;
@@ -266,7 +271,12 @@ impl<'r> Reader<'r> {
     }
 
     /// Reads the large values and the locks of jobs, and keeps those whose text and state match.
-    fn matches(&mut self, keys: Keys, wanted: &Wanted<'_>, kept: Vec<(u64, StoredJob)>) -> Read<Vec<Job>> {
+    fn matches(
+        &mut self,
+        keys: Keys,
+        wanted: &Wanted<'_>,
+        kept: Vec<(u64, StoredJob)>,
+    ) -> Read<Vec<Job>> {
         let search = wanted.search;
         let numbers = Vec::from_iter(kept.iter().map(|(number, _)| *number));
         let jobs = self.with_large_values(keys, kept.into_iter().map(Some).collect())?;
@@ -298,6 +308,7 @@ fn snapshot_of(head: &QueueHead, search: &Search) -> Read<Cursor> {
     let earlier = Cursor::read(search.snapshot.as_deref().or(search.cursor.as_deref()))?;
     // The cursors of earlier releases have no snapshot.
     let earlier = earlier.filter(|it| it.queue != 0 || search.snapshot.is_some());
-    let (queue, position) = earlier.map_or((head.number, head.last_position), |it| (it.queue, it.position));
+    let (queue, position) =
+        earlier.map_or((head.number, head.last_position), |it| (it.queue, it.position));
     Ok(Cursor { queue, position, ..Cursor::default() })
 }

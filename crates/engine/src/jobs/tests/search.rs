@@ -47,7 +47,11 @@ fn each_part_of_a_filter_selects() {
     add_failed(&mut world, json!({"id": "Order-1", "name": "Mail"}), "no order 48213");
     world.pass(1000);
     let (time, large) = (world.now_ms(), "x".repeat(500));
-    add_failed(&mut world, json!({"id": "order-12", "name": "mail-all", "data": [large, "Nord"]}), "no order 99120");
+    add_failed(
+        &mut world,
+        json!({"id": "order-12", "name": "mail-all", "data": [large, "Nord"]}),
+        "no order 99120",
+    );
     world.call(r#"q add {"id": "a", "data": "M\u00fcller"}"#);
     call(&mut world, "take", json!({"token": "t"}));
     call(&mut world, "addMany", json!({"jobs": vec![json!({}); 45]}));
@@ -60,9 +64,15 @@ fn each_part_of_a_filter_selects() {
         (json!({"idPart": "ORDER"}), "order-12 Order-1"),
         (json!({"idPart": "Order-1", "limit": 1}), "Order-1 order-12"),
         (json!({"idPart": "Order-1", "state": "failed", "limit": 1}), "Order-1 order-12"),
-        (json!({"idPart": "4", "state": "waiting", "limit": 3}), "4 48 47 46 45 44 43 42 41 40 34 24 14"),
+        (
+            json!({"idPart": "4", "state": "waiting", "limit": 3}),
+            "4 48 47 46 45 44 43 42 41 40 34 24 14",
+        ),
         (json!({"name": "mail"}), "Order-1"),
-        (json!({"error": prose::fingerprint("no order 10001"), "state": "failed", "oldestFirst": true}), "Order-1 order-12"),
+        (
+            json!({"error": prose::fingerprint("no order 10001"), "state": "failed", "oldestFirst": true}),
+            "Order-1 order-12",
+        ),
         (json!({"state": "failed", "after": time}), "order-12"),
         (json!({"state": "failed", "before": time - 1}), "Order-1"),
         (json!({"before": time - 1}), "Order-1"),
@@ -70,7 +80,10 @@ fn each_part_of_a_filter_selects() {
         assert_eq!(found(&mut world, &search), expected, "{search}");
     }
     let first = call(&mut world, "search", json!({"text": "Order-1"}));
-    assert_eq!([&first["jobs"][0]["id"], &first["examined"], &first["total"]], [&json!("Order-1"), &json!(20), &json!(48)]);
+    assert_eq!(
+        [&first["jobs"][0]["id"], &first["examined"], &first["total"]],
+        [&json!("Order-1"), &json!(20), &json!(48)]
+    );
     let all = call(&mut world, "search", json!({"state": "waiting", "onlyCounts": true}));
     assert_eq!([&all["count"], &all["cursor"]], [&json!(45), &Value::Null]);
 }
@@ -85,11 +98,20 @@ fn a_snapshot_leaves_out_what_has_come_into_the_state_since() {
     add_failed(&mut world, json!({}), "no");
     let search = json!({"state": "failed", "snapshot": snapshot});
     assert_eq!(found(&mut world, &search), "3 1");
-    assert_eq!(found(&mut world, &json!({"state": "failed", "snapshot": snapshot, "idPart": "2"})), "");
+    assert_eq!(
+        found(&mut world, &json!({"state": "failed", "snapshot": snapshot, "idPart": "2"})),
+        ""
+    );
 
-    let guard = Guard { state: JobState::Failed.into(), snapshot: snapshot.as_str().unwrap().to_owned() };
-    let operations = ["1", "1", "2", "9"].map(|id| operation(&format!(r#"q retry {{"id": "{id}"}}"#)));
-    let ticket = world.submit(Batch { operations: operations.into(), guard: Some(guard), ..Batch::default() });
+    let guard =
+        Guard { state: JobState::Failed.into(), snapshot: snapshot.as_str().unwrap().to_owned() };
+    let operations =
+        ["1", "1", "2", "9"].map(|id| operation(&format!(r#"q retry {{"id": "{id}"}}"#)));
+    let ticket = world.submit(Batch {
+        operations: operations.into(),
+        guard: Some(guard),
+        ..Batch::default()
+    });
     world.settle();
     let codes = Vec::from_iter(world.answer(ticket).unwrap().iter().map(|it| it["code"].clone()));
     assert_eq!(json!(codes), json!([null, "wrong-state", "wrong-state", "job-not-found"]));
@@ -104,7 +126,9 @@ fn errors_follow_their_jobs() {
     let mut world = World::new();
     let counts = |world: &mut World| {
         let errors = call(world, "errors", json!({}));
-        let counts = |kind: &str| Vec::from_iter(errors[kind].as_array().unwrap().iter().map(|it| it["count"].clone()));
+        let counts = |kind: &str| {
+            Vec::from_iter(errors[kind].as_array().unwrap().iter().map(|it| it["count"].clone()))
+        };
         json!([counts("failed"), counts("retrying"), counts("removed")])
     };
     let dropped = json!({"keepFailed": {"count": 0}});
@@ -113,7 +137,11 @@ fn errors_follow_their_jobs() {
         add_failed(&mut world, dropped.clone(), error);
     }
     for id in ["a", "b"] {
-        add_failed(&mut world, json!({"id": id, "attempts": 2, "backoff": {"delayMs": 1000}}), "busy");
+        add_failed(
+            &mut world,
+            json!({"id": id, "attempts": 2, "backoff": {"delayMs": 1000}}),
+            "busy",
+        );
     }
     assert_eq!(counts(&mut world), json!([[2, 1], [2], [2, 1]]));
     call(&mut world, "remove", json!({"id": "a"}));
@@ -122,7 +150,8 @@ fn errors_follow_their_jobs() {
     add_failed(&mut world, dropped, "timeout");
     assert_eq!(counts(&mut world), json!([[2, 2], [], [1]]));
     assert_eq!(call(&mut world, "describe", json!({}))["retrying"], Value::Null);
-    let attempts = call(&mut world, "get", json!({"ids": ["b"]}))["jobs"][0]["failures"]["attempts"].take();
+    let attempts =
+        call(&mut world, "get", json!({"ids": ["b"]}))["jobs"][0]["failures"]["attempts"].take();
     assert_eq!([&attempts[0]["error"], &attempts[1]["error"]], [&json!("busy"), &json!("timeout")]);
 }
 
@@ -137,7 +166,8 @@ fn an_outlook_says_what_a_scheduler_will_do() {
             let id = call(&mut world, "take", json!({"token": "t"}))["jobs"][0]["id"].take();
             call(&mut world, "complete", json!({"id": id}));
         }
-        call(&mut world, "schedulers", json!({"withOutlook": true}))["schedulers"][0]["outlook"].take()
+        call(&mut world, "schedulers", json!({"withOutlook": true}))["schedulers"][0]["outlook"]
+            .take()
     };
     let limited = outlook(json!({"id": "s", "everyMs": MINUTE, "limit": 3, "job": {}}), true);
     assert_eq!(limited["nextTimes"], json!([now + MINUTE, now + 2 * MINUTE]));
@@ -145,6 +175,12 @@ fn an_outlook_says_what_a_scheduler_will_do() {
     assert_eq!(outlook(by_second, false)["nextTimes"], json!([now + 30_000, now + 90_000]));
     let other_zone = json!({"id": "s", "pattern": "0 9 * * *", "nextAt": now + MINUTE, "nextOptions": {}, "job": {}});
     assert_eq!(outlook(other_zone, false)["nextTimes"], json!([now + MINUTE]));
-    assert_eq!(outlook(json!({"id": "s", "everyMs": MINUTE, "limit": 1, "job": {}}), true)["hasEnded"], true);
-    assert_eq!(outlook(json!({"id": "s", "everyMs": MINUTE, "nextOptions": {}, "job": {}}), true)["hasStopped"], true);
+    assert_eq!(
+        outlook(json!({"id": "s", "everyMs": MINUTE, "limit": 1, "job": {}}), true)["hasEnded"],
+        true
+    );
+    assert_eq!(
+        outlook(json!({"id": "s", "everyMs": MINUTE, "nextOptions": {}, "job": {}}), true)["hasStopped"],
+        true
+    );
 }

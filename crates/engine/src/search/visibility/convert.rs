@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use filter::{
-    Column, Comparison, DEPTH_MAX, Filter, OrderBy, PART_BYTES_MAX, PARTS_MAX,
-    SearchAttributeType, VALUES_MAX, Value,
+    Column, Comparison, DEPTH_MAX, Filter, OrderBy, PART_BYTES_MAX, PARTS_MAX, SearchAttributeType,
+    VALUES_MAX, Value,
 };
 
 use super::fields::{attribute_type, resolve};

@@ -33,7 +33,8 @@ pub fn with_fixed_times(
     };
     let (mut fixed, mut copied) = (String::new(), 0);
     for (text, span) in bounds(query, is_time) {
-        let is_short_number = text.len() < DIGITS_MIN && text.bytes().all(|byte| byte.is_ascii_digit());
+        let is_short_number =
+            text.len() < DIGITS_MIN && text.bytes().all(|byte| byte.is_ascii_digit());
         if is_short_number || parse_datetime(&text).is_some() {
             continue;
         }
@@ -75,14 +76,21 @@ mod tests {
 
     fn fixed(query: &str) -> Option<String> {
         let now = Timestamp(parse_datetime("2026-03-17T12:00:00Z").unwrap());
-        with_fixed_times(query, &|name| (name == "Due").then_some(SearchAttributeType::Datetime), now)
+        with_fixed_times(
+            query,
+            &|name| (name == "Due").then_some(SearchAttributeType::Datetime),
+            now,
+        )
     }
 
     #[test]
     fn relative_times_and_plain_dates_become_fixed() {
         for (query, expected) in [
             ("StartTime > 'in the last hour'", "StartTime > '2026-03-17T11:00:00Z'"),
-            ("A = '-1h' AND `Due`<=\"-1h\" ORDER BY A", "A = '-1h' AND `Due`<='2026-03-17T11:00:00Z' ORDER BY A"),
+            (
+                "A = '-1h' AND `Due`<=\"-1h\" ORDER BY A",
+                "A = '-1h' AND `Due`<='2026-03-17T11:00:00Z' ORDER BY A",
+            ),
             (
                 "CloseTime NOT BETWEEN '2026-01-01' AND '2 hours ago' AND WorkflowId > '-1h'",
                 "CloseTime NOT BETWEEN '2026-01-01T00:00:00Z' AND '2026-03-17T10:00:00Z' AND WorkflowId > '-1h'",

@@ -61,7 +61,8 @@ fn check_size(action: &BulkAction, limits: &Limits) -> Result<(), String> {
     let WorkFilter { after, before, name, error, text, id } =
         &action.filter.clone().unwrap_or_default();
     let names = [&action.job_queue, &action.function_id, &action.from_step];
-    let mut texts = [after, before, name, error, text, id].into_iter().chain(names).chain(&action.ids);
+    let mut texts =
+        [after, before, name, error, text, id].into_iter().chain(names).chain(&action.ids);
     match texts.any(|text| text.len() > TEXT_MAX) {
         true => Err(format!("each text of an action may have at most {TEXT_MAX} bytes")),
         false => Ok(()),
@@ -70,7 +71,8 @@ fn check_size(action: &BulkAction, limits: &Limits) -> Result<(), String> {
 
 fn for_jobs(action: &mut BulkAction) -> Result<(), String> {
     let verb = verb_word(action.verb());
-    let selects_runs = !action.function_id.is_empty() || action.run_status != 0 || action.only_stuck;
+    let selects_runs =
+        !action.function_id.is_empty() || action.run_status != 0 || action.only_stuck;
     if selects_runs || !action.from_step.is_empty() {
         return Err(format!("{verb} is for jobs, so it takes no function, run status or step"));
     }
@@ -156,7 +158,8 @@ pub(super) fn in_words(action: &BulkAction) -> String {
         (false, "") => "runs of all functions".to_owned(),
         (false, id) => format!("runs of the function {id:?}"),
     };
-    let mut words = format!("{} the {} {targets}", verb_word(action.verb()), selected_states(action));
+    let mut words =
+        format!("{} the {} {targets}", verb_word(action.verb()), selected_states(action));
     let filter = action.filter.clone().unwrap_or_default();
     let parts = [
         ("from the step", &action.from_step),

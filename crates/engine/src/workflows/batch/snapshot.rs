@@ -34,7 +34,9 @@ impl Snapshot {
             && after > before
         {
             let (after, before) = (rfc3339(after), rfc3339(before));
-            return Err(Rejection::invalid(format!("no time is after {after} and before {before}")));
+            return Err(Rejection::invalid(format!(
+                "no time is after {after} and before {before}"
+            )));
         }
         Ok(Self { action: hash_of_action(action), time: now.0, after, before, ..Self::default() })
     }

@@ -1,4 +1,4 @@
-//! Makes a schedule from what the API of a Temporal server shows of it (docs/migrate/between-stores.md#from-temporal).
+//! Makes a schedule from what the API of a Temporal server shows of it (docs/migrate/from-temporal.md#import-from-a-running-server).
 
 use std::sync::Arc;
 use std::time::Duration;

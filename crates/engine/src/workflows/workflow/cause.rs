@@ -35,8 +35,12 @@ impl Cause {
         if let (Some(task), Some(problem)) = (&core.workflow_task, &core.workflow_task_problem) {
             let reason = task_problem(problem);
             // While the code fails, an activity that succeeds again does not help.
-            let comes_first = problem.failure.is_some() && state.activities.stuck().next().is_some();
-            if problem.failures(task.attempt) >= STUCK_AFTER || !helps_to_wait(reason) || comes_first {
+            let comes_first =
+                problem.failure.is_some() && state.activities.stuck().next().is_some();
+            if problem.failures(task.attempt) >= STUCK_AFTER
+                || !helps_to_wait(reason)
+                || comes_first
+            {
                 let error = problem.failure.as_deref().map(failure::group_of_code);
                 return Some(Self::new(reason, "", error));
             }

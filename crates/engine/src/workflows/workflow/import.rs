@@ -1,4 +1,4 @@
-//! Makes a run from what the API of a Temporal server shows of it (docs/migrate/between-stores.md#from-temporal).
+//! Makes a run from what the API of a Temporal server shows of it (docs/migrate/from-temporal.md#import-from-a-running-server).
 //!
 //! The journal is a copy of the history, as after a reset. One more record adds what leaves no event: the attempts of
 //! activities, and which messages have been answered.

@@ -24,7 +24,8 @@ pub fn row(state: &State, namespace: &Namespace) -> IndexRow {
     let parent = start.parent_workflow_execution.as_ref();
     let own = || ((*state.workflow_id).to_owned(), state.run_id.to_string());
     let search_attributes = search_attributes(state);
-    let cron = (!closed && !start.cron_schedule.is_empty()).then(|| (CRON.to_owned(), Value::Bool(true)));
+    let cron =
+        (!closed && !start.cron_schedule.is_empty()).then(|| (CRON.to_owned(), Value::Bool(true)));
     IndexRow {
         status: core.status as i32,
         workflow_type: core.start.workflow_type.clone(),

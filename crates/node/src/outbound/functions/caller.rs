@@ -77,7 +77,8 @@ impl Caller {
 
     /// Only one call at a time tries to reach an app that is down. The runs of the others are stuck, too, and lists must show that.
     async fn report_outage(&self, key: &ExecutionKey, offer: &FunctionOffer) {
-        if let Some(why) = self.functions.outages.why(key.namespace, &offer.app, &offer.function_id) {
+        if let Some(why) = self.functions.outages.why(key.namespace, &offer.app, &offer.function_id)
+        {
             self.executions.record(key, Input::Unreachable(offer.step_id.clone(), why)).await;
         }
     }

@@ -172,7 +172,8 @@ impl Tracker {
 
     /// An alert that an earlier version has opened keeps its id, although its error has another form today.
     fn keep_ids(&self, found: &mut [Alert]) {
-        let known = self.causes.values().filter_map(|it| Some((conditions::later_id(&it.alert)?, it)));
+        let known =
+            self.causes.values().filter_map(|it| Some((conditions::later_id(&it.alert)?, it)));
         let mut known: Vec<_> = known.collect();
         // Of several alerts that are one now, the last one in this order goes on.
         known.sort_by_key(|(_, cause)| cause.state == State::Firing);

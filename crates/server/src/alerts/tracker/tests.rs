@@ -249,7 +249,10 @@ fn an_alert_keeps_its_id_when_its_error_gets_another_form() {
     };
     let stored = "connect ECONNREFUSED 10.0.0.5:#";
     let mut world = World::new();
-    assert_eq!(counts(world.pass(3, &[Alert { id: "old".to_owned(), ..alert(stored, &[]) }])), [[1, 0, 0]]);
+    assert_eq!(
+        counts(world.pass(3, &[Alert { id: "old".to_owned(), ..alert(stored, &[]) }])),
+        [[1, 0, 0]]
+    );
     world.restart();
     assert_eq!(counts(world.pass(10, &[alert("connect ECONNREFUSED #", &[stored])])), NONE);
     assert_eq!(counts(world.pass(10, &[alert("connect ECONNREFUSED #", &[])])), NONE);

@@ -11,15 +11,23 @@ use crate::cli::table::Column::{self, Cut, Whole};
 use crate::cli::table::fields;
 use crate::cli::words::{counted, number, of_wire, rfc_3339, unless_zero};
 
-pub(in crate::cli) async fn all(session: &Session<'_>, includes_counts: bool) -> Result<Vec<Function>, String> {
+pub(in crate::cli) async fn all(
+    session: &Session<'_>,
+    includes_counts: bool,
+) -> Result<Vec<Function>, String> {
     let request = ListFunctionsRequest { namespace: session.namespace.clone(), includes_counts };
     Ok(session.call(request).await?.functions)
 }
 
 /// The function with this id. In its place, people may type the id in the code or the name, if only one function has it.
-fn meant<'f>(session: &Session<'_>, all: &'f [Function], typed: &str) -> Result<&'f Function, String> {
+fn meant<'f>(
+    session: &Session<'_>,
+    all: &'f [Function],
+    typed: &str,
+) -> Result<&'f Function, String> {
     let is_meant = |it: &&Function| {
-        let names = [it.id.clone(), it.name.clone(), it.id.replacen(&format!("{}-", it.app), "", 1)];
+        let names =
+            [it.id.clone(), it.name.clone(), it.id.replacen(&format!("{}-", it.app), "", 1)];
         names.iter().any(|name| name.to_lowercase() == typed.to_lowercase())
     };
     let exact = all.iter().find(|function| function.id == typed);
@@ -33,7 +41,9 @@ fn meant<'f>(session: &Session<'_>, all: &'f [Function], typed: &str) -> Result<
             };
             let hint = hint.unwrap_or_else(|| "steadfast function list lists all".to_owned());
             let namespace = &session.namespace;
-            Err(printable(&format!("there is no function {typed} in the namespace {namespace}; {hint}")))
+            Err(printable(&format!(
+                "there is no function {typed} in the namespace {namespace}; {hint}"
+            )))
         }
     }
 }
@@ -43,7 +53,8 @@ pub(super) async fn id_of(session: &Session<'_>, typed: &str) -> Result<String, 
     let all = all(session, false).await?;
     if all.iter().all(|function| function.id != typed) && !typed.is_empty() {
         let (namespace, function_id) = (session.namespace.clone(), typed.to_owned());
-        let request = ListFunctionRunsRequest { namespace, function_id, page_size: 1, ..Default::default() };
+        let request =
+            ListFunctionRunsRequest { namespace, function_id, page_size: 1, ..Default::default() };
         if !session.call(request).await?.runs.is_empty() {
             return Ok(typed.to_owned());
         }
@@ -54,7 +65,8 @@ pub(super) async fn id_of(session: &Session<'_>, typed: &str) -> Result<String, 
 pub(super) async fn show(session: &Session<'_>, typed: &str) -> Result<(), String> {
     let functions = all(session, true).await?;
     let it = meant(session, &functions, typed)?;
-    let counts = [it.running_count, it.stuck_count, it.completed_count, it.failed_count, it.canceled_count];
+    let counts =
+        [it.running_count, it.stuck_count, it.completed_count, it.failed_count, it.canceled_count];
     let [running, stuck, completed, failed, canceled] = counts.map(number);
     let next = it.crons.iter().filter_map(|cron| of_wire(cron.next_time)).min();
     let all = [
@@ -65,7 +77,12 @@ pub(super) async fn show(session: &Session<'_>, typed: &str) -> Result<(), Strin
         ("Next", session.time(next)),
         ("Flow control", it.flow_control.join("\n")),
         ("Now", note(it)),
-        ("Runs", format!("{running} running ({stuck} stuck), {completed} completed, {failed} failed, {canceled} canceled")),
+        (
+            "Runs",
+            format!(
+                "{running} running ({stuck} stuck), {completed} completed, {failed} failed, {canceled} canceled"
+            ),
+        ),
         ("Why", session.command("why", &[], &[("--function-id", &it.id)]).unwrap_or_default()),
     ];
     session.answer(&it.json(session), &fields(&all, session.look))

@@ -23,7 +23,10 @@ use super::session::Session;
 use crate::config::calling::Filter;
 use crate::config::function_command::{ChosenRuns, Ended, FunctionCommand};
 
-pub(super) async fn function(session: &Session<'_>, asked: &FunctionCommand) -> Result<ExitCode, String> {
+pub(super) async fn function(
+    session: &Session<'_>,
+    asked: &FunctionCommand,
+) -> Result<ExitCode, String> {
     match asked {
         FunctionCommand::List => {
             let none = "No app has registered a function. steadfast dev --app-url URL asks one.";
@@ -59,7 +62,8 @@ async fn pause(session: &Session<'_>, typed: &str, reason: &Option<String>) -> R
 async fn resume(session: &Session<'_>, typed: &str) -> Result<(), String> {
     let (namespace, id) = (session.namespace.clone(), functions::id_of(session, typed).await?);
     session.call(ResumeFunctionRequest { namespace, function_id: id.clone() }).await?;
-    session.confirm(&object! { "id": id, "isPaused": false }, &format!("Resumed the function {id}."))
+    session
+        .confirm(&object! { "id": id, "isPaused": false }, &format!("Resumed the function {id}."))
 }
 
 async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> Result<(), String> {
@@ -73,7 +77,11 @@ async fn rerun(session: &Session<'_>, run: &str, from_step: &Option<String>) -> 
     session.confirm(&object! { "id": id, "rerunOf": run }, &format!("Started the run {id}."))
 }
 
-async fn cancel(session: &Session<'_>, chosen: &ChosenRuns, only_stuck: bool) -> Result<ExitCode, String> {
+async fn cancel(
+    session: &Session<'_>,
+    chosen: &ChosenRuns,
+    only_stuck: bool,
+) -> Result<ExitCode, String> {
     let are_named = !chosen.ids.is_empty() && chosen.ids.iter().all(|id| is_run(id));
     if !are_named || only_stuck || chosen.filter != Filter::default() || chosen.many.dry_run {
         let action = BulkAction { verb: Verb::Cancel.into(), only_stuck, ..Default::default() };
@@ -112,7 +120,11 @@ async fn replay(
     act(session, chosen, action).await
 }
 
-async fn act(session: &Session<'_>, chosen: &ChosenRuns, mut action: BulkAction) -> Result<ExitCode, String> {
+async fn act(
+    session: &Session<'_>,
+    chosen: &ChosenRuns,
+    mut action: BulkAction,
+) -> Result<ExitCode, String> {
     action.filter = Some(work_filter(&chosen.filter));
     let scope = match chosen.ids.as_slice() {
         [] => "of all functions".to_owned(),

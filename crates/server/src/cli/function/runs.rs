@@ -64,13 +64,26 @@ fn status_of(run: &FunctionRun) -> String {
 }
 
 impl Item for FunctionRun {
-    const COLUMNS: &'static [Column] =
-        &[Whole("RUN"), Whole("STATUS"), Whole("TIME"), Cut("FUNCTION"), Cut("ERROR"), Cut("EVENT")];
+    const COLUMNS: &'static [Column] = &[
+        Whole("RUN"),
+        Whole("STATUS"),
+        Whole("TIME"),
+        Cut("FUNCTION"),
+        Cut("ERROR"),
+        Cut("EVENT"),
+    ];
 
     fn cells(&self, session: &Session<'_>) -> Vec<String> {
         let time = session.short_time(of_wire(self.close_time.or(self.create_time)));
         let event = format!("{} {}", self.event_name, self.event_summary).trim().to_owned();
-        vec![self.id.clone(), status_of(self), time, self.function_id.clone(), self.error.clone(), event]
+        vec![
+            self.id.clone(),
+            status_of(self),
+            time,
+            self.function_id.clone(),
+            self.error.clone(),
+            event,
+        ]
     }
 
     fn json(&self, _: &Session<'_>) -> Json {
@@ -157,11 +170,20 @@ fn steps(session: &Session<'_>, steps: &[FunctionStep]) -> String {
             step_state(step).to_owned(),
             unless_zero(step.failed_attempts),
             session.short_time(of_wire(step.end_time.or(step.begin_time))),
-            format!("{} {}", word(step.kind().as_str_name(), "KIND_"), step.target).trim().to_owned(),
+            format!("{} {}", word(step.kind().as_str_name(), "KIND_"), step.target)
+                .trim()
+                .to_owned(),
             json::in_one_line(&prose::cut(result, 1000)),
         ]
     };
-    let columns = &[Whole("STEP"), Whole("STATE"), Whole("FAILURES"), Whole("TIME"), Cut("KIND"), Cut("RESULT")];
+    let columns = &[
+        Whole("STEP"),
+        Whole("STATE"),
+        Whole("FAILURES"),
+        Whole("TIME"),
+        Cut("KIND"),
+        Cut("RESULT"),
+    ];
     match Vec::from_iter(steps.iter().map(row)) {
         rows if rows.is_empty() => String::new(),
         rows => format!("\n{}", table(columns, &rows, session.look)),

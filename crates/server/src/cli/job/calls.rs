@@ -26,7 +26,8 @@ macro_rules! read {
 pub(super) use read;
 
 fn batch(queue: &str, kinds: Vec<Kind>) -> Option<Batch> {
-    let operation = |kind| Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
+    let operation =
+        |kind| Operation { queue: queue.to_owned(), kind: Some(kind), ..Operation::default() };
     Some(Batch { operations: kinds.into_iter().map(operation).collect(), ..Batch::default() })
 }
 
@@ -42,7 +43,8 @@ pub(super) async fn read_any(
     queue: &str,
     kind: Kind,
 ) -> Result<outcome::Kind, String> {
-    let request = ReadJobsRequest { namespace: session.namespace.clone(), batch: batch(queue, vec![kind]) };
+    let request =
+        ReadJobsRequest { namespace: session.namespace.clone(), batch: batch(queue, vec![kind]) };
     unless_refused(session.call(request).await?.outcomes.pop().unwrap_or_default())
 }
 
@@ -52,7 +54,8 @@ pub(super) async fn change(
     queue: &str,
     kinds: Vec<Kind>,
 ) -> Result<Vec<Result<outcome::Kind, String>>, String> {
-    let request = ChangeJobsRequest { namespace: session.namespace.clone(), batch: batch(queue, kinds) };
+    let request =
+        ChangeJobsRequest { namespace: session.namespace.clone(), batch: batch(queue, kinds) };
     Ok(session.call(request).await?.outcomes.into_iter().map(unless_refused).collect())
 }
 
@@ -83,7 +86,10 @@ pub(super) async fn existing(session: &Session<'_>, name: &str) -> Result<Queue,
     Err(printable(&format!("there is no job queue {name} in the namespace {namespace}; {hint}")))
 }
 
-pub(super) async fn one_or_all(session: &Session<'_>, name: Option<&str>) -> Result<Vec<Queue>, String> {
+pub(super) async fn one_or_all(
+    session: &Session<'_>,
+    name: Option<&str>,
+) -> Result<Vec<Queue>, String> {
     match name {
         Some(name) => Ok(vec![existing(session, name).await?]),
         None => all_queues(session).await,

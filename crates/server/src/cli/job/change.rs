@@ -7,7 +7,9 @@ use api::jobs::OPERATIONS_MAX;
 use proto::steadfast::api::v1::BulkAction;
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::jobs::v1::operation::Kind;
-use proto::steadfast::jobs::v1::{Backoff, Get, JobId, Json, NewJob, Nothing, Remove, Retry, outcome};
+use proto::steadfast::jobs::v1::{
+    Backoff, Get, JobId, Json, NewJob, Nothing, Remove, Retry, outcome,
+};
 
 use super::calls::{change, existing, read, states_of};
 use crate::cli::data::Given;
@@ -35,7 +37,11 @@ pub(super) async fn add(session: &Session<'_>, asked: &AddJob) -> Result<(), Str
     };
     // The outcome is the same whether a job has the id or not.
     let existed = match asked.id.clone() {
-        Some(id) => !read!(session, queue, Kind::Get(Get { ids: vec![id], is_brief: true }) => Jobs).jobs.is_empty(),
+        Some(id) => {
+            !read!(session, queue, Kind::Get(Get { ids: vec![id], is_brief: true }) => Jobs)
+                .jobs
+                .is_empty()
+        }
         None => false,
     };
     let added = change(session, queue, vec![Kind::Add(job)]).await?.pop().transpose()?;
@@ -72,7 +78,9 @@ pub(super) async fn chosen(
     let mut outcomes = Vec::new();
     for ids in ids.chunks(OPERATIONS_MAX) {
         let changed = change(session, &jobs.queue, ids.iter().map(operation).collect()).await?;
-        outcomes.extend(ids.iter().zip(changed).map(|(id, it)| (id.clone(), it.and_then(|it| found(id, it)))));
+        outcomes.extend(
+            ids.iter().zip(changed).map(|(id, it)| (id.clone(), it.and_then(|it| found(id, it)))),
+        );
     }
     Report::of_named(verb, outcomes)?.print(session)
 }
@@ -106,7 +114,11 @@ pub(super) async fn matching(
     many::act(session, action, many, &format!("of the queue {queue}")).await
 }
 
-pub(super) async fn set_paused(session: &Session<'_>, queue: &str, is_paused: bool) -> Result<(), String> {
+pub(super) async fn set_paused(
+    session: &Session<'_>,
+    queue: &str,
+    is_paused: bool,
+) -> Result<(), String> {
     existing(session, queue).await?;
     let (operation, done) = match is_paused {
         true => (Kind::Pause(Nothing {}), "Paused"),

@@ -27,7 +27,8 @@ pub(super) async fn list(session: &Session<'_>, asked: &ListJobs) -> Result<(), 
     let mut listing = Listing::new(session, asked.limit);
     // With a limit, the newest of all queues and states are gathered. Without one, each page is printed at once.
     let (mut newest, mut has_more) = (Vec::new(), false);
-    for (queue, &state) in queues.iter().flat_map(|queue| states.iter().map(move |it| (queue, it))) {
+    for (queue, &state) in queues.iter().flat_map(|queue| states.iter().map(move |it| (queue, it)))
+    {
         let search = Search { state: state.into(), ..search(asked) };
         has_more |= gather(session, &queue.name, search, &mut listing, &mut newest).await?;
         if queues.len() > 1 || states.len() > 1 {

@@ -28,7 +28,8 @@ pub(super) async fn job(session: &Session<'_>, asked: &JobCommand) -> Result<Exi
             return change::matching(session, Verb::Remove, jobs, states, &[]).await;
         }
         JobCommand::Drain { jobs, delayed } => {
-            let states: &[_] = if *delayed { &[State::Waiting, State::Delayed] } else { &[State::Waiting] };
+            let states: &[_] =
+                if *delayed { &[State::Waiting, State::Delayed] } else { &[State::Waiting] };
             return change::matching(session, Verb::Remove, jobs, states, &[]).await;
         }
         JobCommand::Pause(it) => change::set_paused(session, &it.queue, true).await?,

@@ -62,7 +62,8 @@ impl Item for Queue {
 
 fn limits_of(queue: &Queue) -> Limits {
     let settings = queue.settings.as_ref();
-    let limits = settings.map(|it| Limits { concurrency: it.concurrency, rate_limit: it.rate_limit });
+    let limits =
+        settings.map(|it| Limits { concurrency: it.concurrency, rate_limit: it.rate_limit });
     limits.unwrap_or_default()
 }
 
@@ -84,7 +85,8 @@ pub(super) async fn groups(session: &Session<'_>, queue: &str) -> Result<(), Str
     let usual = usual.unwrap_or_default();
     let (mut listing, mut cursor) = (Listing::new(session, Limit { limit: Some(0) }), None);
     loop {
-        let mut page = read!(session, queue, Kind::Groups(ListGroups { id: None, cursor }) => Groups);
+        let mut page =
+            read!(session, queue, Kind::Groups(ListGroups { id: None, cursor }) => Groups);
         for group in &mut page.groups {
             let own = group.limits.get_or_insert_default();
             own.concurrency = own.concurrency.or(usual.concurrency);
@@ -99,7 +101,8 @@ pub(super) async fn groups(session: &Session<'_>, queue: &str) -> Result<(), Str
 }
 
 impl Item for Group {
-    const COLUMNS: &'static [Column] = &[Whole("GROUP"), Whole("WAITING"), Whole("ACTIVE"), Cut("NOTE")];
+    const COLUMNS: &'static [Column] =
+        &[Whole("GROUP"), Whole("WAITING"), Whole("ACTIVE"), Cut("NOTE")];
 
     fn cells(&self, _: &Session<'_>) -> Vec<String> {
         let note = note(self.paused, is_at_limit(self), self.limits.unwrap_or_default());
@@ -118,7 +121,9 @@ impl Item for Group {
 
 fn is_at_limit(group: &Group) -> bool {
     let concurrency = group.limits.and_then(|limits| limits.concurrency);
-    group.is_at_concurrency || group.limited_ms > 0 || concurrency.is_some_and(|max| group.active >= max)
+    group.is_at_concurrency
+        || group.limited_ms > 0
+        || concurrency.is_some_and(|max| group.active >= max)
 }
 
 pub(super) async fn schedulers(session: &Session<'_>, queue: Option<&str>) -> Result<(), String> {

@@ -141,7 +141,8 @@ fn read(path: &Path) -> Result<String, clap::Error> {
     if read.map_err(|error| wrong(format!("cannot be read: {error}")))? as u64 > SIZE_MAX {
         return Err(wrong("has more than 1 MiB, so it is not a configuration file".to_owned()));
     }
-    let text = prose::typed::utf8(&bytes).ok().and_then(|it| String::from_utf8(it.into_owned()).ok());
+    let text =
+        prose::typed::utf8(&bytes).ok().and_then(|it| String::from_utf8(it.into_owned()).ok());
     text.ok_or_else(|| wrong("is not text in UTF-8".to_owned()))
 }
 

@@ -25,9 +25,9 @@ use crate::pages::action::Action;
 use crate::pages::workflow::attempts;
 use crate::pages::workflow::detail::retries;
 use crate::payloads::AnyMessage;
-use crate::runbook::Runbook;
 use crate::view::View;
 use crate::words::{span, span_text, time};
+use runbooks::Runbook;
 
 /// Bytes that the page shows of each kind of data.
 const ROOM: usize = 20_000;

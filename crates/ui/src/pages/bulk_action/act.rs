@@ -123,11 +123,14 @@ impl Asked {
         let (source, states) = (self.source.clone(), self.states());
         let filter = Some(work_filter::read(view, &self.values));
         let action = BulkAction { verb: self.act.verb().into(), filter, ..BulkAction::default() };
-        let name = |prefix: &str, word: &str| format!("{prefix}{}", word.to_uppercase().replace('-', "_"));
-        let unknown = || Failure::new(Failure::INVALID_ARGUMENT, format!("there is no state {states:?}"));
+        let name =
+            |prefix: &str, word: &str| format!("{prefix}{}", word.to_uppercase().replace('-', "_"));
+        let unknown =
+            || Failure::new(Failure::INVALID_ARGUMENT, format!("there is no state {states:?}"));
         if self.act.is_about_jobs() {
             let state = |word| JobState::from_str_name(&name("JOB_STATE_", word)).map(i32::from);
-            let job_states = states.split(',').map(state).collect::<Option<_>>().ok_or_else(unknown)?;
+            let job_states =
+                states.split(',').map(state).collect::<Option<_>>().ok_or_else(unknown)?;
             return Ok(BulkAction { job_queue: source, job_states, ..action });
         }
         let only_stuck = states == "stuck";

@@ -19,7 +19,12 @@ use crate::view::View;
 
 /// The actions on jobs are among those of their queue's `/change`.
 pub(crate) fn routes() -> Routes {
-    Routes::new().form("/namespaces/{namespace}/start-bulk-action", WRITE, form_for_runs, start_for_runs)
+    Routes::new().form(
+        "/namespaces/{namespace}/start-bulk-action",
+        WRITE,
+        form_for_runs,
+        start_for_runs,
+    )
 }
 
 async fn form_for_runs(view: View, values: Values) -> Result<Response, Failure> {

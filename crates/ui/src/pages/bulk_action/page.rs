@@ -66,17 +66,29 @@ async fn until_it_ends(view: &View, id: &str) {
     let request =
         DescribeBatchOperationRequest { namespace: view.namespace.clone(), job_id: id.to_owned() };
     let mut pause = Duration::from_millis(5);
-    while view.call(request.clone()).await.is_ok_and(|it| it.state() == BatchOperationState::Running) {
+    while view
+        .call(request.clone())
+        .await
+        .is_ok_and(|it| it.state() == BatchOperationState::Running)
+    {
         sleep(pause).await;
         pause = (pause * 2).min(Duration::from_millis(200));
     }
 }
 
 /// Counts as long as the page has time. `page` is where an earlier page has stopped.
-async fn count(view: &View, action: &BulkAction, page: &str) -> Result<PreviewBulkActionResponse, Failure> {
+async fn count(
+    view: &View,
+    action: &BulkAction,
+    page: &str,
+) -> Result<PreviewBulkActionResponse, Failure> {
     let (namespace, action) = (&view.namespace, Some(action.clone()));
     let ask = |next_page_token| {
-        view.call(PreviewBulkActionRequest { namespace: namespace.clone(), action: action.clone(), next_page_token })
+        view.call(PreviewBulkActionRequest {
+            namespace: namespace.clone(),
+            action: action.clone(),
+            next_page_token,
+        })
     };
     let mut preview = ask(from_hex(page)).await?;
     while !preview.next_page_token.is_empty() && view.cost() < COST_MAX {
@@ -146,7 +158,12 @@ fn examples(view: &View, action: &BulkAction, preview: &PreviewBulkActionRespons
 }
 
 /// There is no button before the number is known. The script follows `more` by itself.
-fn counting(view: &View, action: &BulkAction, preview: &PreviewBulkActionResponse, more: &str) -> Markup {
+fn counting(
+    view: &View,
+    action: &BulkAction,
+    preview: &PreviewBulkActionResponse,
+    more: &str,
+) -> Markup {
     let (progress, noun) = (preview.progress.unwrap_or_default(), noun(action));
     html! {
         div.box.flow id="counting" {
@@ -189,7 +206,8 @@ fn confirmation(
 
 /// Links to the same filter with other states.
 fn choices(asked: &Asked, path: &str) -> Markup {
-    let names = asked.kept().into_iter().chain(work_filter::NAMES).filter(|name| *name != asked.tab());
+    let names =
+        asked.kept().into_iter().chain(work_filter::NAMES).filter(|name| *name != asked.tab());
     let others = names.fold(Values::default(), |all, name| all.with(name, asked.values.raw(name)));
     html! {
         @if asked.act.choices().len() > 1 {

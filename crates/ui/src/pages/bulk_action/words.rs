@@ -41,7 +41,9 @@ pub(super) fn effect(action: &BulkAction) -> &'static str {
     match action.verb() {
         Verb::Unspecified => "",
         Verb::Retry => "Each of them waits for a worker again, and gets one more attempt.",
-        Verb::Promote => "Each of them waits for a worker at once, also the next job of a scheduler.",
+        Verb::Promote => {
+            "Each of them waits for a worker at once, also the next job of a scheduler."
+        }
         Verb::Remove => {
             "Each of them is removed with its data and its log. Its children stay, and so does the next job of a scheduler."
         }
@@ -95,7 +97,8 @@ pub(crate) fn selection(view: &View, action: &BulkAction) -> Markup {
         (false, false) if is_about_jobs(action) => "added",
         (false, false) => "created",
     };
-    let source = |name: &str| html! { a href=(source_address(view, action)) { (name::shown(name, 200)) } };
+    let source =
+        |name: &str| html! { a href=(source_address(view, action)) { (name::shown(name, 200)) } };
     html! {
         "The " b { (states.join(" or ")) } " " (noun(action)) "s of "
         @if is_about_jobs(action) { "the queue " (source(&action.job_queue)) }

@@ -31,10 +31,12 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     };
     let is_search = !filter.text.is_empty() || !filter.id.is_empty();
     let mut progress = found.progress.unwrap_or_default();
-    progress.examined += values.parsed::<i64>("examined").unwrap_or_default().clamp(0, i64::from(u32::MAX));
+    progress.examined +=
+        values.parsed::<i64>("examined").unwrap_or_default().clamp(0, i64::from(u32::MAX));
     let older = time(found.next_before.as_ref()).map(|before| {
         let next = values.without(&["page", "examined"]).with("page", before.to_string());
-        if is_search { next.with("examined", progress.examined.to_string()) } else { next }.after(&path)
+        if is_search { next.with("examined", progress.examined.to_string()) } else { next }
+            .after(&path)
     });
     let main = html! {
         div.row {
@@ -68,8 +70,10 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
 }
 
 fn form(path: &str, typed: &Typed) -> Markup {
-    let time = |name, label, example| html! {
-        label { (label) " " input name=(name) size="14" value=(typed.get(name)) autocomplete="off" placeholder=(example); }
+    let time = |name, label, example| {
+        html! {
+            label { (label) " " input name=(name) size="14" value=(typed.get(name)) autocomplete="off" placeholder=(example); }
+        }
     };
     html! {
         form.row action=(path) {
@@ -87,18 +91,28 @@ fn form(path: &str, typed: &Typed) -> Markup {
 /// Who searches for `event.data.order == '7'` cannot know whether the sender has written a text or a number. So this finds both.
 fn with_either_type(condition: &str) -> String {
     let both = condition.split_once("==").and_then(|(field, value)| {
-        let (field, digits) = (field.trim(), value.trim().trim_matches(['\'', '"', '‘', '’', '“', '”']));
+        let (field, digits) =
+            (field.trim(), value.trim().trim_matches(['\'', '"', '‘', '’', '“', '”']));
         let is_field = field.chars().all(|it| it.is_ascii_alphanumeric() || "._".contains(it));
-        let number = digits.parse::<i64>().ok().filter(|number| is_field && number.to_string() == digits)?;
+        let number =
+            digits.parse::<i64>().ok().filter(|number| is_field && number.to_string() == digits)?;
         Some(format!("{field} == {number} || {field} == '{number}'"))
     });
     both.unwrap_or_else(|| condition.to_owned())
 }
 
-async fn find(view: &View, values: &Values, filter: &WorkFilter) -> Result<ListEventsResponse, Failure> {
+async fn find(
+    view: &View,
+    values: &Values,
+    filter: &WorkFilter,
+) -> Result<ListEventsResponse, Failure> {
     let WorkFilter { text, name, id, after, before, .. } = filter.clone();
     let is_expression = text.contains("event.") && text.contains(['=', '<', '>', '(']);
-    let (condition, contains) = if is_expression { (with_either_type(&text), String::new()) } else { (String::new(), text) };
+    let (condition, contains) = if is_expression {
+        (with_either_type(&text), String::new())
+    } else {
+        (String::new(), text)
+    };
     let mut request = ListEventsRequest {
         namespace: view.namespace.clone(),
         name,
@@ -116,7 +130,10 @@ async fn find(view: &View, values: &Values, filter: &WorkFilter) -> Result<ListE
     let mut found = found?;
     for _ in 1..SEARCHES_MAX {
         request.received_before = found.next_before;
-        if !found.events.is_empty() || !exact.is_empty() && !values.has("page") || found.next_before.is_none() {
+        if !found.events.is_empty()
+            || !exact.is_empty() && !values.has("page")
+            || found.next_before.is_none()
+        {
             break;
         }
         let Some(next) = view.in_time(view.call(request.clone())).await else { break };
@@ -137,7 +154,13 @@ async fn with_exact_id(view: &View, search: &ListEventsRequest) -> Vec<Event> {
     if id.is_empty() || !search.id_part.is_empty() {
         return Vec::new();
     }
-    let request = ListEventsRequest { id_part: id.clone(), contains: String::new(), received_before: None, page_size: 1, ..search.clone() };
+    let request = ListEventsRequest {
+        id_part: id.clone(),
+        contains: String::new(),
+        received_before: None,
+        page_size: 1,
+        ..search.clone()
+    };
     let mut events = view.call(request).await.unwrap_or_default().events;
     events.retain(|event| [&event.id, &event.own_id].iter().any(|its| its.to_lowercase() == id));
     events
@@ -166,7 +189,9 @@ mod tests {
         for typed in ["event.data.n == '7'", "event.data.n==7", "event.data.n == “7”"] {
             assert_eq!(with_either_type(typed), "event.data.n == 7 || event.data.n == '7'");
         }
-        for typed in ["event.data.n == '07'", "event.data.a > 1 && event.data.n == 7", "event.data.n == 'x'"] {
+        for typed in
+            ["event.data.n == '07'", "event.data.a > 1 && event.data.n == 7", "event.data.n == 'x'"]
+        {
             assert_eq!(with_either_type(typed), typed);
         }
     }

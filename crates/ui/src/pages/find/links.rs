@@ -8,7 +8,8 @@ use super::results::{self, address, is_counter, noun};
 use crate::component::name;
 use crate::view::View;
 
-const KINDS: [WorkKind; 4] = [WorkKind::Workflow, WorkKind::Job, WorkKind::FunctionRun, WorkKind::Event];
+const KINDS: [WorkKind; 4] =
+    [WorkKind::Workflow, WorkKind::Job, WorkKind::FunctionRun, WorkKind::Event];
 /// Each text takes a call.
 const TEXTS_MAX: usize = 12;
 const ID_MAX: usize = 1000;
@@ -16,13 +17,19 @@ const LINKS_MAX: usize = 3;
 
 /// Those of the first few texts that are exactly the id of a workflow, a job, a function run or an event, each with its links.
 /// What would make the page late is left out.
-pub(crate) async fn linked(view: &View, texts: impl IntoIterator<Item = String>) -> Vec<(String, Markup)> {
+pub(crate) async fn linked(
+    view: &View,
+    texts: impl IntoIterator<Item = String>,
+) -> Vec<(String, Markup)> {
     linked_by_keys(view, texts.into_iter().map(|text| (String::new(), text)).collect()).await
 }
 
 /// As [`linked`], for values with their keys. A number is the id of some job in most queues, so it is only taken for one if its
 /// key says so, as `jobId` does.
-pub(crate) async fn linked_by_keys(view: &View, values: Vec<(String, String)>) -> Vec<(String, Markup)> {
+pub(crate) async fn linked_by_keys(
+    view: &View,
+    values: Vec<(String, String)>,
+) -> Vec<(String, Markup)> {
     let mut asked: Vec<(String, String)> = Vec::new();
     for (key, text) in values {
         let is_new = asked.iter().all(|(_, other)| *other != text);
@@ -58,7 +65,8 @@ async fn with_id(view: &View, key: &str, text: &str) -> Vec<FoundWork> {
         kinds: KINDS.map(i32::from).into(),
         ..FindWorkRequest::default()
     };
-    let mut found = view.in_time(view.call(request)).await.and_then(Result::ok).unwrap_or_default().found;
+    let mut found =
+        view.in_time(view.call(request)).await.and_then(Result::ok).unwrap_or_default().found;
     found.retain(|work| !is_counter(work) || key.to_ascii_lowercase().contains("job"));
     found.truncate(LINKS_MAX);
     found

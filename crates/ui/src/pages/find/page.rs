@@ -17,7 +17,11 @@ use crate::view::View;
 const QUEUES_MAX: usize = 12;
 
 fn request(view: &View, text: &str) -> FindWorkRequest {
-    FindWorkRequest { namespace: view.namespace.clone(), text: text.to_owned(), ..FindWorkRequest::default() }
+    FindWorkRequest {
+        namespace: view.namespace.clone(),
+        text: text.to_owned(),
+        ..FindWorkRequest::default()
+    }
 }
 
 /// The page that a search leads to.
@@ -31,7 +35,8 @@ pub(crate) async fn destination(view: &View, text: &str) -> String {
 
 /// The page of the only thing with this id, or the list for a filter.
 async fn shortcut(view: &View, text: &str) -> Option<String> {
-    let exact = view.call(FindWorkRequest { is_exact: true, ..request(view, text) }).await.ok()?.found;
+    let exact =
+        view.call(FindWorkRequest { is_exact: true, ..request(view, text) }).await.ok()?.found;
     match &exact[..] {
         [] => looks_like_filter(text).then(|| workflows_address(view, text)),
         // Any queue counts up to a number such as 1009, which may also be that of an order.
@@ -46,11 +51,15 @@ pub(super) async fn show(view: View, values: Values) -> Result<Response, Failure
         return Ok(page(&view, "", html! {}).await);
     }
     let is_first = token.is_empty();
-    if is_first && !values.has("all") && let Some(address) = shortcut(&view, typed).await {
+    if is_first
+        && !values.has("all")
+        && let Some(address) = shortcut(&view, typed).await
+    {
         return Ok(Redirect::to(&address).into_response());
     }
     let text = unquoted(typed);
-    let answer = view.call(FindWorkRequest { next_page_token: token, ..request(&view, text) }).await;
+    let answer =
+        view.call(FindWorkRequest { next_page_token: token, ..request(&view, text) }).await;
     let answer = match answer {
         // The token is of another search, or cut.
         Err(failure) if failure.code == Failure::INVALID_ARGUMENT && !is_first => {
@@ -65,7 +74,8 @@ pub(super) async fn show(view: View, values: Values) -> Result<Response, Failure
     {
         return Ok(Redirect::to(&address(&view, only, text)).into_response());
     }
-    let (tables, queues) = tokio::join!(results::tables(&view, &answer.found, text), job_queues(&view));
+    let (tables, queues) =
+        tokio::join!(results::tables(&view, &answer.found, text), job_queues(&view));
     let content = html! {
         @if answer.found.is_empty() { (nothing(&values, &answer)) }
         (tables)
@@ -96,15 +106,23 @@ async fn page(view: &View, text: &str, content: Markup) -> Response {
         }
         (content)
     };
-    let title = if text.is_empty() { "Find".to_owned() } else { format!("Find {}", prose::cut(text, 60)) };
+    let title =
+        if text.is_empty() { "Find".to_owned() } else { format!("Find {}", prose::cut(text, 60)) };
     Page::new(Place::Find, title, main).show(view).await
 }
 
 fn nothing(values: &Values, answer: &FindWorkResponse) -> Markup {
     match (answer.next_page_token.is_empty(), values.has("more")) {
-        (false, false) => none("No id has this text so far", "The search has not reached the oldest work yet."),
-        (false, true) => none("No further id has this text so far", "The search has not reached the oldest work yet."),
-        (true, true) => none("No further id has this text", "The search has reached the oldest work."),
+        (false, false) => {
+            none("No id has this text so far", "The search has not reached the oldest work yet.")
+        }
+        (false, true) => none(
+            "No further id has this text so far",
+            "The search has not reached the oldest work yet.",
+        ),
+        (true, true) => {
+            none("No further id has this text", "The search has reached the oldest work.")
+        }
         (true, false) => none(
             "No id has this text",
             "Work that has ended is deleted after some time. Other namespaces were not searched.",
@@ -125,7 +143,12 @@ fn progress(view: &View, values: &Values, answer: &FindWorkResponse) -> Markup {
     // Each kind has got to another time, and work may have come since the search began.
     let total = if progress.total > 0 { progress.total.max(examined) } else { 0 };
     let progress = SearchProgress { examined, total, reached_time: None };
-    work_filter::progress(view, &progress, "id", Some(&*next).filter(|_| !answer.next_page_token.is_empty()))
+    work_filter::progress(
+        view,
+        &progress,
+        "id",
+        Some(&*next).filter(|_| !answer.next_page_token.is_empty()),
+    )
 }
 
 async fn job_queues(view: &View) -> Vec<String> {

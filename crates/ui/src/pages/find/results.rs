@@ -53,7 +53,9 @@ pub(super) fn address(view: &View, work: &FoundWork, text: &str) -> String {
         WorkKind::TaskQueue => view.link(["task-queues", id]),
         WorkKind::Job => view.link(["job-queues", queue, "jobs", id]),
         WorkKind::JobQueue => view.link(["job-queues", id]),
-        WorkKind::JobScheduler => Values::of([("id", id)]).after(&view.link(["job-queues", queue, "schedulers"])),
+        WorkKind::JobScheduler => {
+            Values::of([("id", id)]).after(&view.link(["job-queues", queue, "schedulers"]))
+        }
         WorkKind::Function => view.link(["functions", id]),
         WorkKind::FunctionRun => view.link(["function-runs", id]),
         WorkKind::Event => view.link(["events", id]),
@@ -82,8 +84,12 @@ pub(super) fn state(work: &FoundWork, conditions: Option<&Conditions>) -> Markup
 
 /// The status of a running workflow does not say whether it is stuck.
 pub(super) async fn conditions(view: &View, found: &[FoundWork]) -> Option<Conditions> {
-    let running = found.iter().filter(|work| work.kind() == WorkKind::Workflow && work.state == "running");
-    let runs = running.map(|work| WorkflowExecution { workflow_id: work.id.clone(), run_id: work.run_id.clone() });
+    let running =
+        found.iter().filter(|work| work.kind() == WorkKind::Workflow && work.state == "running");
+    let runs = running.map(|work| WorkflowExecution {
+        workflow_id: work.id.clone(),
+        run_id: work.run_id.clone(),
+    });
     let runs = Some(Vec::from_iter(runs)).filter(|runs| !runs.is_empty())?;
     view.in_time(Conditions::read(view, runs)).await
 }
@@ -94,7 +100,8 @@ pub(super) async fn tables(view: &View, found: &[FoundWork], text: &str) -> Mark
     let mut kinds = KINDS;
     // An exact match must not be below a hundred others. The number of a job may be one by chance.
     let is_meant = |work: &FoundWork| work.is_exact && !is_counter(work);
-    kinds.sort_by_key(|(kind, ..)| !found.iter().any(|work| work.kind() == *kind && is_meant(work)));
+    kinds
+        .sort_by_key(|(kind, ..)| !found.iter().any(|work| work.kind() == *kind && is_meant(work)));
     html! {
         @for (kind, heading, _) in kinds {
             @let rows = Vec::from_iter(found.iter().filter(|work| work.kind() == kind));

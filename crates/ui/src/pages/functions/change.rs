@@ -5,8 +5,8 @@ use std::time::Duration;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    CancelFunctionRunRequest, Cancellation, CreateCancellationRequest, Function, FunctionStep, PauseFunctionRequest,
-    RerunFunctionRequest, ResumeFunctionRequest,
+    CancelFunctionRunRequest, Cancellation, CreateCancellationRequest, Function, FunctionStep,
+    PauseFunctionRequest, RerunFunctionRequest, ResumeFunctionRequest,
 };
 
 use super::{list, run, step};
@@ -60,8 +60,12 @@ pub(super) async fn confirm_rerun(view: View, typed: Typed) -> Response {
     /// The choice has the last steps, and the one that a link has chosen.
     const CHOICES_MAX: usize = 200;
     let steps = step::all(&run::read(&view, &view.part(3)).await.unwrap_or_default());
-    let is_offered = |(number, step): &(usize, &FunctionStep)| !step.id.is_empty() && (number + CHOICES_MAX > steps.len() || step.id == typed.raw("step"));
-    let choices = (1..).zip(&steps).filter(is_offered).map(|(number, step)| (step.id.clone(), format!("Step {number}: {}", prose::cut(&step.name, 80))));
+    let is_offered = |(number, step): &(usize, &FunctionStep)| {
+        !step.id.is_empty() && (number + CHOICES_MAX > steps.len() || step.id == typed.raw("step"))
+    };
+    let choices = (1..).zip(&steps).filter(is_offered).map(|(number, step)| {
+        (step.id.clone(), format!("Step {number}: {}", prose::cut(&step.name, 80)))
+    });
     let choices = [(String::new(), "The beginning".to_owned())].into_iter().chain(choices);
     let body = html! {
         p { "A new run gets the same events. " b { "All steps from the chosen one on run again" } ", also those that have succeeded. This run stays as it is." }
@@ -73,7 +77,12 @@ pub(super) async fn confirm_rerun(view: View, typed: Typed) -> Response {
 
 pub(super) async fn rerun(view: View, mut typed: Typed) -> Response {
     let (from_step, request_id) = (typed.raw("step").to_owned(), request_id(&typed));
-    let request = RerunFunctionRequest { namespace: view.namespace.clone(), function_run_id: view.part(3), from_step, request_id };
+    let request = RerunFunctionRequest {
+        namespace: view.namespace.clone(),
+        function_run_id: view.part(3),
+        from_step,
+        request_id,
+    };
     match typed.send(&view, request, Typed::refused).await {
         Some(new) => {
             view.in_time(until_it_exists(&view, &new.function_run_id)).await;
@@ -134,7 +143,11 @@ pub(super) async fn confirm_pause(view: View, typed: Typed) -> Response {
 }
 
 pub(super) async fn pause(view: View, mut typed: Typed) -> Response {
-    let request = PauseFunctionRequest { namespace: view.namespace.clone(), function_id: view.part(3), reason: typed.get("reason").to_owned() };
+    let request = PauseFunctionRequest {
+        namespace: view.namespace.clone(),
+        function_id: view.part(3),
+        reason: typed.get("reason").to_owned(),
+    };
     match typed.send(&view, request, Typed::refused).await {
         Some(_) => Redirect::to(&view.link(["functions", &view.part(3)])).into_response(),
         None => confirm_pause(view, typed).await,
@@ -148,7 +161,8 @@ pub(super) async fn confirm_resume(view: View, typed: Typed) -> Response {
 }
 
 pub(super) async fn resume(view: View, mut typed: Typed) -> Response {
-    let request = ResumeFunctionRequest { namespace: view.namespace.clone(), function_id: view.part(3) };
+    let request =
+        ResumeFunctionRequest { namespace: view.namespace.clone(), function_id: view.part(3) };
     match typed.send(&view, request, Typed::refused).await {
         Some(_) => Redirect::to(&view.link(["functions", &view.part(3)])).into_response(),
         None => confirm_resume(view, typed).await,

@@ -57,7 +57,9 @@ impl<'d> Data<'d> {
     /// An error as the SDKs write it, with its causes. `is_open`: whether its stack trace shows at once.
     pub(super) fn error(&self, json: &str, is_open: bool) -> Markup {
         let parsed = payload::small_json(Some(&payload::json(json)));
-        let causes = std::iter::successors(Some(&parsed), |error| error.get("cause").filter(|cause| !cause.is_null()));
+        let causes = std::iter::successors(Some(&parsed), |error| {
+            error.get("cause").filter(|cause| !cause.is_null())
+        });
         html! {
             @if parsed["message"].is_string() || parsed.is_string() {
                 ul.tree { @for (index, error) in causes.take(CAUSES_MAX).enumerate() {
@@ -73,7 +75,10 @@ impl<'d> Data<'d> {
     }
 
     fn one_error(&self, error: &Value, is_open: bool) -> Markup {
-        let message = error["message"].as_str().or(error.as_str()).map_or_else(|| error.to_string(), str::to_owned);
+        let message = error["message"]
+            .as_str()
+            .or(error.as_str())
+            .map_or_else(|| error.to_string(), str::to_owned);
         let stack = error["stack"].as_str().filter(|stack| !stack.trim().is_empty());
         html! {
             @if let Some(kind) = error["name"].as_str() { b.c.is-bad { (name::shown(kind, 100)) } " " }
@@ -92,10 +97,19 @@ fn possible_ids(json: &str) -> Vec<(String, String)> {
     let (mut todo, mut found) = (vec![("id", &parsed)], Vec::new());
     while let Some((field, value)) = todo.pop() {
         match value {
-            Value::String(text) if (1..=ID_BYTES_MAX).contains(&text.len()) && !text.contains(char::is_whitespace) => found.push((field.to_owned(), text.clone())),
-            Value::Number(number) if field.to_lowercase().contains("job") => found.push((field.to_owned(), number.to_string())),
+            Value::String(text)
+                if (1..=ID_BYTES_MAX).contains(&text.len())
+                    && !text.contains(char::is_whitespace) =>
+            {
+                found.push((field.to_owned(), text.clone()))
+            }
+            Value::Number(number) if field.to_lowercase().contains("job") => {
+                found.push((field.to_owned(), number.to_string()))
+            }
             Value::Array(items) => todo.extend(items.iter().map(|item| (field, item))),
-            Value::Object(fields) => todo.extend(fields.iter().map(|(field, value)| (field.as_str(), value))),
+            Value::Object(fields) => {
+                todo.extend(fields.iter().map(|(field, value)| (field.as_str(), value)))
+            }
             _ => {}
         }
     }
@@ -104,10 +118,14 @@ fn possible_ids(json: &str) -> Vec<(String, String)> {
 
 /// Links to the workflows, jobs, runs and events whose ids are in these JSON texts, apart from `own` ones.
 pub(crate) async fn mentioned(view: &View, texts: Vec<&str>, own: &[&str]) -> Markup {
-    let mut ids = Vec::from_iter(texts.into_iter().filter(|json| json.len() <= PAGE_BYTES).flat_map(possible_ids));
+    let mut ids = Vec::from_iter(
+        texts.into_iter().filter(|json| json.len() <= PAGE_BYTES).flat_map(possible_ids),
+    );
     ids.retain(|(_, id)| !own.contains(&id.as_str()));
     // Only the first few are looked up.
-    ids.sort_by_cached_key(|(field, _)| !["id", "workflow", "job"].iter().any(|part| field.to_lowercase().contains(part)));
+    ids.sort_by_cached_key(|(field, _)| {
+        !["id", "workflow", "job"].iter().any(|part| field.to_lowercase().contains(part))
+    });
     let links = find::linked_by_keys(view, ids).await;
     html! {
         @if !links.is_empty() {
@@ -132,6 +150,11 @@ mod tests {
     fn an_error_has_its_lines_and_its_cause_as_text() {
         let error = r#"{"name":"E","message":"<b>","stack":"E: x\n  at pay","cause":{"message":"refused"}}"#;
         let shown = Data::new("/", &Values::default()).error(error, true).into_string();
-        assert!(shown.contains("E: x\n  at pay") && shown.contains("refused") && shown.contains("&lt;b&gt;"), "{shown}");
+        assert!(
+            shown.contains("E: x\n  at pay")
+                && shown.contains("refused")
+                && shown.contains("&lt;b&gt;"),
+            "{shown}"
+        );
     }
 }

@@ -2,7 +2,10 @@
 
 use axum::response::Response;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest, Function, FunctionRunStatus as Status, ListFunctionRunsRequest};
+use proto::steadfast::api::v1::{
+    Condition, ExplainExecutionRequest, Function, FunctionRunStatus as Status,
+    ListFunctionRunsRequest,
+};
 
 use super::list;
 use super::run::answer;
@@ -17,9 +20,16 @@ use crate::words::time;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let id = view.part(3);
-    let (path, selected) = (view.link(["functions", &id]), ListFunctionRunsRequest { function_id: id.clone(), ..Default::default() });
+    let (path, selected) = (
+        view.link(["functions", &id]),
+        ListFunctionRunsRequest { function_id: id.clone(), ..Default::default() },
+    );
     let about = ExplainExecutionRequest { function_id: id.clone(), ..Default::default() };
-    let (runs, all, explained) = tokio::join!(Runs::read(&view, &values, path.clone(), selected), list::read(&view), view.in_time(view.explain(about)));
+    let (runs, all, explained) = tokio::join!(
+        Runs::read(&view, &values, path.clone(), selected),
+        list::read(&view),
+        view.in_time(view.explain(about))
+    );
     let (runs, function) = (runs?, all?.functions.into_iter().find(|known| known.id == id));
     let explained = explained.flatten().filter(|why| !why.summary.starts_with("Nothing is wrong"));
     let main = html! {

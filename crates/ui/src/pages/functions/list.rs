@@ -55,8 +55,10 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
 
 fn row(view: &View, function: &Function) -> Markup {
     let path = view.link(["functions", &function.id]);
-    let alarming = |count: i64, status: &str, class: &str| html! {
-        @if count > 0 { a href={ (path) "?status=" (status) } { b.c.(class) { (number(count)) } } } @else { "0" }
+    let alarming = |count: i64, status: &str, class: &str| {
+        html! {
+            @if count > 0 { a href={ (path) "?status=" (status) } { b.c.(class) { (number(count)) } } } @else { "0" }
+        }
     };
     html! {
         tr {
@@ -80,7 +82,8 @@ fn lines(lines: &[String]) -> Markup {
 }
 
 pub(super) fn held_back(function: &Function) -> Vec<String> {
-    let HeldBack { waiting, debounced, batched, paused, .. } = function.held_back.unwrap_or_default();
+    let HeldBack { waiting, debounced, batched, paused, .. } =
+        function.held_back.unwrap_or_default();
     let all = [
         (waiting, "call", "in line"),
         (debounced, "event", "debounced"),

@@ -26,8 +26,18 @@ pub(crate) fn routes() -> Routes {
             change::confirm_cancel_all,
             change::cancel_all,
         )
-        .form("/namespaces/{namespace}/functions/{id}/pause", WRITE, change::confirm_pause, change::pause)
-        .form("/namespaces/{namespace}/functions/{id}/resume", WRITE, change::confirm_resume, change::resume)
+        .form(
+            "/namespaces/{namespace}/functions/{id}/pause",
+            WRITE,
+            change::confirm_pause,
+            change::pause,
+        )
+        .form(
+            "/namespaces/{namespace}/functions/{id}/resume",
+            WRITE,
+            change::confirm_resume,
+            change::resume,
+        )
         .page("/namespaces/{namespace}/durable-endpoints", READ, runs::of_endpoints)
         .page("/namespaces/{namespace}/function-runs", READ, runs::of_all)
         .page("/namespaces/{namespace}/function-runs/{id}", READ, run::page)

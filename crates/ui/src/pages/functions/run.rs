@@ -3,7 +3,10 @@
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
-use proto::steadfast::api::v1::{DescribeFunctionRunRequest, ExplainExecutionRequest, Explanation, FunctionRun, FunctionRunStatus};
+use proto::steadfast::api::v1::{
+    DescribeFunctionRunRequest, ExplainExecutionRequest, Explanation, FunctionRun,
+    FunctionRunStatus,
+};
 
 use super::attached;
 use super::data::{Data, mentioned, unwrapped};
@@ -13,23 +16,28 @@ use crate::api::Failure;
 use crate::component::problem::action_button;
 use crate::component::{copy, look, name, payload, st, why};
 use crate::frame::{Page, Place};
-use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{counted, time};
+use runbooks::Runbook;
 
 /// The page links to the first events, and looks for ids in the results of the last steps.
 const EVENTS_MAX: usize = 10;
 const SEARCHED_STEPS_MAX: usize = 50;
 
 pub(super) async fn read(view: &View, id: &str) -> Result<FunctionRun, Failure> {
-    let request = DescribeFunctionRunRequest { namespace: view.namespace.clone(), function_run_id: id.to_owned() };
+    let request = DescribeFunctionRunRequest {
+        namespace: view.namespace.clone(),
+        function_run_id: id.to_owned(),
+    };
     Ok(view.call(request).await?.run.unwrap_or_default())
 }
 
 /// The explanation of a function or a run, with the buttons for its next steps.
 pub(super) fn answer(view: &View, explained: &Explanation) -> Markup {
-    let buttons = explained.next_steps.iter().map(|step| html! { @if let Some(action) = &step.action { (action_button(view, action)) } });
+    let buttons = explained.next_steps.iter().map(
+        |step| html! { @if let Some(action) = &step.action { (action_button(view, action)) } },
+    );
     why(view, explained, &Vec::from_iter(buttons), Runbook::for_function(explained))
 }
 
@@ -40,13 +48,18 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let results = run.steps.iter().map(|step| (&*step.id, unwrapped(&step.result_json)));
     let parts = [(output, &*run.output_json), ("Events", &*run.events_json)];
     if values.has("download")
-        && let Some((name, json)) = parts.into_iter().chain(results).find(|(name, _)| *name == values.get("download"))
+        && let Some((name, json)) =
+            parts.into_iter().chain(results).find(|(name, _)| *name == values.get("download"))
     {
-        return Ok(payload::download(payload::json(json), &format!("{id}-{}", name.to_lowercase())));
+        return Ok(payload::download(
+            payload::json(json),
+            &format!("{id}-{}", name.to_lowercase()),
+        ));
     }
     let about = ExplainExecutionRequest { function_run_id: id.clone(), ..Default::default() };
     let (explained, mentions) = tokio::join!(view.explain(about), mentions(&view, &run));
-    let look = explained.as_ref().map_or(look_of(run.status(), run.is_stuck), |why| look(why.condition()));
+    let look =
+        explained.as_ref().map_or(look_of(run.status(), run.is_stuck), |why| look(why.condition()));
     let path = view.link(["function-runs", &id]);
     let data = Data::new(&path, &values);
     // These come first for the room on the page.
@@ -82,10 +95,20 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
 }
 
 async fn mentions(view: &View, run: &FunctionRun) -> Markup {
-    let steps = run.steps.iter().rev().filter(|step| step.kind() == Kind::Run && !step.has_failed).take(SEARCHED_STEPS_MAX);
+    let steps = run
+        .steps
+        .iter()
+        .rev()
+        .filter(|step| step.kind() == Kind::Run && !step.has_failed)
+        .take(SEARCHED_STEPS_MAX);
     let result = Some(&*run.output_json).filter(|_| run.status() == FunctionRunStatus::Completed);
-    let texts = steps.map(|step| unwrapped(&step.result_json)).chain(result).chain([&*run.events_json]).collect();
-    let own = Vec::from_iter(run.event_ids.iter().chain([&run.id, &run.event_name]).map(String::as_str));
+    let texts = steps
+        .map(|step| unwrapped(&step.result_json))
+        .chain(result)
+        .chain([&*run.events_json])
+        .collect();
+    let own =
+        Vec::from_iter(run.event_ids.iter().chain([&run.id, &run.event_name]).map(String::as_str));
     mentioned(view, texts, &own).await
 }
 
@@ -108,7 +131,11 @@ fn end(data: &Data<'_>, run: &FunctionRun) -> Markup {
 }
 
 fn facts(view: &View, run: &FunctionRun) -> Markup {
-    let moments = [("Created", &run.create_time), ("First called", &run.start_time), ("Ended", &run.close_time)];
+    let moments = [
+        ("Created", &run.create_time),
+        ("First called", &run.start_time),
+        ("Ended", &run.close_time),
+    ];
     html! {
         p.soft {
             @for (what, moment) in moments {

@@ -2,7 +2,10 @@
 
 use axum::response::Response;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::{Condition, Function, FunctionRun, FunctionRunStatus as Status, ListFunctionRunsRequest, ListFunctionRunsResponse, WorkFilter};
+use proto::steadfast::api::v1::{
+    Condition, Function, FunctionRun, FunctionRunStatus as Status, ListFunctionRunsRequest,
+    ListFunctionRunsResponse, WorkFilter,
+};
 
 use super::list;
 use crate::api::Failure;
@@ -17,8 +20,13 @@ use crate::words::{number, span_between, time};
 
 const ROWS: i32 = 50;
 /// The status of each tab, and whether it has only the runs that are stuck.
-const TABS: [(Status, bool); 5] =
-    [(Status::Running, false), (Status::Running, true), (Status::Failed, false), (Status::Canceled, false), (Status::Completed, false)];
+const TABS: [(Status, bool); 5] = [
+    (Status::Running, false),
+    (Status::Running, true),
+    (Status::Failed, false),
+    (Status::Canceled, false),
+    (Status::Completed, false),
+];
 
 /// A list does not know whether an open run runs or waits.
 pub(crate) fn look_of(status: Status, is_stuck: bool) -> Look {
@@ -43,15 +51,24 @@ pub(super) struct Runs<'r> {
 
 impl<'r> Runs<'r> {
     /// `selected` has the function, or asks for the endpoints.
-    pub(super) async fn read(view: &'r View, values: &'r Values, path: String, selected: ListFunctionRunsRequest) -> Result<Self, Failure> {
+    pub(super) async fn read(
+        view: &'r View,
+        values: &'r Values,
+        path: String,
+        selected: ListFunctionRunsRequest,
+    ) -> Result<Self, Failure> {
         let asked = match values.get("status").to_lowercase().as_str() {
             "running" => "open".to_owned(),
             "cancelled" => "canceled".to_owned(),
             other => other.to_owned(),
         };
-        let tab = TABS.into_iter().find(|(status, is_stuck)| look_of(*status, *is_stuck).word.eq_ignore_ascii_case(&asked));
-        let ((status, only_stuck), filter) = (tab.unwrap_or_default(), work_filter::read(view, values));
-        let (is_filtered, has_names) = (filter != WorkFilter::default(), selected.function_id.is_empty());
+        let tab = TABS.into_iter().find(|(status, is_stuck)| {
+            look_of(*status, *is_stuck).word.eq_ignore_ascii_case(&asked)
+        });
+        let ((status, only_stuck), filter) =
+            (tab.unwrap_or_default(), work_filter::read(view, values));
+        let (is_filtered, has_names) =
+            (filter != WorkFilter::default(), selected.function_id.is_empty());
         let request = ListFunctionRunsRequest {
             namespace: view.namespace.clone(),
             status: status.into(),
@@ -62,14 +79,31 @@ impl<'r> Runs<'r> {
             ..selected
         };
         // The form shows the mistake.
-        let found = if work_filter::is_readable(view, values) { view.call(request).await? } else { ListFunctionRunsResponse::default() };
+        let found = if work_filter::is_readable(view, values) {
+            view.call(request).await?
+        } else {
+            ListFunctionRunsResponse::default()
+        };
         Ok(Self { view, values, path, tab, is_filtered, has_names, found })
     }
 
     /// The tabs have the counts of these functions, unless a filter makes the lists shorter.
     pub(super) fn tabs(&self, functions: &[Function]) -> Markup {
-        let counts = |it: &Function| [it.running_count, it.stuck_count, it.failed_count, it.canceled_count, it.completed_count];
-        let to = |word: &str| self.values.without(&["status", "page", "examined"]).with("status", word).after(&self.path);
+        let counts = |it: &Function| {
+            [
+                it.running_count,
+                it.stuck_count,
+                it.failed_count,
+                it.canceled_count,
+                it.completed_count,
+            ]
+        };
+        let to = |word: &str| {
+            self.values
+                .without(&["status", "page", "examined"])
+                .with("status", word)
+                .after(&self.path)
+        };
         html! {
             nav.tabs id="tabs" data-live aria-label="Status" {
                 a href=(to("")) aria-current=[self.tab.is_none().then_some("page")] { "All" }
@@ -92,12 +126,15 @@ impl<'r> Runs<'r> {
     pub(super) fn table(&self) -> Markup {
         let Self { view, values, found, .. } = self;
         let mut progress = found.progress.unwrap_or_default();
-        progress.examined += values.parsed::<i64>("examined").unwrap_or_default().clamp(0, i64::from(u32::MAX));
+        progress.examined +=
+            values.parsed::<i64>("examined").unwrap_or_default().clamp(0, i64::from(u32::MAX));
         let is_cut = !found.next_page_token.is_empty();
         // Also to find a few runs among very many may take several calls.
         let is_search = self.is_filtered || is_cut && found.runs.len() < ROWS as usize;
-        let next = values.without(&["page", "examined"]).with("page", to_hex(&found.next_page_token));
-        let next = if is_search { next.with("examined", progress.examined.to_string()) } else { next };
+        let next =
+            values.without(&["page", "examined"]).with("page", to_hex(&found.next_page_token));
+        let next =
+            if is_search { next.with("examined", progress.examined.to_string()) } else { next };
         let more = is_cut.then(|| next.after(&self.path));
         html! {
             div.flow id="runs" data-live[!is_search] {
@@ -121,13 +158,17 @@ impl<'r> Runs<'r> {
     fn nothing(&self) -> Markup {
         match self.is_filtered {
             true => none("No run matches", html! { a href=(self.path) { "Show all runs" } }),
-            false => none("No such runs", "The server keeps a run that has ended for as long as the namespace says."),
+            false => none(
+                "No such runs",
+                "The server keeps a run that has ended for as long as the namespace says.",
+            ),
         }
     }
 }
 
 fn row(view: &View, run: &FunctionRun, has_name: bool) -> Markup {
-    let (look, created) = (look_of(run.status(), run.is_stuck), time(run.create_time.as_ref()).unwrap_or(view.now));
+    let (look, created) =
+        (look_of(run.status(), run.is_stuck), time(run.create_time.as_ref()).unwrap_or(view.now));
     html! {
         tr {
             td { (st(&look, look.word)) }
@@ -166,12 +207,19 @@ async fn page(title: &str, runs: Runs<'_>, functions: &[Function]) -> Response {
 }
 
 pub(super) async fn of_all(view: View, values: Values) -> Result<Response, Failure> {
-    let runs = Runs::read(&view, &values, view.link(["function-runs"]), ListFunctionRunsRequest::default()).await?;
+    let runs = Runs::read(
+        &view,
+        &values,
+        view.link(["function-runs"]),
+        ListFunctionRunsRequest::default(),
+    )
+    .await?;
     Ok(page("Runs of all functions", runs, &list::read(&view).await?.functions).await)
 }
 
 pub(super) async fn of_endpoints(view: View, values: Values) -> Result<Response, Failure> {
-    let selected = ListFunctionRunsRequest { only_endpoints: true, ..ListFunctionRunsRequest::default() };
+    let selected =
+        ListFunctionRunsRequest { only_endpoints: true, ..ListFunctionRunsRequest::default() };
     let runs = Runs::read(&view, &values, view.link(["durable-endpoints"]), selected).await?;
     Ok(page("Durable endpoints", runs, &[]).await)
 }

@@ -21,15 +21,26 @@ pub(super) fn all(run: &FunctionRun) -> Vec<FunctionStep> {
     let mut further: Vec<FunctionStep> = Vec::new();
     for attempt in &run.attempts {
         if further.last().is_none_or(|step| step.id != attempt.step_id) {
-            let name = if attempt.step_id.is_empty() { "Function code" } else { &attempt.step_name };
+            let name =
+                if attempt.step_id.is_empty() { "Function code" } else { &attempt.step_name };
             let (id, name) = (attempt.step_id.clone(), name.to_owned());
-            further.push(FunctionStep { id, name, kind: Kind::Run.into(), begin_time: attempt.begin_time, ..FunctionStep::default() });
+            further.push(FunctionStep {
+                id,
+                name,
+                kind: Kind::Run.into(),
+                begin_time: attempt.begin_time,
+                ..FunctionStep::default()
+            });
         }
         let Some(step) = further.last_mut() else { continue };
         // Its attempts are over if the run has got further since.
-        let is_over = run.steps.iter().any(|later| time(later.begin_time.as_ref()) >= time(attempt.end_time.as_ref()));
+        let is_over = run
+            .steps
+            .iter()
+            .any(|later| time(later.begin_time.as_ref()) >= time(attempt.end_time.as_ref()));
         step.has_failed = attempt.retry_time.is_none();
-        step.end_time = attempt.end_time.filter(|_| step.has_failed || is_over || run.error.is_empty());
+        step.end_time =
+            attempt.end_time.filter(|_| step.has_failed || is_over || run.error.is_empty());
         step.failed_attempts = attempt.attempt;
         step.attempts.push(attempt.clone());
     }
@@ -41,7 +52,12 @@ pub(super) fn condition(run: &FunctionRun, step: &FunctionStep) -> Condition {
         _ if step.has_failed => Condition::Failed,
         _ if step.end_time.is_some() => Condition::Completed,
         _ if run.close_time.is_some() => Condition::Canceled,
-        _ if run.is_stuck && (step.failed_attempts >= STUCK_AFTER || step.id == run.awaited_step_id && !step.id.is_empty()) => Condition::Stuck,
+        _ if run.is_stuck
+            && (step.failed_attempts >= STUCK_AFTER
+                || step.id == run.awaited_step_id && !step.id.is_empty()) =>
+        {
+            Condition::Stuck
+        }
         _ if step.failed_attempts > 0 => Condition::Retrying,
         Kind::Run | Kind::Fetch => Condition::Running,
         _ => Condition::Waiting,
@@ -50,16 +66,23 @@ pub(super) fn condition(run: &FunctionRun, step: &FunctionStep) -> Condition {
 
 /// When the next attempt of a step that fails is due.
 pub(super) fn next_attempt(run: &FunctionRun, step: &FunctionStep) -> Option<Timestamp> {
-    time(step.attempts.last()?.retry_time.as_ref()).filter(|_| step.end_time.is_none() && run.close_time.is_none())
+    time(step.attempts.last()?.retry_time.as_ref())
+        .filter(|_| step.end_time.is_none() && run.close_time.is_none())
 }
 
 pub(super) fn anchor(step: &FunctionStep) -> String {
     format!("step-{}", step.id)
 }
 
-pub(super) fn detail(view: &View, data: &Data<'_>, run: &FunctionRun, step: &FunctionStep) -> Markup {
+pub(super) fn detail(
+    view: &View,
+    data: &Data<'_>,
+    run: &FunctionRun,
+    step: &FunctionStep,
+) -> Markup {
     let is_open = step.end_time.is_none() && run.close_time.is_none();
-    let rerun = Values::of([("step", &*step.id)]).after(&view.link(["function-runs", &run.id, "rerun"]));
+    let rerun =
+        Values::of([("step", &*step.id)]).after(&view.link(["function-runs", &run.id, "rerun"]));
     let result = unwrapped(&step.result_json);
     html! {
         p {
@@ -85,11 +108,17 @@ pub(super) fn detail(view: &View, data: &Data<'_>, run: &FunctionRun, step: &Fun
 fn purpose(view: &View, step: &FunctionStep) -> Markup {
     let (verb, link) = match step.kind() {
         Kind::Unspecified | Kind::Run | Kind::Sleep => return html! {},
-        Kind::WaitForEvent if step.source_id.is_empty() => ("Waits for", Values::of([("name", &*step.target)]).after(&view.link(["events"]))),
+        Kind::WaitForEvent if step.source_id.is_empty() => {
+            ("Waits for", Values::of([("name", &*step.target)]).after(&view.link(["events"])))
+        }
         Kind::WaitForEvent => ("Has got", view.link(["events", &step.source_id])),
         Kind::WaitForSignal => ("Waits for the signal", String::new()),
-        Kind::Invoke if !step.source_id.is_empty() => ("Invokes", view.link(["function-runs", &step.source_id])),
-        Kind::Invoke if !step.event_id.is_empty() => ("Invokes", view.link(["events", &step.event_id])),
+        Kind::Invoke if !step.source_id.is_empty() => {
+            ("Invokes", view.link(["function-runs", &step.source_id]))
+        }
+        Kind::Invoke if !step.event_id.is_empty() => {
+            ("Invokes", view.link(["events", &step.event_id]))
+        }
         Kind::Invoke => ("Invokes", view.link(["functions", &step.target])),
         Kind::Fetch => ("Fetches from", String::new()),
     };
@@ -102,7 +131,10 @@ fn purpose(view: &View, step: &FunctionStep) -> Markup {
 
 /// Attempts in a row with the same error are one line.
 fn attempts(view: &View, data: &Data<'_>, step: &FunctionStep, next: Option<Timestamp>) -> Markup {
-    let lines = Vec::from_iter(step.attempts.chunk_by(|one, next| one.error_json == next.error_json && one.attempt < next.attempt));
+    let lines = Vec::from_iter(
+        step.attempts
+            .chunk_by(|one, next| one.error_json == next.error_json && one.attempt < next.attempt),
+    );
     let began = |attempt: &FunctionAttempt| time(attempt.begin_time.as_ref());
     html! {
         table.cards {

@@ -37,14 +37,25 @@ impl Timeline<'_> {
         let all = step::all(self.run);
         let end = self.values.parsed::<usize>("until").unwrap_or(usize::MAX).min(all.len());
         let (first, to_scale) = (end.saturating_sub(STEPS_MAX), self.values.raw("scale") == "true");
-        let (steps, change) = (&all[first..end], |name, value: &str| self.values.changed(&[(name, value), ("whole", "")], "steps"));
+        let (steps, change) = (&all[first..end], |name, value: &str| {
+            self.values.changed(&[(name, value), ("whole", "")], "steps")
+        });
         if steps.is_empty() {
             return html! {};
         }
-        let axis = Axis::new(self.moments(steps, (first == 0, end == all.len())), self.end(), to_scale);
+        let axis =
+            Axis::new(self.moments(steps, (first == 0, end == all.len())), self.end(), to_scale);
         // The step that needs attention is open from the start.
-        let asks = |step: &&FunctionStep| matches!(condition(self.run, step), Condition::Stuck | Condition::Retrying | Condition::Failed);
-        let opened = steps.iter().find(|step| !step.id.is_empty() && step.id == self.values.raw("whole")).or(steps.iter().rev().find(asks));
+        let asks = |step: &&FunctionStep| {
+            matches!(
+                condition(self.run, step),
+                Condition::Stuck | Condition::Retrying | Condition::Failed
+            )
+        };
+        let opened = steps
+            .iter()
+            .find(|step| !step.id.is_empty() && step.id == self.values.raw("whole"))
+            .or(steps.iter().rev().find(asks));
         html! {
             h2 id="steps" { "Steps" @if steps.len() < all.len() { " " span.soft { (number(first as i64 + 1)) " to " (number(end as i64)) " of " (number(all.len() as i64)) } } }
             div.tl tabindex="0" role="group" aria-label="Steps on a time axis" {
@@ -64,13 +75,27 @@ impl Timeline<'_> {
     }
 
     /// What the axis must have room for. It has the ends of the run if the page has its first and its last step.
-    fn moments(&self, steps: &[FunctionStep], (has_first, has_last): (bool, bool)) -> Vec<Timestamp> {
-        let of_run = [time(self.run.create_time.as_ref()).filter(|_| has_first), has_last.then(|| self.end())];
+    fn moments(
+        &self,
+        steps: &[FunctionStep],
+        (has_first, has_last): (bool, bool),
+    ) -> Vec<Timestamp> {
+        let of_run = [
+            time(self.run.create_time.as_ref()).filter(|_| has_first),
+            has_last.then(|| self.end()),
+        ];
         let mut moments = Vec::from_iter(of_run.into_iter().flatten());
         for step in steps {
-            let due = step.due_time.filter(|_| step.end_time.is_none() && self.run.close_time.is_none());
-            let attempts = step.attempts.iter().flat_map(|attempt| [attempt.begin_time, attempt.end_time]);
-            moments.extend([step.begin_time, step.end_time, due].into_iter().chain(attempts).filter_map(|at| time(at.as_ref())));
+            let due =
+                step.due_time.filter(|_| step.end_time.is_none() && self.run.close_time.is_none());
+            let attempts =
+                step.attempts.iter().flat_map(|attempt| [attempt.begin_time, attempt.end_time]);
+            moments.extend(
+                [step.begin_time, step.end_time, due]
+                    .into_iter()
+                    .chain(attempts)
+                    .filter_map(|at| time(at.as_ref())),
+            );
             moments.extend(next_attempt(self.run, step));
         }
         moments
@@ -78,7 +103,11 @@ impl Timeline<'_> {
 
     fn grid(&self, axis: &Axis, has_end: bool) -> Markup {
         let ended = if self.run.close_time.is_some() { "ended " } else { "" };
-        let labels = axis.labels(&self.view.zone, self.end(), format!("{ended}{}", self.view.when(self.end())));
+        let labels = axis.labels(
+            &self.view.zone,
+            self.end(),
+            format!("{ended}{}", self.view.when(self.end())),
+        );
         html! {
             svg.tl-grid aria-hidden="true" {
                 @for fold in axis.folds() { rect.fold x=(percent(fold.x)) width=(percent(fold.width)) height="100%" {} }
@@ -96,7 +125,12 @@ impl Timeline<'_> {
     fn row(&self, axis: &Axis, step: &FunctionStep, is_opened: bool) -> Markup {
         let condition = condition(self.run, step);
         // A row has a colour only if somebody should look at it.
-        let class = if matches!(condition, Condition::Retrying | Condition::Stuck | Condition::Failed) { look(condition).class } else { "" };
+        let class =
+            if matches!(condition, Condition::Retrying | Condition::Stuck | Condition::Failed) {
+                look(condition).class
+            } else {
+                ""
+            };
         let kind = match step.kind() {
             _ if step.id.is_empty() => "k-code",
             Kind::Unspecified | Kind::Run | Kind::Fetch => "k-act",
@@ -104,7 +138,11 @@ impl Timeline<'_> {
             Kind::WaitForEvent | Kind::WaitForSignal => "k-signal",
             Kind::Invoke => "k-child",
         };
-        let result = if step.has_failed || step.kind() == Kind::Sleep { "" } else { unwrapped(&step.result_json) };
+        let result = if step.has_failed || step.kind() == Kind::Sleep {
+            ""
+        } else {
+            unwrapped(&step.result_json)
+        };
         let hint = if step.target.is_empty() { result } else { &step.target };
         html! {
             details.step id=(anchor(step)) open[is_opened] {
@@ -139,11 +177,18 @@ impl Timeline<'_> {
 
     fn track(&self, axis: &Axis, step: &FunctionStep, condition: Condition) -> Markup {
         let at = |wire: &Option<proto::Timestamp>| time(wire.as_ref()).map(|time| axis.x(time));
-        let (from, to) = (at(&step.begin_time).unwrap_or_default(), at(&step.end_time).unwrap_or(axis.x(self.end())));
-        let due = time(step.due_time.as_ref()).filter(|_| step.end_time.is_none() && self.run.close_time.is_none());
+        let (from, to) = (
+            at(&step.begin_time).unwrap_or_default(),
+            at(&step.end_time).unwrap_or(axis.x(self.end())),
+        );
+        let due = time(step.due_time.as_ref())
+            .filter(|_| step.end_time.is_none() && self.run.close_time.is_none());
         let (look, next) = (look(condition), next_attempt(self.run, step));
         // Its last attempt began when that was due, or later.
-        let last_began = step.attempts.last().map_or(Some(from), |last| at(&last.retry_time).map(|retry| retry.max(from)));
+        let last_began = step
+            .attempts
+            .last()
+            .map_or(Some(from), |last| at(&last.retry_time).map(|retry| retry.max(from)));
         html! {
             @for attempt in &step.attempts {
                 @let (began, failed) = (at(&attempt.begin_time).unwrap_or(from), at(&attempt.end_time).unwrap_or(from));
@@ -174,7 +219,10 @@ fn key() -> Markup {
         ("waits", html! { rect.is-off.o x="2" y="3" width="22" height="8" {} }),
         ("attempt failed", key_mark("is-bad", CROSS, "x")),
         ("backoff", html! { line.gap.is-off x1="0" x2="28" y1="7" y2="7" {} }),
-        ("next attempt", html! { svg x="14" y="7" overflow="visible" class="is-warn" { circle.o r="4" {} } }),
+        (
+            "next attempt",
+            html! { svg x="14" y="7" overflow="visible" class="is-warn" { circle.o r="4" {} } },
+        ),
         ("sleep ends, or timeout", key_mark("is-off", HOURGLASS, "")),
     ];
     html! { @for (name, shape) in entries { span { svg.track aria-hidden="true" { (shape) } (name) } } }

@@ -25,18 +25,22 @@ fn failures_of(job: &Job) -> Vec<FailedAttempt> {
     };
     match &job.failures {
         Some(failures) => failures.attempts.clone(),
-        None => Vec::from_iter((job.state() == JobState::Failed && job.started_at.is_some()).then(last)),
+        None => {
+            Vec::from_iter((job.state() == JobState::Failed && job.started_at.is_some()).then(last))
+        }
     }
 }
 
 /// The latest attempt comes first.
 pub(super) fn attempts(view: &View, job: &Job) -> Markup {
-    let present = job.started_at.filter(|_| matches!(job.state(), JobState::Active | JobState::Completed));
+    let present =
+        job.started_at.filter(|_| matches!(job.state(), JobState::Active | JobState::Completed));
     // The worker sends a stack trace for each attempt that has failed, and none for one that has stalled.
     let mut traces = job.stack_traces.iter().rev().map(String::as_str);
     let mut rows = Vec::new();
     for (index, failure) in failures_of(job).iter().rev().enumerate() {
-        let whole = job.error.as_deref().filter(|error| index == 0 && error.len() > failure.error().len());
+        let whole =
+            job.error.as_deref().filter(|error| index == 0 && error.len() > failure.error().len());
         let trace = failure.error.as_ref().and_then(|_| traces.next().or(whole));
         rows.push(failed(view, failure, trace, index == 0));
     }
@@ -57,7 +61,13 @@ pub(super) fn attempts(view: &View, job: &Job) -> Markup {
     }
 }
 
-fn line(view: &View, (number, state): (u32, Markup), started: i64, took: Markup, worker: Option<&String>) -> Markup {
+fn line(
+    view: &View,
+    (number, state): (u32, Markup),
+    started: i64,
+    took: Markup,
+    worker: Option<&String>,
+) -> Markup {
     html! {
         p.row {
             b { "Attempt " (number.max(1)) } (state)
@@ -68,8 +78,14 @@ fn line(view: &View, (number, state): (u32, Markup), started: i64, took: Markup,
 
 fn latest(view: &View, job: &Job, started: i64) -> Markup {
     let (state, took) = match job.finished_at {
-        Some(end) => (st(&look(Condition::Completed), "Completed"), html! { (span_between(moment(started), moment(end))) }),
-        None => (st(&look(Condition::Running), "Active"), html! { "for " (since(view, moment(started))) }),
+        Some(end) => (
+            st(&look(Condition::Completed), "Completed"),
+            html! { (span_between(moment(started), moment(end))) },
+        ),
+        None => (
+            st(&look(Condition::Running), "Active"),
+            html! { "for " (since(view, moment(started))) },
+        ),
     };
     line(view, (job.attempts_started, state), started, took, job.worker.as_ref())
 }
@@ -91,7 +107,9 @@ fn failed(view: &View, failure: &FailedAttempt, trace: Option<&str>, is_last: bo
 
 /// The frames of libraries and of the runtime are faint, so that those of the user's code stand out.
 fn stack_trace(trace: &str, is_open: bool) -> Markup {
-    let is_foreign = |line: &str| ["node_modules", "node:internal", "site-packages"].iter().any(|sign| line.contains(sign));
+    let is_foreign = |line: &str| {
+        ["node_modules", "node:internal", "site-packages"].iter().any(|sign| line.contains(sign))
+    };
     html! {
         details open[is_open] {
             summary.soft { "Stack trace" }

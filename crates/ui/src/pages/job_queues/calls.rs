@@ -63,7 +63,11 @@ fn unless_refused(outcome: Option<outcome::Kind>) -> Result<outcome::Kind, Failu
     }
 }
 
-pub(super) async fn read_any(view: &View, queue: &str, kind: Kind) -> Result<outcome::Kind, Failure> {
+pub(super) async fn read_any(
+    view: &View,
+    queue: &str,
+    kind: Kind,
+) -> Result<outcome::Kind, Failure> {
     let request =
         ReadJobsRequest { namespace: view.namespace.clone(), batch: batch(queue, "", vec![kind]) };
     unless_refused(view.call(request).await?.outcomes.pop().and_then(|outcome| outcome.kind))
@@ -96,8 +100,10 @@ pub(super) async fn change(
     session: &str,
     kinds: Vec<Kind>,
 ) -> Result<Vec<Result<outcome::Kind, Failure>>, Failure> {
-    let request =
-        ChangeJobsRequest { namespace: view.namespace.clone(), batch: batch(&queue_name(view), session, kinds) };
+    let request = ChangeJobsRequest {
+        namespace: view.namespace.clone(),
+        batch: batch(&queue_name(view), session, kinds),
+    };
     Ok(view
         .call(request)
         .await?

@@ -136,7 +136,8 @@ async fn confirmation(view: &View, change: Change, typed: &Typed) -> Response {
     let ((_, verb, effect), back) = (change.words(), change.back(view, typed));
     let (count, queue) = (typed.all("id").count() as i64, queue_name(view));
     let is_of_many = change.is_of_jobs() && count > 1;
-    let button = if is_of_many { format!("{verb} {}", counted(count, "job")) } else { verb.to_owned() };
+    let button =
+        if is_of_many { format!("{verb} {}", counted(count, "job")) } else { verb.to_owned() };
     let main = html! {
         h1 {
             (verb) ": "
@@ -188,26 +189,34 @@ async fn carry_out(view: &View, change: Change, typed: &mut Typed) -> Result<(),
     let id = typed.raw(change.parameter()).to_owned();
     let operation = match change {
         Change::Retry => {
-            return change_jobs(view, typed, |id| Kind::Retry(Retry { id, ..Retry::default() })).await;
+            return change_jobs(view, typed, |id| Kind::Retry(Retry { id, ..Retry::default() }))
+                .await;
         }
         Change::Promote => return change_jobs(view, typed, |id| Kind::Promote(JobId { id })).await,
         Change::Remove => {
             let remove = |id| Kind::Remove(Remove { id, keep_children: false, in_steps: true });
             return change_jobs(view, typed, remove).await;
         }
-        Change::EditData => match prose::typed::json(typed.get("data")).map(|text| text.into_owned()) {
-            Ok(text) => Kind::ChangeData(ChangeData { id, data: Some(Json { text }) }),
-            Err(mistake) => {
-                typed.wrong("data", mistake.to_string());
-                return Ok(());
+        Change::EditData => {
+            match prose::typed::json(typed.get("data")).map(|text| text.into_owned()) {
+                Ok(text) => Kind::ChangeData(ChangeData { id, data: Some(Json { text }) }),
+                Err(mistake) => {
+                    typed.wrong("data", mistake.to_string());
+                    return Ok(());
+                }
             }
-        },
+        }
         Change::RemoveScheduler => Kind::RemoveScheduler(SchedulerId { id }),
         Change::PauseGroup | Change::ResumeGroup => {
             // The operation replaces all settings of the group.
             let list = ListGroups { id: Some(id.clone()), ..ListGroups::default() };
-            let limits = read!(view, Kind::Groups(list) => Groups).groups.pop().and_then(|it| it.limits);
-            Kind::ConfigureGroup(ConfigureGroup { id, limits, paused: change == Change::PauseGroup })
+            let limits =
+                read!(view, Kind::Groups(list) => Groups).groups.pop().and_then(|it| it.limits);
+            Kind::ConfigureGroup(ConfigureGroup {
+                id,
+                limits,
+                paused: change == Change::PauseGroup,
+            })
         }
         Change::Pause => Kind::Pause(Nothing {}),
         Change::Resume => Kind::Resume(Nothing {}),
@@ -220,7 +229,11 @@ async fn carry_out(view: &View, change: Change, typed: &mut Typed) -> Result<(),
     }
 }
 
-async fn change_jobs(view: &View, typed: &Typed, operation: fn(String) -> Kind) -> Result<(), Failure> {
+async fn change_jobs(
+    view: &View,
+    typed: &Typed,
+    operation: fn(String) -> Kind,
+) -> Result<(), Failure> {
     let operations = typed.all("id").map(str::to_owned).map(operation).collect();
     let mut outcomes = calls::change(view, "", operations).await?;
     let end = Instant::now() + PATIENCE;

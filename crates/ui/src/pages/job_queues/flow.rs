@@ -45,7 +45,13 @@ pub(super) struct Tree {
 
 impl Node {
     fn of(queue: &str, id: &str, job: Option<Job>) -> Self {
-        Self { queue: queue.to_owned(), id: id.to_owned(), job, as_child: None, children: Vec::new() }
+        Self {
+            queue: queue.to_owned(),
+            id: id.to_owned(),
+            job,
+            as_child: None,
+            children: Vec::new(),
+        }
     }
 
     /// The states with the most telling one first.
@@ -75,7 +81,11 @@ async fn children(view: &View, queue: String, list: ListChildren) -> Result<Vec<
 
 impl Tree {
     /// `None` if the job is in no flow.
-    pub(super) async fn read(view: &View, job: &Job, values: &Values) -> Result<Option<Self>, Failure> {
+    pub(super) async fn read(
+        view: &View,
+        job: &Job,
+        values: &Values,
+    ) -> Result<Option<Self>, Failure> {
         if job.parent.is_none() && job.children.is_none() {
             return Ok(None);
         }
@@ -105,20 +115,34 @@ impl Tree {
             // A job can become the child of its own descendant.
             let Some(parent) = parent.filter(|it| !self.has(&it.queue, &it.id)) else { break };
             let (queue, mut found) = get(view, parent.queue, vec![parent.id.clone()]).await?;
-            self.nodes.push(Node { children: vec![self.root], ..Node::of(&queue, &parent.id, found.pop()) });
+            self.nodes.push(Node {
+                children: vec![self.root],
+                ..Node::of(&queue, &parent.id, found.pop())
+            });
             self.root = self.nodes.len() - 1;
         }
         Ok(())
     }
 
     /// Returns the new nodes.
-    async fn add_children(&mut self, view: &View, parents: &[usize]) -> Result<Vec<usize>, Failure> {
+    async fn add_children(
+        &mut self,
+        view: &View,
+        parents: &[usize],
+    ) -> Result<Vec<usize>, Failure> {
         let (mut places, mut reads) = (Vec::new(), Vec::new());
         for &index in parents {
             let node = &self.nodes[index];
-            let (limit, skip) = if index == 0 { (CHILDREN_MAX.0, self.skip) } else { (CHILDREN_MAX.1, 0) };
+            let (limit, skip) =
+                if index == 0 { (CHILDREN_MAX.0, self.skip) } else { (CHILDREN_MAX.1, 0) };
             for (state, _) in node.counts().into_iter().filter(|(_, count)| *count > skip) {
-                let list = ListChildren { id: node.id.clone(), state: state.into(), limit, skip, ..ListChildren::default() };
+                let list = ListChildren {
+                    id: node.id.clone(),
+                    state: state.into(),
+                    limit,
+                    skip,
+                    ..ListChildren::default()
+                };
                 places.push((index, state));
                 reads.push(children(view, node.queue.clone(), list));
             }
@@ -137,7 +161,10 @@ impl Tree {
         let reads = Vec::from_iter(ids.into_iter().map(|(queue, ids)| get(view, queue, ids)));
         for (queue, jobs) in try_join_all(reads).await? {
             for job in jobs {
-                if let Some(node) = self.nodes[first..].iter_mut().find(|node| node.id == job.id && node.queue == queue) {
+                if let Some(node) = self.nodes[first..]
+                    .iter_mut()
+                    .find(|node| node.id == job.id && node.queue == queue)
+                {
                     node.job = Some(job);
                 }
             }

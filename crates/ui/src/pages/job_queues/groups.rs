@@ -32,7 +32,9 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     groups.sort_by_key(|group| Reverse(group.waiting));
     let skip = values.parsed("skip").unwrap_or(0_usize).min(groups.len());
     let more = match cursor {
-        _ if groups.len() > skip + ROWS => Some(values.without(&["skip"]).with("skip", (skip + ROWS).to_string())),
+        _ if groups.len() > skip + ROWS => {
+            Some(values.without(&["skip"]).with("skip", (skip + ROWS).to_string()))
+        }
         cursor => cursor.map(|cursor| Values::default().with("cursor", cursor)),
     };
     let main = html! {
@@ -53,12 +55,19 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         }
         @if let Some(more) = more { p.row.pad { a.btn href=(more.after(&path)) { "More" } } }
     };
-    Ok(Page::new(Place::JobQueues, format!("Groups · {}", prose::cut(&queue_name(&view), 100)), main).show(&view).await)
+    Ok(Page::new(
+        Place::JobQueues,
+        format!("Groups · {}", prose::cut(&queue_name(&view), 100)),
+        main,
+    )
+    .show(&view)
+    .await)
 }
 
 fn row(view: &View, queue: &Queue, group: &Group) -> Markup {
     let of_queue = queue.settings.as_ref().and_then(|settings| settings.group_limits);
-    let rate_limit = [group.limits, of_queue].into_iter().flatten().find_map(|limits| limits.rate_limit);
+    let rate_limit =
+        [group.limits, of_queue].into_iter().flatten().find_map(|limits| limits.rate_limit);
     let concurrency = group.concurrency.map(|max| format!("{} at a time", number(signed(max))));
     let limits = Vec::from_iter(concurrency.into_iter().chain(rate_limit.map(rate)));
     html! {
@@ -77,8 +86,12 @@ fn state(group: &Group) -> Markup {
     let rest = span_text(Duration::from_millis(group.limited_ms));
     let (condition, word) = match group {
         Group { paused: true, .. } => (Condition::Paused, "Paused".to_owned()),
-        Group { limited_ms: 1.., .. } => (Condition::Waiting, format!("At its rate limit for {rest}")),
-        Group { is_at_concurrency: true, .. } => (Condition::Waiting, "At its concurrency limit".to_owned()),
+        Group { limited_ms: 1.., .. } => {
+            (Condition::Waiting, format!("At its rate limit for {rest}"))
+        }
+        Group { is_at_concurrency: true, .. } => {
+            (Condition::Waiting, "At its concurrency limit".to_owned())
+        }
         Group { active: 1.., .. } => (Condition::Running, "Active".to_owned()),
         Group { waiting: 1.., .. } => (Condition::Waiting, "Waits for its turn".to_owned()),
         _ => (Condition::Waiting, "Idle".to_owned()),

@@ -9,9 +9,9 @@ use super::change::Change;
 use super::state::signed;
 use crate::component::problem::action_button;
 use crate::component::{name, why};
-use crate::runbook::Runbook;
 use crate::view::View;
 use crate::words::number;
+use runbooks::Runbook;
 
 /// `current` is the last part of the page's path, and empty for the jobs.
 pub(super) fn head(view: &View, queue: &Queue, workers: usize, current: &str) -> Markup {
@@ -44,8 +44,16 @@ pub(super) fn head(view: &View, queue: &Queue, workers: usize, current: &str) ->
 /// The explanation of a job or a queue.
 pub(super) fn answer(view: &View, explained: &Explanation, has_buttons: bool) -> Markup {
     let steps = explained.next_steps.iter().filter(|_| has_buttons);
-    let buttons = steps.map(|step| step.action.as_ref().map(|it| action_button(view, it)).unwrap_or_default());
-    let is_troubled = matches!(explained.condition(), Condition::Stuck | Condition::Retrying | Condition::Failed);
-    let refuses = Runbook::for_reason(explained.reason()).filter(|runbook| *runbook == Runbook::FullDisk);
-    why(view, explained, &Vec::from_iter(buttons), refuses.or(is_troubled.then_some(Runbook::StuckJobs)))
+    let buttons = steps
+        .map(|step| step.action.as_ref().map(|it| action_button(view, it)).unwrap_or_default());
+    let is_troubled =
+        matches!(explained.condition(), Condition::Stuck | Condition::Retrying | Condition::Failed);
+    let refuses =
+        Runbook::for_reason(explained.reason()).filter(|runbook| *runbook == Runbook::FullDisk);
+    why(
+        view,
+        explained,
+        &Vec::from_iter(buttons),
+        refuses.or(is_troubled.then_some(Runbook::StuckJobs)),
+    )
 }

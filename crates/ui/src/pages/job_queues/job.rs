@@ -32,16 +32,29 @@ const IDS_MAX: usize = 10;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let (view, id, name) = (&view, view.part(JOB_ID), queue_name(&view));
-    let missing = || Failure::new(Failure::NOT_FOUND, "The queue has no such job. It may have been removed.");
+    let missing =
+        || Failure::new(Failure::NOT_FOUND, "The queue has no such job. It may have been removed.");
     let get = Get { ids: vec![id.clone()], is_brief: false };
     let job: Job = read!(view, Kind::Get(get) => Jobs).jobs.pop().ok_or_else(missing)?;
-    let parts = [("Data", &job.data), ("Progress", &job.progress), ("Result", &job.result), ("Options", &job.options)];
-    let parts = Vec::from_iter(parts.into_iter().filter_map(|(title, json)| Some((title, payload::json(&json.as_ref()?.text)))));
-    if let Some((title, wanted)) = parts.iter().find(|(title, _)| *title == values.get("download")) {
+    let parts = [
+        ("Data", &job.data),
+        ("Progress", &job.progress),
+        ("Result", &job.result),
+        ("Options", &job.options),
+    ];
+    let parts = Vec::from_iter(
+        parts
+            .into_iter()
+            .filter_map(|(title, json)| Some((title, payload::json(&json.as_ref()?.text)))),
+    );
+    if let Some((title, wanted)) = parts.iter().find(|(title, _)| *title == values.get("download"))
+    {
         return Ok(payload::download(wanted.clone(), &format!("{id}-{}", title.to_lowercase())));
     }
     let links = view.in_time(find::linked(view, possible_ids(&job)));
-    let (explained, logs, tree, links) = join4(explain(view, &id), read_log(view, &id), Tree::read(view, &job, &values), links).await;
+    let (explained, logs, tree, links) =
+        join4(explain(view, &id), read_log(view, &id), Tree::read(view, &job, &values), links)
+            .await;
     let (logs, tree, links) = (logs?, tree?, links.unwrap_or_default());
     let (room, path) = (Room::new(DATA_BYTES), job_address(view, &name, &id));
     let main = html! {
@@ -66,14 +79,19 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
 }
 
 async fn read_log(view: &View, id: &str) -> Result<Logs, Failure> {
-    Ok(read!(view, Kind::Logs(ListLogs { id: id.to_owned(), reverse: true, skip: 0, limit: LINES }) => Logs))
+    Ok(
+        read!(view, Kind::Logs(ListLogs { id: id.to_owned(), reverse: true, skip: 0, limit: LINES }) => Logs),
+    )
 }
 
 /// The first texts in its result and its data that are one word.
 fn possible_ids(job: &Job) -> Vec<String> {
     let parts = [&job.data, &job.result].into_iter().flatten();
-    let mut rest = Vec::from_iter(parts.map(|json| payload::small_json(Some(&payload::json(&json.text)))));
-    let may_be_id = |text: &str| (2..=200).contains(&text.len()) && !text.contains(char::is_whitespace) && text != job.id;
+    let mut rest =
+        Vec::from_iter(parts.map(|json| payload::small_json(Some(&payload::json(&json.text)))));
+    let may_be_id = |text: &str| {
+        (2..=200).contains(&text.len()) && !text.contains(char::is_whitespace) && text != job.id
+    };
     let mut ids = Vec::new();
     while let Some(value) = rest.pop().filter(|_| ids.len() < IDS_MAX) {
         match value {
@@ -108,7 +126,9 @@ fn fact(title: &str, value: Markup) -> Markup {
 }
 
 fn facts(view: &View, job: &Job) -> Markup {
-    let time = |title, at: Option<i64>| at.map(|at| fact(title, html! { (view.when(moment(at))) })).unwrap_or_default();
+    let time = |title, at: Option<i64>| {
+        at.map(|at| fact(title, html! { (view.when(moment(at))) })).unwrap_or_default()
+    };
     let of_queue = |page: &str, id: &str| {
         html! { a href=(Values::of([("id", id)]).after(&(queue_address(view) + page))) { (name::shown(id, 100)) } }
     };

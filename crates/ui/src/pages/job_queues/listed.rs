@@ -30,7 +30,12 @@ pub(super) struct Listed {
     pub(super) progress: SearchProgress,
 }
 
-pub(super) async fn list(view: &View, state: Option<JobState>, filter: &WorkFilter, values: &Values) -> Result<Listed, Failure> {
+pub(super) async fn list(
+    view: &View,
+    state: Option<JobState>,
+    filter: &WorkFilter,
+    values: &Values,
+) -> Result<Listed, Failure> {
     let cursor = values.has("cursor").then(|| values.get("cursor").to_owned());
     if let Some(state) = state.filter(|_| *filter == WorkFilter::default()) {
         let reverse = matches!(state, JobState::Completed | JobState::Failed);
@@ -38,8 +43,12 @@ pub(super) async fn list(view: &View, state: Option<JobState>, filter: &WorkFilt
         let Jobs { jobs, cursor, .. } = read!(view, Kind::List(list) => Jobs);
         return Ok(Listed { jobs, cursor, ..Listed::default() });
     }
-    let progress = SearchProgress { examined: values.parsed("examined").unwrap_or(0), ..SearchProgress::default() };
-    let (mut listed, end) = (Listed { jobs: Vec::new(), cursor, progress }, Instant::now() + SEARCH_TIME);
+    let progress = SearchProgress {
+        examined: values.parsed("examined").unwrap_or(0),
+        ..SearchProgress::default()
+    };
+    let (mut listed, end) =
+        (Listed { jobs: Vec::new(), cursor, progress }, Instant::now() + SEARCH_TIME);
     loop {
         let limit = ROWS.saturating_sub(listed.jobs.len().try_into().unwrap_or(ROWS));
         let search = Search { limit, cursor: listed.cursor.take(), ..search_of(filter, state) };
@@ -47,12 +56,20 @@ pub(super) async fn list(view: &View, state: Option<JobState>, filter: &WorkFilt
         listed.progress = SearchProgress {
             examined: listed.progress.examined.saturating_add(signed(found.examined())),
             total: signed(found.total()),
-            reached_time: found.reached_at.map(|at| wire_time(moment(at))).or(listed.progress.reached_time),
+            reached_time: found
+                .reached_at
+                .map(|at| wire_time(moment(at)))
+                .or(listed.progress.reached_time),
         };
-        let is_exact = found.jobs.first().is_some_and(|job| [&filter.text, &filter.id].contains(&&job.id));
+        let is_exact =
+            found.jobs.first().is_some_and(|job| [&filter.text, &filter.id].contains(&&job.id));
         listed.jobs.extend(found.jobs);
         listed.cursor = found.cursor;
-        if is_exact || listed.cursor.is_none() || listed.jobs.len() >= ROWS as usize || Instant::now() >= end {
+        if is_exact
+            || listed.cursor.is_none()
+            || listed.jobs.len() >= ROWS as usize
+            || Instant::now() >= end
+        {
             return Ok(listed);
         }
     }

@@ -24,16 +24,25 @@ const ERRORS_SHOWN: usize = 10;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let (view, path) = (&view, queue_address(&view));
-    let state = STATES.into_iter().find(|state| state.word().eq_ignore_ascii_case(values.get("state")));
+    let state =
+        STATES.into_iter().find(|state| state.word().eq_ignore_ascii_case(values.get("state")));
     let filter = work_filter::read(view, &values);
-    let (is_search, is_readable) = (filter != WorkFilter::default(), work_filter::is_readable(view, &values));
-    let listed = async { if is_readable { list(view, state, &filter, &values).await } else { Ok(Listed::default()) } };
+    let (is_search, is_readable) =
+        (filter != WorkFilter::default(), work_filter::is_readable(view, &values));
+    let listed = async {
+        if is_readable { list(view, state, &filter, &values).await } else { Ok(Listed::default()) }
+    };
     let shows_errors = state == Some(JobState::Failed) && !is_search && !values.has("cursor");
     let errors = async { if shows_errors { read_errors(view).await.ok() } else { None } };
-    let (described, listed, explained, errors) = join4(describe(view), listed, explain(view, ""), errors).await;
+    let (described, listed, explained, errors) =
+        join4(describe(view), listed, explain(view, ""), errors).await;
     let ((queue, workers), listed) = (described?, listed?);
     let hindrance = explained.filter(|why| why.reason() != Reason::NoJobWaits);
-    let chosen = Values::of(values.pairs().filter(|(name, value)| work_filter::NAMES.contains(name) && !value.is_empty()));
+    let chosen = Values::of(
+        values
+            .pairs()
+            .filter(|(name, value)| work_filter::NAMES.contains(name) && !value.is_empty()),
+    );
     let here = chosen.clone().with("state", state.map(JobState::word).unwrap_or_default());
     let main = html! {
         (head(view, &queue, workers, ""))
@@ -101,7 +110,13 @@ fn by_error(view: &View, errors: &Errors) -> Markup {
 }
 
 /// What one can do with all jobs that the page stands for. `here` has its state and its filter.
-fn actions(view: &View, queue: &Queue, state: Option<JobState>, here: &Values, is_search: bool) -> Markup {
+fn actions(
+    view: &View,
+    queue: &Queue,
+    state: Option<JobState>,
+    here: &Values,
+    is_search: bool,
+) -> Markup {
     let shows = |wanted| state.is_none_or(|state| state == wanted) && count_of(queue, wanted) > 0;
     let which = if is_search { "matching" } else { "all" };
     let link = |act, class, label: &str| {
@@ -117,7 +132,12 @@ fn actions(view: &View, queue: &Queue, state: Option<JobState>, here: &Values, i
     }
 }
 
-fn results(view: &View, Listed { jobs, cursor, progress }: &Listed, here: &Values, is_search: bool) -> Markup {
+fn results(
+    view: &View,
+    Listed { jobs, cursor, progress }: &Listed,
+    here: &Values,
+    is_search: bool,
+) -> Markup {
     let path = queue_address(view);
     let more = cursor.as_ref().map(|cursor| {
         let examined = if is_search { progress.examined.to_string() } else { String::new() };

@@ -22,7 +22,8 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
     let cursor = values.has("cursor").then(|| values.raw("cursor").to_owned());
     let Queues { queues, cursor } = read!(&view, Kind::Queues(ListPage { cursor }) => Queues);
     let problems = view.known_problems().await.map_or(&[][..], |found| &found.problems);
-    let problems_of = |queue: &Queue| Vec::from_iter(problems.iter().filter(|it| it.job_queue == queue.name));
+    let problems_of =
+        |queue: &Queue| Vec::from_iter(problems.iter().filter(|it| it.job_queue == queue.name));
     let main = html! {
         h1 { "Job queues" }
         @if queues.is_empty() {
@@ -45,7 +46,8 @@ pub(crate) async fn all_queues(view: &View) -> Result<Vec<Queue>, Failure> {
     const QUEUES_MAX: usize = 3000;
     let (mut all, mut after) = (Vec::new(), None);
     loop {
-        let Queues { queues, cursor } = read!(view, in "", Kind::Queues(ListPage { cursor: after }) => Queues);
+        let Queues { queues, cursor } =
+            read!(view, in "", Kind::Queues(ListPage { cursor: after }) => Queues);
         all.extend(queues);
         after = cursor;
         if after.is_none() || all.len() >= QUEUES_MAX {

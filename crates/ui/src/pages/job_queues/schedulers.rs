@@ -40,7 +40,13 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         @if id.is_some() { p { a href=(path) { "All schedulers" } } }
         @if let Some(cursor) = cursor { p.row.pad { a.btn href=(Values::default().with("cursor", cursor).after(&path)) { "More" } } }
     };
-    Ok(Page::new(Place::JobQueues, format!("Schedulers · {}", prose::cut(&queue_name(&view), 100)), main).show(&view).await)
+    Ok(Page::new(
+        Place::JobQueues,
+        format!("Schedulers · {}", prose::cut(&queue_name(&view), 100)),
+        main,
+    )
+    .show(&view)
+    .await)
 }
 
 fn with_outlooks() -> ListSchedulers {
@@ -55,8 +61,12 @@ pub(crate) async fn schedulers_of(view: &View, queue: &str) -> Result<Vec<Schedu
 /// "every 5 min", or the pattern with its time zone.
 pub(crate) fn recurrence(scheduler: &Scheduler) -> String {
     match (scheduler.every_ms, &scheduler.time_zone) {
-        (Some(every), _) => format!("every {}", prose::duration::precise(Duration::from_millis(every))),
-        (None, Some(zone)) => format!("{} in {}", prose::cut(scheduler.pattern(), 100), prose::cut(zone, 100)),
+        (Some(every), _) => {
+            format!("every {}", prose::duration::precise(Duration::from_millis(every)))
+        }
+        (None, Some(zone)) => {
+            format!("{} in {}", prose::cut(scheduler.pattern(), 100), prose::cut(zone, 100))
+        }
         (None, None) => prose::cut(scheduler.pattern(), 100),
     }
 }
@@ -78,13 +88,18 @@ fn row(view: &View, scheduler: &Scheduler) -> Markup {
 }
 
 fn next(view: &View, outlook: &Outlook) -> Markup {
-    let (Some(id), Some((first, later))) = (&outlook.job_id, outlook.next_times.split_first()) else {
+    let (Some(id), Some((first, later))) = (&outlook.job_id, outlook.next_times.split_first())
+    else {
         return match outlook.has_stopped {
-            true => html! { (st(&look(Condition::Stuck), "Stopped")) " " span.soft { "No worker has added its next job. Upsert it again." } },
+            true => {
+                html! { (st(&look(Condition::Stuck), "Stopped")) " " span.soft { "No worker has added its next job. Upsert it again." } }
+            }
             false => st(&look(Condition::Completed), "Ended"),
         };
     };
-    let late = Duration::try_from(view.now.duration_since(moment(*first))).ok().filter(|late| late.as_secs() >= 5);
+    let late = Duration::try_from(view.now.duration_since(moment(*first)))
+        .ok()
+        .filter(|late| late.as_secs() >= 5);
     html! {
         a href=(job_address(view, &queue_name(view), id)) { (view.when(moment(*first))) }
         @if let Some(late) = late { " " span.c.is-warn { "due for " (span_text(late)) } }

@@ -71,7 +71,11 @@ pub(super) fn moment(millis: i64) -> Timestamp {
 
 /// "10 in 1 min"
 pub(super) fn rate(limit: RateLimit) -> String {
-    format!("{} in {}", number(signed(limit.max)), span_text(Duration::from_millis(limit.duration_ms)))
+    format!(
+        "{} in {}",
+        number(signed(limit.max)),
+        span_text(Duration::from_millis(limit.duration_ms))
+    )
 }
 
 /// "attempt 2 of 5"

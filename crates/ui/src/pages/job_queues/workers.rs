@@ -23,9 +23,12 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
     let queue: Queue = read!(&view, Kind::Describe(Nothing {}) => Queue);
     let clients: Clients = read!(&view, Kind::Clients(Nothing {}) => Clients);
     let state = JobState::Active.into();
-    let search = Search { state, limit: ROWS, is_brief: true, oldest_first: true, ..Search::default() };
+    let search =
+        Search { state, limit: ROWS, is_brief: true, oldest_first: true, ..Search::default() };
     let active = read!(&view, Kind::Search(search) => Jobs).jobs;
-    let lack = explain(&view, "").await.filter(|why| matches!(why.reason(), Reason::NoJobWorker | Reason::JobWorkerGone));
+    let lack = explain(&view, "")
+        .await
+        .filter(|why| matches!(why.reason(), Reason::NoJobWorker | Reason::JobWorkerGone));
     let workers = Vec::from_iter(clients.clients.iter().filter(|client| client.is_worker));
     let main = html! {
         (head(&view, &queue, workers_among(&clients), "workers"))
@@ -46,7 +49,13 @@ pub(super) async fn page(view: View) -> Result<Response, Failure> {
             }
         }
     };
-    Ok(Page::new(Place::JobQueues, format!("Workers · {}", prose::cut(&queue_name(&view), 100)), main).show(&view).await)
+    Ok(Page::new(
+        Place::JobQueues,
+        format!("Workers · {}", prose::cut(&queue_name(&view), 100)),
+        main,
+    )
+    .show(&view)
+    .await)
 }
 
 fn facts(queue: &Queue, clients: &Clients) -> Markup {

@@ -5,7 +5,9 @@ use std::cmp::Reverse;
 use futures_util::future::join;
 use jiff::SignedDuration;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::{Function, ListFunctionsRequest, ListProblemsResponse, StatisticsPoint};
+use proto::steadfast::api::v1::{
+    Function, ListFunctionsRequest, ListProblemsResponse, StatisticsPoint,
+};
 use proto::steadfast::jobs::v1::{Counts, Queue};
 
 use super::{Series, begin_of_charts};
@@ -31,22 +33,34 @@ pub(super) struct OtherKinds {
 
 impl OtherKinds {
     pub(super) async fn read(view: &View) -> Self {
-        let list = |includes_counts| view.call(ListFunctionsRequest { namespace: view.namespace.clone(), includes_counts });
+        let list = |includes_counts| {
+            view.call(ListFunctionsRequest { namespace: view.namespace.clone(), includes_counts })
+        };
         let (queues, counted) = join(job_queues::all_queues(view), view.in_time(list(true))).await;
         let has_counts = counted.is_some();
         let listed = match counted {
             Some(counted) => counted,
             None => list(false).await,
         };
-        Self { queues: queues.ok(), functions: listed.ok().map(|it| (it.functions, !it.apps.is_empty())), has_counts }
+        Self {
+            queues: queues.ok(),
+            functions: listed.ok().map(|it| (it.functions, !it.apps.is_empty())),
+            has_counts,
+        }
     }
 
     /// Whether the namespace is known to have neither.
     pub(super) fn is_empty(&self) -> bool {
-        self.queues.as_ref().is_some_and(Vec::is_empty) && self.functions.as_ref().is_some_and(|(_, has_app)| !has_app)
+        self.queues.as_ref().is_some_and(Vec::is_empty)
+            && self.functions.as_ref().is_some_and(|(_, has_app)| !has_app)
     }
 
-    pub(super) fn shown(&self, view: &View, found: &ListProblemsResponse, points: &[StatisticsPoint]) -> Markup {
+    pub(super) fn shown(
+        &self,
+        view: &View,
+        found: &ListProblemsResponse,
+        points: &[StatisticsPoint],
+    ) -> Markup {
         // These charts show counts, and not rates. So they can have the five minutes that are not over.
         let points = Series::hours(points, view.now, SignedDuration::ZERO);
         let queues = self.queues.as_deref().unwrap_or_default();
@@ -62,8 +76,15 @@ impl OtherKinds {
     }
 }
 
-fn jobs(view: &View, queues: &[Queue], found: &ListProblemsResponse, points: &[StatisticsPoint]) -> Markup {
-    let sum = |count: fn(&Counts) -> u64| signed(queues.iter().filter_map(|it| it.counts.as_ref()).map(count).sum());
+fn jobs(
+    view: &View,
+    queues: &[Queue],
+    found: &ListProblemsResponse,
+    points: &[StatisticsPoint],
+) -> Markup {
+    let sum = |count: fn(&Counts) -> u64| {
+        signed(queues.iter().filter_map(|it| it.counts.as_ref()).map(count).sum())
+    };
     let figures = [
         ("Waiting", sum(waiting)),
         ("Active", sum(|counts| counts.active)),
@@ -81,7 +102,13 @@ fn jobs(view: &View, queues: &[Queue], found: &ListProblemsResponse, points: &[S
     }
 }
 
-fn function_runs(view: &View, functions: &[Function], has_counts: bool, found: &ListProblemsResponse, points: &[StatisticsPoint]) -> Markup {
+fn function_runs(
+    view: &View,
+    functions: &[Function],
+    has_counts: bool,
+    found: &ListProblemsResponse,
+    points: &[StatisticsPoint],
+) -> Markup {
     let figures = [
         ("Open", found.running_function_count),
         ("Stuck", found.stuck_function_count),
@@ -114,7 +141,13 @@ fn now(figures: &[(&str, i64)]) -> Markup {
     }
 }
 
-fn chart(view: &View, end: &str, what: &str, points: &[StatisticsPoint], count: fn(&StatisticsPoint) -> i64) -> Markup {
+fn chart(
+    view: &View,
+    end: &str,
+    what: &str,
+    points: &[StatisticsPoint],
+    count: fn(&StatisticsPoint) -> i64,
+) -> Markup {
     let total = number(points.iter().map(count).sum());
     let values: Vec<_> = points.iter().map(|point| count(point) as f64).collect();
     let class = if end == "Failed" { "is-bad" } else { "" };
@@ -134,9 +167,12 @@ fn held_back(function: &Function) -> i64 {
 /// Functions with stuck runs come first, then those with failed ones, then the busiest.
 fn function_table(view: &View, functions: &[Function]) -> Markup {
     let mut functions: Vec<_> = functions.iter().collect();
-    functions.sort_by_key(|it| Reverse((it.stuck_count, it.failed_count, it.running_count, it.completed_count)));
+    functions.sort_by_key(|it| {
+        Reverse((it.stuck_count, it.failed_count, it.running_count, it.completed_count))
+    });
     let runs = |function: &Function, status: &str, count: i64, class: &str| {
-        let address = Values::of([("status", status)]).after(&view.link(["functions", &function.id]));
+        let address =
+            Values::of([("status", status)]).after(&view.link(["functions", &function.id]));
         html! { @if count > 0 { a href=(address) { b class={ "c " (class) } { (number(count)) } } } @else { span.soft { "0" } } }
     };
     html! {

@@ -108,7 +108,9 @@ pub(super) async fn list(view: View, values: Values) -> Result<Response, Failure
     let entries = listed.schedules.into_iter();
     let rows = entries.map(|entry| row::read(&view, entry, [begin, end], kept));
     let is_first_page = choice.show.is_empty() && typed.get("page").is_empty();
-    let others = async { if is_first_page { recurring::read(&view, choice.find).await } else { Default::default() } };
+    let others = async {
+        if is_first_page { recurring::read(&view, choice.find).await } else { Default::default() }
+    };
     let (rows, others) = join(join_all(rows), others).await;
     let (all, paused) = (count(&view, "").await, count(&view, PAUSED).await);
     let shown: Vec<&Row> = rows.iter().filter(|row| choice.has(row)).collect();

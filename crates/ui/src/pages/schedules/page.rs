@@ -27,11 +27,11 @@ use crate::frame::{Page, Place};
 use crate::listing::filter::quoted;
 use crate::pages::failed_call::not_found;
 use crate::payloads::AnyMessage;
-use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{counted, number, span, span_text, time};
 use prose::mistyped::similar;
+use runbooks::Runbook;
 
 /// How many of the last runs are shown.
 const LAST_RUNS: usize = 10;

@@ -52,7 +52,10 @@ async fn list(view: View) -> Result<Response, Failure> {
     let without_build = wrong::without_build(&view, None).await;
     let of_jobs = job_queues::all_queues(&view).await.unwrap_or_default();
     let problems = view.known_problems().await.map_or(&[][..], |found| &found.problems);
-    let idle: Vec<_> = problems.iter().filter(|it| it.reason() == Reason::NoJobWorker && problem::needs_attention(it)).collect();
+    let idle: Vec<_> = problems
+        .iter()
+        .filter(|it| it.reason() == Reason::NoJobWorker && problem::needs_attention(it))
+        .collect();
     let main = html! {
         div.row { h1 { "Queues and workers" } }
         div.flow id="wrong" data-live { (wrong::wrong(&view, &queues)) (without_build) (wrong::behind(&view, &queues)) }

@@ -22,10 +22,25 @@ pub(crate) fn waiting(counts: &Counts) -> u64 {
 }
 
 /// Queues with a problem come first, then those in which most jobs wait. `problems` are those of the namespace, the worst first.
-pub(crate) fn table(view: &View, queues: &[Queue], problems: &[Problem], rows_max: usize) -> Markup {
+pub(crate) fn table(
+    view: &View,
+    queues: &[Queue],
+    problems: &[Problem],
+    rows_max: usize,
+) -> Markup {
     let worst = |queue: &Queue| problems.iter().find(|problem| problem.job_queue == queue.name);
-    let mut rows: Vec<_> = queues.iter().map(|queue| (queue, queue.counts.unwrap_or_default(), worst(queue))).collect();
-    rows.sort_by_key(|(queue, counts, problem)| Reverse((problem.is_some_and(needs_attention), waiting(counts), counts.active, queue.completed_total)));
+    let mut rows: Vec<_> = queues
+        .iter()
+        .map(|queue| (queue, queue.counts.unwrap_or_default(), worst(queue)))
+        .collect();
+    rows.sort_by_key(|(queue, counts, problem)| {
+        Reverse((
+            problem.is_some_and(needs_attention),
+            waiting(counts),
+            counts.active,
+            queue.completed_total,
+        ))
+    });
     html! {
         table.cards {
             thead {

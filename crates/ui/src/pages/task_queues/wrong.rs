@@ -5,10 +5,10 @@ use proto::steadfast::api::v1::{Reason, TaskQueue};
 
 use super::queue::{Queue, left, tasks};
 use crate::component::{coloured_icon, icon, name, problem, runbook};
-use crate::runbook::Runbook;
 use crate::view::View;
 use crate::words::{number, span, span_text, time};
 use prose::mistyped::similar;
+use runbooks::Runbook;
 
 /// How many queues without a worker are named before the list of all queues.
 const QUEUES_MAX: usize = 20;

@@ -39,10 +39,10 @@ use crate::component::payload::Room;
 use crate::component::{condition, look, none, why};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::runbook::Runbook;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::{number, time};
+use runbooks::Runbook;
 
 /// Rows on the time axis. Their HTML takes half of the page.
 const ROWS_MAX: usize = 90;
@@ -152,8 +152,10 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
     let events = older.as_ref().unwrap_or(&workflow.events);
     let history = History::choose(events, &found.all, &options, workflow.explanation.as_ref());
     let length = workflow.info.history_length;
-    let (steps, related) =
-        tokio::join!(timeline_section(&view, &workflow, &options, &found), related::section(&view, &workflow));
+    let (steps, related) = tokio::join!(
+        timeline_section(&view, &workflow, &options, &found),
+        related::section(&view, &workflow)
+    );
     let main = html! {
         (header::header(&view, &workflow))
         (version::marker(&view, &workflow))

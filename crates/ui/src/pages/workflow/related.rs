@@ -17,7 +17,8 @@ const VALUES_MAX: usize = 50;
 pub(super) async fn section(view: &View, workflow: &Workflow) -> Markup {
     let (rule, event_id) = starter(workflow).unzip();
     let event = async {
-        let request = DescribeEventRequest { namespace: view.namespace.clone(), id: event_id??.to_owned() };
+        let request =
+            DescribeEventRequest { namespace: view.namespace.clone(), id: event_id??.to_owned() };
         view.in_time(view.call(request)).await?.ok()?.event
     };
     let (event, links) = tokio::join!(event, find::linked_by_keys(view, possible_ids(workflow)));
@@ -48,7 +49,9 @@ fn starter(workflow: &Workflow) -> Option<(&str, Option<&str>)> {
     Some(match rule.rsplit_once(", for the event ") {
         Some((rule, event_id)) => (rule, Some(event_id)),
         // Older histories name only the rule. Unless that has an expression for it, the workflow id ends with the event's.
-        None => (rule, workflow.target.id.strip_prefix(rule).and_then(|rest| rest.strip_prefix('-'))),
+        None => {
+            (rule, workflow.target.id.strip_prefix(rule).and_then(|rest| rest.strip_prefix('-')))
+        }
     })
 }
 
@@ -70,14 +73,18 @@ fn possible_ids(workflow: &Workflow) -> Vec<(String, String)> {
 
 fn names_id(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
-    ["id", "job", "run", "event", "workflow"].iter().any(|word| key.trim_end_matches('s').ends_with(word))
+    ["id", "job", "run", "event", "workflow"]
+        .iter()
+        .any(|word| key.trim_end_matches('s').ends_with(word))
 }
 
 fn collect(key: &str, value: &Value, found: &mut Vec<(String, String)>) {
     let has_signs = |text: &str| text.contains(|it: char| !it.is_alphabetic());
     match value {
         _ if found.len() >= VALUES_MAX => {}
-        Value::String(text) if names_id(key) || (has_signs(text) && !text.contains(char::is_whitespace)) => {
+        Value::String(text)
+            if names_id(key) || (has_signs(text) && !text.contains(char::is_whitespace)) =>
+        {
             found.push((key.to_owned(), text.clone()));
         }
         Value::Array(items) => items.iter().for_each(|item| collect(key, item, found)),

@@ -33,7 +33,12 @@ fn data(
     html! { section { div.flow { (figures(title, &data.payloads, &address, room)) } } }
 }
 
-pub(super) fn side(view: &View, workflow: &Workflow, steps: &Steps<'_>, related: &Markup) -> Markup {
+pub(super) fn side(
+    view: &View,
+    workflow: &Workflow,
+    steps: &Steps<'_>,
+    related: &Markup,
+) -> Markup {
     let room = Room::new(ROOM);
     let input = workflow
         .started()

@@ -64,7 +64,8 @@ pub(super) async fn workflows(view: View, values: Values) -> Result<Response, Fa
 
 /// The address with the filter as the server wants it, if it was typed in another way. Files, saved views and actions get that one.
 async fn mended(view: &View, values: &Values) -> Option<String> {
-    let typed = Some(values.get("query")).filter(|query| (1..=ADDRESS_MAX).contains(&query.len()))?;
+    let typed =
+        Some(values.get("query")).filter(|query| (1..=ADDRESS_MAX).contains(&query.len()))?;
     let attributes = attributes::list(view).await.unwrap_or_default();
     let reader = Reader::of(view, &attributes);
     let query = reader.mended(typed);

@@ -97,10 +97,13 @@ fn advice(message: &str) -> Option<String> {
     }
     if let Some((_, status)) = message.split_once("invalid ExecutionStatus value ") {
         let statuses = STATUSES.join(", ");
-        return Some(format!("There is no status {status}. There are {statuses}. For stuck workflows, write {STUCK}."));
+        return Some(format!(
+            "There is no status {status}. There are {statuses}. For stuck workflows, write {STUCK}."
+        ));
     }
     message.contains("LIKE' not supported").then(|| {
-        "There is no LIKE. Write CONTAINS 'text' or STARTS_WITH 'text', without a percent sign.".to_owned()
+        "There is no LIKE. Write CONTAINS 'text' or STARTS_WITH 'text', without a percent sign."
+            .to_owned()
     })
 }
 

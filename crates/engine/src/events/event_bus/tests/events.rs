@@ -96,7 +96,8 @@ fn a_byte_order_mark_and_a_ts_in_seconds_do_no_harm() {
 #[test]
 fn unknown_fields_are_kept_as_they_were_written() {
     let json = r#"{"name": "a", "Data": {"n": 9007199254740993}, "payload": null, "data": null}"#;
-    let event = event::read(json, "", FirstId::new("", Timestamp(0), 1), Timestamp(0)).unwrap().remove(0);
+    let event =
+        event::read(json, "", FirstId::new("", Timestamp(0), 1), Timestamp(0)).unwrap().remove(0);
     assert_eq!(event.unknown_fields, ["Data", "payload"]);
     assert!(event.json.ends_with(br#""Data":{"n": 9007199254740993},"payload":null,"data":{}}"#));
 }

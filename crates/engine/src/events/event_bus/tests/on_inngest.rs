@@ -1,4 +1,4 @@
-//! Replays what Inngest's own server has done with the same functions and events (docs/guides/flow-control.md#differences-from-inngest).
+//! Replays what Inngest's own server has done with the same functions and events (docs/migrate/from-inngest.md#flow-control-and-events).
 
 use serde::Deserialize;
 use serde_json::{Value, json};

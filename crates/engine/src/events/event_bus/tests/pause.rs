@@ -48,9 +48,17 @@ fn events_outlast_a_crash_a_registration_and_their_retention_and_keep_their_orde
 #[test]
 fn flow_control_counts_from_the_times_of_the_events_that_have_waited() {
     for (option, value, expected) in [
-        ("rateLimit", json!({"limit": 1, "period": "10s"}), &["a(0) at 100", "a(12) at 100", "a(40) at 100", "a(95) at 100"][..]),
+        (
+            "rateLimit",
+            json!({"limit": 1, "period": "10s"}),
+            &["a(0) at 100", "a(12) at 100", "a(40) at 100", "a(95) at 100"][..],
+        ),
         ("debounce", json!({"period": "10s"}), &["a(12) at 100", "a(40) at 100", "a(95) at 105"]),
-        ("batchEvents", json!({"maxSize": 9, "timeout": "10s"}), &["a(0 3 6) at 100", "a(12) at 100", "a(40) at 100", "a(95) at 105"]),
+        (
+            "batchEvents",
+            json!({"maxSize": 9, "timeout": "10s"}),
+            &["a(0 3 6) at 100", "a(12) at 100", "a(40) at 100", "a(95) at 105"],
+        ),
     ] {
         story(&json!({"id": "f", option: value}), |world| {
             pause(world);

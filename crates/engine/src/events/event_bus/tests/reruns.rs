@@ -27,20 +27,28 @@ fn a_rerun_keeps_the_steps_that_had_ended_before_and_a_repeat_starts_none() {
         world.has_run(&["b(1) at 10", "c(1) at 10", "d(1) at 12"]);
         let new = world.state(&new).describe();
         assert_eq!((&new.output_json, &new.rerun_of), (&run.output_json, &run.id));
-        assert_eq!(Vec::from_iter(new.steps.iter().map(|step| step.is_kept)), [true, false, false, false]);
-        assert!(Rerun::new(run, "e", String::new()).unwrap_err().to_string().contains(r#"no step "e""#));
+        assert_eq!(
+            Vec::from_iter(new.steps.iter().map(|step| step.is_kept)),
+            [true, false, false, false]
+        );
+        assert!(
+            Rerun::new(run, "e", String::new()).unwrap_err().to_string().contains(r#"no step "e""#)
+        );
         world.is_clean();
     });
 }
 
 #[test]
 fn a_run_is_stuck_while_its_step_keeps_failing_and_so_is_the_run_that_has_invoked_it() {
-    let invoke = json!({"id": "i", "op": "InvokeFunction", "opts": {"function_id": "f", "payload": {}}});
+    let invoke =
+        json!({"id": "i", "op": "InvokeFunction", "opts": {"function_id": "f", "payload": {}}});
     let step = json!({"step": {"runtime": {"url": "http://app"}, "retries": {"attempts": 30}}});
     let nap = json!({"id": "nap", "op": "Sleep", "name": "30d"});
     let functions = json!([{"id": "f", "steps": step, "program": [{"id": "a", "fails": 15}, nap]}, {"id": "parent", "program": [invoke]}]);
     story(&functions, |world| {
-        let states = |world: &World| ["f", "parent"].map(|id| world.runs(id).remove(0)).map(|run| (run.is_stuck, run.error));
+        let states = |world: &World| {
+            ["f", "parent"].map(|id| world.runs(id).remove(0)).map(|run| (run.is_stuck, run.error))
+        };
         world.send("parent", 0, "");
         world.until(100);
         assert_eq!(states(world), [(false, "boom".to_owned()), (false, String::new())]);
@@ -49,6 +57,9 @@ fn a_run_is_stuck_while_its_step_keeps_failing_and_so_is_the_run_that_has_invoke
         world.until(2 * DAY);
         assert_eq!(states(world), [(false, String::new()), (false, String::new())]);
         let attempts = world.runs("f").remove(0).steps.remove(0).attempts;
-        assert_eq!(Vec::from_iter(attempts.iter().map(|it| it.attempt)), [1, 7, 8, 9, 10, 11, 12, 13, 14, 15]);
+        assert_eq!(
+            Vec::from_iter(attempts.iter().map(|it| it.attempt)),
+            [1, 7, 8, 9, 10, 11, 12, 13, 14, 15]
+        );
     });
 }

@@ -219,7 +219,9 @@ fn a_cancellation_ends_the_runs_that_match_and_a_rerun_begins_anew() {
         }));
         world.until(2);
         assert_eq!(world.statuses("f"), [[Canceled; 7].as_slice(), &[Running]].concat());
-        world.ask(Request::Rerun(Box::new(Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap())));
+        world.ask(Request::Rerun(Box::new(
+            Rerun::new(world.runs("f").remove(0), "", String::new()).unwrap(),
+        )));
         world.until(3 * DAY);
         assert_eq!(world.statuses("f").iter().filter(|status| **status == Completed).count(), 2);
         world.is_clean();

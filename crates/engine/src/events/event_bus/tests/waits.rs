@@ -290,8 +290,13 @@ fn a_costly_search_has_each_event_on_one_of_its_short_pages() {
         let condition =
             Expression::optional("!event.data.key.matches('a{400}b')", Variables::Event);
         let request = ListEventsRequest { name: name.to_owned(), ..ListEventsRequest::default() };
-        let mut search =
-            Search { request, condition: condition.unwrap(), within: Timestamp(0)..Timestamp(i64::MAX), count: 100, now: Timestamp(0) };
+        let mut search = Search {
+            request,
+            condition: condition.unwrap(),
+            within: Timestamp(0)..Timestamp(i64::MAX),
+            count: 100,
+            now: Timestamp(0),
+        };
         let mut found = Vec::new();
         loop {
             let (events, rest) = world.search(&search);

@@ -126,7 +126,9 @@ fn a_keyword_contains_a_part() {
         ],
     );
     let long = format!("WorkflowId CONTAINS '{}'", "x".repeat(1001));
-    for query in ["MyText CONTAINS 'a'", "MyInt CONTAINS 1", "ExecutionStatus CONTAINS 'Failed'", &long] {
+    for query in
+        ["MyText CONTAINS 'a'", "MyInt CONTAINS 1", "ExecutionStatus CONTAINS 'Failed'", &long]
+    {
         assert!(error(query, REFERENCE).contains("'CONTAINS'"), "{query}");
     }
     // The word is not reserved.

@@ -191,7 +191,14 @@ fn resets_go_back_to_a_completed_task_or_to_the_one_that_never_was() {
 fn progress_is_a_fold() {
     let job = Job { request: Some(request(terminate())), start_time: 5, ..Job::default() };
     let mut progress = Progress::default();
-    let page = Page { completed: 2, failed: 1, passed_over: 1, cursor: "next".into(), listed: 3, failures: Vec::new() };
+    let page = Page {
+        completed: 2,
+        failed: 1,
+        passed_over: 1,
+        cursor: "next".into(),
+        listed: 3,
+        failures: Vec::new(),
+    };
     progress.apply(&ChangeKind::Counted(9), Timestamp(1));
     let listed = Listed { targets: vec![target("w", "r")], cursor: "next".into() };
     progress.apply(&ChangeKind::Listed(listed.clone()), Timestamp(2));

@@ -8,7 +8,9 @@ use proto::steadfast::api::v1::ListFunctionsRequest;
 use proto::steadfast::jobs::v1::{Queue, Scheduler};
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
-use proto::temporal::api::workflowservice::v1::{GetWorkflowExecutionHistoryRequest, ListWorkflowExecutionsRequest};
+use proto::temporal::api::workflowservice::v1::{
+    GetWorkflowExecutionHistoryRequest, ListWorkflowExecutionsRequest,
+};
 
 use crate::component::{count, name, workflow_address};
 use crate::listing::filter::quoted;
@@ -42,8 +44,12 @@ struct Row {
 /// Those with `find` in their id. The page is useful without a kind that cannot be read in time.
 pub(super) async fn read(view: &View, find: &str) -> Recurring {
     let needle = Needle::new(find);
-    let (workflows, functions, schedulers) =
-        join3(view.in_time(workflows(view, find)), view.in_time(functions(view)), view.in_time(schedulers(view))).await;
+    let (workflows, functions, schedulers) = join3(
+        view.in_time(workflows(view, find)),
+        view.in_time(functions(view)),
+        view.in_time(schedulers(view)),
+    )
+    .await;
     let mut all = Recurring::default();
     for kind in [workflows, functions, schedulers] {
         let kind = kind.unwrap_or(Recurring { rows: Vec::new(), is_cut: true });
@@ -62,14 +68,25 @@ async fn workflows(view: &View, find: &str) -> Recurring {
         if !find.is_empty() {
             query += &format!(" AND WorkflowId CONTAINS {}", quoted(find));
         }
-        let request = ListWorkflowExecutionsRequest { namespace: view.namespace.clone(), page_size: WORKFLOWS_MAX, query, ..Default::default() };
+        let request = ListWorkflowExecutionsRequest {
+            namespace: view.namespace.clone(),
+            page_size: WORKFLOWS_MAX,
+            query,
+            ..Default::default()
+        };
         view.call(request).await.unwrap_or_default()
     };
     // A run that an earlier version has started lacks the attribute. While it waits for its time, it is among the delayed ones.
     let delayed = format!("ExecutionTime > '{}' AND SteadfastCron IS NULL", view.now);
     let (known, delayed) = join(list("SteadfastCron = true".to_owned()), list(delayed)).await;
-    let rows = join_all(known.executions.iter().chain(&delayed.executions).map(|run| cron_workflow(view, run))).await;
-    Recurring { rows: rows.into_iter().flatten().collect(), is_cut: !known.next_page_token.is_empty() }
+    let rows = join_all(
+        known.executions.iter().chain(&delayed.executions).map(|run| cron_workflow(view, run)),
+    )
+    .await;
+    Recurring {
+        rows: rows.into_iter().flatten().collect(),
+        is_cut: !known.next_page_token.is_empty(),
+    }
 }
 
 /// `None` if the run has no cron schedule. Only its first event says so.
@@ -81,7 +98,10 @@ async fn cron_workflow(view: &View, run: &WorkflowExecutionInfo) -> Option<Row> 
         ..Default::default()
     };
     let first = view.call(request).await.ok()?.history?.events.into_iter().next()?;
-    let Some(Attributes::WorkflowExecutionStartedEventAttributes(started)) = first.attributes else { return None };
+    let Some(Attributes::WorkflowExecutionStartedEventAttributes(started)) = first.attributes
+    else {
+        return None;
+    };
     let id = run.execution.as_ref()?.workflow_id.clone();
     Some(Row {
         address: workflow_address(view, &id, ""),
@@ -116,7 +136,10 @@ async fn schedulers(view: &View) -> Recurring {
     let mut queues = listed.unwrap_or_default();
     queues.retain(|queue| queue.schedulers > 0);
     is_cut |= queues.len() > QUEUES_MAX;
-    let found = join_all(queues.iter().take(QUEUES_MAX).map(|queue| job_queues::schedulers_of(view, &queue.name))).await;
+    let found = join_all(
+        queues.iter().take(QUEUES_MAX).map(|queue| job_queues::schedulers_of(view, &queue.name)),
+    )
+    .await;
     let mut rows = Vec::new();
     for (queue, schedulers) in queues.iter().zip(found) {
         let schedulers = schedulers.unwrap_or_default();

@@ -27,7 +27,11 @@ pub(super) fn lines(rule: &str) -> Option<Vec<String>> {
     while !rest.is_empty() {
         rest = match (said.times(rest).or_else(|| said.days(rest)), rest) {
             (Some(rest), _) => rest,
-            (None, ["every" | "each" | "only" | "in" | "at" | "from", rest @ ..]) if !rest.is_empty() => rest,
+            (None, ["every" | "each" | "only" | "in" | "at" | "from", rest @ ..])
+                if !rest.is_empty() =>
+            {
+                rest
+            }
             _ => return None,
         };
     }
@@ -101,7 +105,9 @@ impl Said {
         }
         let (first, rest) = words.split_first()?;
         let week = (0..).zip(WEEKS).find(|(_, name)| name == first).map(|(week, _)| week * 7 + 1);
-        let (counted, after) = numbers(words.strip_prefix(&["day"]).or(words.strip_prefix(&["days"])).unwrap_or(words));
+        let (counted, after) = numbers(
+            words.strip_prefix(&["day"]).or(words.strip_prefix(&["days"])).unwrap_or(words),
+        );
         match (*first, week, rest) {
             ("weekday" | "weekdays", ..) => self.weekdays.extend(1..=5),
             ("weekend" | "weekends", ..) => self.weekdays.extend([6, 0]),
@@ -163,7 +169,12 @@ impl Said {
         }
         let days = [(&self.dates, 31), (&self.months, 12), (&self.weekdays, 7), (&self.years, 0)];
         let days = days.map(|(values, all)| field(values, all)).join(" ");
-        Some(hours.iter().map(|(time, hours)| format!("{time} {} {days}", field(hours, 24))).collect())
+        Some(
+            hours
+                .iter()
+                .map(|(time, hours)| format!("{time} {} {days}", field(hours, 24)))
+                .collect(),
+        )
     }
 }
 
@@ -171,7 +182,9 @@ impl Said {
 fn field(values: &BTreeSet<u32>, all: usize) -> String {
     match (values.first(), values.last()) {
         _ if values.is_empty() || values.len() == all => "*".to_owned(),
-        (Some(first), Some(last)) if values.len() > 2 && (last - first) as usize == values.len() - 1 => {
+        (Some(first), Some(last))
+            if values.len() > 2 && (last - first) as usize == values.len() - 1 =>
+        {
             format!("{first}-{last}")
         }
         _ => Vec::from_iter(values.iter().map(u32::to_string)).join(","),

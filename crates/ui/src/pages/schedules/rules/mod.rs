@@ -15,7 +15,8 @@ use prose::typed::{self, Mistake};
 use crate::component::form::Typed;
 use crate::view::View;
 
-const FORMS: &str = "Write a rule such as “every 15 minutes”, “Monday to Friday at 05:30” or “30 5 * * 1-5”.";
+const FORMS: &str =
+    "Write a rule such as “every 15 minutes”, “Monday to Friday at 05:30” or “30 5 * * 1-5”.";
 const DESCRIPTORS: [&str; 7] =
     ["yearly", "annually", "monthly", "weekly", "daily", "midnight", "hourly"];
 /// The name of the fields that have the chosen readings, before their number.
@@ -139,7 +140,8 @@ fn split_zone(rule: &str) -> Result<(String, String), Mistake> {
         let city = if last == "UTC" { last } else { last.strip_suffix(" time")? };
         let ending = format!("/{}", city.replace(' ', "_"));
         let mut names = jiff::tz::db().available().map(|name| name.as_str().to_owned());
-        let name = typed::zone_name(city).ok().or_else(|| names.find(|it| it.ends_with(&ending)))?;
+        let name =
+            typed::zone_name(city).ok().or_else(|| names.find(|it| it.ends_with(&ending)))?;
         Some(prefixed(&name, rest))
     });
     Ok(at_end.unwrap_or_else(|| (String::new(), rule.to_owned())))
@@ -147,7 +149,8 @@ fn split_zone(rule: &str) -> Result<(String, String), Mistake> {
 
 fn without_zone(rule: &str) -> Result<Rule, String> {
     let fields: Vec<&str> = rule.split(' ').collect();
-    let is_cron = |field: &&str| field.chars().all(|it| it.is_ascii_digit() || "*/,-+".contains(it));
+    let is_cron =
+        |field: &&str| field.chars().all(|it| it.is_ascii_digit() || "*/,-+".contains(it));
     if fields.len() > 1 && fields[..2].iter().all(is_cron) {
         return cron(&fields);
     }
@@ -206,17 +209,29 @@ fn interval(rule: &str) -> Result<Option<String>, String> {
 
 fn cron(fields: &[&str]) -> Result<Rule, String> {
     // Quartz and Spring write a question mark for any day.
-    let fields = Vec::from_iter(fields.iter().map(|field| if *field == "?" { "*" } else { *field }));
+    let fields =
+        Vec::from_iter(fields.iter().map(|field| if *field == "?" { "*" } else { *field }));
     let line = fields.join(" ");
-    let is_year = |field: &str| field.split([',', '-', '/']).next().is_some_and(|it| it.len() == 4 && it.starts_with('2'));
+    let is_year = |field: &str| {
+        field.split([',', '-', '/']).next().is_some_and(|it| it.len() == 4 && it.starts_with('2'))
+    };
     let reading = |name, lines| Reading { name, lines };
     let readings = match fields.len() {
         5 => vec![
-            reading("Both the day and the weekday must match, as in Temporal.", vec![format!("0 {line} *")]),
-            reading("The day or the weekday must match, as in cron and BullMQ.", either_day(&format!("0 {line} *"))),
+            reading(
+                "Both the day and the weekday must match, as in Temporal.",
+                vec![format!("0 {line} *")],
+            ),
+            reading(
+                "The day or the weekday must match, as in cron and BullMQ.",
+                either_day(&format!("0 {line} *")),
+            ),
         ],
         6 if !is_year(fields[5]) => vec![
-            reading("The first field is the second, as in BullMQ.", either_day(&format!("{line} *"))),
+            reading(
+                "The first field is the second, as in BullMQ.",
+                either_day(&format!("{line} *")),
+            ),
             reading("The last field is the year, as in Temporal.", vec![format!("0 {line}")]),
         ],
         6 | 7 => Vec::new(),

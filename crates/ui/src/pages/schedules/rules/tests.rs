@@ -112,7 +112,8 @@ fn an_unclear_rule_needs_a_choice_unless_it_is_saved_already() {
 
 #[test]
 fn the_next_times_are_in_the_zone_of_the_schedule() {
-    let (now, zone) = ("2026-03-13T08:30:00Z".parse().unwrap(), typed::zone("Europe/Berlin").unwrap());
+    let (now, zone) =
+        ("2026-03-13T08:30:00Z".parse().unwrap(), typed::zone("Europe/Berlin").unwrap());
     assert_eq!(
         preview::next_times(&["0 0 9 * * 5-7 *".to_owned()], now, &zone),
         "Next: Sat 14 Mar 2026 09:00:00, Sun 15 Mar 2026 09:00:00, Fri 20 Mar 2026 09:00:00 (Europe/Berlin)."

@@ -1,9 +1,12 @@
 //! The runbooks of `docs/operate/runbooks`, and which of them helps with a problem.
 //!
 //! They are part of the program, so that links to them work without internet access and match the version that runs.
-//! A package has only the files of its crate, so `manual/` has symbolic links to the pages.
+//! A package has only the files of its crate, so `manual/` has symbolic links to the pages. This crate may use `proto`.
 
 use proto::steadfast::api::v1::{Condition, Explanation, Problem, Reason};
+
+/// The page that the runbooks build on, as Markdown.
+pub const WHY_IS_IT_STUCK: &str = include_str!("../manual/why-is-it-stuck.md");
 
 /// What an operator does about one kind of problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,7 +60,11 @@ impl Runbook {
             | Reason::NoWorkerOfBuild
             | Reason::RateLimit
             | Reason::Backlog => Some(Self::GrowingBacklog),
-            Reason::NoJobWorker | Reason::JobWorkerGone | Reason::JobFails | Reason::JobsFailed | Reason::DeadFlow => Some(Self::StuckJobs),
+            Reason::NoJobWorker
+            | Reason::JobWorkerGone
+            | Reason::JobFails
+            | Reason::JobsFailed
+            | Reason::DeadFlow => Some(Self::StuckJobs),
             Reason::AppUnreachable | Reason::FunctionFails => Some(Self::StuckFunctions),
             Reason::Nondeterminism => Some(Self::NonDeterminism),
             Reason::ActivityFails | Reason::ActivityWorkerGone | Reason::ActivityPaused => {
@@ -179,7 +186,7 @@ impl Runbook {
 }
 
 /// The first heading of a page of the documentation.
-pub(crate) fn title(markdown: &str) -> &str {
+pub fn title(markdown: &str) -> &str {
     markdown.lines().next().unwrap_or_default().trim_start_matches("# ")
 }
 
