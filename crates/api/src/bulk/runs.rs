@@ -72,7 +72,12 @@ impl Selection {
         let targets = self.find(&Position::default(), STEP_SEARCHED).await?.targets;
         let mut names = Vec::new();
         for target in &targets {
-            for step in self.describe_run(&target.id).await?.unwrap_or_default().steps {
+            let run = self.describe_run(&target.id).await?.unwrap_or_default();
+            // A step that was still being retried is only among the attempts.
+            if run.attempts.iter().any(|it| it.step_id == *wanted || it.step_name == *wanted) {
+                return Ok(());
+            }
+            for step in run.steps {
                 if step.id == *wanted || step.name == *wanted {
                     return Ok(());
                 }

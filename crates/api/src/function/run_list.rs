@@ -63,6 +63,11 @@ struct Position {
     /// In a part with windows: the runs that are left have ended before this time.
     #[prost(sfixed64, optional, tag = "3")]
     before: Option<i64>,
+    /// The counts by which the first page has chosen the parts. Among other parts, this position would mean something else.
+    #[prost(int64, tag = "4")]
+    all: i64,
+    #[prost(int64, tag = "5")]
+    selected: i64,
 }
 
 /// A filter for the store.
@@ -93,11 +98,14 @@ pub(crate) async fn list(
     // These two counts need no look at the rows.
     let all = listing.count(vec![kind_is(Kind::FunctionRun)]).await?;
     let selected = if all == 0 { 0 } else { listing.count(selection(&request)).await? };
-    let parts = listing
-        .with_named_first(listing.parts(&request, &filter, [all, selected])?, &filter)
-        .await?;
-    let left = if request.next_page_token.is_empty() { selected } else { i64::MAX };
+    let (counts, left) = match request.next_page_token.is_empty() {
+        true => ([all, selected], selected),
+        false => ([position.all, position.selected], i64::MAX),
+    };
+    let parts =
+        listing.with_named_first(listing.parts(&request, &filter, counts)?, &filter).await?;
     let next = listing.fill(&parts, position, size, left).await?;
+    let next = next.map(|at| Position { all: counts[0], selected: counts[1], ..at });
     let Listing { mut runs, mut progress, .. } = listing;
     if !request.only_stuck && filter.after.is_empty() && filter.before.is_empty() {
         progress.total = selected;

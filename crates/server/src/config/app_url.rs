@@ -3,8 +3,10 @@
 use http::Uri;
 
 /// An address as people type it into a browser. Without a scheme it gets `http://`, and on port 443 `https://`.
-pub(super) fn parse(text: &str) -> Result<String, &'static str> {
-    let text = text.trim();
+///
+/// Any other text stays as it is. The server then starts, and warns that the app is not in sync.
+pub(super) fn parse(given: &str) -> Result<String, &'static str> {
+    let text = given.trim();
     let url = match text.split_once("://").filter(|(scheme, _)| !scheme.contains(['/', '?'])) {
         Some((scheme, rest)) => format!("{}://{rest}", scheme.to_ascii_lowercase()),
         None if text.starts_with(':') => format!("http://localhost{text}"),
@@ -19,6 +21,7 @@ pub(super) fn parse(text: &str) -> Result<String, &'static str> {
     };
     match url.parse().is_ok_and(is_usable) {
         true => Ok(url),
+        false if !given.is_empty() => Ok(given.to_owned()),
         false => Err("must be an address such as http://localhost:3000/api/inngest"),
     }
 }
@@ -38,8 +41,9 @@ mod tests {
         ] {
             assert_eq!(parse(text).as_deref(), Ok(url));
         }
-        for text in ["", "/api/inngest", "ftp://app", "http://", "http:/app", "my app"] {
-            assert!(parse(text).is_err(), "{text}");
+        for text in ["/api/inngest", "ftp://app", "http://", "http:/app", "my app"] {
+            assert_eq!(parse(text).as_deref(), Ok(text));
         }
+        assert!(parse("").is_err());
     }
 }

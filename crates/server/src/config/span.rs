@@ -2,10 +2,18 @@
 
 use std::time::Duration;
 
+use jiff::{Span, SpanRelativeTo};
+
 const SHORTEST: Duration = Duration::from_millis(100);
 
 pub(super) fn parse_span(text: &str) -> Result<Duration, String> {
-    match prose::typed::span(text).map_err(|mistake| mistake.to_string())? {
+    // In a flag, `1,500 s` is one and a half seconds: a server must start with the settings that it has.
+    let with_fraction = || {
+        let span = text.parse::<Span>().ok()?;
+        Duration::try_from(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?).ok()
+    };
+    let span = prose::typed::span(text);
+    match span.or_else(|mistake| with_fraction().ok_or_else(|| mistake.to_string()))? {
         span if (SHORTEST..=engine::values::time::DURATION_MAX).contains(&span) => Ok(span),
         _ => Err("give a span from 100ms to 36500d, such as 30s, 5m, 12h or 90d".to_owned()),
     }

@@ -29,22 +29,21 @@ fn cron_of<'p>(event: &Event, parsed: &'p Value) -> Option<&'p str> {
 
 impl Transaction<'_> {
     pub(super) fn pause_of(&mut self, function_id: &str) -> Decided<Option<Pause>> {
-        if self.head.pause_count == 0 {
-            Ok(None)
-        } else {
-            self.get(&Table::Pauses.row(function_id))
-        }
+        if self.head.has_pauses { self.get(&Table::Pauses.row(function_id)) } else { Ok(None) }
+    }
+
+    fn look_for_pauses(&mut self) -> Decided {
+        self.head.has_pauses = !self.rows.scan(Table::Pauses.key().range(), 1)?.is_empty();
+        Ok(())
     }
 
     /// A repeat changes nothing.
     pub(super) fn pause(&mut self, function_id: &str, reason: &str) -> Decided {
+        self.head.has_pauses = true;
         let crons = match self.pause_of(function_id)? {
             Some(Pause { is_resumed: false, .. }) => return Ok(()),
             Some(resumed) => resumed.crons,
-            None => {
-                self.head.pause_count += 1;
-                Vec::new()
-            }
+            None => Vec::new(),
         };
         let (function_id, reason, time) = (function_id.to_owned(), reason.to_owned(), self.time());
         self.save_pause(&Pause { function_id, reason, time, is_resumed: false, crons });
@@ -52,6 +51,7 @@ impl Transaction<'_> {
     }
 
     pub(super) fn resume(&mut self, function_id: &str) -> Decided {
+        self.look_for_pauses()?;
         if let Some(pause) = self.pause_of(function_id)? {
             self.save_pause(&Pause { is_resumed: true, ..pause });
             self.set_timer(self.time(), &Table::Pauses.row(function_id));
@@ -124,8 +124,7 @@ impl Transaction<'_> {
             let Some((entry, row)) = self.rows.scan(keys::backlog(&function.id).range(), 1)?.pop()
             else {
                 self.remove(key.clone());
-                self.head.pause_count = self.head.pause_count.saturating_sub(1);
-                return done;
+                return done.and(self.look_for_pauses());
             };
             self.remove(entry.clone());
             // It goes on after an entry that has missed rows, so that one read also gets those of the next ones.

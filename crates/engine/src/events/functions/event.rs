@@ -147,21 +147,23 @@ impl Written<'_> {
         let meta = self.meta.map(|meta| json_tree::parse(meta.get().as_bytes())).transpose();
         let meta = meta.map_err(|error| format!("its meta cannot be read: {error}"))?;
         rest.extend(meta.map(|meta| format!(r#","meta":{}"#, with_final_sessions(meta))));
+        let known_len = rest.len();
         rest.extend(
             self.unknown.iter().map(|(field, value)| format!(",{}:{value}", quoted(field))),
         );
-        let unknown = self.unknown.iter().take(UNKNOWN_NAMED.0);
-        let unknown_fields = unknown.map(|(field, _)| prose::cut(field, UNKNOWN_NAMED.1)).collect();
         let shown_id = if own_id.is_empty() { &id } else { &own_id };
-        let json =
-            json_of(&self.name, shown_id, millis.unwrap_or(now.millis()), data.as_bytes(), &rest);
-        if json.len() > SIZE_MAX {
-            return Err(format!("it has {} bytes, and may have {SIZE_MAX}", json.len()));
-        }
-        // The parser refuses more than 128 levels, and a call or the event of a failure adds some.
-        let nested = [b"[[[[[[[[", &json[..], b"]]]]]]]]"].concat();
-        let nested = json_tree::parse::<Value>(&nested)
-            .map_err(|error| format!("its data cannot be read: {error}"))?;
+        let with = |rest: &str| {
+            let ts = millis.unwrap_or(now.millis());
+            let json = json_of(&self.name, shown_id, ts, data.as_bytes(), rest);
+            nested(&json).map(|nested| (json, nested))
+        };
+        // An unknown field is no reason to refuse an event.
+        let ((json, nested), unknown) = match with(&rest) {
+            Err(_) if !self.unknown.is_empty() => (with(&rest[..known_len])?, &self.unknown[..0]),
+            whole => (whole?, &self.unknown[..]),
+        };
+        let unknown = unknown.iter().take(UNKNOWN_NAMED.0);
+        let unknown_fields = unknown.map(|(field, _)| prose::cut(field, UNKNOWN_NAMED.1)).collect();
         let data = nested.pointer("/0/0/0/0/0/0/0/0/data").filter(|_| !own_id.is_empty());
         Ok(Event {
             id,
@@ -174,6 +176,15 @@ impl Written<'_> {
             ..Event::default()
         })
     }
+}
+
+/// An event within eight lists. The parser refuses more than 128 levels, and a call or the event of a failure adds some.
+fn nested(json: &[u8]) -> Result<Value, String> {
+    if json.len() > SIZE_MAX {
+        return Err(format!("it has {} bytes, and may have {SIZE_MAX}", json.len()));
+    }
+    json_tree::parse(&[&b"[[[[[[[["[..], json, &b"]]]]]]]]"[..]].concat())
+        .map_err(|error| format!("its data cannot be read: {error}"))
 }
 
 /// It does not depend on blanks, or on the order of fields.

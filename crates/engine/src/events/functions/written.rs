@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 /// In the order in which a list may have their values.
 const FIELDS: [&str; 7] = ["name", "data", "user", "meta", "id", "ts", "v"];
-/// An event keeps all its unknown fields, so it may have only so many.
+/// An event keeps so many of its unknown fields.
 const UNKNOWN_MAX: usize = 10_000;
 
 #[derive(Default)]
@@ -44,9 +44,7 @@ impl<'j> Written<'j> {
             "id" => self.id = read(value, "`id` must be a text")?,
             "ts" => self.ts = read(value, "`ts` must be a number of milliseconds")?,
             "v" => self.v = read(value, "`v` must be a text")?,
-            _ if self.unknown.len() == UNKNOWN_MAX => {
-                return Err("it has too many unknown fields; put them into `data`");
-            }
+            _ if self.unknown.len() == UNKNOWN_MAX => {}
             _ => self.unknown.push((field.to_owned(), value)),
         }
         Ok(())
