@@ -36,10 +36,17 @@ impl Needle {
     }
 
     /// Whether it is a part of a JSON text whose escapes are decoded. A needle with a backslash also finds the escapes.
+    /// One that was copied from indented JSON also finds its fields without the space after the colon.
     pub fn is_in_json(&self, json: &str) -> bool {
         self.is_empty()
             || self.is_in(&unescaped(json))
             || (self.folded.contains('\\') && self.is_in(json))
+            || self.compact().is_some_and(|compact| compact.is_in(&unescaped(json)))
+    }
+
+    /// The needle without the space after the name of each field, if it has one.
+    fn compact(&self) -> Option<Self> {
+        self.folded.contains("\": ").then(|| Self { folded: self.folded.replace("\": ", "\":") })
     }
 
     /// Whether it is a part of an error, or its whole [form](crate::fingerprint).
@@ -144,7 +151,8 @@ mod tests {
         for needle in ["MÜLLER", "😀é", "a/b\\n", "\"x\"\ny", "\"name\":\"mü", "M\\u00fc"] {
             assert!(Needle::new(needle).is_in_json(json), "{needle}");
         }
-        for needle in ["00fc", "ny", "b\n"] {
+        assert!(Needle::new("\"name\": \"Müller").is_in_json(json));
+        for needle in ["00fc", "ny", "b\n", "\"path\": \"Müller"] {
             assert!(!Needle::new(needle).is_in_json(json), "{needle}");
         }
         for broken in ["\\", "\\u", "\\u00", "\\ud83d", "\\ud83d\\u0041", "\\uéé", "\\é"] {

@@ -1,5 +1,7 @@
 //! The parts of a filter of runs that the store does not apply: name, error, id and text.
 
+use std::collections::BTreeMap;
+
 use engine::events::function_run::listed::{Listed, form_of};
 use engine::events::functions::event::data_of;
 use engine::values::time::Timestamp;
@@ -44,7 +46,7 @@ impl Candidate {
     /// Takes over what a list shows of the whole run.
     pub(super) fn complete(&mut self, whole: own::FunctionRun, text: &Needle) {
         let events: Vec<&RawValue> = serde_json::from_str(&whole.events_json).unwrap_or_default();
-        self.has_text = events.iter().any(|event| text.is_in_json(data_of(event.get().as_bytes())));
+        self.has_text = events.iter().any(|event| is_in_event(text, event.get()));
         let own::FunctionRun { event_name, event_id, event_summary, error, is_stuck, .. } = whole;
         self.run = own::FunctionRun {
             event_name,
@@ -55,6 +57,15 @@ impl Candidate {
             ..std::mem::take(&mut self.run)
         };
     }
+}
+
+/// Whether the text is in the event's data or its id. A row has the id of only the first event of a batch.
+fn is_in_event(text: &Needle, event: &str) -> bool {
+    let id = || -> Option<String> {
+        let fields: BTreeMap<String, &RawValue> = serde_json::from_str(event).ok()?;
+        serde_json::from_str(fields.get("id")?.get()).ok()
+    };
+    text.is_in_json(data_of(event.as_bytes())) || id().is_some_and(|id| text.is_in(&id))
 }
 
 /// The parts of a filter that the store does not apply.
@@ -120,6 +131,22 @@ impl Wanted {
             }
             Some(listed) if listed.event_count == 1 => listed.events_size.max(1),
             Some(listed) => listed.events_size.max(LOAD_BYTES),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_is_found_by_the_id_of_a_later_event() {
+        let events = r#"[{"id":"order-1","data":{}},{"id":"order-2","data":{}}]"#;
+        for (text, is_found) in [("Order-2", true), ("order-3", false)] {
+            let whole = own::FunctionRun { events_json: events.to_owned(), ..Default::default() };
+            let mut batch = Candidate { run: Default::default(), listed: None, has_text: false };
+            batch.complete(whole, &Needle::new(text));
+            assert_eq!(batch.has_text, is_found, "{text}");
         }
     }
 }

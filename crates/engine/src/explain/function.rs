@@ -1,6 +1,8 @@
 //! Why a function as a whole does not progress, its rows among the problems of a namespace, and what the rules must know about the
 //! surroundings of one of its runs.
 
+use std::time::Duration;
+
 use prose::counted;
 use proto::steadfast::api::v1::event_outcome::Kind as OutcomeKind;
 use proto::steadfast::api::v1::{
@@ -12,6 +14,9 @@ use super::words::{Target, Words, say};
 use super::{Finding, action, explanation, whole};
 use crate::events::event_bus::read::Line;
 use crate::values::time::Timestamp;
+
+/// A failed run needs attention for so long, as on the overview.
+const RECENT_FOR: Duration = Duration::from_secs(24 * 3600);
 
 /// What only others know about a run.
 #[derive(Clone, Debug, Default)]
@@ -96,7 +101,8 @@ pub fn explain(facts: &Facts, around: &Surroundings) -> Explanation {
     let rules = [is_gone, paused, troubled, failed, held_back, dropped];
     let found = whole::refuses_writes(around)
         .into_iter()
-        .chain(rules.into_iter().filter_map(|rule| rule(facts)));
+        .chain(rules.into_iter().filter_map(|rule| rule(facts)))
+        .chain(some_failed(facts, around.now));
     explanation(found.chain([is_well(facts)]).collect())
 }
 
@@ -167,15 +173,34 @@ fn troubled(Facts { function, open, .. }: &Facts) -> Option<Finding> {
     Some(as_run(say(&subject).strong().text(": ").words(quoted_sentence(why).inside()), run))
 }
 
+fn has_failed(run: &&api::FunctionRun) -> bool {
+    run.status() == api::FunctionRunStatus::Failed
+}
+
 /// The runs that have ended last have failed.
 fn failed(Facts { ended, .. }: &Facts) -> Option<Finding> {
-    let has_failed = |run: &&api::FunctionRun| run.status() == api::FunctionRunStatus::Failed;
     let (last, count) =
         (ended.first().filter(has_failed)?, ended.iter().take_while(has_failed).count());
     let subject = match count {
         1 => say("The run that has ended last has failed with "),
         _ => say(&format!("The {count} runs that have ended last have failed, the latest with ")),
     };
+    Some(failure(subject, last))
+}
+
+/// The last run has not failed, but other recent ones have.
+fn some_failed(Facts { ended, .. }: &Facts, now: Timestamp) -> Option<Finding> {
+    let is_recent = |run: &&api::FunctionRun| {
+        run.close_time.as_ref().is_some_and(|at| now.since(Timestamp::from_proto(at)) < RECENT_FOR)
+    };
+    let recent = Vec::from_iter(ended.iter().filter(has_failed).filter(is_recent));
+    let last = recent.first().filter(|_| ended.first().filter(has_failed).is_none())?;
+    let (count, all) = (recent.len(), ended.len());
+    let verb = if count == 1 { "has failed with" } else { "have failed, the latest with" };
+    Some(failure(say(&format!("Of the {all} runs that have ended last, {count} {verb} ")), last))
+}
+
+fn failure(subject: Words, last: &api::FunctionRun) -> Finding {
     let finding = Finding::new(
         Condition::Failed,
         Reason::Failed,
@@ -186,7 +211,7 @@ fn failed(Facts { ended, .. }: &Facts) -> Option<Finding> {
         say("Fix the cause and deploy the app. Then run what has failed again."),
         action(ActionKind::RerunFunction, &last.id),
     );
-    Some(Finding { since: last.close_time.as_ref().map(Timestamp::from_proto), ..finding })
+    Finding { since: last.close_time.as_ref().map(Timestamp::from_proto), ..finding }
 }
 
 /// The limits of a function that make calls wait.
@@ -402,4 +427,18 @@ pub fn limited(function: &api::Function) -> Option<Problem> {
         since,
         ..problem(Level::Info, reason, &function.id, waiting, [sentence, detail])
     })
+}
+
+#[test]
+fn a_function_that_fails_now_and_then_is_not_well_for_a_day() {
+    use api::FunctionRunStatus::{Completed, Failed};
+    let run = |status: api::FunctionRunStatus| api::FunctionRun {
+        status: status.into(),
+        close_time: Some(Timestamp(0).to_proto()),
+        ..Default::default()
+    };
+    let facts = Facts { ended: [Completed, Failed, Completed].map(run).into(), ..Facts::default() };
+    assert!(failed(&facts).is_none());
+    assert!(some_failed(&facts, Timestamp(1)).is_some());
+    assert!(some_failed(&facts, Timestamp(0).after(RECENT_FOR)).is_none());
 }

@@ -21,7 +21,7 @@ pub(super) fn refuses(fault: &str) -> Finding {
         .todo(
             say("Repair the cause.")
                 .strong()
-                .text(" The server notices it by itself, and all workflows continue."),
+                .text(" The server notices it by itself, and all work continues."),
         )
         .step("", fault)
 }

@@ -99,7 +99,8 @@ fn server(session: &Session<'_>, health: Option<&Health>) -> (Option<Json>, Stri
 }
 
 fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
-    let fault = given(&server.fault).map(|fault| Row {
+    let is_told = cluster.problems.iter().any(|problem| problem.summary.contains(&server.fault));
+    let fault = given(&server.fault).filter(|_| !is_told).map(|fault| Row {
         level: Level::Error,
         reason: "ServerRefusesWork".to_owned(),
         summary: format!("The server accepts no work: {fault}"),

@@ -53,7 +53,7 @@ Examples:
         #[arg(long)]
         stuck: bool,
     },
-    /// Run many ended runs again, each with its events.
+    /// Run many ended runs again, each with its events, also those that were replayed before.
     #[command(after_help = "\
 Examples:
   steadfast function replay shop-mail --error 401 --after yesterday --yes")]

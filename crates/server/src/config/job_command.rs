@@ -53,7 +53,7 @@ Examples:
     ///
     /// Jobs that you name without a filter, a state or a reason go with their descendants. Otherwise their children stay.
     Remove(ChosenJobs),
-    /// Remove jobs that have ended.
+    /// Remove jobs that have ended, or those of the states that you name.
     #[command(after_help = "\
 Examples:
   steadfast job clean emails --older-than 7d --state completed,failed --yes")]

@@ -43,6 +43,7 @@ fn times(group: &ErrorGroup) -> Words {
     let last = Timestamp::from_millis(group.last_at);
     match group.count {
         1 => say("Time of the failure: ").time(last).text("."),
+        _ if group.first_at / 1000 == group.last_at / 1000 => say("All at ").time(last).text("."),
         _ => say("From ")
             .time(Timestamp::from_millis(group.first_at))
             .text(" to ")

@@ -100,7 +100,7 @@ async fn rows(view: &View, list: &List) -> Result<ListActivityExecutionsResponse
     view.call(request).await
 }
 
-pub(crate) async fn describe(
+async fn describe(
     view: &View,
     id: &str,
     run_id: &str,

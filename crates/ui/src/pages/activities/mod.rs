@@ -8,8 +8,6 @@ mod queues;
 mod start;
 mod state;
 
-pub(crate) use self::list::describe;
-
 use crate::account::{READ, WRITE};
 use crate::routes::Routes;
 
