@@ -49,7 +49,7 @@ fn system_attributes_by_type() {
     let counts: Vec<_> = names.iter().map(|(kind, names)| (*kind, names.len())).collect();
     assert_eq!(
         counts,
-        [("Bool", 2), ("Datetime", 4), ("Int", 6), ("Keyword", 20), ("KeywordList", 6)]
+        [("Bool", 3), ("Datetime", 4), ("Int", 6), ("Keyword", 20), ("KeywordList", 6)]
     );
     assert_eq!(system("Nope"), None);
 }
