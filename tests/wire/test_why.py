@@ -98,13 +98,21 @@ def test_a_mistyped_id_gets_a_hint(w):
     for typed, hint in [
         (w.id[:-1] + "x", f"did you mean {w.id}?"),
         (w.id[:-1], f"did you mean {w.id}?"),
-        (w.run_id, f"this is a run of the workflow {w.id}"),
     ]:
         answer = subprocess.run(
             [binary(), "why", typed, "--address", ADDRESS], capture_output=True, text=True
         )
         assert answer.returncode == 1
         assert hint in answer.stderr, answer.stderr
+
+
+def test_the_id_of_a_run_leads_to_its_workflow(w):
+    w.start()
+    answer = subprocess.run(
+        [binary(), "why", w.run_id, "--address", ADDRESS], capture_output=True, text=True
+    )
+    assert answer.returncode == 0
+    assert f"About the workflow {w.id}" in answer.stderr
 
 
 def test_a_workflow_that_does_not_end_is_terminated(w):

@@ -94,9 +94,9 @@ MEANT = [
         "lists can be filtered by the problem of a stuck workflow",
     ),
     (
-        r"operator: operator search-attribute list( .*systemAttributes\.Steadfast(Problem\w*|Stuck)|: stdout)",
+        r"operator: operator search-attribute list( .*systemAttributes\.Steadfast(Problem\w*|Stuck|Cron)|: stdout)",
         r"None|''",
-        r"'INDEXED_VALUE_TYPE_(KEYWORD|BOOL)'|'SteadfastProblem Keyword.*'",
+        r"'INDEXED_VALUE_TYPE_(KEYWORD|BOOL)'|'SteadfastCron Bool.*'",
         "lists can be filtered by the problem of a stuck workflow",
     ),
     (
