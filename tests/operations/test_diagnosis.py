@@ -77,9 +77,12 @@ def watched(tmp_path):
 def broken_app():
     class App(BaseHTTPRequestHandler):
         def do_POST(self):
-            self.rfile.read(int(self.headers["content-length"]))
+            call = json.loads(self.rfile.read(int(self.headers["content-length"])))
             body = json.dumps({"name": "Error", "message": f"CRM refused 10.0.0.7:{self.client_address[1] % 1000}"}).encode()
             self.send_response(500)
+            # A run that is stuck stays so, and does not use its attempts up.
+            if call["ctx"]["attempt"] >= 5:
+                self.send_header("retry-after", "3600")
             for name, value in {"x-inngest-sdk": "inngest-js:v3.40.0", "x-inngest-no-retry": "false", "content-length": len(body)}.items():
                 self.send_header(name, str(value))
             self.end_headers()

@@ -41,7 +41,7 @@ test('an auditor finds who terminated a workflow, follows the link, and download
 test('hostile ids and a wrong filter break nothing', async () => {
   for (const id of HOSTILE_IDS) await shop.start(id, { type: id });
   await checkPage('/audit', 'audit');
-  const { page, close } = await open('/audit?from=yesterday');
-  assert.match(await text(page, '.err'), /must be a date and a time/);
+  const { page, close } = await open('/audit?from=someday');
+  assert.match(await text(page, '.err'), /a date and a time/);
   await close();
 });

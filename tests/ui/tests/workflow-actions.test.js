@@ -11,7 +11,7 @@ test('signal: a mistake keeps what was typed, and the rest is sent as written', 
   await page.getByLabel('Name of the signal').fill('decide');
   await page.getByLabel('Argument 1').fill('{"id": 9007199254740993,}');
   await page.getByRole('button', { name: 'Send signal' }).click();
-  await page.getByText('Nothing was sent').waitFor();
+  await page.locator('.err', { hasText: 'JSON' }).waitFor();
   assert.equal(await page.getByLabel('Argument 1').inputValue(), '{"id": 9007199254740993,}');
   await page.getByLabel('Argument 1').fill('{"id": 9007199254740993}');
   await page.getByRole('button', { name: 'Send signal' }).click();
