@@ -15,7 +15,7 @@
 //! - [`component`]: the parts of pages. One function for each class of the style sheet, with the same name.
 //! - [`listing`]: lists with a filter, an order and pages.
 //! - [`pages`]: one file for each page.
-//! - [`runbook`]: the runbooks, and which of them helps with a problem.
+//! - [`runbooks`]: the runbooks, and which of them helps with a problem.
 //! - [`csv`], [`audit_export`]: files to download.
 //! - [`values`]: what came in the query of an address or in a form.
 //! - [`words`]: times, spans and numbers as text.

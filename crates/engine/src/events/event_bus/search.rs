@@ -1,4 +1,4 @@
-//! Lists of events, and the search in them. As in [`read`](super::read), each function may return the next query.
+//! Lists of events, and the search in them. As in [`read`], each function may return the next query.
 
 use std::ops::Range;
 
