@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use telemetry::audit::{VARIOUS, action};
 
 use super::Remote;
-use super::calling::parse_time;
 use super::span::parse_span;
 
 /// How long the audit log keeps its entries by default.
@@ -135,4 +134,18 @@ fn parse_action(text: &str) -> Result<String, String> {
         meant = vec!["TerminateWorkflowExecution", action::SIGN_IN];
     }
     Err(format!("give the whole name of an action, such as {}", meant.join(", ")))
+}
+
+/// Takes the times of the other commands, and also each span that a flag of the server takes.
+fn parse_time(text: &str) -> Result<Timestamp, String> {
+    let ago = || Timestamp::now().checked_sub(parse_span(text).ok()?).ok();
+    super::calling::parse_time(text).or_else(|mistake| ago().ok_or(mistake))
+}
+
+#[test]
+fn a_span_may_have_a_decimal_comma() {
+    let before = Timestamp::now();
+    let time = parse_time("1,500 s").unwrap() + Duration::from_millis(1500);
+    assert!((before..=Timestamp::now()).contains(&time));
+    assert!(parse_time("some day").is_err());
 }
