@@ -1,8 +1,6 @@
 //! Lists and counts of executions. Converts the text of a query to the store's filter, and the store's rows to messages
 //! of the API.
 
-use std::time::Duration;
-
 use base::error::WireError;
 use base::page_token::{PageTokens, page_size};
 use bytes::Bytes;
@@ -34,8 +32,7 @@ use uuid::Uuid;
 /// The most rows on a page, and the number of rows if the page size is unset.
 const PAGE_SIZE_MAX: usize = 1000;
 
-/// The overview, the alerts and the metrics report a failed workflow for this long.
-pub const RECENT_FOR: Duration = Duration::from_secs(24 * 3600);
+pub use engine::explain::function::RECENT_FOR;
 
 pub fn open() -> Filter {
     Filter::IsNull(Column::CloseTime)

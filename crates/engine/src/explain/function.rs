@@ -15,8 +15,8 @@ use super::{Finding, action, explanation, whole};
 use crate::events::event_bus::read::Line;
 use crate::values::time::Timestamp;
 
-/// A failed run needs attention for so long, as on the overview.
-const RECENT_FOR: Duration = Duration::from_secs(24 * 3600);
+/// The overview, the alerts, the metrics and `why` report a failure for this long.
+pub const RECENT_FOR: Duration = Duration::from_secs(24 * 3600);
 
 /// What only others know about a run.
 #[derive(Clone, Debug, Default)]
