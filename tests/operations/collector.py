@@ -21,6 +21,7 @@ class Collector(service.TraceServiceServicer):
     def __init__(self, protocol, refusals=0, certificate=None):
         self.protocol, self.refusals = protocol, refusals
         self.spans, self.bytes, self.asked = [], b"", 0
+        self.answer, self.retry_after = messages.ExportTraceServiceResponse(), "0"
         self.is_open = threading.Event()
         self.is_open.set()
         self.url = self._serve_grpc(certificate) if protocol == "grpc" else self._serve_http()
@@ -39,7 +40,7 @@ class Collector(service.TraceServiceServicer):
     def Export(self, request, context):
         if not self._take(request, dict(context.invocation_metadata())):
             context.abort(grpc.StatusCode.UNAVAILABLE, "later")
-        return messages.ExportTraceServiceResponse()
+        return self.answer
 
     def _serve_http(self):
         collector = self
@@ -51,7 +52,9 @@ class Collector(service.TraceServiceServicer):
                 body = self.rfile.read(int(self.headers["content-length"]))
                 request = messages.ExportTraceServiceRequest.FromString(body)
                 self.send_response(200 if collector._take(request, self.headers) else 503)
+                self.send_header("Retry-After", collector.retry_after)
                 self.end_headers()
+                self.wfile.write(collector.answer.SerializeToString())
 
             def log_message(self, *_):
                 pass

@@ -1,6 +1,7 @@
 """OpenTelemetry traces (docs/operate/traces.md)."""
 
 import resource
+import time
 from contextlib import ExitStack, closing
 
 import certificates
@@ -168,6 +169,28 @@ def test_spans_come_over_tls_and_after_a_refusal(traced, tmp_path):
     _, collector = traced("grpc", env=env, refusals=1, certificate=certificate)
     collector.wait_for("DescribeNamespace")
     assert collector.asked >= 2
+
+
+@pytest.mark.parametrize("protocol", ["grpc", "http/protobuf"])
+def test_the_log_says_why_the_collector_has_rejected_spans(traced, protocol):
+    server, collector = traced(protocol)
+    collector.answer.partial_success.rejected_spans = 1
+    collector.answer.partial_success.error_message = "too old"
+
+    def has_reported():
+        server.answers()
+        server.log.seek(0)
+        return b"has rejected them: too old" in server.log.read() or None
+
+    eventually(has_reported)
+
+
+def test_the_server_pauses_as_long_as_the_collector_asks(traced):
+    server, collector = traced(refusals=1)
+    collector.retry_after, began = "4", time.monotonic()
+    server.answers()
+    eventually(lambda: collector.spans or None)
+    assert time.monotonic() - began >= 4
 
 
 def test_a_new_ca_needs_no_restart(traced, tmp_path):

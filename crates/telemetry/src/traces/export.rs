@@ -8,16 +8,17 @@ use base::background::restarting;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, TE, USER_AGENT};
 use http::{HeaderMap, Request, Uri};
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::{BodyExt as _, Collected, Full, Limited};
 use net::web_client::WebClient;
 use net::wire;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use tonic::Code;
 
+use super::answer::{self, Failure};
 use super::otlp::{
-    ExportTraceServiceRequest, InstrumentationScope, KeyValue, Resource, ResourceSpans, ScopeSpans,
+    ExportTraceServiceRequest, InstrumentationScope, KeyValue, PartialSuccess, Resource,
+    ResourceSpans, ScopeSpans, TEXT_MAX,
 };
 use super::queue::Queue;
 
@@ -26,12 +27,16 @@ const GATHER_FOR: Duration = Duration::from_secs(1);
 /// The pauses between the attempts to send one batch.
 const PAUSES: [Duration; 3] =
     [Duration::from_secs(1), Duration::from_secs(2), Duration::from_secs(4)];
+/// The longest pause for which a collector can ask.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// How long a server that stops waits for the collector.
 const FLUSH_MAX: Duration = Duration::from_secs(2);
 /// How often the log reports lost spans.
 const REPORT_EVERY: Duration = Duration::from_secs(60);
 /// The size limit of an answer, in bytes.
 const ANSWER_MAX: usize = 64 << 10;
+/// The bytes before a message of gRPC.
+const FRAME_HEAD: usize = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protocol {
@@ -95,39 +100,40 @@ struct Export {
     stopping: watch::Receiver<bool>,
 }
 
-/// Why a request has failed.
-struct Failure {
-    cause: String,
-    may_retry: bool,
-}
-
-impl Failure {
-    fn of_network(cause: impl ToString) -> Self {
-        Self { cause: cause.to_string(), may_retry: true }
-    }
-}
-
 impl Export {
     async fn run(self: Arc<Self>) {
-        let mut reported: Option<Instant> = None;
+        let (mut reported, mut last_cause) = (None::<Instant>, None);
         loop {
             self.unless_stopping(self.gather()).await;
             let batch = self.queue.take_batch();
             if batch.is_empty() {
                 return;
             }
-            let count = batch.len() as u64;
-            let failure = self.send(self.encode(batch)).await.err();
-            if failure.is_some() {
+            if let Some((count, cause)) = self.deliver(batch).await {
                 self.queue.dropped.fetch_add(count, Ordering::Relaxed);
+                last_cause = Some(cause);
             }
             if reported.is_none_or(|at| at.elapsed() >= REPORT_EVERY)
                 && let count @ 1.. = self.queue.dropped.swap(0, Ordering::Relaxed)
             {
-                let cause = failure.as_ref().map_or("the collector is too slow", |it| &it.cause);
+                let cause = last_cause.take().unwrap_or_else(|| "the collector is too slow".into());
                 tracing::warn!(count, cause, "spans are lost");
                 reported = Some(Instant::now());
             }
+        }
+    }
+
+    /// Returns how many spans of the batch are lost and why, if any are.
+    async fn deliver(&self, batch: Vec<Vec<u8>>) -> Option<(u64, String)> {
+        let count = batch.len() as u64;
+        match self.send(self.encode(batch)).await {
+            Ok(PartialSuccess { rejected_spans: rejected @ 1.., error_message }) => {
+                let text = String::from_iter(error_message.chars().take(TEXT_MAX));
+                let cause = format!("the collector has rejected them: {text}");
+                Some((count.min(rejected.unsigned_abs()), cause))
+            }
+            Ok(_) => None,
+            Err(failure) => Some((count, failure.cause)),
         }
     }
 
@@ -160,21 +166,22 @@ impl Export {
         if self.collector.protocol == Protocol::Grpc { framed } else { wire::unframe(framed) }
     }
 
-    async fn send(&self, body: Bytes) -> Result<(), Failure> {
+    async fn send(&self, body: Bytes) -> Result<PartialSuccess, Failure> {
         let mut pauses = PAUSES.into_iter();
         loop {
             let sent = timeout(self.collector.timeout, self.post(body.clone())).await;
             let sent = sent.unwrap_or_else(|_| Err(Failure::of_network("no answer in time")));
             match (&sent, pauses.next()) {
                 (Err(failure), Some(pause)) if failure.may_retry => {
-                    self.unless_stopping(sleep(pause)).await;
+                    let wanted = failure.retry_after.unwrap_or_default();
+                    self.unless_stopping(sleep(wanted.clamp(pause, PAUSE_MAX))).await;
                 }
                 _ => return sent,
             }
         }
     }
 
-    async fn post(&self, body: Bytes) -> Result<(), Failure> {
+    async fn post(&self, body: Bytes) -> Result<PartialSuccess, Failure> {
         let Collector { url, protocol, headers, .. } = &self.collector;
         let request =
             Request::post(url).header(USER_AGENT, concat!("steadfast/", env!("CARGO_PKG_VERSION")));
@@ -186,34 +193,18 @@ impl Export {
         };
         let mut request = request.body(Full::new(body)).map_err(Failure::of_network)?;
         request.headers_mut().extend(headers.clone());
-        let answer = self.client.send(request).await.map_err(Failure::of_network)?;
-        let (head, body) = answer.into_parts();
-        if !head.status.is_success() {
-            let may_retry = matches!(head.status.as_u16(), 429 | 502..=504);
-            return Err(Failure { cause: format!("the answer is {}", head.status), may_retry });
-        }
-        // Over HTTP, the status has said all. The body is only read so that the connection can be used again.
+        let (head, body) =
+            self.client.send(request).await.map_err(Failure::of_network)?.into_parts();
+        answer::check_http(&head)?;
         let body = Limited::new(body, ANSWER_MAX).collect().await;
         if *protocol == Protocol::HttpProtobuf {
-            return Ok(());
+            // The status has said that the collector has the batch, so a body that breaks off is no reason to send it again.
+            return Ok(answer::rejected(body.map(Collected::to_bytes).unwrap_or_default()));
         }
         let body = body.map_err(Failure::of_network)?;
-        let status = body.trailers().unwrap_or(&head.headers).get("grpc-status");
-        match status.map_or(Code::Unknown, |status| Code::from_bytes(status.as_bytes())) {
-            Code::Ok => Ok(()),
-            code => Err(Failure {
-                cause: format!("the answer is {code:?}"),
-                may_retry: matches!(
-                    code,
-                    Code::Cancelled
-                        | Code::DeadlineExceeded
-                        | Code::Aborted
-                        | Code::OutOfRange
-                        | Code::Unavailable
-                        | Code::DataLoss
-                ),
-            }),
-        }
+        answer::check_grpc(body.trailers().unwrap_or(&head.headers))?;
+        let framed = body.to_bytes();
+        Ok(answer::rejected(framed.slice(FRAME_HEAD.min(framed.len())..)))
     }
 }
 

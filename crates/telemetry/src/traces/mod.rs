@@ -9,6 +9,7 @@
 //!
 //! May use `net`.
 
+mod answer;
 mod call;
 mod export;
 mod otlp;

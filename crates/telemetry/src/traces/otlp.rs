@@ -9,12 +9,33 @@ pub(super) const FLAGS: u32 = 0x101;
 pub(super) const FLAG_REMOTE: u32 = 0x200;
 pub(super) const STATUS_ERROR: i32 = 2;
 /// In characters. Callers choose many of the values.
-const TEXT_MAX: usize = 256;
+pub(super) const TEXT_MAX: usize = 256;
 
 #[derive(Message)]
 pub(super) struct ExportTraceServiceRequest {
     #[prost(message, repeated, tag = "1")]
     pub resource_spans: Vec<ResourceSpans>,
+}
+
+#[derive(Message)]
+pub(super) struct ExportTraceServiceResponse {
+    #[prost(message, optional, tag = "1")]
+    pub partial_success: Option<PartialSuccess>,
+}
+
+#[derive(Message)]
+pub(super) struct PartialSuccess {
+    #[prost(int64, tag = "1")]
+    pub rejected_spans: i64,
+    #[prost(string, tag = "2")]
+    pub error_message: String,
+}
+
+/// `google.rpc.RetryInfo`, a detail of an error over gRPC.
+#[derive(Message)]
+pub(super) struct RetryInfo {
+    #[prost(message, optional, tag = "1")]
+    pub retry_delay: Option<proto::Duration>,
 }
 
 #[derive(Message)]
