@@ -249,6 +249,30 @@ def test_the_server_follows_the_keys_of_a_provider():
         provider.shutdown()
 
 
+def test_a_key_counts_only_for_its_issuer(tmp_path):
+    keys = tmp_path / "keys.json"
+    keys.write_text(json.dumps({"keys": [{**public("ES256"), "issuer": "us"}]}))
+    server = Secured("--in-memory", "--jwt-keys", str(keys))
+    statuses = [ask(server, token(iss=issuer)).status for issuer in ("us", "them", None)]
+    server.kill()
+    assert statuses == [200, 403, 403]
+    server.log.seek(0)
+    assert b"without --jwt-issuer" in server.log.read()
+
+
+def test_the_client_counts_only_in_a_token_without_an_audience(server):
+    claims = [(None, "steadfast"), (None, "other"), ("other", "steadfast")]
+    statuses = [ask(server, token(aud=aud, client_id=client)).status for aud, client in claims]
+    assert statuses == [200, 403, 403]
+
+
+def test_a_proxy_that_cannot_be_used_gets_a_warning():
+    server = Secured("--in-memory", env={"HTTPS_PROXY": "https://127.0.0.1:1"})
+    server.kill()
+    server.log.seek(0)
+    assert b"HTTPS_PROXY is ignored" in server.log.read()
+
+
 def test_only_other_machines_are_reached_through_the_proxy():
     proxy = Provider(None)
     urls = "https://login.invalid/keys,https://0.0.0.0:1/keys,https://127.0.0.1:1/keys"

@@ -32,7 +32,7 @@ pub struct JwtOptions {
     pub keys: Vec<String>,
     /// How often the server reads them again.
     pub refresh: Duration,
-    /// If there are any, `aud` must have one of them.
+    /// If there are any, `aud` must have one of them. In a token without `aud`, `client_id` counts.
     pub audiences: Vec<String>,
     /// If there are any, `iss` must be one of them.
     pub issuers: Vec<String>,
@@ -82,8 +82,8 @@ impl Token {
     }
 }
 
-/// Checks the signature, the start, the audience and the issuer of a token, and returns its claims. The caller must
-/// check [`expiry`].
+/// Checks the signature, the start, the audience and the issuer of a token, and returns its claims. An empty list allows all. The
+/// caller must check [`expiry`].
 ///
 /// # Errors
 /// What is wrong with the token.
@@ -119,6 +119,11 @@ pub(crate) async fn verify(
             Ok(decoded) if !issuers.is_empty() && !decoded.claims["iss"].is_string() => {
                 return Err(Unknown::TokenIssuer);
             }
+            // Another source may list the same key for this issuer.
+            Ok(decoded) if !signer.signs_for(&decoded.claims) => {
+                refusal = Unknown::TokenIssuer;
+                continue;
+            }
             Ok(decoded) => return Ok((decoded.claims, signer)),
             Err(error) => refusal = why(error.kind()),
         }
@@ -139,6 +144,12 @@ fn why(error: &ErrorKind) -> Unknown {
         ErrorKind::MissingRequiredClaim(claim) if claim == "iss" => Unknown::TokenIssuer,
         _ => Unknown::TokenMalformed,
     }
+}
+
+/// Whether an access token is meant for one of the audiences. Those of Amazon Cognito have no `aud`, and only name their client.
+fn is_meant_for(claims: &Value, audiences: &[String]) -> bool {
+    let named = claims.get("aud").or_else(|| claims.get("client_id"));
+    audiences.is_empty() || texts(named).any(|name| audiences.iter().any(|own| own == name))
 }
 
 /// When a token ends. Temporal's server accepts tokens without an end, too.
@@ -263,6 +274,11 @@ impl Tokens {
                 "without --jwt-audience, the server also accepts tokens that are meant for other services"
             );
         }
+        if options.issuers.is_empty() {
+            tracing::warn!(
+                "without --jwt-issuer, the server may also accept tokens of other customers of the provider, if it signs for all with the same keys"
+            );
+        }
         Ok(Self { options, keys, mapper, remembered: RwLock::default() })
     }
 
@@ -284,7 +300,10 @@ impl Tokens {
     /// What is wrong with the token. That it has expired is found later, for each call.
     pub(crate) async fn check(&self, text: &str, digest: Digest) -> Result<Arc<Token>, Unknown> {
         let JwtOptions { audiences, issuers, .. } = &self.options;
-        let (claims, signer) = verify(text, &self.keys, audiences, issuers).await?;
+        let (claims, signer) = verify(text, &self.keys, &[], issuers).await?;
+        if !is_meant_for(&claims, audiences) {
+            return Err(Unknown::TokenAudience);
+        }
         let subject = claim(&claims, &self.options.subject_claim).and_then(Value::as_str);
         let subject = subject.filter(|subject| (1..=SUBJECT_MAX).contains(&subject.len()));
         let subject = subject.filter(|subject| !subject.contains(is_invisible));

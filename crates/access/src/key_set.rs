@@ -16,7 +16,9 @@ use jsonwebtoken::jwk::{Jwk, PublicKeyUse};
 use jsonwebtoken::{AlgorithmFamily, DecodingKey};
 use net::web_client::WebClient;
 use serde::Deserialize;
+use serde_json::Value;
 use tokio::time::{Instant, timeout};
+use uuid::Uuid;
 
 const SIZE_MAX: usize = 1 << 20;
 const READ_TIME: Duration = Duration::from_secs(5);
@@ -35,8 +37,18 @@ pub(crate) struct KeySet {
 /// A key that may sign tokens, as long as its provider lists it.
 #[derive(Debug)]
 pub(crate) struct Signer {
-    jwk: Jwk,
+    listed: Listed,
     is_withdrawn: AtomicBool,
+}
+
+/// An entry of a key set.
+#[derive(Debug, Deserialize)]
+struct Listed {
+    #[serde(flatten)]
+    jwk: Jwk,
+    /// Entra ID signs for all tenants with the same keys, and limits each key with this field.
+    #[serde(default)]
+    issuer: Value,
 }
 
 impl Signer {
@@ -46,13 +58,35 @@ impl Signer {
 
     /// `None` if the server cannot use this kind of key.
     pub(crate) fn key(&self) -> Option<DecodingKey> {
-        DecodingKey::from_jwk(&self.jwk).ok()
+        DecodingKey::from_jwk(&self.listed.jwk).ok()
+    }
+
+    /// Whether the key may sign for the issuer in these claims.
+    pub(crate) fn signs_for(&self, claims: &Value) -> bool {
+        let Some(limit) = self.listed.issuer.as_str().filter(|limit| !limit.is_empty()) else {
+            return true;
+        };
+        claims["iss"].as_str().is_some_and(|issuer| allows(limit, issuer, claims["tid"].as_str()))
     }
 
     /// The field `algorithm` holds the key itself. A provider may change the others, such as the certificate.
-    fn has_same_key(&self, jwk: &Jwk) -> bool {
-        self.jwk.common.key_id == jwk.common.key_id && self.jwk.algorithm == jwk.algorithm
+    fn has_same_key(&self, other: &Listed) -> bool {
+        let Listed { jwk, issuer } = &self.listed;
+        jwk.common.key_id == other.jwk.common.key_id
+            && jwk.algorithm == other.jwk.algorithm
+            && *issuer == other.issuer
     }
+}
+
+/// Whether the `limit` of a key allows an issuer. In Entra ID, the limit may be a template for all tenants. Its tokens of version 1 have
+/// another host in their issuer, but the same tenant.
+fn allows(limit: &str, issuer: &str, tenant: Option<&str>) -> bool {
+    let Some(tenant) = tenant.filter(|tenant| Uuid::try_parse(tenant).is_ok()) else {
+        return limit == issuer;
+    };
+    let limit = limit.replace("{tenantid}", tenant);
+    let is_of_tenant = |url: &str| url.split('/').nth(3) == Some(tenant);
+    limit == issuer || (is_of_tenant(&limit) && is_of_tenant(issuer))
 }
 
 struct Source {
@@ -149,7 +183,8 @@ impl KeySet {
     fn known(&self, id: &str) -> Vec<Arc<Signer>> {
         let mut found = Vec::new();
         for keys in self.sources.iter().filter_map(|source| source.keys.load_full()) {
-            let keys = keys.iter().filter(|key| key.jwk.common.key_id.as_deref() == Some(id));
+            let keys =
+                keys.iter().filter(|key| key.listed.jwk.common.key_id.as_deref() == Some(id));
             found.extend(keys.cloned());
         }
         found
@@ -188,9 +223,10 @@ impl KeySet {
             was_read_before: known.is_some(),
         })?;
         let known = known.unwrap_or_default();
-        let signer = |jwk: Jwk| match known.iter().find(|signer| signer.has_same_key(&jwk)) {
+        let signer = |listed: Listed| match known.iter().find(|signer| signer.has_same_key(&listed))
+        {
             Some(signer) => Arc::clone(signer),
-            None => Arc::new(Signer { jwk, is_withdrawn: AtomicBool::new(false) }),
+            None => Arc::new(Signer { listed, is_withdrawn: AtomicBool::new(false) }),
         };
         let keys = Arc::new(Vec::from_iter(keys.into_iter().map(signer)));
         source.keys.store(Some(Arc::clone(&keys)));
@@ -242,14 +278,14 @@ fn follow(from: &Uri, location: &str) -> Result<Uri, String> {
 }
 
 /// The public keys for signatures. Providers also list keys for encryption, and of kinds that this server does not know.
-fn parse(text: &[u8]) -> Result<Vec<Jwk>, String> {
+fn parse(text: &[u8]) -> Result<Vec<Listed>, String> {
     #[derive(Deserialize)]
     struct Set {
-        keys: Vec<serde_json::Value>,
+        keys: Vec<Value>,
     }
     let set: Set = serde_json::from_slice(text)
         .map_err(|_| "it is not a JSON Web Key Set, such as {\"keys\": [...]}".to_owned())?;
-    let signs = |key: &Jwk| {
+    let signs = |Listed { jwk: key, .. }: &Listed| {
         key.common.public_key_use.as_ref().is_none_or(|purpose| *purpose == PublicKeyUse::Signature)
             && DecodingKey::from_jwk(key).is_ok_and(|key| key.family() != AlgorithmFamily::Hmac)
     };
@@ -273,6 +309,25 @@ mod tests {
         let has_given_up = keys.sources[0].read.try_lock().is_ok_and(|last| last.is_some());
         assert!(!has_given_up, "the caller has waited for the other source");
         std::fs::remove_file(file).unwrap();
+    }
+
+    #[test]
+    fn a_key_signs_only_for_its_issuer() {
+        let (ours, theirs) = (&*Uuid::from_u128(1).to_string(), &*Uuid::from_u128(2).to_string());
+        let version_1 = |tenant| format!("https://sts.example/{tenant}/");
+        let version_2 = |tenant| format!("https://login.example/{tenant}/v2.0");
+        for (limit, issuer, tenant, expected) in [
+            (version_2("a"), version_2("a"), None, true),
+            (version_2("a"), version_2("b"), None, false),
+            (version_2(ours), version_1(ours), Some(ours), true),
+            (version_2(ours), version_1(theirs), Some(theirs), false),
+            (version_2(ours), version_2(theirs), Some(ours), false),
+            (version_2("{tenantid}"), version_2(theirs), Some(theirs), true),
+            (version_2("{tenantid}"), version_2(ours), Some(theirs), false),
+            (version_2("{tenantid}"), version_2(ours), None, false),
+        ] {
+            assert_eq!(allows(&limit, &issuer, tenant), expected, "{limit}, {issuer}");
+        }
     }
 
     #[test]
