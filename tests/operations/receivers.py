@@ -82,6 +82,7 @@ class Smtp:
     async def handle_DATA(self, server, session, envelope):
         if self.needs_login and not session.authenticated:
             return "530 Authentication required"
+        self.greeting = session.host_name
         self.mails.append(email.message_from_bytes(envelope.content, policy=email.policy.default))
         return "250 OK"
 

@@ -275,6 +275,14 @@ def test_the_help_of_the_test_alert_has_only_its_flags():
     assert "--alert-webhook" in text and "--ui-url" in text and "--tls-cert-file" not in text
 
 
+def test_a_mail_has_what_strict_relays_demand(stack):
+    smtp = stack.enter_context(closing(Smtp("none")))
+    assert run("alerts", "test", *smtp.flags(), "--alert-smtp-security", "none").returncode == 0
+    (mail,) = smtp.mails
+    assert (smtp.greeting, mail["MIME-Version"]) == ("example.com", "1.0")
+    assert mail.get_content_type() == "text/plain"
+
+
 def test_a_mail_server_without_starttls_gets_nothing(stack):
     smtp = stack.enter_context(closing(Smtp("none")))
     done = run("alerts", "test", *smtp.flags())

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use lettre::message::Mailbox;
-use lettre::message::header::{ContentType, HeaderName, HeaderValue};
+use lettre::message::header::{HeaderName, HeaderValue};
+use lettre::message::{Mailbox, SinglePart};
 use lettre::transport::smtp::authentication::Credentials;
 use lettre::transport::smtp::client::{Tls, TlsParameters};
+use lettre::transport::smtp::extension::ClientId;
 use lettre::{SmtpTransport, Transport as _};
 
 use super::message::Message;
@@ -58,8 +59,11 @@ impl Mailer {
             SmtpSecurity::Tls => Tls::Wrapper(parameters()?),
             SmtpSecurity::None => Tls::None,
         };
-        let mut builder =
-            SmtpTransport::builder_dangerous(host).port(*port).tls(tls).timeout(Some(PATIENCE));
+        let mut builder = SmtpTransport::builder_dangerous(host)
+            .port(*port)
+            .tls(tls)
+            .hello_name(hello_name(self.from.email.domain()))
+            .timeout(Some(PATIENCE));
         if let Some(login) = &self.login {
             builder = builder.credentials(login.clone());
         }
@@ -75,12 +79,20 @@ impl Mailer {
             .subject(message.subject())
             .message_id(Some(format!("<{}@{}>", message.id, self.from.email.domain())))
             .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
-            .header(ContentType::TEXT_PLAIN)
-            .body(message.text())
+            .singlepart(SinglePart::plain(message.text()))
             .map_err(|error| error.to_string())?;
         let mailer = self.clone();
         let send = move || mailer.transport()?.send(&mail).map_err(|error| error.to_string());
         // The caller waits for the end, so each recipient holds at most one thread.
         tokio::task::spawn_blocking(send).await.map_err(|error| error.to_string())?.map(drop)
     }
+}
+
+/// The name in the greeting. Google's relay turns the library's default away, which is the address of loopback. The greeting must be
+/// ASCII, which the sender's domain need not be.
+fn hello_name(sender_domain: &str) -> ClientId {
+    let is_name = |name: &&str| name.is_ascii() && !["", "localhost"].contains(name);
+    let host = whoami::hostname().unwrap_or_default();
+    let name = [sender_domain, &host].into_iter().find(is_name);
+    name.map_or_else(ClientId::default, |name| ClientId::Domain(name.to_owned()))
 }

@@ -8,6 +8,7 @@
 //! May use `api`, `node`, and the links of `ui`.
 
 mod alert;
+mod body;
 mod conditions;
 mod email;
 mod leader;

@@ -10,6 +10,7 @@ use http_body_util::Full;
 use net::web_client::{WebClient, web_address};
 use ring::hmac;
 
+use super::body::Body;
 use super::message::Message;
 
 /// How long a receiver may take to answer.
@@ -45,7 +46,7 @@ impl Webhook {
     }
 
     pub(super) async fn send(&self, message: &Message) -> Result<(), String> {
-        let body = message.json().to_string();
+        let body = Body::for_url(&self.url).of(message).to_string();
         // The receiver compares this with its own clock, to refuse a recorded request.
         let sent = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         let mut request = Request::post(self.url.clone())

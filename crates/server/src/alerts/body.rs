@@ -1,0 +1,93 @@
+//! The body of a webhook. Two chats do not take ours, and Teams would even answer that all is well.
+
+use http::Uri;
+use serde_json::{Value, json};
+
+use super::message::Message;
+
+/// In characters. Discord refuses a longer message.
+const DISCORD_MAX: usize = 2000;
+const DISCORD: [&str; 2] = ["discord.com", "discordapp.com"];
+/// Where the workflows of Teams have their webhooks.
+const TEAMS: [&str; 3] = ["logic.azure.com", "api.powerplatform.com", "webhook.office.com"];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Body {
+    Own,
+    /// Our own fields and an adaptive card. Other workflows than those of Teams have the same hosts, and may read our fields.
+    WithCard,
+    Discord,
+}
+
+impl Body {
+    pub(super) fn for_url(url: &Uri) -> Self {
+        let host = format!(".{}", url.host().unwrap_or_default().to_lowercase());
+        let is_in = |domain: &&str| host.ends_with(&format!(".{domain}"));
+        if TEAMS.iter().any(is_in) {
+            Self::WithCard
+        } else if DISCORD.iter().any(is_in) && !url.path().ends_with("/slack") {
+            Self::Discord
+        } else {
+            Self::Own
+        }
+    }
+
+    pub(super) fn of(self, message: &Message) -> Value {
+        match self {
+            Self::Own => message.json(),
+            Self::WithCard => with_card(message.json(), &message.text()),
+            Self::Discord => for_discord(message.json()["text"].as_str().unwrap_or_default()),
+        }
+    }
+}
+
+/// A `TextRun` is not read as Markdown, so users' text stays text.
+fn with_card(mut body: Value, text: &str) -> Value {
+    let block =
+        |line| json!({"type": "RichTextBlock", "inlines": [{"type": "TextRun", "text": line}]});
+    let blocks = Vec::from_iter(text.lines().filter(|line| !line.is_empty()).map(block));
+    let card = json!({"type": "AdaptiveCard", "version": "1.2", "body": blocks});
+    body["type"] = json!("message");
+    body["attachments"] =
+        json!([{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}]);
+    body
+}
+
+fn for_discord(text_for_slack: &str) -> Value {
+    let text = text_for_slack.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&");
+    let content = String::from_iter(text.chars().take(DISCORD_MAX));
+    json!({"content": content, "allowed_mentions": {"parse": []}})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_host_decides() {
+        for (url, expected) in [
+            ("https://prod-1.westus.logic.azure.com:443/workflows/1", Body::WithCard),
+            ("https://a.b.environment.api.powerplatform.com/powerautomate/1", Body::WithCard),
+            ("https://Discord.com/api/webhooks/1/x", Body::Discord),
+            ("https://discord.com/api/webhooks/1/x/slack", Body::Own),
+            ("https://mydiscord.com/logic.azure.com", Body::Own),
+        ] {
+            assert_eq!(Body::for_url(&url.parse().unwrap()), expected, "{url}");
+        }
+    }
+
+    #[test]
+    fn a_card_has_each_line_as_plain_text_beside_our_fields() {
+        let body = with_card(json!({"status": "firing"}), "[a](b)\n\nc");
+        let blocks = body["attachments"][0]["content"]["body"].as_array().unwrap();
+        let lines = Vec::from_iter(blocks.iter().map(|block| &block["inlines"][0]["text"]));
+        assert_eq!(lines, ["[a](b)", "c"]);
+        assert_eq!([&body["type"], &body["status"]], ["message", "firing"]);
+    }
+
+    #[test]
+    fn a_message_for_discord_is_cut_to_its_limit() {
+        let body = for_discord(&"&lt;ä".repeat(DISCORD_MAX));
+        assert_eq!(body["content"], "<ä".repeat(DISCORD_MAX / 2));
+    }
+}
