@@ -4,6 +4,7 @@
 //! May use `base` and all below it. It knows no RPC.
 
 pub mod connections;
+pub mod proxy;
 pub mod tls;
 pub mod transport_error;
 pub mod web_client;

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use base::hosts::is_loopback;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -26,7 +25,6 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::{self, Client};
-use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use percent_encoding::percent_decode_str;
 use tokio::net::TcpStream;
@@ -34,6 +32,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tower_service::Service;
 
+use crate::proxy::Proxy;
 use crate::transport_error::TransportError;
 
 /// How long an HTTP/2 connection with an open request may be silent.
@@ -123,7 +122,7 @@ impl WebClient {
 
     fn with(settings: Settings) -> Self {
         Self {
-            plain: builder(settings).build(Connector { proxies: None, settings }),
+            plain: builder(settings).build(Connector { proxy: None, settings }),
             secure: Arc::default(),
             settings,
             transport: None,
@@ -300,7 +299,7 @@ fn secure(settings: Settings) -> Result<Secure, String> {
         .with_provider_and_native_roots(provider)
         .map_err(|error| format!("no trusted certificates for https: {error}"))?
         .https_only();
-    let tcp = Connector { proxies: Some(Arc::new(Matcher::from_env())), settings };
+    let tcp = Connector { proxy: Proxy::from_env().map(Arc::new), settings };
     let connector = match settings.is_http2 {
         true => connector.enable_http2().wrap_connector(tcp),
         false => connector.enable_http1().wrap_connector(tcp),
@@ -309,9 +308,9 @@ fn secure(settings: Settings) -> Result<Secure, String> {
 }
 
 /// Opens a connection: a tunnel through the proxy, if one is named for the address.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 struct Connector {
-    proxies: Option<Arc<Matcher>>,
+    proxy: Option<Arc<Proxy>>,
     settings: Settings,
 }
 
@@ -326,14 +325,7 @@ impl Service<Uri> for Connector {
 
     fn call(&mut self, address: Uri) -> Self::Future {
         let mut direct = HttpConnector::new();
-        let is_local = address.host().is_some_and(is_loopback);
-        let proxy = self
-            .proxies
-            .as_ref()
-            .and_then(|proxies| proxies.intercept(&address))
-            .filter(|_| !is_local);
-        // `ALL_PROXY` often names a SOCKS proxy, which this client does not speak.
-        let Some(proxy) = proxy.filter(|proxy| proxy.uri().scheme() == Some(&Scheme::HTTP)) else {
+        let Some(proxy) = self.proxy.as_ref().and_then(|proxy| proxy.intercept(&address)) else {
             direct.enforce_http(false);
             if !self.settings.is_for_apps {
                 return direct.call(address).err_into().boxed();

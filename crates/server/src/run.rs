@@ -271,6 +271,9 @@ fn report(dev: &Dev, settings: &Settings, stderr: &Output) {
             "keys and passwords reach {ip} in plain text; add --tls-cert-file and --tls-key-file, unless a proxy has TLS"
         );
     }
+    if let Some(warning) = net::proxy::Proxy::from_env().and_then(|proxy| proxy.warning()) {
+        tracing::warn!("{warning}");
+    }
     if dev.log_config {
         stderr.say(&format!("{dev:#?}\n{settings:#?}\n"));
     }
