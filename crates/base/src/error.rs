@@ -15,6 +15,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use prost::{Message, Name};
 use proto::temporal::api::enums::v1::{ResourceExhaustedCause, ResourceExhaustedScope};
 use proto::temporal::api::errordetails::v1 as details;
+use proto::temporal::api::failure::v1::Failure;
 use store::StoreError;
 use tonic::{Code, Status};
 use uuid::Uuid;
@@ -24,6 +25,8 @@ const MESSAGE_MAX: usize = 4000;
 /// The largest detail message, in bytes. It is sent in a header, and clients accept headers of 16 KB. A larger one is
 /// left out, so that at least the error's text arrives.
 const DETAIL_MAX: usize = 8 << 10;
+/// What remains of each text in a failure that is too large for a detail, in bytes.
+const FAILURE_TEXT_MAX: usize = 1000;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct WireError {
@@ -235,6 +238,24 @@ impl From<WireError> for Status {
     }
 }
 
+/// SDKs know a failed query by this detail. So a failure that is too large for it loses parts, the largest ones first.
+fn query_failure(failure: Option<Failure>) -> details::QueryFailedFailure {
+    let start = |text: &str| text[..text.floor_char_boundary(FAILURE_TEXT_MAX)].to_owned();
+    let shortened = failure.as_ref().map(|whole| Failure {
+        message: start(&whole.message),
+        stack_trace: start(&whole.stack_trace),
+        cause: None,
+        ..whole.clone()
+    });
+    let bare = shortened.as_ref().map(|shortened| Failure {
+        message: shortened.message.clone(),
+        stack_trace: shortened.stack_trace.clone(),
+        ..Failure::default()
+    });
+    let forms = [failure, shortened, bare].map(|failure| details::QueryFailedFailure { failure });
+    forms.into_iter().find(|detail| detail.encoded_len() <= DETAIL_MAX).unwrap_or_default()
+}
+
 /// Cuts a text that is too long, between two characters.
 fn cut(message: &str) -> &str {
     let mut size = 0;
@@ -319,8 +340,9 @@ impl From<Rejection> for WireError {
             }
             Rejection::ScheduleExists { .. } => Self::new(Code::AlreadyExists, message)
                 .with(&details::WorkflowExecutionAlreadyStartedFailure::default()),
-            Rejection::QueryFailed { failure, .. } => Self::invalid(message)
-                .with(&details::QueryFailedFailure { failure: failure.map(|failure| *failure) }),
+            Rejection::QueryFailed { failure, .. } => {
+                Self::invalid(message).with(&query_failure(failure.map(|failure| *failure)))
+            }
             Rejection::WorkflowNotReady(_) => {
                 Self::failed_precondition(message).with(&details::WorkflowNotReadyFailure {})
             }
@@ -527,6 +549,25 @@ mod tests {
         assert_eq!(message, "50%25 of%0A%C3%A4");
         let long = WireError::invalid("ä".repeat(3000));
         assert_eq!(status(&long).1.len(), MESSAGE_MAX / 6 * 6);
+    }
+
+    #[test]
+    fn a_failed_query_keeps_its_kind_and_the_start_of_its_texts() {
+        let (small, large) = (|| "no".to_owned(), || "ä".repeat(DETAIL_MAX));
+        let caused = |cause| Some(Box::new(Failure { message: cause, ..Failure::default() }));
+        for failure in [
+            Failure { message: small(), stack_trace: large(), ..Failure::default() },
+            Failure { message: large(), ..Failure::default() },
+            Failure { message: small(), cause: caused(large()), ..Failure::default() },
+            Failure { message: small(), source: large(), ..Failure::default() },
+        ] {
+            let (message, whole) = (failure.message.clone(), Some(Box::new(failure)));
+            let error =
+                WireError::from(Rejection::QueryFailed { message: small(), failure: whole });
+            let detail = error.status().unwrap().details[0].to_msg::<details::QueryFailedFailure>();
+            let kept = detail.unwrap().failure.unwrap().message;
+            assert!(!kept.is_empty() && message.starts_with(&kept), "{kept}");
+        }
     }
 
     #[test]
