@@ -29,6 +29,7 @@ mod replication;
 mod sql;
 mod sqlite;
 mod sync;
+mod sync_file;
 
 pub use audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX};
 pub use bytes::Bytes;
@@ -51,10 +52,11 @@ pub use model::{
 };
 pub use postgres::{
     Durability, Ended, Joining, Migration, PostgresAddress, PostgresError, PostgresExamination,
-    PostgresStore, Tables,
+    PostgresSetup, PostgresStore, Tables,
 };
 pub use replication::{Replication, Standby};
 pub use sqlite::{Examination, RedoPolicy, Reserved, SqliteStore};
+pub use sync_file::sync_file;
 pub use uuid::Uuid;
 
 use std::ops::Range;

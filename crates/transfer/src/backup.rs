@@ -131,7 +131,7 @@ pub fn restore(
         }
         Err(other) => return Err(other.into()),
     };
-    new.file().sync_all().map_err(MoveError::of_file(database))?;
+    store::sync_file(new.file()).map_err(MoveError::of_file(database))?;
     let now = jiff::Timestamp::from_nanosecond(wall_time().0.into()).unwrap_or_default();
     let suffix = now.strftime(".replaced-%Y%m%d-%H%M%S%.3f").to_string();
     let kept = place.replace(new.partial(), &suffix).map_err(MoveError::of_file(database))?;

@@ -5,6 +5,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use store::sync_file;
+
 use super::error::MoveError;
 
 /// Dropping it deletes what has no name yet.
@@ -61,7 +63,7 @@ impl NewFile {
     }
 
     pub(crate) fn finish(self) -> Result<(), MoveError> {
-        match self.file.sync_all().and_then(|()| self.rename()) {
+        match sync_file(&self.file).and_then(|()| self.rename()) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 Err(MoveError::Exists(self.path.clone()))
             }
@@ -78,7 +80,7 @@ impl NewFile {
         } else {
             return Err(ErrorKind::AlreadyExists.into());
         }
-        File::open(self.path.with_file_name("."))?.sync_all()
+        sync_file(&File::open(self.path.with_file_name("."))?)
     }
 }
 

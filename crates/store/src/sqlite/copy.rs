@@ -118,7 +118,7 @@ impl Reserved {
         }
         // The old log must not come back beside the new database after a power failure.
         let folder = fs::File::open(self.file.with_file_name("."))?;
-        folder.sync_all()?;
+        crate::sync_file(&folder)?;
         // If root restores the database of a service, the service must be able to open it.
         #[cfg(unix)]
         {
@@ -131,7 +131,7 @@ impl Reserved {
         }
         fs::rename(new, &self.file)?;
         self.created.clear();
-        folder.sync_all()?;
+        crate::sync_file(&folder)?;
         Ok(kept)
     }
 }
