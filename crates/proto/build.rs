@@ -112,6 +112,7 @@ pub trait Request: ::prost::Name + Default {
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=build.rs");
+    println!("cargo::rerun-if-changed=Cargo.toml");
     println!("cargo::rerun-if-changed={OWN}");
     let shipped = shipped()?;
     println!("cargo::rerun-if-changed={}", shipped.display());

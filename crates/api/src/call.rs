@@ -23,8 +23,7 @@ use uuid::Uuid;
 use super::Frontend;
 use super::versions::{Range, Version};
 
-/// The API version of this server. Clients compare it with the versions that they support.
-pub const SERVER_VERSION: &str = "1.32.0";
+pub use proto::SERVER_VERSION;
 
 /// The clients whose versions are checked, and the first major version that is not supported. Clients with other names
 /// are not checked (docs/reference/behaviour.md#client-versions).

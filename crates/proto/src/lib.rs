@@ -19,6 +19,9 @@ include!(concat!(env!("OUT_DIR"), "/requests.rs"));
 include!(concat!(env!("OUT_DIR"), "/attributes.rs"));
 include!(concat!(env!("OUT_DIR"), "/causes.rs"));
 
+/// The version of Temporal's server whose API this one serves. Clients compare it with the versions that they support.
+pub const SERVER_VERSION: &str = "1.32.0";
+
 /// The encoded `FileDescriptorSet` of the API and its imports, for reflection.
 pub const DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 

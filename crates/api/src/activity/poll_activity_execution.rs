@@ -16,6 +16,7 @@ pub(crate) async fn handle(
     let look = |state: &Execution| {
         let state = state.activity()?;
         Some(api::PollActivityExecutionResponse {
+            propagated_nexus_serialization_context: None,
             run_id: state.run_id.to_string(),
             outcome: activity::outcome(state),
         })

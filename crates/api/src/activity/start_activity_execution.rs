@@ -26,6 +26,7 @@ pub(crate) async fn handle(
     let started = shards.start_execution(&namespace, input).await?;
     let run_id = started.run_id().to_string();
     Ok(api::StartActivityExecutionResponse {
+        eager_activity_task: None,
         run_id: run_id.clone(),
         started: started.started(),
         link: Some(Link {

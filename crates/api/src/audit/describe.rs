@@ -369,6 +369,9 @@ fn batch(to: &mut Description, request: &api::StartBatchOperationRequest, limits
         Some(Operation::CancelActivitiesOperation(_)) => "cancel activities",
         Some(Operation::TerminateActivitiesOperation(_)) => "terminate activities",
         Some(Operation::DeleteActivitiesOperation(_)) => "delete activities",
+        Some(Operation::CancelNexusOperationsOperation(_)) => "cancel Nexus operations",
+        Some(Operation::TerminateNexusOperationsOperation(_)) => "terminate Nexus operations",
+        Some(Operation::DeleteNexusOperationsOperation(_)) => "delete Nexus operations",
         None => "",
     };
     to.detail.flag(operation, !operation.is_empty());

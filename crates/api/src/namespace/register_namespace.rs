@@ -1,6 +1,6 @@
 use node::registry::namespaces::Record;
 
-use super::view::{check_clusters, retention_s};
+use super::view::{check_clusters, retention_s, warn_of_archival};
 use crate::{Call, WireError, api, validate};
 
 pub(crate) async fn handle(
@@ -17,6 +17,8 @@ pub(crate) async fn handle(
     validate::length(&request.namespace, &frontend.limits, "Namespace length exceeds limit.")?;
     let retention_s = retention_s(request.workflow_execution_retention_period.as_ref(), &frontend)?;
     check_clusters(&request.active_cluster_name, &request.clusters)?;
+    let archival = [request.history_archival_state(), request.visibility_archival_state()];
+    warn_of_archival(&request.namespace, archival);
     let record = Record {
         name: request.namespace,
         description: request.description,

@@ -2,7 +2,7 @@ use node::registry::namespaces::Record;
 use proto::temporal::api::enums::v1::{NamespaceState, ReplicationState};
 
 use super::Named;
-use super::view::{check_clusters, config, info, replication, retention_s};
+use super::view::{check_clusters, config, info, replication, retention_s, warn_of_archival};
 use crate::{Frontend, WireError, api};
 
 /// How many worker binaries a namespace may ban.
@@ -23,6 +23,12 @@ pub(crate) async fn handle(
     }
     let change = frontend.namespaces.change(name, |record| apply(record, &request, &frontend));
     let entry = change.await?;
+    if let Some(config) = &request.config {
+        warn_of_archival(
+            name,
+            [config.history_archival_state(), config.visibility_archival_state()],
+        );
+    }
     Ok(api::UpdateNamespaceResponse {
         namespace_info: Some(info(&entry.record, &frontend.limits)),
         config: Some(config(&entry.record)),

@@ -129,3 +129,13 @@ pub(crate) fn retention_s(
         retention.as_secs()
     })
 }
+
+/// A request for archival succeeds, as on a server of Temporal that has none.
+pub(super) fn warn_of_archival(namespace: &str, wanted: [ArchivalState; 2]) {
+    if wanted.contains(&ArchivalState::Enabled) {
+        tracing::warn!(
+            namespace,
+            "archival was requested, but this server archives nothing: closed workflows are deleted after the retention"
+        );
+    }
+}

@@ -26,5 +26,10 @@ pub(crate) async fn handle(
 
 /// Checks a patch. A new schedule may also have one.
 pub(crate) fn check(patch: &SchedulePatch, limits: &Limits) -> Result<(), WireError> {
+    if patch.time_skipping_config.as_ref().is_some_and(|config| config.enabled) {
+        return Err(WireError::unimplemented(
+            "time skipping for a schedule is not served by this version of Steadfast",
+        ));
+    }
     validate::blob_size(patch.encoded_len(), limits)
 }

@@ -38,7 +38,7 @@ use super::{api, find, jobs, off};
 const ALL: usize = proto::WORKFLOW_SERVICE_METHODS.len()
     + proto::OPERATOR_SERVICE_METHODS.len()
     + proto::STEADFAST_SERVICE_METHODS.len();
-const NOT_SERVED: usize = 19;
+const NOT_SERVED: usize = 22;
 
 #[rustfmt::skip]
 fn served() -> [Method; ALL - NOT_SERVED] {
@@ -284,6 +284,9 @@ pub(crate) fn not_served() -> [Method; NOT_SERVED] {
         rpc(off::worker_config::<api::UpdateWorkerConfigRequest>,             Namespace, nothing, Write),
         rpc(off::not_served::<operator::AddOrUpdateRemoteClusterRequest>,     Cluster,   nothing, Admin),
         rpc(off::not_served::<operator::RemoveRemoteClusterRequest>,          Cluster,   nothing, Admin),
+        rpc(off::not_served::<operator::SoftDeleteNamespaceRequest>,          Cluster,   nothing, Admin),
+        rpc(off::not_served::<operator::RestoreNamespaceRequest>,             Cluster,   nothing, Admin),
+        rpc(off::not_served::<operator::DescribeNamespaceRestoreRequest>,     Cluster,   nothing, Admin),
     ]
 }
 

@@ -43,6 +43,15 @@ pub(crate) async fn handle(
 }
 
 fn check(request: &api::UpdateTaskQueueConfigRequest, limits: &Limits) -> Result<(), WireError> {
+    if request
+        .update_queue_concurrency_limit
+        .as_ref()
+        .is_some_and(|it| it.concurrency_limit.is_some())
+    {
+        return Err(WireError::unimplemented(
+            "a concurrency limit for a task queue is not served by this version of Steadfast; use a limit rule (docs/guides/limits-per-key.md)",
+        ));
+    }
     let is_workflow = request.task_queue_type() == TaskQueueType::Workflow;
     for (update, name, what) in [
         (&request.update_queue_rate_limit, "UpdateQueueRateLimit", "rate limit"),

@@ -21,6 +21,7 @@ pub(crate) async fn handle(
     let updated =
         frontend.node.poll_update(&namespace, &workflow_id, run_id, &update_id, wait).await?;
     Ok(api::PollWorkflowExecutionUpdateResponse {
+        propagated_nexus_serialization_context: None,
         outcome: updated.outcome,
         stage: updated.stage.into(),
         update_ref: Some(reference(workflow_id, updated.run_id.to_string(), update_id)),

@@ -65,6 +65,7 @@ mod tests {
         TimeSkippingConfig {
             enabled,
             fast_forward_config: fast_forward.map(|(id, seconds)| FastForwardConfig {
+                enable_fast_forward_propagation: false,
                 id: id.to_owned(),
                 duration: Some(proto::Duration { seconds, nanos: 0 }),
             }),

@@ -48,6 +48,8 @@ pub(crate) fn check(
 ) -> Result<Checked, WireError> {
     let execution = validate::execution(request.workflow_execution.as_ref())?;
     let mut update = request.request.unwrap_or_default();
+    // No answer of this server has the context, so the caller could not read a result that the worker has encoded with it.
+    update.propagated_nexus_serialization_context = None;
     let Some(meta) = &mut update.meta else {
         return Err(WireError::invalid("Update meta is not set on request."));
     };
@@ -131,6 +133,7 @@ impl UpdateIds {
             Stage::Unspecified | Stage::Admitted => None,
         };
         api::UpdateWorkflowExecutionResponse {
+            propagated_nexus_serialization_context: None,
             update_ref: Some(reference(self.workflow_id, run_id, self.update_id)),
             outcome: updated.outcome,
             stage: updated.stage.into(),

@@ -58,6 +58,7 @@ pub async fn import(
             // Last, because a schedule must know which of its workflows are still open.
             schedules::take_all(&source, &writer, &mut runs).await?;
             let mut report = runs.finish();
+            report.warnings.extend(source.newer_version().await);
             report.warnings.extend(source.left_behind().await);
             if report.problems.is_empty() {
                 target.note(&key, None).await?;

@@ -188,6 +188,17 @@ impl Source {
         }
     }
 
+    /// A warning if the server is newer than the one whose API we serve.
+    pub(super) async fn newer_version(&self) -> Option<String> {
+        let info = self.client.call(api::GetSystemInfoRequest::default()).await.ok()?;
+        let (theirs, ours) = (&*info.server_version, proto::SERVER_VERSION);
+        (release(theirs)? > release(ours)?).then(|| {
+            format!(
+                "the source has version {theirs}, and Steadfast serves the API of {ours}; newer features and their fields in histories may be lost, so replay some histories before you switch"
+            )
+        })
+    }
+
     /// Warnings about what the namespace uses and the import cannot take. Servers that lack a feature refuse its call.
     pub(super) async fn left_behind(&self) -> Vec<String> {
         let (namespace, page_size) = (|| self.namespace.clone(), 1);
@@ -219,5 +230,22 @@ impl Source {
             ),
         ];
         found.into_iter().filter(|(is_used, _)| *is_used).map(|(_, text)| text.to_owned()).collect()
+    }
+}
+
+/// The first two numbers of a version such as `1.32.0` or `v1.33.0-rc.1`.
+fn release(version: &str) -> Option<(u32, u32)> {
+    let mut numbers = version.trim_start_matches('v').split(['.', '-']);
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn releases_are_compared_by_their_numbers() {
+        let versions = ["1.9.3", "1.32.7", "v1.33.0-rc.1", "1.100", "cloud"].map(release);
+        assert_eq!(versions, [Some((1, 9)), Some((1, 32)), Some((1, 33)), Some((1, 100)), None]);
     }
 }

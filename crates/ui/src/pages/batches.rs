@@ -39,7 +39,6 @@ pub(crate) fn routes() -> Routes {
 fn words(kind: BatchOperationType) -> (&'static str, &'static str) {
     use BatchOperationType as Kind;
     match kind {
-        Kind::Unspecified => ("Change", "workflow"),
         Kind::Terminate | Kind::TerminateWorkflow => ("Terminate", "workflow"),
         Kind::Cancel | Kind::CancelWorkflow => ("Cancel", "workflow"),
         Kind::Signal | Kind::SignalWorkflow => ("Signal", "workflow"),
@@ -54,6 +53,7 @@ fn words(kind: BatchOperationType) -> (&'static str, &'static str) {
         Kind::TerminateActivity => ("Terminate", "job"),
         Kind::CancelActivity => ("Cancel", "job"),
         Kind::DeleteActivity => ("Delete", "job"),
+        _ => ("Change", "workflow"),
     }
 }
 

@@ -105,6 +105,9 @@ impl Job {
             Some(Operation::CancelActivitiesOperation(_)) => Kind::CancelActivity,
             Some(Operation::TerminateActivitiesOperation(_)) => Kind::TerminateActivity,
             Some(Operation::DeleteActivitiesOperation(_)) => Kind::DeleteActivity,
+            Some(Operation::CancelNexusOperationsOperation(_)) => Kind::CancelNexusOperation,
+            Some(Operation::TerminateNexusOperationsOperation(_)) => Kind::TerminateNexusOperation,
+            Some(Operation::DeleteNexusOperationsOperation(_)) => Kind::DeleteNexusOperation,
         }
     }
 
@@ -112,7 +115,10 @@ impl Job {
     pub fn identity(&self) -> &str {
         match self.operation() {
             None => self.bulk.as_ref().map_or("", |bulk| &bulk.identity),
-            Some(Operation::DeleteActivitiesOperation(_)) => "",
+            Some(
+                Operation::DeleteActivitiesOperation(_)
+                | Operation::DeleteNexusOperationsOperation(_),
+            ) => "",
             Some(Operation::TerminationOperation(given)) => &given.identity,
             Some(Operation::SignalOperation(given)) => &given.identity,
             Some(Operation::CancellationOperation(given)) => &given.identity,
@@ -124,6 +130,8 @@ impl Job {
             Some(Operation::UpdateActivityOptionsOperation(given)) => &given.identity,
             Some(Operation::CancelActivitiesOperation(given)) => &given.identity,
             Some(Operation::TerminateActivitiesOperation(given)) => &given.identity,
+            Some(Operation::CancelNexusOperationsOperation(given)) => &given.identity,
+            Some(Operation::TerminateNexusOperationsOperation(given)) => &given.identity,
         }
     }
 }

@@ -248,6 +248,10 @@ impl Call {
                 "DeleteActivityExecution",
                 &api::DeleteActivityExecutionRequest { namespace, activity_id: id, run_id },
             ),
+            // `validate` refuses these. No RPC has this name, so the target would count as failed.
+            Operation::CancelNexusOperationsOperation(_)
+            | Operation::TerminateNexusOperationsOperation(_)
+            | Operation::DeleteNexusOperationsOperation(_) => Self::of("NotServed", &()),
         }
     }
 }

@@ -60,6 +60,14 @@ fn check(request: &StartBatchOperationRequest) -> Result<(), String> {
             "visibility query, executions, and target executions are mutually exclusive".to_owned()
         );
     }
+    if matches!(
+        operation,
+        Operation::CancelNexusOperationsOperation(_)
+            | Operation::TerminateNexusOperationsOperation(_)
+            | Operation::DeleteNexusOperationsOperation(_)
+    ) {
+        return Err(format!("{} is not served by this version of Steadfast", name(operation)));
+    }
     target_types(request, operation)?;
     match operation {
         Operation::SignalOperation(signal) if signal.signal.is_empty() => {
@@ -170,5 +178,8 @@ fn name(operation: &Operation) -> &'static str {
         Operation::CancelActivitiesOperation(_) => "CancelActivitiesOperation",
         Operation::TerminateActivitiesOperation(_) => "TerminateActivitiesOperation",
         Operation::DeleteActivitiesOperation(_) => "DeleteActivitiesOperation",
+        Operation::CancelNexusOperationsOperation(_) => "CancelNexusOperationsOperation",
+        Operation::TerminateNexusOperationsOperation(_) => "TerminateNexusOperationsOperation",
+        Operation::DeleteNexusOperationsOperation(_) => "DeleteNexusOperationsOperation",
     }
 }

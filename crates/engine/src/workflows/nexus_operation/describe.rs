@@ -72,6 +72,7 @@ pub fn poll(state: &State) -> PollNexusOperationExecutionResponse {
             Ok(result) => polled::Outcome::Result(result),
             Err(failure) => polled::Outcome::Failure(failure),
         }),
+        propagated_nexus_serialization_context: None,
     }
 }
 

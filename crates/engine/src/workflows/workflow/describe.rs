@@ -120,6 +120,7 @@ fn extended(state: &State, now: Timestamp) -> WorkflowExecutionExtendedInfo {
         execution_expiration_time: core.execution_deadline.map(Timestamp::to_proto),
         run_expiration_time: Some(or_never(core.run_deadline)),
         cancel_requested: core.cancel_requested,
+        propagated_nexus_serialization_context: None,
         time_skipping_info: core.time_skipping.as_ref().map(|own| own.info(now)),
         original_start_time: Some(core.start.original_time.to_proto()),
         last_reset_time: core.start.reset.as_ref().map(|reset| Timestamp(reset.time).to_proto()),

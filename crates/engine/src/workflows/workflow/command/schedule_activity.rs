@@ -112,6 +112,7 @@ fn scheduled(
         retry_policy: Some(retry_policy),
         use_workflow_build_id: a.use_workflow_build_id,
         priority: a.priority,
+        session_options: None,
     })
 }
 

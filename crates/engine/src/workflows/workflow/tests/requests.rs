@@ -64,8 +64,11 @@ pub(super) fn time_skipping(words: &mut Words) -> Option<TimeSkippingConfig> {
     let alone = words.flag("alone");
     (words.flag("skips") || off).then(|| TimeSkippingConfig {
         enabled: !off,
-        fast_forward_config: forward
-            .map(|duration| FastForwardConfig { id: "f".to_owned(), duration: Some(duration) }),
+        fast_forward_config: forward.map(|duration| FastForwardConfig {
+            id: "f".to_owned(),
+            duration: Some(duration),
+            ..Default::default()
+        }),
         disable_propagation: alone,
         max_session_skip_count: i32::try_from(max).expect("a small number"),
     })
