@@ -54,7 +54,8 @@ class Collector(service.TraceServiceServicer):
                 self.send_response(200 if collector._take(request, self.headers) else 503)
                 self.send_header("Retry-After", collector.retry_after)
                 self.end_headers()
-                self.wfile.write(collector.answer.SerializeToString())
+                if answer := collector.answer.SerializeToString():
+                    self.wfile.write(answer)
 
             def log_message(self, *_):
                 pass
