@@ -1,10 +1,10 @@
 'use strict';
-// One WebSocket to the server (docs/reference/job-protocol.md#websocket). It connects again when it breaks, and sends its open calls
-// again. Its session makes sure that each takes effect only once.
+// The calls to the server (docs/reference/job-protocol.md#websocket). Each new socket gets the open calls again, and the session
+// makes sure that each takes effect only once.
 const { randomUUID } = require('node:crypto');
-const WebSocket = require('ws');
 const clock = require('./clock');
 const { Refusal, closed, unreachable } = require('./errors');
+const { Link } = require('./link');
 const { Patience } = require('./patience');
 
 /** The server takes frames of 16 MiB, and adds a little to each call. */
@@ -12,9 +12,7 @@ const CALL_BYTES_MAX = (16 << 20) - (16 << 10);
 /** A frame takes no further call beyond so many characters. */
 const FRAME_LENGTH = 64 << 10;
 const TICK_MS = 1000;
-/** The server pings every 10 seconds. */
-const SILENT_TICKS_MAX = 25;
-const PAUSE_MS = { first: 25, max: 1000 };
+const REPEAT_PAUSE_MS = 1000;
 /** The server keeps a session for an hour. A later repeat could add a job twice. */
 const REPEAT_MAX_MS = 30 * 60_000;
 const ADDS = ['add', 'addMany'];
@@ -34,20 +32,15 @@ class Connection {
   #outboxLength = 0;
   #outboxNow;
   #flushAt = 1;
-  #socket;
-  #isOpen = false;
+  #link;
   /** Promises of `ready`. */
   #waiters = new Set();
   #ticker;
-  #reconnect;
-  #silentTicks = 0;
-  #pauseMs = PAUSE_MS.first;
   #failure;
   /** From the loss of the socket, or the first attempt that fails, until it is open. */
   #isAway = false;
   #hasBeenOpen = false;
   #isSandbox;
-  #lastKey;
 
   constructor({ url, namespace, apiKey, tls, timeoutMs, isSandbox = false }) {
     if (!/^(http|ws)s?:\/\//.test(url)) throw new Error(`Steadfast's url must begin with http:// or https://, but is ${url}`);
@@ -59,6 +52,12 @@ class Connection {
     /** For calls that no option of BullMQ applies to. */
     this.patience = new Patience({}, timeoutMs ?? 30_000);
     this.#isSandbox = isSandbox;
+    this.#link = new Link(this.url, this.credentials, {
+      opened: (isMove) => (isMove ? this.#moved() : this.#opened()),
+      received: (text) => this.#receive(JSON.parse(text)),
+      refused: (refusal) => this.#refused(refusal),
+      lost: (why, wasOpen) => this.#lost(why, wasOpen),
+    });
   }
 
   join(user) {
@@ -66,7 +65,7 @@ class Connection {
     if (this.#isAway) this.#countAttempts(user.patience);
     if (this.#ticker) return;
     this.#ticker = clock.setInterval(() => this.#tick(), TICK_MS);
-    this.#connect();
+    this.#link.start();
   }
 
   leave(user) {
@@ -74,30 +73,25 @@ class Connection {
     if (!this.#users.delete(user) || this.#users.size > 0) return;
     this.#flush();
     clock.clearInterval(this.#ticker);
-    clock.clearTimeout(this.#reconnect);
-    const socket = this.#socket;
-    if (this.#isOpen) {
-      socket.close();
-      clock.setTimeout(() => socket.terminate(), TICK_MS).unref();
-    } else socket?.terminate();
-    [this.#ticker, this.#socket, this.#isOpen, this.#isAway, this.#failure] = [undefined, undefined, false, false, undefined];
+    this.#link.stop();
+    [this.#ticker, this.#isAway, this.#failure] = [undefined, false, undefined];
     this.#giveUp(closed);
   }
 
   get isOpen() {
-    return this.#isOpen;
+    return this.#link.isOpen;
   }
 
   /** What can be sent to another process or thread: the last key in place of a function, and no functions or handles of TLS. */
   plainCredentials() {
     const { apiKey, tls } = this.credentials;
     const isPlain = ([name, value]) => typeof value !== 'function' && name !== 'secureContext';
-    return { apiKey: typeof apiKey === 'function' ? this.#lastKey : apiKey, tls: tls && Object.fromEntries(Object.entries(tls).filter(isPlain)) };
+    return { apiKey: typeof apiKey === 'function' ? this.#link.lastKey : apiKey, tls: tls && Object.fromEntries(Object.entries(tls).filter(isPlain)) };
   }
 
   /** Resolves when the socket is open. */
   ready(patience = this.patience) {
-    if (this.#isOpen || !this.#ticker) return Promise.resolve();
+    if (this.isOpen || !this.#ticker) return Promise.resolve();
     return new Promise((resolve, reject) => this.#waiters.add({ resolve, reject, patience, awayTicks: 0 }));
   }
 
@@ -113,7 +107,7 @@ class Connection {
       const id = ++this.#lastId;
       const text = `"id":${id},"queue":${JSON.stringify(queue.toWellFormed())},"op":"${op}","args":${args}}`;
       const now = clock.isFake() && !IN_REAL_TIME.includes(op) ? Math.floor(Date.now()) : undefined;
-      const call = { op, text, now, resolve, reject, patience, isSent: false, isRepeat: false, awayTicks: 0, unavailableSince: undefined, timer: undefined };
+      const call = { op, text, now, resolve, reject, patience, isSent: false, isRepeat: false, awayTicks: 0, unavailableSince: undefined, timer: undefined, repeat: undefined };
       const { commandTimeoutMs } = patience;
       if (commandTimeoutMs) call.timer = clock.setTimeout(() => this.#end(id).reject(new Error('Command timed out')), commandTimeoutMs);
       this.#calls.set(id, call);
@@ -125,7 +119,7 @@ class Connection {
   /** Says that handlers begin the jobs with these tokens. It is on its way before one of them can block the thread. */
   begin(tokens) {
     this.#flush();
-    if (this.#isOpen) this.#socket.send(`{"begun":${JSON.stringify(tokens)},"calls":[]}`);
+    this.#link.send(`{"begun":${JSON.stringify(tokens)},"calls":[]}`);
   }
 
   /** The open calls with this patience no longer wait for ever, or only those of them with one of these operations. */
@@ -134,7 +128,8 @@ class Connection {
   }
 
   #send(call) {
-    if (!this.#isOpen) return;
+    if (!this.isOpen) return;
+    clock.clearTimeout(call.repeat);
     if (call.now !== this.#outboxNow || this.#outboxLength + call.text.length > FRAME_LENGTH) this.#flush();
     if (this.#outbox.length === 0) clock.setImmediate(() => this.#flush());
     this.#outbox.push((call.isSent ? '{"again":true,' : '{') + call.text);
@@ -148,7 +143,7 @@ class Connection {
     if (this.#outbox.length === 0) return;
     const confirmed = (this.#unconfirmed.values().next().value ?? this.#lastId + 1) - 1;
     const now = this.#outboxNow === undefined ? '' : `"now":${this.#outboxNow},`;
-    if (this.#isOpen) this.#socket.send(`{"confirmed":${confirmed},${now}"calls":[${this.#outbox.join(',')}]}`);
+    this.#link.send(`{"confirmed":${confirmed},${now}"calls":[${this.#outbox.join(',')}]}`);
     this.#outbox = [];
     this.#outboxLength = 0;
   }
@@ -161,7 +156,7 @@ class Connection {
       if (!call) continue;
       if (error?.code === 'unavailable' || (error?.code === 'quota' && call.isRepeat)) this.#repeatLater(id, call, error.message);
       // A worker asks again at once, whatever the refusal is.
-      else if (error && call.op === 'take') clock.setTimeout(this.#end(id).reject, PAUSE_MS.max, new Refusal(error));
+      else if (error && call.op === 'take') clock.setTimeout(this.#end(id).reject, REPEAT_PAUSE_MS, new Refusal(error));
       else if (error) this.#end(id).reject(new Refusal(error));
       else this.#end(id).resolve(result);
     }
@@ -175,68 +170,53 @@ class Connection {
     return call;
   }
 
-  #repeatLater(id, call, why) {
+  /** Notes that a call has got no outcome. Returns whether it goes on waiting for one. */
+  #outlasts(id, call, why) {
     call.unavailableSince ??= clock.realNow();
-    if (clock.realNow() - call.unavailableSince >= this.#limitMs(call, this.#runsJobs())) return this.#end(id).reject(unreachable(why));
-    const socket = this.#socket;
-    clock.setTimeout(() => socket === this.#socket && this.#calls.has(id) && this.#send(call), PAUSE_MS.max).unref();
+    const isPatient = clock.realNow() - call.unavailableSince < this.#limitMs(call, this.#runsJobs());
+    if (!isPatient) this.#end(id).reject(unreachable(why));
+    return isPatient;
   }
 
-  async #connect() {
-    const [{ apiKey, tls }, ticker] = [this.credentials, this.#ticker];
-    let socket, failure;
-    try {
-      const key = typeof apiKey === 'function' ? await apiKey() : apiKey;
-      if (ticker !== this.#ticker) return;
-      this.#lastKey = key;
-      const headers = { 'client-name': 'steadfast-bullmq', ...(key && { authorization: `Bearer ${key}` }) };
-      socket = this.#socket = new WebSocket(this.url, { ...tls, headers, handshakeTimeout: 10_000, perMessageDeflate: false });
-    } catch (error) {
-      if (ticker === this.#ticker) this.#lost(error.message);
-      return;
-    }
-    const on = (event, listener) => socket.on(event, (...args) => socket === this.#socket && listener(...args));
-    on('open', () => this.#opened());
-    on('ping', () => (this.#silentTicks = 0));
-    on('message', (data) => {
-      this.#silentTicks = 0;
-      this.#receive(JSON.parse(data.toString()));
-    });
-    on('error', (error) => (failure ??= error.message || error.code));
-    on('unexpected-response', async (_, response) => {
-      const refusal = await readRefusal(response);
-      failure = refusal.message;
-      // A call that was sent may have taken effect, so it waits for its answer. A proxy may answer anything while the server is away.
-      const mayPass = ['unavailable', 'quota'].includes(refusal.code);
-      const isDue = ({ isSent, patience }) => !isSent && !(mayPass && (this.#hasBeenOpen || patience.limitMs(false) === Infinity));
-      if (response.statusCode < 500 && socket === this.#socket) this.#giveUp(() => new Refusal(refusal), isDue);
-      socket.terminate();
-    });
-    on('close', (_, reason) => this.#lost(failure ?? (reason.toString() || 'the connection broke')));
+  #repeatLater(id, call, why) {
+    if (this.#outlasts(id, call, why)) call.repeat = clock.setTimeout(() => this.#calls.has(id) && this.#send(call), REPEAT_PAUSE_MS).unref();
   }
 
-  #opened() {
-    [this.#isOpen, this.#failure, this.#pauseMs, this.#silentTicks] = [true, undefined, PAUSE_MS.first, 0];
-    [this.#isAway, this.#hasBeenOpen] = [false, true];
-    for (const { patience } of this.#users) patience.stop();
-    this.#outbox = [];
-    this.#flushAt = Infinity;
+  #refused(refusal) {
+    // A call that was sent may have taken effect, so it waits for its answer. A proxy may answer anything while the server is away.
+    const mayPass = ['unavailable', 'quota'].includes(refusal.code);
+    const isDue = ({ isSent, patience }) => !isSent && !(mayPass && (this.#hasBeenOpen || patience.limitMs(false) === Infinity));
+    this.#giveUp(() => new Refusal(refusal), isDue);
+  }
+
+  #sendAll() {
+    [this.#outbox, this.#outboxLength, this.#flushAt] = [[], 0, Infinity];
     for (const call of this.#calls.values()) {
       call.awayTicks = 0;
       this.#send(call);
     }
+    this.#flush();
+  }
+
+  #opened() {
+    [this.#failure, this.#isAway, this.#hasBeenOpen] = [undefined, false, true];
+    for (const { patience } of this.#users) patience.stop();
+    this.#sendAll();
     for (const { resolve } of this.#waiters) resolve();
     this.#waiters.clear();
     for (const user of this.#users) user.emit('ready');
   }
 
-  #lost(why) {
+  #moved() {
+    // Nodes without a database send their clients on before they answer `unavailable`.
+    for (const id of this.#unconfirmed) if (this.#calls.get(id).isRepeat) this.#outlasts(id, this.#calls.get(id), this.#why());
+    this.#sendAll();
+  }
+
+  #lost(why, wasOpen) {
     // A restart of the server is no error. The first attempt to connect that fails is one.
-    const isNews = !this.#isOpen && this.#failure === undefined;
-    if (!this.#isOpen) this.#failure = `Steadfast at ${this.origin} cannot be reached: ${why}`;
-    [this.#isOpen, this.#socket] = [false, undefined];
-    this.#reconnect = clock.setTimeout(() => this.#connect(), this.#pauseMs * (0.5 + Math.random()));
-    this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MS.max);
+    const isNews = !wasOpen && this.#failure === undefined;
+    if (!wasOpen) this.#failure = `Steadfast at ${this.origin} cannot be reached: ${why}`;
     if (!this.#isAway) {
       this.#isAway = true;
       this.#giveUp(() => this.#offline(), ({ op, isSent, patience }) => op && !isSent && patience.refusesOffline);
@@ -275,10 +255,7 @@ class Connection {
 
   /** Counts ticks and not time, because a job may keep this thread busy for long. */
   #tick() {
-    if (this.#isOpen) {
-      if (++this.#silentTicks > SILENT_TICKS_MAX) this.#socket.terminate();
-      return;
-    }
+    if (this.isOpen) return;
     const runsJobs = this.#runsJobs();
     this.#giveUp(
       () => unreachable(this.#why()),
@@ -290,18 +267,6 @@ class Connection {
     for (const [id, call] of this.#calls) if (isDue(call)) this.#end(id).reject(error());
     for (const waiter of this.#waiters) if (isDue(waiter) && this.#waiters.delete(waiter)) waiter.reject(error());
   }
-}
-
-async function readRefusal(response) {
-  const text = await response.toArray().then((parts) => Buffer.concat(parts).toString(), String);
-  try {
-    const { code, message } = JSON.parse(text);
-    if (typeof code === 'string') return { code, message };
-  } catch {
-    // A proxy has answered, or another program.
-  }
-  const message = `HTTP ${response.statusCode} (${text.trim().slice(0, 200)}); is this the HTTP port of a Steadfast server?`;
-  return { code: 'unavailable', message };
 }
 
 module.exports = { Connection };
