@@ -20,6 +20,7 @@ copy_extensions = copy
 commonName = optional
 """
 KEYS = {"ec": ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"], "rsa": ["rsa:2048"]}
+_RARE_KEYS = {"p521": ["ec", "-pkeyopt", "ec_paramgen_curve:P-521"], "ed25519": ["ed25519"], "ed448": ["ed448"]}
 
 
 @dataclass
@@ -50,23 +51,51 @@ class Certificate:
         signer = ["-config", "config", "-cert", self.cert, "-keyfile", self.key]
         files = ["-in", "request", "-out", "cert.pem"]
         _openssl(folder, "ca", "-batch", "-notext", *signer, *dates, *files)
+        return Certificate(self._chain(folder), folder / "key.pem", ends, begins)
+
+    def issue_version_1(self, name):
+        """Signs a certificate of X.509 version 1, which is the default of OpenSSL before 3.2."""
+        folder = Path(tempfile.mkdtemp(dir=self.cert.parent))
+        signer = ["-CA", self.cert, "-CAkey", self.key, "-out", "cert.pem"]
+        if "-x509v1" in _openssl(folder, "req", "-help"):
+            _openssl(folder, "req", "-x509v1", "-config", "/dev/null", *_new_key("ec", name), *signer)
+        else:
+            _openssl(folder, "req", "-new", *_new_key("ec", name), "-out", "request")
+            _openssl(folder, "x509", "-req", "-in", "request", "-set_serial", "1", *signer)
+        assert "Version: 1" in _openssl(folder, "x509", "-in", "cert.pem", "-text")
+        return Certificate(self._chain(folder), folder / "key.pem")
+
+    def revoke(self, *certificates):
+        """Returns a file with the list of these certificates."""
+        folder = Path(tempfile.mkdtemp(dir=self.cert.parent))
+        config = _CONFIG.replace("[any]", "crlnumber = number\n[any]")
+        for file, text in (("config", config), ("index", ""), ("number", "01\n")):
+            (folder / file).write_text(text)
+        signer = ["ca", "-config", "config", "-cert", self.cert, "-keyfile", self.key]
+        for certificate in certificates:
+            _openssl(folder, *signer, "-revoke", certificate.cert)
+        _openssl(folder, *signer, "-gencrl", "-crldays", "2", "-out", "list.pem")
+        return folder / "list.pem"
+
+    def _chain(self, folder):
         cert = folder / "cert.pem"
         if not self.is_root:
             cert.write_text(cert.read_text() + self.cert.read_text())
-        return Certificate(cert, folder / "key.pem", ends, begins)
+        return cert
 
 
-def authority(parent, name, *more):
+def authority(parent, name, *more, key="ec"):
     """A self-signed certificate in a new folder below `parent`. `more` are arguments of `openssl req`."""
     folder = Path(tempfile.mkdtemp(dir=parent))
-    _openssl(folder, "req", "-x509", *_new_key("ec", name), *more, "-out", "cert.pem")
+    _openssl(folder, "req", "-x509", *_new_key(key, name), *more, "-out", "cert.pem")
     return Certificate(folder / "cert.pem", folder / "key.pem", is_root=True)
 
 
 def _new_key(kind, name):
-    return ["-newkey", *KEYS[kind], "-nodes", "-keyout", "key.pem", "-subj", f"/CN={name}"]
+    return ["-newkey", *(KEYS | _RARE_KEYS)[kind], "-nodes", "-keyout", "key.pem", "-subj", f"/CN={name}"]
 
 
 def _openssl(folder, *arguments):
     done = subprocess.run(["openssl", *arguments], cwd=folder, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
+    return done.stdout + done.stderr

@@ -10,11 +10,16 @@ use super::{CommandLine, FromFile};
 
 const USE_STORE: &str = "name a PostgreSQL database with --store URL";
 
+/// Whether the text is a URL, or has a password as in the key=value strings of PostgreSQL.
+fn may_have_password(text: &str) -> bool {
+    text.contains("://") || text.contains("password=")
+}
+
 /// Refuses a URL in the place of a file. All later errors would repeat it, and it may have a password.
 pub(super) fn check_files(matches: &ArgMatches, from_file: &FromFile) -> Result<(), clap::Error> {
     for (id, name) in [("db_filename", "--db-filename (-f)"), ("file", "FILE")] {
         if let Ok(Some(path)) = matches.try_get_one::<PathBuf>(id)
-            && path.to_string_lossy().contains("://")
+            && may_have_password(&path.to_string_lossy())
         {
             let text = from_file.locate(&format!("{name} must be a file, not a URL"));
             return Err(clap::Error::raw(super::file::ERROR_KIND, format!("{text}; {USE_STORE}")));
@@ -36,6 +41,10 @@ pub(crate) fn explain(error: &clap::Error, arguments: &[OsString]) -> String {
     let flag = text(ContextKind::InvalidArg).unwrap_or_default();
     if error.kind() == ErrorKind::UnknownArgument && flag.contains("://") {
         return format!("error: a URL needs a flag before it; {USE_STORE}");
+    }
+    if error.kind() == ErrorKind::UnknownArgument && !flag.starts_with('-') && may_have_password(flag)
+    {
+        return "error: put all key=value pairs of a database into quotes, after --store".to_owned();
     }
     let flag = flag.split([' ', '=', '[']).next().unwrap_or(flag);
     let value = text(ContextKind::InvalidValue);
@@ -127,6 +136,10 @@ mod tests {
             ["start -f", "server start-dev -f", "doctor -f", "export -f", "import", "start"]
         {
             let text = mistake(&format!("steadfast {command} postgres://me:secret@db/app"));
+            assert!(text.contains("--store") && !text.contains("secret"), "{text}");
+        }
+        for command in ["start --store host=db", "import --store host=db", "start -f"] {
+            let text = mistake(&format!("steadfast {command} password=secret"));
             assert!(text.contains("--store") && !text.contains("secret"), "{text}");
         }
     }

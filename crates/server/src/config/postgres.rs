@@ -1,5 +1,7 @@
 //! The flag that names a PostgreSQL database.
 
+use std::io::Write as _;
+
 use base::secret::Secret;
 use clap::Args;
 use store::PostgresAddress;
@@ -8,7 +10,7 @@ use store::PostgresAddress;
 pub(crate) struct PostgresFlag {
     /// A PostgreSQL database for everything, as postgres://USER@HOST/DATABASE. PGPASSWORD may have the password.
     ///
-    /// The tables are in the schema `steadfast`, unless ?schema=NAME names another one.
+    /// It also takes the key=value strings, PG* variables and ~/.pgpass of psql. The tables are in the schema `steadfast`, unless ?schema=NAME names another one.
     #[arg(long, env = "STEADFAST_STORE", value_name = "URL", hide_env_values = true)]
     #[arg(value_parser = super::secret::parser())]
     store: Option<Secret>,
@@ -28,12 +30,24 @@ impl PostgresFlag {
     /// # Errors
     /// In words, if the URL is wrong.
     pub(crate) fn address(&self) -> Result<Option<PostgresAddress>, String> {
-        let Some(url) = &self.store else { return Ok(None) };
-        let address = url.expose().parse::<PostgresAddress>();
-        let address = address.map_err(|error| format!("--store: {error}"))?;
-        Ok(Some(match std::env::var("PGPASSWORD") {
-            Ok(password) => address.or_password(&password),
-            Err(_) => address,
-        }))
+        self.store.as_ref().map(|url| postgres_address("--store", url.expose())).transpose()
     }
+}
+
+/// Reads the value of a flag as `psql` would, and warns of all that has no effect.
+///
+/// # Errors
+/// In words that begin with the flag, and have no password.
+pub(crate) fn postgres_address(flag: &str, text: &str) -> Result<PostgresAddress, String> {
+    let address = PostgresAddress::with_environment(text);
+    let address = address.map_err(|error| format!("{flag}: {error}"))?;
+    for warning in address.warnings() {
+        // Only a server has a log.
+        if tracing::dispatcher::has_been_set() {
+            tracing::warn!("{flag}: {warning}");
+        } else {
+            let _ = writeln!(std::io::stderr(), "warning: {flag}: {warning}");
+        }
+    }
+    Ok(address)
 }

@@ -1,31 +1,44 @@
-//! TLS to the database, with the checks that `sslmode` asks for.
+//! TLS to the database, with the checks that `sslmode` asks for (docs/operate/postgresql-url.md#tls).
 
-use std::path::{Path, PathBuf};
+mod certificate;
+mod files;
+mod refusal;
+mod settings;
+mod signatures;
+mod verifier;
+
+use std::error::Error;
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::sign::SingleCertAndKey;
+use rustls::{AlertDescription, ClientConfig, SupportedProtocolVersion};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-#[derive(Debug, Clone, Default)]
+use self::files::{Identity, Roots};
+use self::verifier::Verifier;
+
+const NOTHING_IN_COMMON: &str = "the database needs TLS 1.2 or 1.3 within ssl_min_protocol_version \
+    and ssl_max_protocol_version, a key with RSA, ECDSA or Ed25519, and its default cipher and \
+    curve settings; a key on P-521 needs TLS 1.3";
+
 pub(super) struct TlsSettings {
-    pub(super) verify: Verify,
-    /// The trusted CAs. Default: those of the system.
-    pub(super) roots: Option<PathBuf>,
-    /// The certificate with which this server signs in, and its key.
-    pub(super) certificate: Option<PathBuf>,
-    pub(super) key: Option<PathBuf>,
+    verify: Verify,
+    roots: Roots,
+    /// The lists of revoked certificates.
+    revoked: Option<PathBuf>,
+    identity: Option<Identity>,
+    versions: Vec<&'static SupportedProtocolVersion>,
+    sends_name: bool,
+    /// Whether the handshake begins without a request of PostgreSQL's protocol.
+    is_direct: bool,
+    /// The parameter or variable that has chosen the mode.
+    origin: String,
 }
 
 /// What must be right in the certificate of the database.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Verify {
-    #[default]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verify {
     Nothing,
     Issuer,
     IssuerAndHost,
@@ -37,100 +50,77 @@ impl TlsSettings {
     /// # Errors
     /// In words, with the name of the parameter.
     pub(super) fn connector(&self) -> Result<MakeRustlsConnect, String> {
-        let provider = rustls::crypto::ring::default_provider();
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(match &self.roots {
-            _ if self.verify == Verify::Nothing => Vec::new(),
-            Some(file) => certificates("sslrootcert", file)?,
-            None => rustls_native_certs::load_native_certs().certs,
-        });
-        let algorithms = provider.signature_verification_algorithms;
-        let config = ClientConfig::builder_with_provider(Arc::new(provider))
-            .with_safe_default_protocol_versions()
+        let verifier = match self.verify {
+            Verify::Nothing => Verifier::new(Verify::Nothing, Vec::new(), Vec::new()),
+            verify => {
+                let revoked = self.revoked.as_deref().map(files::revocation_lists).transpose()?;
+                Verifier::new(verify, self.roots.read()?, revoked.unwrap_or_default())
+            }
+        };
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&self.versions)
             .map_err(|error| error.to_string())?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Verifier {
-                verify: self.verify,
-                roots,
-                algorithms,
-            }));
-        let config = match (&self.certificate, &self.key) {
-            (None, None) => config.with_no_client_auth(),
-            (Some(certificate), Some(key)) => {
-                let key = PrivateKeyDer::from_pem_file(key)
-                    .map_err(|error| format!("sslkey: {}: {error}", key.display()))?;
-                let config =
-                    config.with_client_auth_cert(certificates("sslcert", certificate)?, key);
-                config.map_err(|error| format!("sslcert and sslkey: {error}"))?
-            }
-            _ => return Err("sslcert and sslkey need each other".to_owned()),
+            .with_custom_certificate_verifier(Arc::new(verifier));
+        let mut config = match self.identity.as_ref().map(|identity| (identity, identity.read())) {
+            Some((_, Ok(key))) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
+            Some((identity, Err(error))) if !identity.is_optional => return Err(error),
+            _ => config.with_no_client_auth(),
         };
+        config.enable_sni = self.sends_name;
+        if self.is_direct {
+            config.alpn_protocols = vec![b"postgresql".to_vec()];
+        }
         Ok(MakeRustlsConnect::new(config))
     }
-}
 
-fn certificates(parameter: &str, file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let read = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    match read {
-        Ok(all) if all.is_empty() => {
-            Err(format!("{parameter}: {} has no certificate", file.display()))
-        }
-        read => read.map_err(|error| format!("{parameter}: {}: {error}", file.display())),
+    /// Whether `sslmode=prefer` may go on without TLS. Who names a CA expects a check.
+    pub(super) fn is_optional(&self) -> bool {
+        self.verify == Verify::Nothing
     }
-}
 
-/// The verifier of `rustls` always checks the issuer and the host.
-#[derive(Debug)]
-struct Verifier {
-    verify: Verify,
-    roots: RootCertStore,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        host: &ServerName<'_>,
-        _ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        if self.verify != Verify::Nothing {
-            let (parsed, all) = (ParsedCertificate::try_from(certificate)?, self.algorithms.all);
-            verify_server_cert_signed_by_trust_anchor(
-                &parsed,
-                &self.roots,
-                intermediates,
-                now,
-                all,
-            )?;
-            if self.verify == Verify::IssuerAndHost {
-                verify_server_name(&parsed, host)?;
+    /// The cause and what to do, if a connection has failed because of TLS. `text` describes the error.
+    pub(super) fn explain(&self, error: &tokio_postgres::Error, text: &str) -> Option<String> {
+        let advice = match cause(error) {
+            Some(rustls::Error::General(refusal)) if self.is_optional() => return Some(refusal.clone()),
+            Some(rustls::Error::General(refusal)) => return Some(format!("{refusal}; {}", self.roots)),
+            Some(rustls::Error::AlertReceived(
+                AlertDescription::HandshakeFailure
+                | AlertDescription::InsufficientSecurity
+                | AlertDescription::ProtocolVersion,
+            ))
+            | Some(rustls::Error::PeerIncompatible(_)) => NOTHING_IN_COMMON.to_owned(),
+            Some(rustls::Error::AlertReceived(_)) => self.identity_advice(),
+            _ if text.contains("client certificate") => self.identity_advice(),
+            _ if text.ends_with("does not support TLS") => {
+                format!("{} asks for TLS, so set ssl = on in the database", self.origin)
             }
-        }
-        Ok(ServerCertVerified::assertion())
+            _ if text.ends_with("did not use channel binding") => {
+                "channel_binding=require needs TLS, and scram-sha-256 in pg_hba.conf".to_owned()
+            }
+            _ if self.is_direct && text.contains("TLS handshake") => {
+                "sslnegotiation=direct needs PostgreSQL 17 or newer with ssl = on".to_owned()
+            }
+            _ => return None,
+        };
+        Some(format!("{text}; {advice}"))
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+    fn identity_advice(&self) -> String {
+        let Some(identity) = &self.identity else {
+            return "name a client certificate with sslcert and sslkey".to_owned();
+        };
+        identity.read().err().unwrap_or_else(|| {
+            format!(
+                "the client certificate {} must be valid, and signed by a CA in the database's \
+                 ssl_ca_file; sslcertmode=disable sends none",
+                identity.certificate.display()
+            )
+        })
     }
+}
 
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+fn cause(error: &tokio_postgres::Error) -> Option<&rustls::Error> {
+    error.source()?.downcast_ref::<std::io::Error>()?.get_ref()?.downcast_ref()
 }
