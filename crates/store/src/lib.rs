@@ -26,6 +26,7 @@ mod memory;
 mod model;
 mod postgres;
 mod replication;
+pub mod site;
 mod sql;
 mod sqlite;
 mod sync;
@@ -50,9 +51,10 @@ pub use model::{
     AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,
     RecordRange, Row, RowQuery, Snapshot, Stats, Wake, WakeCursor, Write,
 };
+pub use postgres::site::{NotJoined, SiteGate, SiteReader, Sites, TakeOver, lost};
 pub use postgres::{
     Durability, Ended, Joining, Migration, PostgresAddress, PostgresError, PostgresExamination,
-    PostgresSetup, PostgresStore, Tables,
+    PostgresSetup, PostgresStore, Stopped, Tables,
 };
 pub use replication::{Replication, Standby};
 pub use sqlite::{Examination, RedoPolicy, Reserved, SqliteStore};
@@ -132,6 +134,19 @@ pub trait Store: Send + Sync {
         after: Option<WakeCursor>,
         limit: usize,
     ) -> StoreFuture<Vec<Wake>>;
+
+    /// As [`Self::wakes`], for several ranges of slots in ascending order. A store may return the executions of the slots between
+    /// them, too.
+    fn wakes_of(
+        &self,
+        slots: &[Range<u16>],
+        before: i64,
+        after: Option<WakeCursor>,
+        limit: usize,
+    ) -> StoreFuture<Vec<Wake>> {
+        let all = slots.first().zip(slots.last()).map(|(first, last)| first.start..last.end);
+        self.wakes(all.unwrap_or_default(), before, after, limit)
+    }
 
     /// One page of a namespace's executions.
     ///

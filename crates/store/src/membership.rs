@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::StoreFuture;
+use crate::site::Report;
 
 /// One node's side of a store that several nodes share.
 ///
@@ -47,6 +48,11 @@ pub trait Membership: Send + Sync {
 
     /// Gives shards of this node to another member, and sends a heartbeat. The caller must have closed them.
     fn hand_over(&self, shards: Vec<u32>, to: Uuid) -> StoreFuture<()>;
+
+    /// What this node has last read of both sites. It needs no query. `None` if the cluster has no sites.
+    fn sites(&self) -> Option<Report> {
+        None
+    }
 }
 
 /// The members and their shards at one time.
@@ -108,6 +114,8 @@ pub struct Lease {
     last_heartbeat: Instant,
     /// How long the last commit took.
     took: Duration,
+    /// See [`Self::limit_to`].
+    limit: Option<Instant>,
 }
 
 #[deprecated(note = "use `Lease`")]
@@ -115,23 +123,51 @@ pub type Promise = Lease;
 
 /// How long a lease lasts, and after which time the node renews it.
 const BUSY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(400));
-const IDLE: (Duration, Duration) = (Duration::from_millis(4500), Duration::from_secs(4));
+const IDLE: (Duration, Duration) = (Lease::MAX, Duration::from_millis(3500));
 /// A node counts as busy for this long after it has written something.
 const BUSY_FOR: Duration = Duration::from_secs(2);
 
 impl Lease {
+    /// No lease is longer, however slow the commits are. So the shards of a dead node move within 5 seconds.
+    pub const MAX: Duration = Duration::from_secs(4);
     /// How long the lease of a node that joins lasts.
     pub const FIRST: Duration = IDLE.0;
-    /// After a restart of the database, all nodes are late. They get this much more time to connect again.
+    /// After a restart of the database, all nodes are late. They get this much time to connect again.
     pub const RECONNECT_TIME: Duration = Duration::from_secs(2);
+
+    /// How long after a restart of the database, or after its own new connection, a node fences no member whose lease `lasts` so
+    /// long. That is never less than the lease: another primary may have granted it, by another clock.
+    pub fn excused(lasts: Duration) -> Duration {
+        lasts.max(Self::RECONNECT_TIME + BUSY.0)
+    }
 
     /// For a node that has begun to join at this time.
     pub fn new(now: Instant) -> Self {
-        Self { holds_until: now, busy_until: now, last_heartbeat: now, took: Duration::ZERO }
+        let took = Duration::ZERO;
+        Self { holds_until: now, busy_until: now, last_heartbeat: now, took, limit: None }
     }
 
     pub fn holds(&self, now: Instant) -> bool {
-        now < self.holds_until
+        now < self.holds_until && self.is_within_limit(now)
+    }
+
+    /// Sets the end of the [guard](crate::site::Guard::until). No commit renews the lease beyond it.
+    pub fn limit_to(&mut self, limit: Option<Instant>) {
+        self.limit = limit;
+    }
+
+    /// Whether a commit that has got through may be acknowledged.
+    pub fn is_within_limit(&self, now: Instant) -> bool {
+        self.limit.is_none_or(|limit| now < limit)
+    }
+
+    /// Makes the node count as busy, as a write does.
+    pub fn hurry(&mut self, now: Instant) {
+        self.busy_until = now + BUSY_FOR;
+    }
+
+    pub fn is_busy(&self, now: Instant) -> bool {
+        now < self.busy_until
     }
 
     /// When the next heartbeat is due.
@@ -157,9 +193,11 @@ impl Lease {
     /// Called before a commit is sent. Returns how long its lease lasts. `writes` is false for an empty commit.
     pub fn send(&mut self, now: Instant, writes: bool) -> Duration {
         if writes {
-            self.busy_until = now + BUSY_FOR;
+            self.hurry(now);
         }
-        let lasts = if now < self.busy_until { BUSY.0 } else { IDLE.0 }.max(3 * self.took);
+        let usual = if self.is_busy(now) { BUSY.0 } else { IDLE.0 };
+        // If commits take longer than any lease, each answer waits for a heartbeat. That is slow, but it goes on.
+        let lasts = (3 * self.took).clamp(usual, Self::MAX);
         // The commit replaces a longer lease even if its answer never arrives.
         self.holds_until = self.holds_until.min(now + counted(lasts));
         lasts
@@ -172,7 +210,7 @@ impl Lease {
 }
 
 /// The part of a lease that its node relies on. The rest is for clocks that run at different speeds.
-fn counted(lasts: Duration) -> Duration {
+pub(crate) fn counted(lasts: Duration) -> Duration {
     lasts - lasts / 20
 }
 
@@ -197,6 +235,25 @@ mod tests {
             assert!(lease.holds(lease.heartbeat_at() + 100 * MILLISECOND));
             assert!(!lease.holds(now + lasts - MILLISECOND));
         }
+    }
+
+    #[test]
+    fn a_slow_commit_makes_the_lease_longer_up_to_a_limit() {
+        for (took, lasts) in [(1, 3), (12, 4)] {
+            let (sent, took) = (Instant::now(), Duration::from_secs(took));
+            let mut lease = Lease::new(sent);
+            lease.acknowledge(sent, BUSY.0, sent + took);
+            assert_eq!(lease.send(sent + took, true), Duration::from_secs(lasts));
+        }
+    }
+
+    #[test]
+    fn no_commit_renews_a_lease_beyond_its_limit() {
+        let now = Instant::now();
+        let mut lease = Lease::new(now);
+        lease.limit_to(Some(now + MILLISECOND));
+        commit(&mut lease, now, false);
+        assert!(lease.holds(now) && !lease.holds(now + MILLISECOND));
     }
 
     #[test]

@@ -20,12 +20,16 @@ mod ownership;
 mod part;
 mod point;
 mod pool;
+mod primary;
 mod row;
 mod schema;
+pub(crate) mod site;
 mod standbys;
 mod statement;
+mod status;
 mod tls;
 mod view;
+mod wakes;
 mod writer;
 
 use std::ops::Range;
@@ -40,11 +44,14 @@ use uuid::Uuid;
 
 pub use self::address::PostgresAddress;
 use self::connection::Purpose;
-pub use self::examine::{PostgresExamination, Tables};
-pub use self::node::{Ended, Joining};
-use self::node::{Node, Status};
+pub use self::examine::{PostgresExamination, PostgresSetup, Tables};
+pub use self::node::Joining;
+use self::node::Node;
 pub use self::open::{Durability, Migration, PostgresError};
 use self::pool::Pool;
+use self::site::{Admission, NotJoined};
+pub use self::status::{Ended, Stopped};
+use self::status::{Status, once_set};
 use self::writer::{Request, Writer};
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
@@ -56,6 +63,7 @@ use crate::model::{
     Wake, WakeCursor,
 };
 use crate::replication::Replication;
+use crate::site::{Report, Wait};
 use crate::sql::is_counted;
 use crate::{BoxFuture, Store, StoreFuture, ready};
 use filter::{Column, Filter, OrderBy, Value};
@@ -76,14 +84,25 @@ impl PostgresStore {
     /// Opens the store, and creates its tables if there are none. Its tasks run on the caller's runtime.
     ///
     /// # Errors
-    /// Why the database cannot be used.
+    /// Why the database cannot be used. If the cluster has sites, only a tool can join without a [`site::SiteGate`].
     pub async fn open(address: &PostgresAddress, joining: &Joining) -> Result<Self, PostgresError> {
+        Self::join(address, joining, Admission::default()).await.map_err(|error| match error {
+            NotJoined::Wait(wait) => PostgresError::Refused(wait.to_string()),
+            NotJoined::Refused(error) => error,
+        })
+    }
+
+    async fn join(
+        address: &PostgresAddress,
+        joining: &Joining,
+        admission: Admission,
+    ) -> Result<Self, NotJoined> {
         let (mut connection, durability) = open::connect(address).await?;
         let is_new = open::prepare(&mut connection, &address.schema).await?;
         if let Some(cluster) = &joining.cluster {
             open::check_cluster(&mut connection, cluster).await?;
         }
-        let node = Node::join(address, connection, joining).await?;
+        let node = Node::join(address, connection, joining, admission).await?;
         let status = Arc::clone(&node.status);
         let counters = Arc::<Counters>::default();
         let writer = Writer::new(node, Arc::clone(&counters)).await;
@@ -132,13 +151,23 @@ impl PostgresStore {
 
     /// Waits until the store can never write again. It waits for ever if the store is closed before.
     pub fn ended(&self) -> BoxFuture<Ended> {
-        let mut ended = self.status.ended.subscribe();
+        let stopped = self.stopped();
         Box::pin(async move {
-            match ended.wait_for(Option::is_some).await.ok().and_then(|ended| *ended) {
-                Some(ended) => ended,
-                None => std::future::pending().await,
+            match stopped.await {
+                Stopped::Ended(ended) => ended,
+                Stopped::Site(_) => Ended::Fenced,
             }
         })
+    }
+
+    /// As [`Self::ended`], with the true cause if the cluster has sites.
+    pub fn stopped(&self) -> BoxFuture<Stopped> {
+        once_set(&self.status.stopped)
+    }
+
+    /// Waits until another site shall work. The store still commits then, so that the node can finish its work and leave.
+    pub fn handed_over(&self) -> BoxFuture<Wait> {
+        once_set(&self.status.standing.handed_over)
     }
 
     /// Queues an item at once, and returns its result.
@@ -161,7 +190,7 @@ impl Membership for PostgresStore {
     }
 
     fn is_promised(&self) -> bool {
-        self.status.lease().holds(Instant::now()) && self.status.ended.borrow().is_none()
+        self.status.holds_lease()
     }
 
     fn views(&self) -> watch::Receiver<Arc<View>> {
@@ -179,6 +208,10 @@ impl Membership for PostgresStore {
     fn hand_over(&self, shards: Vec<u32>, to: Uuid) -> StoreFuture<()> {
         self.ask(|reply| Request::HandOver { shards, to, reply })
     }
+
+    fn sites(&self) -> Option<Report> {
+        self.status.standing.report()
+    }
 }
 
 impl Store for PostgresStore {
@@ -187,9 +220,7 @@ impl Store for PostgresStore {
         let status = Arc::clone(&self.status);
         Box::pin(async move {
             // The runtime of a node that has ended drops its tasks in any order. A closed store would look like a bug to a shard.
-            opened
-                .await
-                .map_err(|error| status.ended.borrow().map_or(error, StoreError::unavailable))
+            opened.await.map_err(|error| status.check().err().map_or(error, StoreError::unavailable))
         })
     }
 
@@ -229,7 +260,17 @@ impl Store for PostgresStore {
         after: Option<WakeCursor>,
         limit: usize,
     ) -> StoreFuture<Vec<Wake>> {
-        self.points.read(point::wakes(slots, before, after, limit))
+        self.wakes_of(&[slots], before, after, limit)
+    }
+
+    fn wakes_of(
+        &self,
+        slots: &[Range<u16>],
+        before: i64,
+        after: Option<WakeCursor>,
+        limit: usize,
+    ) -> StoreFuture<Vec<Wake>> {
+        self.points.read(wakes::read(slots, before, after, limit))
     }
 
     fn list(

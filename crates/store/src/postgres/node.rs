@@ -7,23 +7,27 @@
 //! - After a lost connection, the number shows whether the last commit got through.
 //! - If the number is too small, the database has lost commits that it had acknowledged.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
-use uuid::Uuid;
 
 use super::address::PostgresAddress;
-use super::connection::{Connection, Purpose, within};
+use super::connection::{Connection, within};
 use super::failure::Failure;
-use super::statement::Parameters;
+use super::primary::{self, Primary, lookout};
+use super::row::unsigned;
+use super::schema;
+use super::site::{self, Admission, NotJoined, Standing};
+use super::statement::{Bound, Parameters};
+use super::status::{Ended, Status, Stopped};
 use super::view::{self, Views};
-use crate::membership::{Lease, View};
+use crate::membership::Lease;
 
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -32,19 +36,10 @@ const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(400);
 /// How long a node that stops waits for the database.
 const LEAVE_TIME: Duration = Duration::from_secs(1);
 
-/// A pooler in transaction mode loses the settings of a connection. This one must hold even then.
+/// Behind a pooler, the statement may run although the one with the settings has failed. This setting must hold even then.
 const SYNCHRONOUS: &str = "set_config('synchronous_commit', 'on', true)";
 
-/// Why a store can never write again. What the server has in memory is wrong then, so it must start again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Ended {
-    #[error("other nodes have taken its place, or the database was restored from a backup")]
-    Fenced,
-    #[error(
-        "the database has lost about {0} commits that it had acknowledged; a standby without them may have been promoted"
-    )]
-    LostCommits(u64),
-}
+const REPLACED: &str = "the connection was given up, because the primary has changed or is in doubt";
 
 /// Why a statement of the writer has failed.
 #[derive(Debug, thiserror::Error)]
@@ -56,7 +51,7 @@ pub(super) enum WriteError {
     #[error(transparent)]
     Unavailable(#[from] Failure),
     #[error(transparent)]
-    Ended(Ended),
+    Stopped(#[from] Stopped),
 }
 
 /// The parts of a commit's statement.
@@ -80,25 +75,6 @@ pub struct Joining {
     pub contact: Bytes,
 }
 
-/// What a node shows to others than its writer.
-pub(super) struct Status {
-    pub(super) id: Uuid,
-    lease: Mutex<Lease>,
-    pub(super) view: watch::Sender<Arc<View>>,
-    pub(super) ended: watch::Sender<Option<Ended>>,
-    /// Of the connections for reading. It grows when the node connects again.
-    pub(super) generation: Arc<AtomicU64>,
-    /// The greatest revision of the registry that the node has read.
-    pub(super) revision: AtomicU64,
-}
-
-impl Status {
-    pub(super) fn lease(&self) -> MutexGuard<'_, Lease> {
-        // No change of a lease can panic halfway.
-        self.lease.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 pub(super) struct Node {
     address: PostgresAddress,
     pub(super) status: Arc<Status>,
@@ -112,6 +88,10 @@ pub(super) struct Node {
     views: Views,
     failing_since: Option<Instant>,
     attempted_at: Instant,
+    /// Whether the table `site` exists.
+    has_sites: bool,
+    /// They watch the hosts and the other site, and end with the node.
+    _tasks: JoinSet<()>,
 }
 
 impl Node {
@@ -120,41 +100,36 @@ impl Node {
         address: &PostgresAddress,
         mut connection: Connection,
         joining: &Joining,
-    ) -> Result<Self, Failure> {
-        const INSERT: &str = "INSERT INTO nodes SELECT $1, min(free), $2, $3, (SELECT revision FROM steadfast), 0, $4, \
-            clock_timestamp() FROM generate_series(0, (SELECT count(*) FROM nodes)) AS free \
-            WHERE free NOT IN (SELECT seat FROM nodes) ON CONFLICT DO NOTHING RETURNING seat";
-        let (id, lasts, now) = (Uuid::new_v4(), milliseconds(Lease::FIRST), Instant::now());
-        let contact = &joining.contact[..];
-        let row = [
-            (&id as _, Type::UUID),
-            (&joining.name as _, Type::TEXT),
-            (&contact as _, Type::BYTEA),
-            (&lasts as _, Type::INT4),
-        ];
-        // Another node may take the seat at the same moment.
-        let seat = loop {
-            if let Some(row) = connection.query(INSERT, &row).await?.pop() {
-                break row.try_get(0)?;
-            }
-        };
-        let status = Status {
-            id,
-            lease: Mutex::new(Lease::new(now)),
-            view: watch::Sender::default(),
-            ended: watch::Sender::new(None),
-            generation: Arc::default(),
-            revision: AtomicU64::default(),
-        };
+        admission: Admission,
+    ) -> Result<Self, NotJoined> {
+        let status = Arc::new(Status::new(Primary::of(address), Standing::new(&admission, joining)));
+        let had_sites = schema::has_sites(&mut connection).await?;
+        if had_sites {
+            admission.begin(&mut connection, joining).await?;
+        }
+        let seat = insert(&mut connection, &status, joining).await?;
+        if had_sites {
+            connection.commit().await?;
+        }
+        // `site init` tells only the nodes whose rows it finds.
+        let has_sites = had_sites || schema::has_sites(&mut connection).await?;
+        let mut tasks = JoinSet::new();
+        tasks.spawn(lookout::run(address.clone(), Arc::clone(&status)));
+        tasks.spawn(site::watch::keep_guard(Arc::clone(&status)));
+        if let Some(other) = admission.other {
+            tasks.spawn(site::watch::follow(address.clone(), other, Arc::clone(&status)));
+        }
         Ok(Self {
             address: address.clone(),
-            status: Arc::new(status),
+            status,
             seat,
             commits: 0,
             connection: Some(connection),
             views: Views::default(),
             failing_since: None,
-            attempted_at: now,
+            attempted_at: Instant::now(),
+            has_sites,
+            _tasks: tasks,
         })
     }
 
@@ -168,24 +143,29 @@ impl Node {
 
     /// Renews the lease with an empty commit, which also returns the next view.
     pub(super) async fn heartbeat(&mut self) -> Result<(), WriteError> {
-        let commit = CommitStatement { results: view::results(), ..CommitStatement::default() };
         let known = self.status.revision.load(Ordering::SeqCst);
         let row = loop {
+            let (had_sites, mut results) = (self.has_sites, view::results());
+            if had_sites {
+                results += &format!(", {}", site::row::SITE);
+            }
             self.status.lease().begin_heartbeat(Instant::now());
-            let committed = self.commit(&commit).await;
+            let committed = self.commit(&CommitStatement { results, ..CommitStatement::default() }).await;
             self.attempted_at = Instant::now();
-            if let Some(row) = committed? {
+            if let Some(row) = committed?.filter(|_| had_sites == self.has_sites) {
                 break row;
             }
         };
         let view = self.views.read(&row).map_err(Failure::from)?;
         // A failover may lose commits of other nodes that this one has read, and none of its own.
         if view.revision < known {
-            let ended = Ended::LostCommits(known - view.revision);
             self.connection = None;
-            self.status.ended.send_replace(Some(ended));
-            return Err(WriteError::Ended(ended));
+            self.status.stop(Stopped::Ended(Ended::LostCommits(known - view.revision)));
         }
+        if self.has_sites {
+            self.status.note_site(site::row::parse(&row, view::END)?);
+        }
+        self.status.check()?;
         self.status.view.send_replace(Arc::new(view));
         Ok(())
     }
@@ -197,7 +177,7 @@ impl Node {
         parameters: &Parameters<'_>,
     ) -> Result<Vec<Row>, WriteError> {
         loop {
-            match self.connected().await?.query(text, &parameters.bound()).await {
+            match self.query(text, &parameters.bound()).await? {
                 Ok(rows) => return Ok(rows),
                 Err(failure) if failure.is_refusal() || failure.is_of_damage() => {
                     return Err(WriteError::Unavailable(failure));
@@ -213,14 +193,19 @@ impl Node {
         &mut self,
         commit: &CommitStatement<'_>,
     ) -> Result<Option<Row>, WriteError> {
-        let CommitStatement { parts, results, parameters } = commit;
+        let row = self.commit_once(commit).await?;
+        if self.has_sites {
+            // Only an answer says whether there is a guard by now.
+            while row.is_none() && self.commit_once(&CommitStatement::default()).await?.is_none() {}
+            self.status.obey_guard();
+            self.status.check()?;
+        }
+        Ok(row)
+    }
+
+    async fn commit_once(&mut self, commit: &CommitStatement<'_>) -> Result<Option<Row>, WriteError> {
+        let CommitStatement { parts, parameters, .. } = commit;
         let id = self.status.id;
-        let [first, second, third] = [1, 2, 3].map(|index| parameters.count() + index);
-        // Without the row, the division fails, and with it all parts.
-        let text = format!(
-            "WITH fence AS (UPDATE nodes SET commits = commits + 1, promise_ms = ${third}, at = clock_timestamp() \
-             WHERE id = ${first} AND commits = ${second} RETURNING {SYNCHRONOUS}){parts} SELECT 1 / count(*){results} FROM fence"
-        );
         let mut sent_with = None;
         let row = loop {
             self.connected().await?;
@@ -238,9 +223,14 @@ impl Node {
                 (&expected as _, Type::INT8),
                 (&promise_ms as _, Type::INT4),
             ]);
-            match self.connected().await?.query(&text, &bound).await {
+            match self.query(&self.text_of(commit), &bound).await? {
                 Ok(mut rows) => {
                     self.commits = expected + 1;
+                    if let Some(row) = rows.first().filter(|_| self.has_sites) {
+                        let guard = Duration::from_millis(unsigned(row, 0)?);
+                        let guard = Some(guard).filter(|guard| !guard.is_zero());
+                        self.status.note_commit(self.commits.cast_unsigned(), sent, guard);
+                    }
                     self.status.lease().acknowledge(sent, lasts, Instant::now());
                     break rows.pop();
                 }
@@ -265,14 +255,34 @@ impl Node {
         Ok(row)
     }
 
+    /// The statement of a commit. If there are sites, its first column is the guard.
+    fn text_of(&self, CommitStatement { parts, results, parameters }: &CommitStatement<'_>) -> String {
+        let [first, second, third] = [1, 2, 3].map(|index| parameters.count() + index);
+        let guard = if self.has_sites { site::row::GUARD } else { "1" };
+        // Without the row, the division fails, and with it all parts.
+        format!(
+            "WITH fence AS (UPDATE nodes SET commits = commits + 1, promise_ms = ${third}, at = clock_timestamp() \
+             WHERE id = ${first} AND commits = ${second} RETURNING {SYNCHRONOUS}){parts} SELECT {guard} / count(*){results} FROM fence"
+        )
+    }
+
+    /// Runs a statement once, and gives it up if the primary changes meanwhile. The inner error is that of the statement.
+    async fn query(
+        &mut self,
+        text: &str,
+        bound: &[Bound<'_>],
+    ) -> Result<Result<Vec<Row>, Failure>, WriteError> {
+        let status = Arc::clone(&self.status);
+        let answer = self.connected().await?.query(text, bound);
+        Ok(attend(&status.primary, status.changes.load(Ordering::SeqCst), answer).await)
+    }
+
     /// The connection. After a failure it is a new one, and [`Self::commits`] is right again.
     async fn connected(&mut self) -> Result<&mut Connection, WriteError> {
         let connection = loop {
+            self.status.check()?;
             if let Some(connection) = self.connection.take() {
                 break connection;
-            }
-            if let Some(ended) = *self.status.ended.borrow() {
-                return Err(WriteError::Ended(ended));
             }
             if let Err(failure) = self.settle().await {
                 self.pause_after(failure).await?;
@@ -289,22 +299,27 @@ impl Node {
     async fn settle(&mut self) -> Result<(), Failure> {
         let text = format!(
             "UPDATE nodes SET at = clock_timestamp(), commits = commits + CASE WHEN commits >= $2 THEN 2 ELSE 0 END \
-             WHERE id = $1 RETURNING commits, {SYNCHRONOUS}"
+             WHERE id = $1 RETURNING commits, {}, {SYNCHRONOUS}",
+            schema::sites_exist()
         );
-        let mut connection = Connection::open(&self.address, Purpose::Write).await?;
+        let primary = &self.status.primary;
+        let opened = primary::connect_writer(&self.address, primary);
+        let (mut connection, changes) = attend(primary, primary.changes(), opened).await?;
         let bound = [(&self.status.id as _, Type::UUID), (&self.commits as _, Type::INT8)];
-        let rows = connection.query(&text, &bound).await?;
-        let ended = match rows.first().map(|row| row.try_get::<_, i64>(0)).transpose()? {
-            Some(commits) if commits >= self.commits => {
-                (self.commits, self.connection) = (commits, Some(connection));
+        let rows = attend(primary, changes, connection.query(&text, &bound)).await?;
+        let read = |row: &Row| Ok::<(i64, bool), Failure>((row.try_get(0)?, row.try_get(1)?));
+        match rows.first().map(read).transpose()? {
+            Some((commits, has_sites)) if commits >= self.commits => {
+                (self.commits, self.has_sites, self.connection) = (commits, has_sites, Some(connection));
                 self.views.reconnected_at = Some(Instant::now());
                 self.status.generation.fetch_add(1, Ordering::SeqCst);
-                return Ok(());
+                self.status.changes.store(changes, Ordering::SeqCst);
             }
-            Some(commits) => Ended::LostCommits(self.commits.abs_diff(commits)),
-            None => Ended::Fenced,
-        };
-        self.status.ended.send_replace(Some(ended));
+            Some((commits, _)) => {
+                self.status.stop(Stopped::Ended(Ended::LostCommits(self.commits.abs_diff(commits))));
+            }
+            None => self.status.stop(Stopped::Ended(Ended::Fenced)),
+        }
         Ok(())
     }
 
@@ -344,6 +359,35 @@ impl Node {
             tracing::warn!("other nodes must wait for this node's lease to end: {failure}");
         }
     }
+}
+
+/// Adds the node's row, and returns its seat.
+async fn insert(connection: &mut Connection, status: &Status, joining: &Joining) -> Result<i16, Failure> {
+    const INSERT: &str = "INSERT INTO nodes SELECT $1, min(free), $2, $3, (SELECT revision FROM steadfast), 0, $4, \
+        clock_timestamp() FROM generate_series(0, (SELECT count(*) FROM nodes)) AS free \
+        WHERE free NOT IN (SELECT seat FROM nodes) ON CONFLICT DO NOTHING RETURNING seat";
+    let (contact, lasts) = (&joining.contact[..], milliseconds(Lease::FIRST));
+    let row = [
+        (&status.id as _, Type::UUID),
+        (&joining.name as _, Type::TEXT),
+        (&contact as _, Type::BYTEA),
+        (&lasts as _, Type::INT4),
+    ];
+    // Another node may take the seat at the same moment.
+    loop {
+        if let Some(row) = connection.query(INSERT, &row).await?.pop() {
+            return Ok(row.try_get(0)?);
+        }
+    }
+}
+
+async fn attend<T>(
+    primary: &Primary,
+    changes: u64,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let done = primary.attend(changes, true, work).await;
+    done.unwrap_or_else(|| Err(Failure::Other(REPLACED.to_owned())))
 }
 
 fn milliseconds(span: Duration) -> i32 {

@@ -5,7 +5,7 @@ use tokio_postgres::types::Type;
 use super::address::PostgresAddress;
 use super::connection::{Connection, Purpose};
 use super::failure::Failure;
-use super::schema::{self, Found, VERSION};
+use super::schema::{self, Found, SITES_VERSION, VERSION};
 
 /// The oldest version of PostgreSQL that is tested, as in `server_version_num`.
 const POSTGRES_MIN: i32 = 15_0000;
@@ -25,7 +25,7 @@ pub enum PostgresError {
     #[error("the schema {0} has tables of another program; name another one with ?schema=NAME")]
     Foreign(String),
     #[error(
-        "the tables have version {0}, but this program knows only up to {VERSION}; use a newer one"
+        "the tables have version {0}, but this program knows only up to {SITES_VERSION}; use a newer one"
     )]
     Newer(u32),
     #[error("the tables have version {0}; `steadfast migrate` brings them to version {VERSION}")]
@@ -66,6 +66,12 @@ pub(super) async fn connect(
 ) -> Result<(Connection, Durability), PostgresError> {
     let opened = Connection::open_first(address, Purpose::Write).await;
     let mut connection = opened.map_err(|failure| PostgresError::Connect(failure.to_string()))?;
+    let durability = check(&mut connection).await?;
+    Ok((connection, durability))
+}
+
+/// Checks the version and the encoding, also of a standby.
+pub(super) async fn check(connection: &mut Connection) -> Result<Durability, PostgresError> {
     let mut setting = async |name: &str| -> Result<String, Failure> {
         let rows = connection.query(&format!("SHOW {name}"), &[]).await?;
         Ok(rows.first().map(|row| row.try_get(0)).transpose()?.unwrap_or_default())
@@ -78,13 +84,11 @@ pub(super) async fn connect(
     if encoding != "UTF8" {
         return Err(PostgresError::Encoding(encoding));
     }
-    let durability =
-        match (&*setting("fsync").await?, &*setting("synchronous_standby_names").await?) {
-            ("off", _) => Durability::Unsynced,
-            (_, "") => Durability::OneDisk,
-            _ => Durability::Replicated,
-        };
-    Ok((connection, durability))
+    Ok(match (&*setting("fsync").await?, &*setting("synchronous_standby_names").await?) {
+        ("off", _) => Durability::Unsynced,
+        (_, "") => Durability::OneDisk,
+        _ => Durability::Replicated,
+    })
 }
 
 /// Creates the tables if there are none, and returns whether it has. Older ones need [`migrate`], which the operator starts at a
@@ -127,16 +131,17 @@ pub(super) async fn migrate(
     connection: &mut Connection,
     schema: &str,
 ) -> Result<Migration, PostgresError> {
-    Ok(Migration {
-        from: version(schema::migrate(connection, schema).await?, schema)?,
-        to: VERSION,
+    Ok(match schema::migrate(connection, schema).await? {
+        Found::Ours(SITES_VERSION) => Migration { from: SITES_VERSION, to: SITES_VERSION },
+        found => Migration { from: version(found, schema)?, to: VERSION },
     })
 }
 
+/// The version of the tables that all clusters have. The table `site` changes none of them.
 pub(super) fn version(found: Found, schema: &str) -> Result<u32, PostgresError> {
     match found {
         Found::Missing | Found::Empty => Ok(0),
-        Found::Ours(version) if version <= VERSION => Ok(version),
+        Found::Ours(version) if version <= SITES_VERSION => Ok(version.min(VERSION)),
         Found::Ours(version) => Err(PostgresError::Newer(version)),
         Found::Foreign => Err(PostgresError::Foreign(schema.to_owned())),
     }

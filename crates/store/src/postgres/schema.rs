@@ -7,13 +7,17 @@ use tokio_postgres::types::Type;
 
 use super::connection::Connection;
 use super::failure::Failure;
+use super::wakes;
 
 /// Each entry upgrades the tables from the version of its index to the next. They run one after the other, so an upgrade
 /// may skip any number of releases. Never change an entry that was released.
 const MIGRATIONS: &[&str] = &[V1, V2];
 
-/// The newest version that this program knows.
+/// The version to which a start and `migrate` bring the tables.
 pub(super) const VERSION: u32 = MIGRATIONS.len() as u32;
+/// The version with the table `site`. Only `site init` makes it, because it shuts older programs out. The next migration must
+/// lead to 4, from both.
+pub(super) const SITES_VERSION: u32 = 3;
 
 /// How many bytes of a value the index `attributes_value` has. An entry of an index may have only 2,704 bytes.
 pub(super) const INDEXED_BYTES: usize = 256;
@@ -167,6 +171,30 @@ CREATE TABLE owned_rows (
 ) WITH (fillfactor = 85, autovacuum_vacuum_scale_factor = 0.02);
 ";
 
+// It has at most one row. It gets the owner and the permissions of `nodes`, so that the nodes' role can use it.
+const SITE: &str = "
+CREATE TABLE site (
+    is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only),
+    id uuid NOT NULL,
+    active text NOT NULL,
+    previous text,
+    generation bigint NOT NULL,
+    phase text NOT NULL,
+    guard_ms bigint,
+    guard_state text NOT NULL,
+    revision bigint NOT NULL,
+    changed_at bigint NOT NULL,
+    taken_over_at bigint
+);
+DO $$ DECLARE given record; BEGIN
+    EXECUTE format('ALTER TABLE site OWNER TO %s', (SELECT relowner::regrole FROM pg_class WHERE oid = 'nodes'::regclass));
+    FOR given IN SELECT a.* FROM pg_class, aclexplode(relacl) AS a WHERE oid = 'nodes'::regclass LOOP
+        EXECUTE format('GRANT %s ON site TO %s', given.privilege_type,
+            CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
+    END LOOP;
+END $$;
+";
+
 const PERMISSIONS: &str = "connect as the owner, or see docs/operate/postgresql.md#permissions";
 
 /// What a schema has.
@@ -211,7 +239,8 @@ pub(super) async fn check_permissions(
     for row in connection.query(MISSING, &[(&schema, Type::TEXT)]).await? {
         let (table, needed, owner): (&str, &str, &str) =
             (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
-        if MIGRATIONS.iter().any(|step| step.contains(&format!("CREATE TABLE {table} ("))) {
+        let creation = format!("CREATE TABLE {table} (");
+        if MIGRATIONS.iter().chain([&SITE]).any(|step| step.contains(&creation)) {
             return Err(Failure::Other(format!(
                 "the role lacks the permission {needed} on {schema}.{table}, which belongs to the role {owner}; {PERMISSIONS}"
             )));
@@ -247,10 +276,11 @@ pub(super) async fn check_creation(
 /// another program or of a newer version stay as they are.
 pub(super) async fn migrate(connection: &mut Connection, schema: &str) -> Result<Found, Failure> {
     // Several servers may start at the same time. The lock ends with the transaction.
-    let begin = format!("BEGIN; SELECT pg_advisory_xact_lock(hashtext('steadfast {schema}'))");
+    let lock = format!("SELECT pg_advisory_xact_lock(hashtext('steadfast {schema}'))");
     let mut first = None;
     loop {
-        connection.execute(&begin).await?;
+        connection.begin().await?;
+        connection.execute(&lock).await?;
         let found = inspect(connection, schema).await?;
         let first = *first.get_or_insert(found);
         if matches!(found, Found::Missing | Found::Empty) {
@@ -259,14 +289,33 @@ pub(super) async fn migrate(connection: &mut Connection, schema: &str) -> Result
         let step = match found {
             Found::Missing => format!("CREATE SCHEMA \"{schema}\""),
             // In one transaction: another server would refuse the tables of an earlier version.
-            Found::Empty => Vec::from_iter((0..VERSION).map(step)).join(";"),
+            Found::Empty => (0..VERSION).map(|from| step(from) + ";").collect::<String>() + wakes::INDEX_WITH_SLOTS,
             Found::Ours(version) if version < VERSION => step(version),
             Found::Ours(_) | Found::Foreign => {
-                return connection.execute("COMMIT").await.map(|()| first);
+                return connection.commit().await.map(|()| first);
             }
         };
-        connection.execute(&format!("{step}; COMMIT")).await?;
+        connection.execute(&step).await?;
+        connection.commit().await?;
     }
+}
+
+pub(super) async fn has_sites(connection: &mut Connection) -> Result<bool, Failure> {
+    let rows = connection.query(&format!("SELECT {}", sites_exist()), &[]).await?;
+    Ok(rows.first().map_or(Ok(false), |row| row.try_get(0))?)
+}
+
+/// An expression that says whether there is a table `site`.
+pub(super) fn sites_exist() -> String {
+    format!("(SELECT version >= {SITES_VERSION} FROM steadfast)")
+}
+
+pub(super) async fn add_sites(connection: &mut Connection) -> Result<(), Failure> {
+    let added = connection.execute(&format!("{SITE} UPDATE steadfast SET version = {SITES_VERSION}")).await;
+    added.map_err(|failure| match failure.is_refusal() {
+        true => Failure::Other(format!("the table site cannot be created: {failure}; {PERMISSIONS}")),
+        false => failure,
+    })
 }
 
 fn step(from: u32) -> String {

@@ -7,20 +7,24 @@ use tokio::time::Instant;
 use tokio_postgres::Row;
 use uuid::Uuid;
 
+use super::connection::Connection;
+use super::failure::Failure;
 use super::row::unsigned;
 use crate::membership::{Lease, Member, View};
+
+/// The index of the first column after the [`results`].
+pub(super) const END: usize = 10;
 
 /// The columns that a commit returns for [`Views::read`].
 ///
 /// The database compares its clock only with itself. If it has just started, no member could commit before.
 pub(super) fn results() -> String {
+    let excused = format!("greatest(promise_ms, {})", Lease::excused(Duration::ZERO).as_millis());
     let end = format!(
-        "greatest(at, pg_postmaster_start_time() + interval '{:?}') + promise_ms * interval '1 ms'",
-        Lease::RECONNECT_TIME
+        "greatest(at + promise_ms * interval '1 ms', pg_postmaster_start_time() + {excused} * interval '1 ms')"
     );
     let left = format!(
-        "least(greatest(ceil(extract(epoch FROM {end} - clock_timestamp()) * 1000), 0), promise_ms + {})::integer",
-        Lease::RECONNECT_TIME.as_millis()
+        "least(greatest(ceil(extract(epoch FROM {end} - clock_timestamp()) * 1000), 0), {excused})::integer"
     );
     let members = ["id", "name", "contact", "commits", "promise_ms", &left]
         .map(|column| format!(", ARRAY(SELECT {column} FROM nodes ORDER BY id)"));
@@ -39,6 +43,12 @@ pub(super) struct Views {
 }
 
 impl Views {
+    /// Reads the view without a commit.
+    pub(super) async fn query(&mut self, connection: &mut Connection) -> Result<View, Failure> {
+        let rows = connection.query(&format!("SELECT 0{}", results()), &[]).await?;
+        Ok(rows.first().map(|row| self.read(row)).transpose()?.unwrap_or_default())
+    }
+
     /// Reads the [`results`], which begin with the second column.
     pub(super) fn read(&mut self, row: &Row) -> Result<View, tokio_postgres::Error> {
         let now = Instant::now();
@@ -57,7 +67,7 @@ impl Views {
                 end = end.min(*first);
             }
             self.leases.insert(id, (commits, end));
-            let excused = Lease::RECONNECT_TIME + span(lasts[index]);
+            let excused = Lease::excused(span(lasts[index]));
             let promise_end = self.reconnected_at.map_or(end, |at| end.max(at + excused));
             members.push(Member { id, name, contact: contact.into(), commits, promise_end });
         }

@@ -86,7 +86,7 @@ impl Writer {
 
     /// Works until it is closed, or until the store is dropped.
     pub(super) async fn run(mut self, mut queue: UnboundedReceiver<Request>) {
-        let mut next = None;
+        let (mut next, mut alarms) = (None, self.node.status.primary.alarms());
         let closer = loop {
             if self.node.heartbeat_at() <= Instant::now() {
                 // The node logs a failure, and the next commit reports it.
@@ -98,7 +98,15 @@ impl Writer {
             }
             let request = match next.take() {
                 Some(request) => Ok(Some(request)),
-                None => timeout_at(self.node.heartbeat_at(), queue.recv()).await,
+                None => tokio::select! {
+                    biased;
+                    request = timeout_at(self.node.heartbeat_at(), queue.recv()) => request,
+                    // An idle node must not wait for its next heartbeat to find out what is wrong.
+                    Ok(()) = alarms.changed() => {
+                        self.node.status.lease().hurry(Instant::now());
+                        continue;
+                    }
+                },
             };
             match request {
                 Ok(Some(Request::Write(first))) => {

@@ -1,0 +1,171 @@
+//! Decides which host of an address is used (docs/internals/postgresql.md#which-host-is-used).
+
+mod answer;
+mod choice;
+pub(super) mod lookout;
+mod survey;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use self::answer::{Answer, Role};
+use self::choice::Refusal;
+use super::address::PostgresAddress;
+use super::connection::{Connection, Purpose};
+use super::failure::Failure;
+use crate::sync::lock;
+
+/// After this time without an answer, a statement counts as hanging.
+const HANGS_AFTER: Duration = Duration::from_millis(500);
+
+/// What this process knows of the primary behind one address.
+#[derive(Default)]
+pub(super) struct Primary {
+    chosen: watch::Sender<Chosen>,
+    /// How many statements hang.
+    hanging: watch::Sender<usize>,
+    /// Sent when the primary has changed, or a read has trouble with it.
+    alarm: watch::Sender<()>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Chosen {
+    /// The answer by which it was last chosen.
+    answer: Option<Answer>,
+    /// Whether it has had a rival since.
+    is_disputed: bool,
+    /// Grows when the open connections must not be used any more.
+    changes: u64,
+}
+
+impl Primary {
+    /// It outlives the stores. A node that starts again after a failover must not go back to the old primary, even if the new
+    /// one is away just then.
+    pub(super) fn of(address: &PostgresAddress) -> Arc<Self> {
+        static ALL: Mutex<BTreeMap<String, Arc<Primary>>> = Mutex::new(BTreeMap::new());
+        Arc::clone(lock(&ALL).entry(address.to_string()).or_default())
+    }
+
+    /// A connection may only be used while this number is the one from before it was opened.
+    pub(super) fn changes(&self) -> u64 {
+        self.chosen.borrow().changes
+    }
+
+    pub(super) fn alarms(&self) -> watch::Receiver<()> {
+        self.alarm.subscribe()
+    }
+
+    /// Waits for work on a connection that was opened after so many `changes`. `None` means that the connection must be given up.
+    /// While urgent work hangs, the [`lookout`] searches for another primary.
+    pub(super) async fn attend<T>(
+        &self,
+        changes: u64,
+        is_urgent: bool,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let mut chosen = self.chosen.subscribe();
+        if chosen.borrow_and_update().changes != changes {
+            return None;
+        }
+        let hang = async {
+            let _hanging = match is_urgent && Handle::try_current().is_ok() {
+                true => Some(Hanging::after_a_while(self).await),
+                false => None,
+            };
+            std::future::pending().await
+        };
+        let changed = async { chosen.wait_for(|chosen| chosen.changes != changes).await.is_ok() };
+        tokio::select! {
+            // The work may be the connect that has found the change.
+            biased;
+            done = work => Some(done),
+            _ = changed => None,
+            never = hang => never,
+        }
+    }
+
+    fn chosen(&self) -> Chosen {
+        *self.chosen.borrow()
+    }
+
+    /// Chooses among the answers. Returns the index of one, and the number of changes that its connection has.
+    fn choose(&self, answers: &[Answer]) -> Result<(usize, u64), Refusal> {
+        let mut result = Err(Refusal::NoWritable);
+        let is_changed = self.chosen.send_if_modified(|chosen| {
+            let choice = choice::choose(answers, chosen.answer.as_ref());
+            let before = *chosen;
+            match choice {
+                Ok(index) => (chosen.answer, chosen.is_disputed) = (Some(answers[index]), false),
+                Err(refusal) => chosen.is_disputed |= refusal.is_dispute(),
+            }
+            let in_use = |it: &Chosen| it.answer.filter(|_| !it.is_disputed).map(|it| it.server);
+            let is_changed = in_use(&before).is_some() && in_use(&before) != in_use(chosen);
+            chosen.changes += u64::from(is_changed);
+            result = choice.map(|index| (index, chosen.changes));
+            is_changed
+        });
+        if is_changed {
+            self.alarm.send_replace(());
+        }
+        result
+    }
+
+    fn give_connections_up(&self) {
+        self.chosen.send_modify(|chosen| chosen.changes += 1);
+        self.alarm.send_replace(());
+    }
+}
+
+/// Counts a statement as hanging, until it is dropped.
+struct Hanging<'p>(&'p Primary);
+
+impl<'p> Hanging<'p> {
+    async fn after_a_while(primary: &'p Primary) -> Self {
+        sleep(HANGS_AFTER).await;
+        primary.hanging.send_modify(|count| *count += 1);
+        primary.alarm.send_replace(());
+        Self(primary)
+    }
+}
+
+impl Drop for Hanging<'_> {
+    fn drop(&mut self) {
+        self.0.hanging.send_modify(|count| *count -= 1);
+    }
+}
+
+/// Connects to the primary. A connection for writing always asks all hosts. One for reading only checks that the chosen host
+/// is still the same server.
+pub(super) async fn connect(
+    address: &PostgresAddress,
+    purpose: Purpose,
+) -> Result<Connection, Failure> {
+    let primary = Primary::of(address);
+    let Chosen { answer, is_disputed, .. } = primary.chosen();
+    let Some(known) = answer.filter(|_| !is_disputed && purpose != Purpose::Write) else {
+        return Ok(survey::of_all(address, &primary, purpose, None).await?.0);
+    };
+    let opened = match answer::open(address, known.host, purpose).await {
+        Ok((connection, it)) if it.server == known.server && it.role == Role::Writable => {
+            return Ok(connection);
+        }
+        opened => survey::of_all(address, &primary, purpose, Some((known.host, opened))).await,
+    };
+    if opened.is_err() {
+        primary.alarm.send_replace(());
+    }
+    Ok(opened?.0)
+}
+
+/// As [`connect`] for writing. It also returns the number of [changes](Primary::changes) that the connection has.
+pub(super) async fn connect_writer(
+    address: &PostgresAddress,
+    primary: &Primary,
+) -> Result<(Connection, u64), Failure> {
+    survey::of_all(address, primary, Purpose::Write, None).await
+}

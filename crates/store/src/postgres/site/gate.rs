@@ -1,0 +1,179 @@
+//! Lets a node join only while its site may work.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::reader::{SiteReader, foremost};
+use super::{row, watch};
+use crate::membership::Membership as _;
+use crate::postgres::address::PostgresAddress;
+use crate::postgres::connection::Connection;
+use crate::postgres::failure::Failure;
+use crate::postgres::node::Joining;
+use crate::postgres::open::PostgresError;
+use crate::postgres::view::Views;
+use crate::postgres::{PostgresStore, Stopped};
+use crate::site::{self, Database, GUARD_MIN, Phase, SiteName, Wait};
+use crate::Store as _;
+
+/// How long a silent host holds a node up. If it answers later, the node's watch hears it.
+const READ_TIME: Duration = Duration::from_secs(2);
+/// For so long, a check that has passed need not be repeated.
+const CHECK_LASTS: Duration = Duration::from_secs(2);
+const CONFIRMATION_PAUSE: Duration = Duration::from_millis(20);
+
+const NO_SITE: &str = "this cluster has sites, so each node needs --site with the name of its site, and --other-site \
+    (docs/operate/second-site.md)";
+
+/// Why a node has not joined.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NotJoined {
+    /// It should try again.
+    #[error(transparent)]
+    Wait(#[from] Wait),
+    #[error(transparent)]
+    Refused(#[from] PostgresError),
+}
+
+impl From<Failure> for NotJoined {
+    fn from(failure: Failure) -> Self {
+        Self::Refused(failure.into())
+    }
+}
+
+/// Where a node of a site waits. It keeps connections, so it belongs to one runtime.
+pub struct SiteGate {
+    address: PostgresAddress,
+    name: SiteName,
+    own: SiteReader,
+    other: Option<(PostgresAddress, SiteReader)>,
+    /// When the last check has passed, and what the other site showed then.
+    passed: Option<(Instant, Option<Database>)>,
+}
+
+impl SiteGate {
+    pub fn new(address: &PostgresAddress, name: SiteName, other: Option<&PostgresAddress>) -> Self {
+        Self {
+            address: address.clone(),
+            own: SiteReader::of_node(address, Some(&name)),
+            other: other.map(|other| (other.clone(), SiteReader::of_node(other, None))),
+            name,
+            passed: None,
+        }
+    }
+
+    /// Whether the node may join now. It reads the other site only if its own database has no objection.
+    ///
+    /// # Errors
+    /// Why the node waits.
+    pub async fn check(&mut self) -> Result<(), Wait> {
+        self.passed = None;
+        let own = match foremost(&self.own.read_all(Some(READ_TIME)).await) {
+            Ok(own) => own,
+            // It may only be slow.
+            Err(_) => self.own.read().await.map_err(Wait::Unreachable)?,
+        };
+        match site::may_join(&self.name, &own, None) {
+            Ok(()) | Err(Wait::Unconfirmed(_)) => {}
+            Err(wait) => return Err(wait),
+        }
+        let is_guarded = own.site.as_ref().is_some_and(|site| site.guard_in_force().is_some());
+        let is_handed_over = own.site.as_ref().is_some_and(|site| site.phase == Phase::HandingOver);
+        let limit = (!is_guarded || is_handed_over).then_some(READ_TIME);
+        let other = match &mut self.other {
+            Some((_, reader)) => foremost(&reader.read_all(limit).await),
+            None => Err(watch::NO_ADDRESS.to_owned()),
+        };
+        match (site::may_join(&self.name, &own, other.as_ref().ok()), other) {
+            (Ok(()), other) => self.passed = Some((Instant::now(), other.ok())),
+            (Err(Wait::Unconfirmed(_)), Err(cause)) => return Err(Wait::Unconfirmed(cause)),
+            (Err(wait @ Wait::Superseded(_)), Ok(other)) => {
+                watch::note_take_over(&self.address, &other, READ_TIME).await;
+                return Err(wait);
+            }
+            (Err(wait), _) => return Err(wait),
+        }
+        Ok(())
+    }
+
+    /// As [`PostgresStore::open`], for a node of this site. With a guard, it returns when the other site shows the node, or fails
+    /// after one guard.
+    ///
+    /// # Errors
+    /// Why the node waits, or why the database cannot be used.
+    pub async fn open(&mut self, joining: &Joining) -> Result<PostgresStore, NotJoined> {
+        if self.passed.as_ref().is_none_or(|(at, _)| at.elapsed() > CHECK_LASTS) {
+            self.check().await?;
+        }
+        self.own.disconnect();
+        self.other.iter_mut().for_each(|(_, reader)| reader.disconnect());
+        let admission = Admission {
+            name: Some(self.name.clone()),
+            other: self.other.as_ref().map(|(address, _)| address.clone()),
+            shown: self.passed.take().and_then(|(_, shown)| shown),
+        };
+        let store = PostgresStore::join(&self.address, joining, admission).await?;
+        if let Err(wait) = await_confirmation(&store).await {
+            // If this fails, others fence the row.
+            drop(store.close().await);
+            return Err(wait.into());
+        }
+        Ok(store)
+    }
+}
+
+async fn await_confirmation(store: &PostgresStore) -> Result<(), Wait> {
+    let status = &store.status;
+    let guard = store.sites().and_then(|report| report.site.guard_in_force());
+    let deadline = Instant::now() + guard.unwrap_or(GUARD_MIN);
+    loop {
+        if let Err(Stopped::Site(wait)) = status.check() {
+            return Err(wait);
+        }
+        if let Some(wait) = status.standing.handed_over.borrow().clone() {
+            return Err(wait);
+        }
+        if status.lease().is_within_limit(Instant::now()) {
+            status.standing.begin_to_serve();
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(status.standing.unconfirmed());
+        }
+        sleep(CONFIRMATION_PAUSE).await;
+    }
+}
+
+/// What a node that joins knows of sites.
+#[derive(Default)]
+pub(in crate::postgres) struct Admission {
+    pub(in crate::postgres) name: Option<SiteName>,
+    pub(in crate::postgres) other: Option<PostgresAddress>,
+    /// What the other site has just shown.
+    shown: Option<Database>,
+}
+
+impl Admission {
+    /// Opens the transaction in which the node adds its row. Until that ends, no hand-over or take-over can begin.
+    pub(in crate::postgres) async fn begin(
+        &self,
+        connection: &mut Connection,
+        joining: &Joining,
+    ) -> Result<(), NotJoined> {
+        let Some(site) = row::lock(connection).await? else { return Ok(()) };
+        let name = match (&self.name, &joining.cluster) {
+            (Some(name), _) => name,
+            (None, Some(_)) => return Err(PostgresError::Refused(NO_SITE.to_owned()).into()),
+            // A tool works on the database of the active site.
+            (None, None) => return Ok(site.lets_work(&site.active)?),
+        };
+        let members = Views::default().query(connection).await?.members;
+        let own = Database { site: Some(site.clone()), members, ..Database::default() };
+        site::may_join(name, &own, self.shown.as_ref())?;
+        if site.phase == Phase::HandingOver {
+            row::write(connection, Some(&site), site.begun()).await?;
+        }
+        Ok(())
+    }
+}

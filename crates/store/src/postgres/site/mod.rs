@@ -1,0 +1,17 @@
+//! The rules of [`crate::site`] on real databases (docs/internals/sites.md).
+
+mod commands;
+mod gate;
+pub mod lost;
+mod reader;
+pub(super) mod row;
+mod standing;
+mod take_over;
+pub(super) mod watch;
+
+pub use self::commands::Sites;
+pub(super) use self::gate::Admission;
+pub use self::gate::{NotJoined, SiteGate};
+pub use self::reader::SiteReader;
+pub(super) use self::standing::Standing;
+pub use self::take_over::TakeOver;
