@@ -2,9 +2,11 @@
 //!
 //! One task does this for all shards that serve here, since the store has one index for all. When a shard opens, the task loads
 //! every run of it that the index shows to be due. Later it reads the index in pages, an hour ahead, and only when there is
-//! something in it. A shard tells the task of each run that leaves memory with a deadline.
+//! something in it. It asks only for the slots of this node. A shard tells the task of each run that leaves memory with a
+//! deadline.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -91,6 +93,8 @@ struct Pass {
     unread: BTreeSet<u32>,
     recovering: Option<Arc<Recovering>>,
     horizon: Timestamp,
+    /// Set while the pass reads up to this time for the unread shards alone. Then it reads on for all shards.
+    catches_up_to: Option<Timestamp>,
     after: Option<WakeCursor>,
 }
 
@@ -185,23 +189,39 @@ impl Task {
             return;
         }
         let horizon = now.after(WINDOW);
-        let mut reading = self.times.begin_reading(horizon);
-        if !self.unread.is_empty() {
-            reading.from = Timestamp::MIN;
-        }
+        let reading = self.times.begin_reading(horizon);
+        let catches_up = !self.unread.is_empty() && reading.from > Timestamp::MIN;
         let recovering = std::mem::take(&mut self.recovering);
         self.pass = Some(Pass {
             reading,
             unread: std::mem::take(&mut self.unread),
             recovering: (!recovering.is_empty()).then(|| Arc::new(recovering)),
             horizon,
-            after: (reading.from > Timestamp::MIN).then(|| before(reading.from)),
+            catches_up_to: catches_up.then(|| reading.from.min(horizon)),
+            after: (!catches_up && reading.from > Timestamp::MIN).then(|| before(reading.from)),
         });
+    }
+
+    /// The slots that the next page of a pass is for. If a shard opens here later, its part of the index is read then.
+    fn slots(&self, pass: &Pass) -> Vec<Range<u16>> {
+        let is_wanted = |shard: &u32| {
+            self.inboxes.serves(*shard)
+                && (pass.catches_up_to.is_none() || pass.unread.contains(shard))
+        };
+        let mut ranges: Vec<Range<u16>> = Vec::new();
+        for slots in (0..SHARD_COUNT).filter(is_wanted).map(slots_of) {
+            match ranges.last_mut() {
+                Some(last) if last.end == slots.start => last.end = slots.end,
+                _ => ranges.push(slots),
+            }
+        }
+        ranges
     }
 
     /// Reads a page. Returns the pass unless it is over.
     async fn read_page(&mut self, mut pass: Pass, now: Timestamp) -> Option<Pass> {
-        let page = self.store.wakes(0..SLOT_COUNT, pass.horizon.0, pass.after, PAGE).await;
+        let (slots, end) = (self.slots(&pass), pass.catches_up_to.unwrap_or(pass.horizon));
+        let page = self.store.wakes_of(&slots, end.0, pass.after, PAGE).await;
         let wakes = match page {
             Ok(wakes) => wakes,
             // The server stops.
@@ -215,10 +235,9 @@ impl Task {
         let last = wakes.last().map(Wake::cursor).filter(|_| wakes.len() >= PAGE);
         for wake in wakes {
             let shard = shard_of(wake.key.slot);
-            // If the shard opens here later, its part of the index is read then.
-            if !self.inboxes.serves(shard)
-                || !pass.unread.contains(&shard) && !pass.reading.is_new(&wake)
-            {
+            let is_new = pass.unread.contains(&shard)
+                || pass.catches_up_to.is_none() && pass.reading.is_new(&wake);
+            if !is_new || !self.inboxes.serves(shard) {
                 continue;
             }
             if expires(&wake) {
@@ -230,7 +249,11 @@ impl Task {
             }
         }
         let Some(last) = last else {
-            let beyond = self.store.wakes(0..SLOT_COUNT, i64::MAX, Some(before(pass.horizon)), 1);
+            if pass.catches_up_to.take().is_some() {
+                pass.after = Some(before(end));
+                return Some(pass);
+            }
+            let beyond = self.store.wakes_of(&slots, i64::MAX, Some(before(end)), 1);
             // If the store fails, the task asks again at the horizon.
             let beyond = beyond.await.map_or(Some(pass.horizon), |wakes| {
                 wakes.first().map(|wake| Timestamp(wake.wake_at))
@@ -245,6 +268,12 @@ impl Task {
         pass.after = Some(last);
         Some(pass)
     }
+}
+
+fn slots_of(shard: u32) -> Range<u16> {
+    // There are fewer shards than slots, so both numbers fit.
+    let (shard, count) = (shard as u16, SLOT_COUNT / SHARD_COUNT as u16);
+    shard * count..(shard + 1) * count
 }
 
 /// The cursor before everything of a time.
@@ -354,6 +383,32 @@ mod tests {
         }
         wake_ups.tell(Note::Stop);
         task.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_shard_that_opens_has_only_its_own_slots_read_again() {
+        let inboxes = Inboxes::new();
+        let (store, clock) = (Arc::new(MemoryStore::new()), Arc::new(TestClock::default()));
+        let mut task = Task::new(store, clock, inboxes.clone());
+        let (inbox, _entries) = mpsc::unbounded_channel();
+        let mut asked = Vec::new();
+        for shards in [vec![0, 1, 3], vec![2, 63]] {
+            for shard in shards {
+                inboxes.set(shard, Some(inbox.clone()));
+                task.take(Note::Opened(shard, None));
+            }
+            task.begin_pass(Timestamp(0));
+            while let Some(pass) = task.pass.take() {
+                asked.push((task.slots(&pass), pass.after.is_none()));
+                task.pass = task.read_page(pass, Timestamp(0)).await;
+            }
+        }
+        let expected = [
+            (vec![0..512, 768..1024], true),
+            (vec![512..768, 16_128..SLOT_COUNT], true),
+            (vec![0..1024, 16_128..SLOT_COUNT], false),
+        ];
+        assert_eq!(asked, expected);
     }
 
     #[tokio::test]

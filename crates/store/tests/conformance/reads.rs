@@ -130,6 +130,11 @@ pub(crate) fn wakes_come_by_time_and_slot(store: &dyn Store) {
     let of_slots = wait(store.wakes(11..21, i64::MAX, None, 100)).unwrap();
     assert_eq!(numbers(&of_slots), [(3, 0), (2, 10), (4, 30)]);
     assert_eq!(wait(store.wakes(11..20, i64::MAX, None, 100)), Ok(Vec::new()));
+    let of_ranges = wait(store.wakes_of(&[0..5, 10..11, 12..13], i64::MAX, None, 100)).unwrap();
+    assert_eq!(numbers(&of_ranges), [(5, -5), (1, 30)]);
+    let merged = wait(store.wakes_of(&[10..11, 20..21], 31, Some(all[0].cursor()), 3)).unwrap();
+    assert_eq!(merged, all[1..4]);
+    assert_eq!(wait(store.wakes_of(&[], i64::MAX, None, 100)), Ok(Vec::new()));
     // In pages. A page that ends between two wakes with the same time must not lose one.
     let mut after = None;
     let mut paged = Vec::new();
