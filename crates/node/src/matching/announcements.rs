@@ -1,24 +1,34 @@
 //! Tells other nodes what waits in the queues of this one, and hears the same from them. The rules are in
 //! [`engine::routing::matching::WorkStealing`].
+//!
+//! Each peer has an outbox with the newest announcement of each queue. Any call to or from that peer takes it along as a rider.
+//! Only an urgent announcement gets a call of its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use base::background::Vital;
 use base::clock::Clock;
+use base::sync::{Mutex, lock};
 use engine::routing::deployment::Version;
-use engine::routing::matching::Announcement;
+use engine::routing::matching::{Announcement, Notice, Peer};
 use engine::values::time::Timestamp;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use prost::Message as _;
 use proto::temporal::api::deployment::v1::WorkerDeploymentVersion;
-use tokio::sync::mpsc;
+use store::{Member, View};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
 use super::queue::Queue;
-use super::{Matching, QueueKey, QueueKind};
-use crate::peers::{Kind, PeerRequest, Peers, id_of};
+use super::{Matching, QueueKey, QueueKind, Shared};
+use crate::peers::{Kind, PeerRequest, Peers, Riders, id_of};
+
+/// More announcements get a call of their own, because they would delay a ping.
+const RIDERS_MAX: usize = 256;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Announcements {
@@ -51,32 +61,74 @@ impl PeerRequest for Announcements {
 /// A queue that may have something to announce at this time, in nanoseconds since the epoch.
 type Due = (i64, Weak<Queue>);
 
-/// The latest announcement of each queue that a peer has not got yet. A peer gets one request at a time, so that an old
-/// announcement cannot overtake a new one.
-#[derive(Default)]
-struct Outbox {
-    waiting: BTreeMap<QueueKey, OfQueue>,
-    is_sending: bool,
+/// How queues reach the task that announces. The task ends when this is dropped.
+pub(super) struct Announcer {
+    due: mpsc::UnboundedSender<Due>,
+    outboxes: Arc<Outboxes>,
 }
 
-/// Runs until matching is dropped.
-pub(super) async fn run(
-    mut changed: mpsc::UnboundedReceiver<Due>,
+struct Outboxes {
     peers: Arc<Peers>,
+    /// The number of the last announcement, and the outbox of each peer. This lock is taken before that of a queue.
+    all: Mutex<(u64, BTreeMap<Uuid, Outbox>)>,
+    /// Tells the task that an outbox may need a call.
+    filled: Notify,
+}
+
+/// The newest announcement of each queue that a peer has not got yet, and whether that queue is sticky.
+#[derive(Default)]
+struct Outbox {
+    waiting: BTreeMap<QueueKey, (Announcement, bool)>,
+    is_urgent: bool,
+    /// A peer gets one request at a time, because an older one does not notice if an announcement overtakes another.
+    is_sending: bool,
+    takes_riders: bool,
+}
+
+impl Announcer {
+    pub(super) fn start(
+        matching: &Weak<Shared>,
+        (peers, vital): (Arc<Peers>, &Vital),
+        clock: &Arc<dyn Clock>,
+    ) -> Self {
+        peers.carry(AnnouncementRiders(Weak::clone(matching)));
+        let forgetting = forget_nodes(peers.membership.views(), Weak::clone(matching));
+        let (due, changed) = mpsc::unbounded_channel();
+        let outboxes = Arc::new(Outboxes { peers, all: Mutex::default(), filled: Notify::new() });
+        let announcing = run(changed, Arc::clone(&outboxes), Arc::clone(clock));
+        vital.spawn("the task that announces tasks", async {
+            tokio::select! {
+                biased;
+                () = forgetting => {}
+                () = announcing => {}
+            }
+        });
+        Self { due, outboxes }
+    }
+
+    pub(super) fn announce_at(&self, due_ns: i64, queue: &Arc<Queue>) {
+        // The receiver ends with the node.
+        let _ = self.due.send((due_ns, Arc::downgrade(queue)));
+    }
+}
+
+async fn run(
+    mut changed: mpsc::UnboundedReceiver<Due>,
+    outboxes: Arc<Outboxes>,
     clock: Arc<dyn Clock>,
 ) {
     let (mut times, mut count) = (BTreeMap::<(Instant, u64), Due>::new(), 0);
-    let (mut outboxes, mut requests) = (BTreeMap::<Uuid, Outbox>::new(), FuturesUnordered::new());
-    let mut due = Vec::new();
+    let (mut requests, mut due) = (FuturesUnordered::new(), Vec::new());
     loop {
         let first = times.first_key_value().map(|((at, _), _)| *at);
         tokio::select! {
             biased;
-            Some(peer) = requests.next() => outboxes.entry(peer).or_default().is_sending = false,
+            Some(()) = requests.next() => {}
             received = changed.recv_many(&mut due, 256) => if received == 0 { return },
+            () = outboxes.filled.notified() => {}
             () = sleep_until(first.unwrap_or_else(Instant::now)), if first.is_some() => {}
         }
-        let (now, time, others) = (Instant::now(), clock.now(), peers.others());
+        let (now, time) = (Instant::now(), clock.now());
         let mut later = |times: &mut BTreeMap<_, _>, (at_ns, queue): Due| {
             count += 1;
             // The limit of a queue may hold a task back for years.
@@ -87,54 +139,139 @@ pub(super) async fn run(
         let mut again = Vec::new();
         while let Some(entry) = times.first_entry().filter(|entry| entry.key().0 <= now) {
             let (at_ns, weak) = entry.remove();
-            let Some(queue) = weak.upgrade() else { continue };
-            let (announcement, next_ns) = queue.announce(at_ns);
+            let next_ns = weak.upgrade().and_then(|queue| outboxes.fill(&queue, Some(at_ns)));
             again.extend(next_ns.map(|next_ns| (next_ns, weak)));
-            let Some(announcement) = announcement else { continue };
-            for peer in &others {
-                outboxes.entry(peer.id).or_default().add(&queue, announcement);
-            }
         }
         again.into_iter().for_each(|due| later(&mut times, due));
-        outboxes.retain(|id, _| others.iter().any(|peer| peer.id == *id));
-        for peer in others {
-            let outbox = outboxes.entry(peer.id).or_default();
-            if outbox.is_sending || outbox.waiting.is_empty() {
-                continue;
+        let urgent = outboxes.take_urgent().into_iter();
+        requests.extend(urgent.map(|(peer, request)| outboxes.send(peer, request)));
+    }
+}
+
+/// Has the queues forget each node that leaves. Its workers may need long to find another one, so the tasks of their sticky
+/// queues go to the normal queues. Never ends.
+async fn forget_nodes(mut views: watch::Receiver<Arc<View>>, matching: Weak<Shared>) {
+    let mut view = Arc::clone(&views.borrow_and_update());
+    while views.changed().await.is_ok() {
+        let before = std::mem::replace(&mut view, Arc::clone(&views.borrow_and_update()));
+        let Some(matching) = matching.upgrade().map(|shared| Matching { shared }) else { continue };
+        for gone in before.members.iter().filter(|member| view.member(member.id).is_none()) {
+            let now_ns = matching.now_ns();
+            let mut dead = matching.all_queues();
+            dead.retain(|queue| queue.forget_node(gone.id, now_ns));
+            // The order of the map is random, and a simulation must repeat itself.
+            for key in BTreeSet::from_iter(dead.iter().map(|queue| queue.key())) {
+                matching.unload_sticky(key.namespace, &key.name);
             }
+        }
+    }
+    std::future::pending().await
+}
+
+impl Outboxes {
+    /// Adds what a queue has to announce. Returns when that is due again.
+    fn fill(&self, queue: &Queue, due_ns: Option<i64>) -> Option<i64> {
+        let (view, (number, outboxes)) = (self.peers.view(), &mut *lock(&self.all));
+        let others = view.members.iter().filter(|member| member.id != self.peers.id);
+        let peers = Vec::from_iter(others.map(|member| Peer {
+            id: member.id,
+            takes_riders: outboxes.get(&member.id).is_some_and(|outbox| outbox.takes_riders),
+            is_silent: self.peers.is_silent(member.id),
+        }));
+        let Notice { announcement, urgent, due_ns } = queue.announce(due_ns, &peers);
+        if announcement.is_none() && urgent.is_empty() {
+            return due_ns;
+        }
+        *number += 1;
+        let key = queue.key();
+        for peer in peers {
+            let outbox = outboxes.entry(peer.id).or_default();
+            if let Some(announcement) = announcement {
+                outbox.add(&key, Announcement { number: *number, ..announcement }, queue.is_sticky());
+            }
+            outbox.is_urgent |= urgent.contains(&peer.id) && outbox.waiting.contains_key(&key);
+        }
+        due_ns
+    }
+
+    /// Empties the outboxes that need a call now.
+    fn take_urgent(&self) -> Vec<(Member, Announcements)> {
+        let (view, (_, outboxes)) = (self.peers.view(), &mut *lock(&self.all));
+        outboxes.retain(|id, _| view.member(*id).is_some());
+        let urgent = outboxes.iter_mut().filter(|(_, outbox)| {
+            !outbox.is_sending && (outbox.is_urgent || outbox.waiting.len() > RIDERS_MAX)
+        });
+        let take = |(id, outbox): (&Uuid, &mut Outbox)| {
             outbox.is_sending = true;
-            let (request, peers) = (
-                Announcements { all: std::mem::take(&mut outbox.waiting).into_values().collect() },
-                &peers,
-            );
-            requests.push(async move {
-                // A queue repeats what still matters.
-                let _ = peers.ask(&peer, &request).await;
-                peer.id
-            });
+            Some((view.member(*id)?.clone(), outbox.take()))
+        };
+        urgent.filter_map(take).collect()
+    }
+
+    async fn send(&self, peer: Member, request: Announcements) {
+        // A queue repeats what still matters.
+        let _ = self.peers.ask(&peer, &request).await;
+        if let Some(outbox) = lock(&self.all).1.get_mut(&peer.id) {
+            outbox.is_sending = false;
         }
     }
 }
 
 impl Outbox {
-    fn add(&mut self, queue: &Queue, mut announcement: Announcement) {
-        let key = queue.key();
-        if let Some(earlier) = self.waiting.get(&key) {
-            announcement.replace(&earlier.announcement);
+    fn add(&mut self, key: &QueueKey, mut announcement: Announcement, sticky: bool) {
+        if let Some((earlier, _)) = self.waiting.get(key) {
+            announcement.replace(earlier);
         }
-        let of_queue = OfQueue {
+        self.waiting.insert(key.clone(), (announcement, sticky));
+    }
+
+    fn take(&mut self) -> Announcements {
+        self.is_urgent = false;
+        let of_queue = |(key, (announcement, sticky)): (QueueKey, _)| OfQueue {
             namespace: key.namespace.into(),
             kind: key.kind.task_queue_type().into(),
             name: key.name.to_string(),
             version: key.version.as_ref().map(Version::to_wire),
-            sticky: queue.is_sticky(),
+            sticky,
             announcement,
         };
-        self.waiting.insert(key, of_queue);
+        Announcements { all: std::mem::take(&mut self.waiting).into_iter().map(of_queue).collect() }
+    }
+}
+
+struct AnnouncementRiders(Weak<Shared>);
+
+impl Riders for AnnouncementRiders {
+    fn take(&self, peer: Uuid) -> Vec<u8> {
+        let taken = self.0.upgrade().and_then(|shared| {
+            let mut all = lock(&shared.context.announcer.as_ref()?.outboxes.all);
+            let outbox = all.1.get_mut(&peer)?;
+            (outbox.takes_riders && outbox.waiting.len() <= RIDERS_MAX).then(|| outbox.take())
+        });
+        taken.unwrap_or_default().encode_to_vec()
+    }
+
+    fn receive(&self, peer: Uuid, rider: &[u8]) {
+        let Some(shared) = self.0.upgrade() else { return };
+        if let Some(announcer) = &shared.context.announcer {
+            lock(&announcer.outboxes.all).1.entry(peer).or_default().takes_riders = true;
+        }
+        if let Some(announcements) = Announcements::decode(rider).ok().filter(|_| !rider.is_empty()) {
+            Matching { shared }.receive_announcements(peer, announcements);
+        }
     }
 }
 
 impl Matching {
+    /// Brings the outboxes up to date, so that the answer to a peer's request takes the news of this queue along.
+    pub(super) fn announce_now(&self, queue: &Arc<Queue>) {
+        let Some(announcer) = &self.shared.context.announcer else { return };
+        if let Some(due_ns) = announcer.outboxes.fill(queue, None) {
+            announcer.announce_at(due_ns, queue);
+        }
+        announcer.outboxes.filled.notify_one();
+    }
+
     pub fn receive_announcements(&self, from: Uuid, announcements: Announcements) {
         let now_ns = self.now_ns();
         for OfQueue { namespace, kind, name, version, sticky, announcement } in announcements.all {
@@ -142,7 +279,9 @@ impl Matching {
             let (namespace, name) = (id_of(&namespace), name.into());
             let version = Version::from_wire(version.as_ref());
             let queue = self.queue(namespace, &name, kind, version.as_ref(), sticky, now_ns);
-            queue.receive(from, &announcement, now_ns);
+            if queue.receive(from, &announcement, now_ns) {
+                self.announce_now(&queue);
+            }
             if announcement.has_new_rate {
                 self.parts(namespace, &name, kind).iter().for_each(|part| part.release(now_ns));
             }

@@ -58,9 +58,9 @@ use proto::temporal::api::taskqueue::v1::TaskQueueConfig;
 use store::ExecutionKey;
 use telemetry::metrics::Metrics;
 use telemetry::traces::SpanContext;
-use tokio::sync::mpsc;
 use uuid::Uuid;
 
+use self::announcements::Announcer;
 pub use self::describe::{Descriptions, QueueDescription};
 use self::families::Families;
 use self::life_signs::LifeSigns;
@@ -181,25 +181,17 @@ impl Matching {
         cluster: Option<(Arc<Peers>, &Vital)>,
     ) -> Self {
         let peers = cluster.as_ref().map(|(peers, _)| Arc::clone(peers));
-        let announcer = cluster.map(|(peers, vital)| {
-            let (announcer, changed) = mpsc::unbounded_channel();
-            vital.spawn(
-                "the task that announces tasks",
-                announcements::run(changed, peers, Arc::clone(&clock)),
-            );
-            announcer
-        });
         let shared = Arc::new_cyclic(|shared| Shared {
             stripes: std::array::from_fn(|_| Mutex::default()),
             hasher: RandomState::new(),
             context: Arc::new(Context {
                 matching: Weak::clone(shared),
+                announcer: cluster.map(|cluster| Announcer::start(shared, cluster, &clock)),
                 clock,
                 tasks: WaitingTasks::new(),
                 configs,
                 statistics,
                 metrics,
-                announcer,
             }),
             families: Families::new(),
             shut_down: ShutDown::new(),
@@ -405,6 +397,9 @@ impl Matching {
             polling.end();
         }
         let delivery = delivery?;
+        if poll.remote.is_some() {
+            self.announce_now(&queue);
+        }
         if let Some(connection) = connection.filter(|_| delivery.is_some()) {
             let sends_heartbeats = !poll.worker_instance_key.is_empty();
             connection.expect_silence(sdks::silence_max(&poll.sdk.0, sends_heartbeats));

@@ -1,5 +1,7 @@
 //! One task queue: the pure matcher, the polls that wait, and the tasks on their way to workers.
 
+mod cluster;
+
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -12,8 +14,8 @@ use base::sync::{Mutex, lock};
 use engine::execution::Priority;
 use engine::routing::deployment::Version;
 use engine::routing::matching::{
-    Announcement, IDLE_AFTER, Matcher, Poller, Presence, RateLimit, Reserved, Steal, TaskMeta,
-    WorkStealing, WorkerId,
+    IDLE_AFTER, Matcher, Poller, Presence, RateLimit, Reserved, Steal, TaskMeta, WorkStealing,
+    WorkerId,
 };
 use engine::values::time::Timestamp;
 use net::connections::ClientConnection;
@@ -21,10 +23,10 @@ use proto::temporal::api::enums::v1::TaskQueueType;
 use proto::temporal::api::taskqueue::v1::{PollerScalingDecision, TaskQueueConfig};
 use store::ExecutionKey;
 use telemetry::metrics::{Counts, Metrics};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::timeout_at;
-use uuid::Uuid;
 
+use super::announcements::Announcer;
 use super::waiting::{Generation, Location, TaskId, WaitingTasks};
 use super::{Matching, Poll, QueueDescription, QueueKey, QueueName, Shared, Task};
 use crate::registry::task_queues::{TaskQueueConfigs, rate_of};
@@ -42,8 +44,8 @@ pub(super) struct Context {
     pub(super) configs: Arc<TaskQueueConfigs>,
     pub(super) statistics: Arc<Statistics>,
     pub(super) metrics: Arc<Metrics>,
-    /// In a cluster: gets each queue that may have something to announce, and when, in nanoseconds since the epoch.
-    pub(super) announcer: Option<mpsc::UnboundedSender<(i64, Weak<Queue>)>>,
+    /// Only in a cluster.
+    pub(super) announcer: Option<Announcer>,
 }
 
 pub(super) struct Queue {
@@ -322,42 +324,6 @@ impl Queue {
         self.changed(&mut inner, now_ns);
     }
 
-    /// In a cluster, other nodes may have to hear of a change.
-    fn changed(self: &Arc<Self>, inner: &mut Inner, now_ns: i64) {
-        if let Some(announcer) = &self.context.announcer
-            && let Some(due_ns) = inner.stealing.changed(now_ns)
-        {
-            // The receiver ends with the node.
-            let _ = announcer.send((due_ns, Arc::downgrade(self)));
-        }
-    }
-
-    /// See [`WorkStealing::announce`]. Does nothing if that has happened since it became due at this time.
-    pub(super) fn announce(&self, due_ns: i64) -> (Option<Announcement>, Option<i64>) {
-        let (now_ns, inner) = (self.now_ns(), &mut *lock(&self.inner));
-        if !inner.stealing.is_due(due_ns) || inner.unloaded {
-            return (None, None);
-        }
-        inner.stealing.announce(inner.matcher.supply(now_ns), now_ns)
-    }
-
-    /// Sends the polls that wait here to the tasks of another node.
-    pub(super) fn receive(&self, node: Uuid, announcement: &Announcement, now_ns: i64) {
-        let inner = &mut *lock(&self.inner);
-        inner.matcher.spend(announcement, now_ns);
-        inner.stealing.receive(node, announcement, now_ns);
-        while inner.stealing.has_remote(now_ns)
-            && let Some(waiter) = inner.matcher.dismiss_waiter()
-        {
-            if let (Some(waiter), Some(steal)) =
-                (inner.waiting.remove(&waiter), inner.stealing.steal(None, now_ns))
-            {
-                // If the poller has disconnected, the other node announces its task again.
-                drop(waiter.sender.send(Err(steal)));
-            }
-        }
-    }
-
     /// Waits for a task, unless the worker has shut down. No task is lost when the future is dropped.
     pub(super) async fn poll(
         self: &Arc<Self>,
@@ -389,6 +355,7 @@ impl Queue {
             };
             let next = |inner: &Inner| inner.matcher.supply(now_ns).ready.map(|(rank, _)| rank);
             if let Some(remote) = poll.remote {
+                inner.stealing.visited();
                 if remote.best_other.is_some_and(|best_other| next(&inner) > Some(best_other)) {
                     return Ok(None);
                 }
@@ -640,7 +607,7 @@ impl Inner {
     }
 
     fn gave(&mut self, is_local: bool, now_ns: i64) {
-        self.stealing.gave(is_local, self.matcher.rate_limit().0.is_some(), now_ns);
+        self.stealing.gave(is_local, self.matcher.rate_limit().0, now_ns);
     }
 
     fn recent_poller(&self, within: Duration, now_ns: i64) -> bool {

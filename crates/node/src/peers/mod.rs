@@ -4,19 +4,22 @@
 //! and `cluster/serve.rs` passes each to the code that answers it.
 //!
 //! - [`request`]: the kinds of requests, and their frame.
+//! - [`riders`]: news that travel with requests and responses, and need no call of their own.
 //! - [`transport`]: what carries them. [`network`]: the transport over TCP. [`keys`]: its mutual TLS.
 //!
 //! May use the store, and no other part of the node.
 
 mod departures;
+mod isolation;
 mod keys;
 mod network;
 mod request;
+mod riders;
 mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::sync::{Mutex, lock};
@@ -28,13 +31,17 @@ use uuid::Uuid;
 
 use self::departures::Departures;
 pub use self::network::{
-    AUTH, BULK_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
+    AUTH, BULK_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL, SITES_LEVEL,
 };
 pub use self::request::{Kind, Look, Looked, PeerRequest, Received, Status, id_of, refusal};
+pub(crate) use self::riders::Riders;
+use self::riders::WithRiders;
 pub use self::transport::{PeerHandler, Transport, TransportError};
 
 /// Requests to a peer that has been silent for this long are given up.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
+/// The same if the link is broken. A ping needs this time to show that it has healed.
+const GIVE_UP_IF_BROKEN: Duration = Duration::from_secs(1);
 /// How long a node that stops waits for its calls before it leaves, and how long its peers then wait for its last answers.
 const LAST_CALLS_TIME: Duration = Duration::from_secs(1);
 /// How long a node waits for each peer when it asks all of them.
@@ -84,6 +91,9 @@ pub struct Peers {
     /// Each call in progress has a receiver.
     calls: watch::Sender<()>,
     clients_away: Notify,
+    riders: Arc<OnceLock<Box<dyn Riders>>>,
+    /// How many requests this node has sent, by the number of their kind.
+    made: [AtomicU64; request::KINDS_MAX],
 }
 
 /// Follows the view and the links.
@@ -106,18 +116,33 @@ impl Changes {
 
 impl Peers {
     pub fn new(membership: Arc<dyn Membership>, transport: Arc<dyn Transport>) -> Arc<Self> {
+        let riders = Arc::default();
         Arc::new(Self {
             id: membership.id(),
             views: membership.views(),
             departures: Mutex::default(),
             membership,
-            transport,
+            transport: Arc::new(WithRiders { transport, riders: Arc::clone(&riders) }),
             links: watch::Sender::default(),
             is_leaving: AtomicBool::new(false),
             is_cut_off: AtomicBool::new(false),
             pinged_by: Mutex::default(),
             calls: watch::Sender::new(()),
             clients_away: Notify::new(),
+            riders,
+            made: std::array::from_fn(|_| AtomicU64::new(0)),
+        })
+    }
+
+    /// Only the first call has an effect.
+    pub(crate) fn carry(&self, riders: impl Riders + 'static) {
+        self.riders.get_or_init(|| Box::new(riders));
+    }
+
+    /// How many calls of each kind this node has made.
+    pub fn calls_made(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        (0_i32..).zip(&self.made).filter_map(|(number, count)| {
+            Some((Kind::try_from(number).ok()?.label(), count.load(Ordering::Relaxed)))
         })
     }
 
@@ -272,6 +297,7 @@ impl Peers {
         peer: &Member,
         request: &R,
     ) -> Result<R::Response, TransportError> {
+        self.made[R::KIND as usize].fetch_add(1, Ordering::Relaxed);
         let response = tokio::select! {
             biased;
             response = self.transport.send(peer, request::frame(self.id, request)) => response?,
@@ -289,10 +315,12 @@ impl Peers {
                 changes.next().await;
                 continue;
             };
+            let is_broken = self.links.borrow().get(&peer).is_some_and(|link| link.broken.to_peer);
+            let give_up_after = if is_broken { GIVE_UP_IF_BROKEN } else { GIVE_UP_AFTER };
             tokio::select! {
                 biased;
                 () = changes.next() => {}
-                () = sleep_until(since.max(asked) + GIVE_UP_AFTER) => return "it does not answer",
+                () = sleep_until(since.max(asked) + give_up_after) => return "it does not answer",
             }
         }
         // The database may be faster than the peer's last answers.

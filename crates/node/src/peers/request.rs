@@ -10,8 +10,12 @@ use uuid::Uuid;
 
 use super::transport::TransportError;
 
-const ANSWERED: u8 = 0;
+pub(super) const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;
+/// The bytes before the message of a request.
+pub(super) const HEAD: usize = 17;
+/// The number of each [`Kind`] is below this.
+pub(super) const KINDS_MAX: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
@@ -54,6 +58,34 @@ pub enum Kind {
     DescribeNode = 27,
     /// A call of a function, for a worker that is connected to the peer.
     ConnectCall = 28,
+}
+
+impl Kind {
+    /// The name in metrics.
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Ping => "ping",
+            Self::Look => "look",
+            Self::ForwardedCall => "forwarded_call",
+            Self::Messages => "messages",
+            Self::Announcements => "announcements",
+            Self::Descriptions => "descriptions",
+            Self::Presence => "presence",
+            Self::QueueNames => "queue_names",
+            Self::Stranded => "stranded",
+            Self::Heartbeats => "heartbeats",
+            Self::Explanations => "explanations",
+            Self::Spent => "spent",
+            Self::LastUses => "last_uses",
+            Self::AlertReport => "alert_report",
+            Self::Written => "written",
+            Self::QuotaUsage => "quota_usage",
+            Self::IsOpen => "is_open",
+            Self::Statistics => "statistics",
+            Self::DescribeNode => "describe_node",
+            Self::ConnectCall => "connect_call",
+        }
+    }
 }
 
 pub trait PeerRequest: Message + Default {
@@ -99,7 +131,7 @@ pub fn id_of(bytes: &[u8]) -> Uuid {
 }
 
 pub(super) fn frame<R: PeerRequest>(from: Uuid, request: &R) -> Bytes {
-    let mut bytes = Vec::with_capacity(17 + request.encoded_len());
+    let mut bytes = Vec::with_capacity(HEAD + request.encoded_len());
     bytes.put_u128(from.as_u128());
     bytes.put_u8(R::KIND as u8);
     request.encode_raw(&mut bytes);

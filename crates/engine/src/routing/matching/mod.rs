@@ -10,6 +10,7 @@
 //!
 //! Rules: docs/reference/behaviour.md#sticky-queues, docs/reference/behaviour.md#task-queues.
 
+mod audience;
 mod backlog;
 mod connection_end;
 mod limiter;
@@ -27,6 +28,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+pub use self::audience::Peer;
 use self::backlog::{Backlog, KeyPace, Place};
 pub use self::connection_end::{ConnectionEnd, Departure};
 use self::limiter::Pace;
@@ -37,7 +39,7 @@ use self::pollers::{Pollers, Waiters};
 pub use self::presence::{Presence, PresentWorker};
 pub use self::reserved::Reserved;
 use self::reserved::ReservedTasks;
-pub use self::stealing::{Announcement, Rank, Steal, Supply, WorkStealing};
+pub use self::stealing::{Announcement, Notice, Rank, Steal, Supply, WorkStealing};
 use self::workers::Workers;
 pub use self::workers::{Arrival, Poller, WorkerId};
 
@@ -307,7 +309,8 @@ impl<T, W: Clone + Ord> Matcher<T, W> {
     pub fn supply(&self, now_ns: i64) -> Supply {
         let polled_ns =
             if self.waiters.is_empty() { self.pollers.last_access_ns() } else { Some(now_ns) };
-        let none = Supply { polled_ns, worker_rate: self.worker_rate(), ..Supply::default() };
+        let (waiting, worker_rate) = (self.waiters.len(), self.worker_rate());
+        let none = Supply { polled_ns, waiting, worker_rate, ..Supply::default() };
         if !self.front.is_empty() {
             return Supply { ready: Some((Rank::default(), self.front.len())), ..none };
         }

@@ -264,7 +264,6 @@ impl<W: Clone + Ord> Waiters<W> {
         self.by_turn.values().map(|waiting| waiting.worker.worker)
     }
 
-    #[cfg(test)]
     pub(super) fn len(&self) -> usize {
         self.by_turn.len()
     }

@@ -7,22 +7,31 @@ use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
-const MILLISECOND_NS: i64 = 1_000_000;
-const SECOND_NS: i64 = 1_000_000_000;
+use super::audience::{Audience, Need, POLLED_WITHIN_NS, Peer};
+
+pub(super) const MILLISECOND_NS: i64 = 1_000_000;
+pub(super) const SECOND_NS: i64 = 1_000_000_000;
 
 /// A node repeats what it has ready this often, and others believe it for three times as long.
-const REPEAT_NS: i64 = SECOND_NS;
+pub(super) const REPEAT_NS: i64 = SECOND_NS;
 /// A node says this often that its queue still has pollers. A sticky queue counts as dead after three times as long.
 const REPEAT_POLLED_NS: i64 = 3 * SECOND_NS;
+/// After this long without a poll, the others may soon forget the pollers of this node. So they hear of the next one at once.
+const FIRST_POLL_AFTER_NS: i64 = POLLED_WITHIN_NS - 2 * SECOND_NS;
+/// Go's SDK asks for this rate if the worker sets no limit. It is not worth a call for each task.
+const UNLIMITED_FROM: f64 = 100_000.0;
+/// A task that had waited for so long when it was announced shows that the workers are too few.
+const BACKLOG_FROM_NS: i64 = 50 * MILLISECOND_NS;
 /// One announcement causes at most so many steals from each node.
 const STEALS_MAX: usize = 64;
 /// A queue is busy if its own pollers take more tasks in a second. A steal costs more than the exact order is worth then.
-const BUSY_FROM: u32 = 50;
+pub(super) const BUSY_FROM: u32 = 50;
 /// A busy queue keeps a task for its own pollers until they have taken none for this long.
 const BUSY_KEEP_NS: i64 = 20 * MILLISECOND_NS;
 /// A task that has waited for so long shows that they are too few.
 const BUSY_KEEP_MAX_NS: i64 = 250 * MILLISECOND_NS;
-/// The poller of a busy queue takes a local task, unless one of the same priority has waited this much longer elsewhere.
+/// The poller of a busy queue, or of one that cannot afford the exact order, takes a local task, unless one of the same
+/// priority has waited this much longer elsewhere.
 const BUSY_LEAD_NS: i64 = 100 * MILLISECOND_NS;
 
 /// The place of a task among those of other nodes. The smallest goes first.
@@ -35,6 +44,12 @@ pub struct Rank {
     pub created_at_ns: i64,
 }
 
+impl Rank {
+    fn later_by(self, span_ns: i64) -> Self {
+        Self { created_at_ns: self.created_at_ns.saturating_add(span_ns), ..self }
+    }
+}
+
 /// What one node's part of a queue has for pollers.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Supply {
@@ -44,6 +59,8 @@ pub struct Supply {
     pub ready_at_ns: Option<i64>,
     /// When a poller was last there.
     pub polled_ns: Option<i64>,
+    /// How many polls wait.
+    pub waiting: usize,
     /// The rate limit that the last worker has asked for.
     pub worker_rate: Option<f64>,
 }
@@ -66,14 +83,39 @@ pub struct Announcement {
     pub worker_rate: Option<f64>,
     #[prost(bool, tag = "6")]
     pub has_new_rate: bool,
+    /// How many polls wait.
+    #[prost(uint32, tag = "7")]
+    pub waiting: u32,
+    /// It grows with each announcement of a node. It is 0 if the node sends them one after the other.
+    #[prost(uint64, tag = "8")]
+    pub number: u64,
+    /// It grows when `next` and `count` are news, or are repeated. Only then may they cause steals, or two nodes whose workers
+    /// cannot take each other's tasks would steal in turns for ever. It is 0 if the node does not count.
+    #[prost(uint64, tag = "9")]
+    pub round: u64,
 }
 
 impl Announcement {
+    pub(super) fn polled_ns(&self, now_ns: i64) -> Option<i64> {
+        self.unpolled_ns.map(|unpolled_ns| now_ns.saturating_sub(unpolled_ns))
+    }
+
     /// Adds what an earlier announcement has counted, if this one replaces it before it is sent.
     pub fn replace(&mut self, earlier: &Self) {
         self.spent = self.spent.saturating_add(earlier.spent);
         self.has_new_rate |= earlier.has_new_rate;
     }
+}
+
+/// What a node must do about its part of a queue.
+#[derive(Debug, Default, PartialEq)]
+pub struct Notice {
+    /// It replaces the last one, for all peers.
+    pub announcement: Option<Announcement>,
+    /// The peers that must get the newest announcement now, unless they have it. The others get it with the next call.
+    pub urgent: Vec<Uuid>,
+    /// When [`WorkStealing::announce`] is due again.
+    pub due_ns: Option<i64>,
 }
 
 /// Sends a poller to another node.
@@ -92,17 +134,28 @@ struct Remote {
     heard_ns: i64,
 }
 
+impl Remote {
+    fn is_backlog(&self) -> bool {
+        self.heard_ns.saturating_sub(self.next.created_at_ns) > BACKLOG_FROM_NS
+    }
+}
+
 /// What one node knows about the other parts of a queue, and what it has told them.
 #[derive(Debug, Default)]
 pub struct WorkStealing {
     remote: BTreeMap<Uuid, Remote>,
+    audience: Audience,
     /// When a poller was last at another node.
     polled_ns: Option<i64>,
     /// When [`WorkStealing::announce`] is due.
     due_ns: Option<i64>,
     /// What the others believe to be ready here, and when they were told.
     told: Option<((Rank, usize), i64)>,
+    round: u64,
     told_polled_ns: Option<i64>,
+    told_waiting: u32,
+    /// Whether a poll that waited has gone to another node since then.
+    has_sent_poll: bool,
     /// Whether a task has left since then.
     has_given: bool,
     spent: u32,
@@ -119,9 +172,10 @@ impl WorkStealing {
         now_ns < self.busy_until_ns
     }
 
-    /// A task has left: for a poller of this node or for a remote poll, and under a rate limit or not.
-    pub fn gave(&mut self, is_local: bool, is_limited: bool, now_ns: i64) {
+    /// A task has left under this rate limit: for a poller of this node, or for a remote poll.
+    pub fn gave(&mut self, is_local: bool, limit: Option<f64>, now_ns: i64) {
         self.has_given = true;
+        let is_limited = limit.is_some_and(|rate| rate < UNLIMITED_FROM);
         self.spent = self.spent.saturating_add(is_limited.into());
         let (second, count) = &mut self.second;
         if *second != now_ns / SECOND_NS {
@@ -132,6 +186,11 @@ impl WorkStealing {
             self.taken_ns = now_ns;
             self.busy_until_ns = now_ns + SECOND_NS;
         }
+    }
+
+    /// A remote poll has come.
+    pub fn visited(&mut self) {
+        self.audience.visited();
     }
 
     /// A poller of this node has asked for another rate limit than the last one.
@@ -151,62 +210,127 @@ impl WorkStealing {
         self.due_ns == Some(at_ns)
     }
 
-    /// What the others must hear now, if anything, and when this is due again.
-    pub fn announce(&mut self, supply: Supply, now_ns: i64) -> (Option<Announcement>, Option<i64>) {
-        let is_kept = |(next, _): &(Rank, usize)| {
-            let while_they_take = next.created_at_ns.max(self.taken_ns) + BUSY_KEEP_NS;
-            self.is_busy(now_ns)
-                && now_ns < while_they_take.min(next.created_at_ns + BUSY_KEEP_MAX_NS)
-        };
-        let kept = supply.ready.filter(is_kept);
+    /// What the others must hear, and which of them now.
+    pub fn announce(&mut self, supply: Supply, peers: &[Peer], now_ns: i64) -> Notice {
+        let kept = supply.ready.filter(|(next, _)| self.keeps(*next, now_ns));
         let ready = supply
             .ready
             .filter(|_| kept.is_none())
             .map(|(next, count)| (next, count.min(STEALS_MAX)));
-        let is_stale =
-            |(told, at_ns)| Some(told) != ready || self.has_given || now_ns >= at_ns + REPEAT_NS;
-        let is_polled_again = |polled_ns| {
-            self.told_polled_ns.is_none_or(|told_ns| polled_ns >= told_ns + REPEAT_POLLED_NS)
+        let has_new_tasks = self.tell_tasks(ready, supply.polled_ns, now_ns);
+        let is_polled_after = |span_ns| {
+            let told_ns = self.told_polled_ns.map(|told_ns| told_ns + span_ns);
+            supply.polled_ns.is_some() && supply.polled_ns >= told_ns
         };
-        let is_news = self.told.map_or(ready.is_some(), is_stale)
-            || supply.polled_ns.is_some_and(is_polled_again)
-            || self.spent > 0
-            || self.has_new_rate;
-        self.has_given = false;
+        let is_for_all = is_polled_after(FIRST_POLL_AFTER_NS) || self.spent > 0 || self.has_new_rate;
+        let is_for_older = is_for_all || has_new_tasks || is_polled_after(REPEAT_POLLED_NS);
+        let waiting = supply.waiting.min(STEALS_MAX) as u32;
+        let is_news = is_for_older || self.has_sent_poll || waiting != self.told_waiting;
+        let count = ready.map_or(0, |(_, count)| count as u32);
         let announcement = is_news.then(|| {
-            (self.told, self.told_polled_ns) =
-                (ready.map(|ready| (ready, now_ns)), supply.polled_ns);
+            self.told_polled_ns = self.told_polled_ns.max(supply.polled_ns);
+            (self.told_waiting, self.has_sent_poll) = (waiting, false);
             Announcement {
                 next: ready.map(|(next, _)| next),
-                count: ready.map_or(0, |(_, count)| count as u32),
+                count,
                 unpolled_ns: supply.polled_ns.map(|polled_ns| now_ns.saturating_sub(polled_ns)),
                 spent: std::mem::take(&mut self.spent),
                 worker_rate: supply.worker_rate,
                 has_new_rate: std::mem::take(&mut self.has_new_rate),
+                waiting,
+                number: 0,
+                round: self.round,
             }
         });
-        // A poll that still waits counts as made at this moment.
-        let has_waiter = supply.polled_ns.is_some_and(|polled_ns| polled_ns >= now_ns);
+        let mut urgent = self.audience.choose(count, peers, now_ns);
+        let has_backlog = self.has_remote(now_ns) && self.remote.values().any(Remote::is_backlog);
+        urgent.extend(self.audience.search(has_backlog, peers, now_ns));
+        let must_hear = |peer: &&Peer| is_for_all || is_for_older && !peer.takes_riders;
+        urgent.extend(peers.iter().filter(must_hear).map(|peer| peer.id));
         let times = [
             self.told.map(|(_, at_ns)| at_ns + REPEAT_NS),
-            self.told_polled_ns.filter(|_| has_waiter).map(|told_ns| told_ns + REPEAT_POLLED_NS),
+            self.told_polled_ns.filter(|_| waiting > 0).map(|told_ns| told_ns + REPEAT_POLLED_NS),
             kept.map(|_| now_ns + BUSY_KEEP_NS),
             supply.ready_at_ns,
+            self.audience.due_ns(),
         ];
         self.due_ns = times.into_iter().flatten().min();
-        (announcement, self.due_ns)
+        Notice { announcement, urgent, due_ns: self.due_ns }
+    }
+
+    /// Whether the task stays for the pollers of this node.
+    fn keeps(&self, next: Rank, now_ns: i64) -> bool {
+        let while_they_take = next.created_at_ns.max(self.taken_ns) + BUSY_KEEP_NS;
+        self.is_busy(now_ns) && now_ns < while_they_take.min(next.created_at_ns + BUSY_KEEP_MAX_NS)
+    }
+
+    /// Returns whether the others must hear of the ready tasks again, or that none is left.
+    fn tell_tasks(&mut self, ready: Option<(Rank, usize)>, polled_ns: Option<i64>, now_ns: i64) -> bool {
+        // The invitation may have been lost.
+        let has_lapsed = self.audience.give_up(now_ns);
+        let has_given = std::mem::take(&mut self.has_given);
+        let is_stale = |(told, at_ns)| {
+            Some(told) != ready || has_given || has_lapsed || now_ns >= at_ns + REPEAT_NS
+        };
+        let is_news = self.told.map_or(ready.is_some(), is_stale);
+        if is_news {
+            let need = ready.map(|(next, _)| self.need(next, polled_ns, now_ns));
+            self.audience.renew(need.unwrap_or_default());
+            (self.told, self.round) = (ready.map(|ready| (ready, now_ns)), self.round + 1);
+        }
+        is_news
+    }
+
+    /// A node that believes in a better task than `next` sends its poller here, and learns the truth with the answer.
+    fn need(&mut self, next: Rank, polled_ns: Option<i64>, now_ns: i64) -> Need {
+        let told = self.told.map(|((told, _), _)| told);
+        if told.is_some_and(|told| told <= next) {
+            return Need::None;
+        }
+        self.has_remote(now_ns);
+        let mut known = self.remote.values().map(|remote| remote.next).chain(told);
+        let last_poll_ns = polled_ns.max(self.polled_ns);
+        let is_unpolled = last_poll_ns.is_none_or(|at_ns| now_ns >= at_ns + POLLED_WITHIN_NS);
+        if is_unpolled || known.any(|other| other.priority > next.priority) {
+            Need::Pressing
+        } else {
+            Need::Better
+        }
     }
 
     pub fn receive(&mut self, node: Uuid, announcement: &Announcement, now_ns: i64) {
-        self.polled_ns = self
-            .polled_ns
-            .max(announcement.unpolled_ns.map(|unpolled_ns| now_ns.saturating_sub(unpolled_ns)));
+        self.polled_ns = self.polled_ns.max(announcement.polled_ns(now_ns));
+        if !self.audience.hear(node, announcement, now_ns) {
+            return;
+        }
         match announcement.next {
             Some(next) => self
                 .remote
                 .insert(node, Remote { next, steals: announcement.count, heard_ns: now_ns }),
             None => self.remote.remove(&node),
         };
+    }
+
+    /// A node has left the cluster. Returns whether it had pollers, and no other node has any.
+    pub fn forget(&mut self, node: Uuid, now_ns: i64) -> bool {
+        self.remote.remove(&node);
+        self.audience.forget(node, now_ns)
+    }
+
+    /// Whether tasks wait here for the pollers of other nodes.
+    pub fn offers_tasks(&self) -> bool {
+        self.told.is_some()
+    }
+
+    /// Whether the others believe that polls wait here.
+    pub fn offers_polls(&self) -> bool {
+        self.told_waiting > 0
+    }
+
+    /// As [`WorkStealing::steal`], for a poll that has waited. The node that it goes to then counts it as gone.
+    pub fn send_poll(&mut self, now_ns: i64) -> Option<Steal> {
+        self.has_sent_poll = true;
+        self.steal(None, now_ns)
     }
 
     /// Whether another node may have a task.
@@ -219,11 +343,15 @@ impl WorkStealing {
     /// Where a poller should go, unless the `local` task is at least as good as those of other nodes.
     pub fn steal(&mut self, local: Option<Rank>, now_ns: i64) -> Option<Steal> {
         self.has_remote(now_ns);
-        let lead_ns = if self.is_busy(now_ns) { BUSY_LEAD_NS } else { 0 };
-        let local = local
-            .map(|rank| Rank { created_at_ns: rank.created_at_ns.saturating_sub(lead_ns), ..rank });
-        let (&node, best) = self.remote.iter_mut().min_by_key(|(_, remote)| remote.next)?;
-        if local.is_some_and(|local| local <= best.next) {
+        let insists = self.audience.can_afford(now_ns);
+        let lead_ns = if insists && !self.is_busy(now_ns) { 0 } else { BUSY_LEAD_NS };
+        let local = local.map(|rank| rank.later_by(-lead_ns));
+        // Under load, the task of an announcement is soon gone. The next one there has probably waited about as long.
+        let rank = |remote: &Remote| {
+            remote.next.later_by(if insists { 0 } else { now_ns - remote.heard_ns })
+        };
+        let (&node, best) = self.remote.iter_mut().min_by_key(|(_, remote)| rank(remote))?;
+        if local.is_some_and(|local| local <= rank(best)) {
             return None;
         }
         best.steals -= 1;
@@ -231,97 +359,16 @@ impl WorkStealing {
             self.remote.iter().filter(|(other, _)| **other != node).map(|(_, remote)| remote.next);
         // Under load the other announcements are out of date, and a remote poll that insisted on them would come back empty.
         let is_exact = self.remote.values().all(|remote| (remote.steals as usize) < STEALS_MAX / 2);
-        Some(Steal { node, best_other: others.filter(|_| is_exact).chain(local).min() })
+        let best_other = others.filter(|_| is_exact).chain(local).min();
+        if !insists {
+            return Some(Steal { node, best_other: best_other.map(|rank| rank.later_by(i64::MAX)) });
+        }
+        self.audience.spend(best_other.iter().len(), now_ns);
+        Some(Steal { node, best_other })
     }
 
     /// Whether a poller was at another node within this last period.
     pub fn recent_poller(&self, within_ns: i64, now_ns: i64) -> bool {
         self.polled_ns.is_some_and(|polled_ns| now_ns.saturating_sub(polled_ns) <= within_ns)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const NOW: i64 = 1000 * SECOND_NS;
-    const NODES: [Uuid; 2] = [Uuid::from_u128(1), Uuid::from_u128(2)];
-
-    fn rank(priority: i32, age_ms: i64) -> Rank {
-        Rank { priority, created_at_ns: NOW - age_ms * MILLISECOND_NS }
-    }
-
-    fn supply(next: Rank) -> Supply {
-        Supply { ready: Some((next, 1)), ..Supply::default() }
-    }
-
-    fn hearing(ranks: &[Rank]) -> WorkStealing {
-        let mut stealing = WorkStealing::default();
-        for (node, next) in NODES.into_iter().zip(ranks) {
-            stealing.receive(
-                node,
-                &WorkStealing::default().announce(supply(*next), NOW).0.unwrap(),
-                NOW,
-            );
-        }
-        stealing
-    }
-
-    fn busy(mut stealing: WorkStealing) -> WorkStealing {
-        (0..=BUSY_FROM).for_each(|_| stealing.gave(true, false, NOW));
-        stealing
-    }
-
-    #[test]
-    fn pollers_go_to_the_best_task_once() {
-        let (urgent, old, local) = (rank(1, 0), rank(3, 9), rank(3, 5));
-        let mut stealing = hearing(&[old, urgent]);
-        assert_eq!(
-            stealing.steal(Some(local), NOW),
-            Some(Steal { node: NODES[1], best_other: Some(old) })
-        );
-        assert_eq!(
-            stealing.steal(Some(local), NOW),
-            Some(Steal { node: NODES[0], best_other: Some(local) })
-        );
-        assert_eq!(stealing.steal(None, NOW), None);
-        assert_eq!(hearing(&[local]).steal(Some(old), NOW), None);
-        assert_eq!(
-            hearing(&[old]).steal(None, NOW + 3 * REPEAT_NS),
-            None,
-            "the node may have died"
-        );
-    }
-
-    #[test]
-    fn a_busy_queue_prefers_its_own_tasks_but_starves_no_other() {
-        let steals = |remote| busy(hearing(&[remote])).steal(Some(rank(3, 0)), NOW).is_some();
-        assert_eq!([rank(3, 50), rank(3, 500), rank(2, 0)].map(steals), [false, true, true]);
-        let mut stealing = busy(WorkStealing::default());
-        let (told, due_ns) = stealing.announce(supply(rank(3, 0)), NOW);
-        assert_eq!(told, None);
-        assert!(stealing.announce(supply(rank(3, 0)), due_ns.unwrap()).0.is_some());
-    }
-
-    #[test]
-    fn a_busy_queue_keeps_a_task_while_its_own_pollers_get_nearer() {
-        let is_told = |age_ms| {
-            busy(WorkStealing::default()).announce(supply(rank(3, age_ms)), NOW).0.is_some()
-        };
-        assert_eq!([100, 300].map(is_told), [false, true]);
-    }
-
-    #[test]
-    fn a_waiting_task_is_announced_again_until_it_has_left() {
-        let mut stealing = WorkStealing::default();
-        let (first, due_ns) = stealing.announce(supply(rank(3, 0)), NOW);
-        assert_eq!(stealing.announce(supply(rank(3, 0)), NOW + 1), (None, due_ns));
-        assert_eq!(stealing.announce(supply(rank(3, 0)), due_ns.unwrap()).0, first);
-        let later = due_ns.unwrap() + 1;
-        assert_eq!(
-            stealing.announce(Supply::default(), later),
-            (Some(Announcement::default()), None)
-        );
-        assert_eq!(stealing.announce(Supply::default(), later), (None, None));
     }
 }

@@ -1,0 +1,215 @@
+//! Which nodes must hear at once that a queue has tasks here (docs/internals/cluster.md#who-hears-of-a-task). All others hear
+//! it with the next call between the two nodes, which costs nothing.
+
+use std::collections::BTreeMap;
+
+use uuid::Uuid;
+
+use super::stealing::{Announcement, MILLISECOND_NS, SECOND_NS};
+
+/// A node counts as one with pollers for this long after its last poll.
+pub(super) const POLLED_WITHIN_NS: i64 = 8 * SECOND_NS;
+/// If no poll has followed an invitation within this time, the next node gets one.
+const INVITATION_NS: i64 = 100 * MILLISECOND_NS;
+/// If tasks wait for so long although no other node has a backlog, a poll probably waits where this node does not know it.
+const SEARCH_AFTER_NS: i64 = 20 * MILLISECOND_NS;
+/// In a cluster of at most this size, each node can afford to keep all others up to date.
+const SMALL_CLUSTER: usize = 3;
+/// In a larger one, all nodes together may make one call in this time for the exact order of a queue.
+const CALL_EVERY_NS: i64 = 100 * MILLISECOND_NS;
+/// They can save such calls up for this long.
+const SAVINGS_NS: i64 = 10 * SECOND_NS;
+
+/// Another member of the cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct Peer {
+    pub id: Uuid,
+    /// Whether announcements can travel with other calls. An older node must get each one at once.
+    pub takes_riders: bool,
+    pub is_silent: bool,
+}
+
+/// How much the others need to hear of the tasks that wait here.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Need {
+    /// What they believe leads their pollers here in time.
+    #[default]
+    None,
+    /// The next task is better than they believe.
+    Better,
+    /// Their pollers could take a task of a worse priority, or no node is known to have pollers.
+    Pressing,
+}
+
+/// The pollers of one other node.
+#[derive(Clone, Copy, Debug, Default)]
+struct Demand {
+    /// The number and the round of its last announcement, and when that came.
+    number: u64,
+    round: u64,
+    heard_ns: i64,
+    polled_ns: Option<i64>,
+    /// How many polls wait there, and when one last did.
+    waiting: u32,
+    waited_ns: i64,
+    /// How many of them should be on their way here, and since when.
+    expected: u32,
+    invited_ns: i64,
+    /// Whether it was invited to the present tasks. Its workers may be unable to take them, so once is enough.
+    is_invited: bool,
+}
+
+impl Demand {
+    fn has_pollers(&self, now_ns: i64) -> bool {
+        self.polled_ns.is_some_and(|polled_ns| now_ns < polled_ns + POLLED_WITHIN_NS)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Audience {
+    demands: BTreeMap<Uuid, Demand>,
+    need: Need,
+    /// Set while some nodes with pollers have not heard of the tasks: see [`SEARCH_AFTER_NS`].
+    search_ns: Option<i64>,
+    /// The size of the cluster.
+    nodes: usize,
+    /// This node has used its share of the calls for the exact order up to this time.
+    spent_until_ns: i64,
+}
+
+impl Audience {
+    /// Returns whether the announcement has news about tasks. It has none if a later one has overtaken it.
+    pub(super) fn hear(&mut self, node: Uuid, announcement: &Announcement, now_ns: i64) -> bool {
+        self.demands.retain(|_, demand| now_ns < demand.heard_ns + POLLED_WITHIN_NS);
+        let demand = self.demands.entry(node).or_default();
+        if announcement.number < demand.number {
+            return false;
+        }
+        (demand.number, demand.heard_ns) = (announcement.number, now_ns);
+        demand.polled_ns = announcement.polled_ns(now_ns);
+        demand.waiting = announcement.waiting;
+        if demand.waiting > 0 {
+            demand.waited_ns = now_ns;
+        } else {
+            demand.expected = 0;
+        }
+        std::mem::replace(&mut demand.round, announcement.round) != announcement.round
+            || announcement.round == 0
+    }
+
+    /// A node has left the cluster. Returns whether it had pollers, and no other node has any.
+    pub(super) fn forget(&mut self, node: Uuid, now_ns: i64) -> bool {
+        self.demands.remove(&node).is_some_and(|demand| demand.polled_ns.is_some())
+            && !self.demands.values().any(|demand| demand.has_pollers(now_ns))
+    }
+
+    /// A poll of another node has come. It does not say of which, so it counts for the oldest invitation.
+    pub(super) fn visited(&mut self) {
+        let invited = self.demands.values_mut().filter(|demand| demand.expected > 0);
+        if let Some(demand) = invited.min_by_key(|demand| demand.invited_ns) {
+            demand.expected -= 1;
+            demand.waiting = demand.waiting.saturating_sub(1);
+        }
+    }
+
+    /// Gives up on the nodes that have not followed an invitation. Returns whether there was one.
+    pub(super) fn give_up(&mut self, now_ns: i64) -> bool {
+        let mut has_lapsed = false;
+        for demand in self.demands.values_mut() {
+            if demand.expected > 0 && now_ns >= demand.invited_ns + INVITATION_NS {
+                (demand.expected, demand.waiting, has_lapsed) = (0, 0, true);
+            }
+        }
+        has_lapsed
+    }
+
+    /// When [`Self::give_up`] or [`Self::search`] has something to do.
+    pub(super) fn due_ns(&self) -> Option<i64> {
+        let invited = self.demands.values().filter(|demand| demand.expected > 0);
+        invited.map(|demand| demand.invited_ns + INVITATION_NS).chain(self.search_ns).min()
+    }
+
+    /// The tasks here have changed.
+    pub(super) fn renew(&mut self, need: Need) {
+        self.need = self.need.max(need);
+        self.demands.values_mut().for_each(|demand| demand.is_invited = false);
+    }
+
+    /// The nodes that must hear now of `count` ready tasks.
+    pub(super) fn choose(&mut self, count: u32, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {
+        self.nodes = peers.len() + 1;
+        if count == 0 {
+            (self.need, self.search_ns) = (Need::None, None);
+            self.demands.values_mut().for_each(|demand| demand.expected = 0);
+        }
+        let mut chosen = Vec::new();
+        let mut expected: u32 = self.demands.values().map(|demand| demand.expected).sum();
+        while expected < count {
+            let Some((node, polls)) = self.invite(count - expected, peers, now_ns) else {
+                chosen.extend(self.inform(peers, now_ns));
+                break;
+            };
+            chosen.push(node);
+            expected += polls;
+        }
+        chosen
+    }
+
+    /// Chooses a node at which polls wait. The nodes take turns. Returns it, and how many polls it should send.
+    fn invite(&mut self, wanted: u32, peers: &[Peer], now_ns: i64) -> Option<(Uuid, u32)> {
+        let answers = |id: Uuid| answering(peers).any(|peer| peer == id);
+        let idle = self.demands.iter_mut().filter(|(id, demand)| {
+            demand.waiting > demand.expected && !demand.is_invited && answers(**id)
+        });
+        let (id, demand) = idle.min_by_key(|(_, demand)| demand.invited_ns)?;
+        let polls = wanted.min(demand.waiting - demand.expected);
+        demand.expected += polls;
+        (demand.invited_ns, demand.is_invited) = (now_ns, true);
+        Some((*id, polls))
+    }
+
+    /// No poll is known to wait, so the tasks stay for now. Chooses the nodes that must know them when a poll comes.
+    fn inform(&mut self, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {
+        match std::mem::take(&mut self.need) {
+            Need::None => return Vec::new(),
+            Need::Better if self.nodes > SMALL_CLUSTER => {}
+            Need::Better | Need::Pressing => return answering(peers).collect(),
+        }
+        let polled = self.with_pollers(peers, now_ns);
+        if self.can_afford(now_ns) {
+            self.spend(polled.len().saturating_sub(1), now_ns);
+            return polled;
+        }
+        self.search_ns = Some(now_ns + SEARCH_AFTER_NS);
+        // It is the most likely one to have a poll by now.
+        let waited_ns = |id: &Uuid| self.demands.get(id).map(|demand| demand.waited_ns);
+        Vec::from_iter(polled.into_iter().max_by_key(waited_ns))
+    }
+
+    /// The nodes that must hear of tasks which have stayed. A backlog elsewhere shows that no worker is idle.
+    pub(super) fn search(&mut self, has_backlog: bool, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {
+        let is_due = self.search_ns.take_if(|at_ns| *at_ns <= now_ns).is_some();
+        if is_due && !has_backlog { self.with_pollers(peers, now_ns) } else { Vec::new() }
+    }
+
+    fn with_pollers(&self, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {
+        let has_pollers = |id: &Uuid| self.demands.get(id).is_some_and(|it| it.has_pollers(now_ns));
+        answering(peers).filter(has_pollers).collect()
+    }
+
+    /// Whether this node may make calls that only serve the exact order of the tasks.
+    pub(super) fn can_afford(&self, now_ns: i64) -> bool {
+        self.nodes <= SMALL_CLUSTER || self.spent_until_ns <= now_ns
+    }
+
+    pub(super) fn spend(&mut self, calls: usize, now_ns: i64) {
+        if self.nodes > SMALL_CLUSTER {
+            let cost_ns = (calls * self.nodes) as i64 * CALL_EVERY_NS;
+            self.spent_until_ns = self.spent_until_ns.max(now_ns - SAVINGS_NS) + cost_ns;
+        }
+    }
+}
+
+fn answering(peers: &[Peer]) -> impl Iterator<Item = Uuid> {
+    peers.iter().filter(|peer| !peer.is_silent).map(|peer| peer.id)
+}

@@ -1,0 +1,60 @@
+//! What a queue tells its parts on other nodes, and does with their news.
+
+use std::sync::Arc;
+
+use base::sync::lock;
+use engine::routing::matching::{Announcement, Notice, Peer, STICKY_POLLER_WITHIN};
+use uuid::Uuid;
+
+use super::{Inner, Queue};
+
+impl Queue {
+    /// In a cluster, other nodes may have to hear of a change.
+    pub(super) fn changed(self: &Arc<Self>, inner: &mut Inner, now_ns: i64) {
+        if let Some(announcer) = &self.context.announcer
+            && let Some(due_ns) = inner.stealing.changed(now_ns)
+        {
+            announcer.announce_at(due_ns, self);
+        }
+    }
+
+    /// See [`WorkStealing::announce`]. With a time, it does nothing if that has happened since it became due at this time.
+    pub(in crate::matching) fn announce(&self, due_ns: Option<i64>, peers: &[Peer]) -> Notice {
+        let (now_ns, inner) = (self.now_ns(), &mut *lock(&self.inner));
+        if inner.unloaded || due_ns.is_some_and(|due_ns| !inner.stealing.is_due(due_ns)) {
+            return Notice::default();
+        }
+        inner.stealing.announce(inner.matcher.supply(now_ns), peers, now_ns)
+    }
+
+    /// Sends the polls that wait here to the tasks of another node. Returns whether that node expects a poll in vain.
+    pub(in crate::matching) fn receive(self: &Arc<Self>, node: Uuid, heard: &Announcement, now_ns: i64) -> bool {
+        let inner = &mut *lock(&self.inner);
+        inner.matcher.spend(heard, now_ns);
+        inner.stealing.receive(node, heard, now_ns);
+        let is_in_vain = inner.waiting.is_empty() && inner.stealing.offers_polls();
+        while inner.stealing.has_remote(now_ns)
+            && let Some(waiter) = inner.matcher.dismiss_waiter()
+        {
+            if let (Some(waiter), Some(steal)) =
+                (inner.waiting.remove(&waiter), inner.stealing.send_poll(now_ns))
+            {
+                // If the poller has disconnected, the other node announces its task again.
+                drop(waiter.sender.send(Err(steal)));
+            }
+        }
+        // That node may have new polls for the tasks here, or none any more.
+        if inner.stealing.offers_tasks() {
+            self.changed(inner, now_ns);
+        }
+        is_in_vain && heard.next.is_some()
+    }
+
+    /// A node has left the cluster. Returns whether this is a sticky queue whose worker has polled only there.
+    pub(in crate::matching) fn forget_node(&self, node: Uuid, now_ns: i64) -> bool {
+        let inner = &mut *lock(&self.inner);
+        inner.stealing.forget(node, now_ns)
+            && self.sticky
+            && !inner.matcher.recent_poller(STICKY_POLLER_WITHIN, now_ns)
+    }
+}
