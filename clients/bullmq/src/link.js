@@ -102,7 +102,7 @@ class Link {
       if (this.#silentTicks === SILENT_TICKS.ping) socket.ping();
       if (this.#silentTicks > SILENT_TICKS.max) socket.terminate();
     }
-    const isStuck = this.#open ? this.#isSilent : this.#attempts.size > 0;
+    const isStuck = this.#open ? this.#isSilent && !this.#next : this.#attempts.size > 0;
     if (++this.#ticksSinceAttempt > ATTEMPT_TICKS * Math.max(this.#attempts.size, 1) && isStuck) this.#connect();
   }
 

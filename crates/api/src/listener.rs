@@ -6,7 +6,6 @@ use std::io;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::Duration;
 
 use hyper_util::rt::{TokioIo, TokioTimer};
 use net::connections::{
@@ -17,12 +16,6 @@ use tokio::sync::watch;
 
 use super::{Caller, Frontend};
 
-/// Long-lived connections are closed after this time, so that clients spread over replicas when they reconnect.
-const CONNECTION_AGE_MAX: Duration = Duration::from_secs(5 * 60);
-/// How long calls may continue on a connection that is being closed. It is longer than any poll.
-const CONNECTION_AGE_GRACE: Duration = Duration::from_secs(70);
-const PING_EVERY: Duration = Duration::from_secs(60);
-const PING_TIMEOUT: Duration = Duration::from_secs(10);
 /// A worker needs a stream for every poll, so one connection may have thousands of them.
 const STREAMS_MAX: u32 = 100_000;
 /// How much a connection may send for all messages together. Requests of both priorities that wait for memory keep what
@@ -57,6 +50,7 @@ async fn connection(
 ) {
     let counted = stream.connection().clone();
     let (client, peers) = (counted.client().clone(), frontend.node.peers.clone());
+    let keep_alive = counted.keep_alive();
     let caller = Caller::Client(stream.peer(), counted.client().clone());
     let mut builder = hyper::server::conn::http2::Builder::new(executor);
     builder
@@ -66,8 +60,8 @@ async fn connection(
         .max_header_list_size(HEADERS_MAX)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .keep_alive_interval(PING_EVERY)
-        .keep_alive_timeout(PING_TIMEOUT)
+        .keep_alive_interval(keep_alive.ping_after)
+        .keep_alive_timeout(keep_alive.ping_timeout)
         // Calls that clients cancel are counted in `connections`, which recognises a worker that shuts down.
         .max_pending_accept_reset_streams(STREAMS_MAX as usize)
         .max_local_error_reset_streams(10_000);
@@ -83,10 +77,8 @@ async fn connection(
     });
     let stream = Gathering::new(stream);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream.clone()), service));
-    // A random part keeps connections that were opened together from closing together.
-    let spread = Duration::from_millis((uuid::Uuid::new_v4().as_u128() % 60_000) as u64);
     let is_old = async {
-        tokio::time::sleep(CONNECTION_AGE_MAX + spread).await;
+        tokio::time::sleep(keep_alive.random_age()).await;
         client.may_retire().await;
     };
     let retires = async {
@@ -108,7 +100,7 @@ async fn connection(
         _ = stopping.wait_for(|stopping| *stopping) => STOP_GRACE,
         () = retires => {
             client.retire();
-            CONNECTION_AGE_GRACE
+            keep_alive.age_grace
         }
     };
     connection.as_mut().graceful_shutdown();

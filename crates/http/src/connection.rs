@@ -20,6 +20,7 @@ use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use net::connections::{Connection, NoRoom, Priority, STOP_GRACE, Stream};
 use net::wire::RECEIVE_MAX;
+use node::peers::Peers;
 use tokio::sync::{mpsc, watch};
 use tower_service::Service;
 
@@ -53,7 +54,11 @@ pub(crate) async fn serve(
         request.extensions_mut().insert(Upgrade(upgrades.clone()));
         let (router, strangers, connection) = (router.clone(), strangers.clone(), counted.clone());
         async move {
-            Ok::<_, Infallible>(answer(router, strangers.as_deref(), &connection, request).await)
+            let answer = answer(router, strangers.as_deref(), &connection, request).await;
+            // An idle connection stays open, because its client may be sending a request just now.
+            let is_last = connection.client().is_retired()
+                && answer.status() != StatusCode::SWITCHING_PROTOCOLS;
+            Ok::<_, Infallible>(if is_last { closing(answer) } else { answer })
         }
     });
     let mut builder = hyper::server::conn::http1::Builder::new();
@@ -74,6 +79,24 @@ pub(crate) async fn serve(
     }
     connection.as_mut().graceful_shutdown();
     let _ = tokio::time::timeout(STOP_GRACE, connection).await;
+}
+
+/// Retires a connection when it is old and there are other nodes, or when this node sends its clients away. Each protocol then asks
+/// its client to connect again. This never returns.
+pub(crate) async fn retire_when_due(connection: Arc<Connection>, peers: Option<Arc<Peers>>) {
+    if let Some(peers) = peers {
+        let is_old = async {
+            loop {
+                tokio::time::sleep(connection.keep_alive().random_age()).await;
+                if !peers.others().is_empty() {
+                    break;
+                }
+            }
+        };
+        tokio::select! { () = is_old => {}, () = peers.clients_sent_away() => {} }
+        connection.client().retire();
+    }
+    std::future::pending().await
 }
 
 /// The answer to a request. It counts as used memory until the client has received it.
@@ -218,7 +241,7 @@ async fn discard(body: impl http_body::Body<Data = Bytes> + Unpin) {
     }
 }
 
-/// Makes an answer close its connection, because the body of the request is not read to its end.
+/// Makes an answer close its connection. That is needed if the body of the request is not read to its end.
 fn closing(answer: impl IntoResponse) -> Response<Body> {
     let mut answer = answer.into_response();
     answer.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));

@@ -17,6 +17,7 @@ mod metrics;
 mod nexus;
 mod pages;
 mod strangers;
+pub mod waiting;
 mod web_socket;
 
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use api::{Caller, Frontend, METRICS};
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
@@ -120,10 +121,15 @@ pub async fn serve(
         .access
         .is_on()
         .then(|| Arc::new(Strangers { frontend: Arc::clone(&frontend), pages }));
+    let peers = frontend.node.peers.clone();
     let router = router(kind, frontend, Arc::new(callers));
     let until = stopping.clone();
     accept(listener, Port::Http, connections, stopping, move |stream| {
-        connection::serve(stream, router.clone(), strangers.clone(), until.clone())
+        let retires = connection::retire_when_due(stream.connection().clone(), peers.clone());
+        let served = connection::serve(stream, router.clone(), strangers.clone(), until.clone());
+        async {
+            tokio::select! { () = served => {}, () = retires => {} }
+        }
     })
     .await;
 }
@@ -156,7 +162,7 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         }
         PortKind::Api => documents_and_nexus()
             .merge(jobs::router(frontend.clone()))
-            .merge(functions::router(frontend.clone()))
+            .merge(with_short_keep_alive(functions::router(frontend.clone()), &frontend))
             .fallback({
                 let frontend = frontend.clone();
                 move |Extension(caller), request| json_api::serve(frontend.clone(), caller, request)
@@ -181,6 +187,18 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         }
         PortKind::Api | PortKind::Metrics => guarded,
     }
+}
+
+/// A worker of Connect leaves a silent node after 2 to 3 seconds, with a request that has no time limit. Node.js must have closed its idle
+/// connections to that node by then, which it does a second or two before the time in this header.
+fn with_short_keep_alive(router: Router, frontend: &Frontend) -> Router {
+    if frontend.node.peers.is_none() {
+        return router;
+    }
+    router.layer(map_response(|mut response: Response| async {
+        response.headers_mut().insert("keep-alive", HeaderValue::from_static("timeout=3"));
+        response
+    }))
 }
 
 /// Whether the process works. If not, its supervisor should restart it.

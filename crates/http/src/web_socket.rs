@@ -78,6 +78,11 @@ impl Socket {
         Some(message)
     }
 
+    /// Whether a large message is on its way. The client's pings wait behind it.
+    pub(crate) fn is_receiving(&self) -> bool {
+        self.0.get_ref().received > READ_BYTES
+    }
+
     /// If it is cancelled, the socket can only be closed.
     pub(crate) async fn send(&mut self, message: Message) -> Result<(), Error> {
         if message.len() <= FRAME_BYTES {

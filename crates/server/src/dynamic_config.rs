@@ -1,6 +1,6 @@
 //! Settings with the names of the reference's dynamic configuration, as far as this server has them.
 //!
-//! May use `engine` and `node`.
+//! May use `engine`, `net` and `node`.
 
 mod keys;
 mod value;
@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use engine::routing::deployment::DrainagePace;
 use engine::values::limits::Limits;
+use net::connections::KeepAlive;
 use node::POLL_HOLD_MAX;
 use node::outbound::functions::DRAIN_TIMEOUT;
 use proto::steadfast::api::v1::Quota;
@@ -43,9 +44,13 @@ const ALWAYS_ON: [&str; 23] = [
     "system.forceSearchAttributesCacheRefreshOnRead",
 ];
 
-/// Test environments of SDKs always switch this off: the reference asks its makers for newer versions. This server does
-/// not.
-const VERSION_CHECK: &str = "frontend.enableServerVersionCheck";
+/// These are accepted, and change nothing. Each has its reason.
+const WITHOUT_EFFECT: [(&str, &str); 4] = [
+    ("frontend.enableServerVersionCheck", "The server never asks for newer versions."),
+    ("frontend.keepAliveMinTime", "A client may ping as often as it likes."),
+    ("frontend.keepAlivePermitWithoutStream", "A client may also ping while it has no call."),
+    ("frontend.keepAliveMaxConnectionIdle", "An idle connection may be that of a busy worker."),
+];
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Settings {
@@ -62,6 +67,7 @@ pub struct Settings {
     pub(crate) callback_url: Option<String>,
     /// The quota of each namespace, as long as the operator sets none for `*`.
     pub(crate) namespace_quota: Option<Quota>,
+    pub(crate) keep_alive: KeepAlive,
 }
 
 impl Default for Settings {
@@ -75,6 +81,7 @@ impl Default for Settings {
             http_allowed_hosts: None,
             callback_url: None,
             namespace_quota: None,
+            keep_alive: KeepAlive::default(),
         }
     }
 }
@@ -109,7 +116,7 @@ impl Settings {
         if is_always_on && value != &Value::Bool(true) {
             return Err(SettingError::AlwaysOn(name.to_owned()));
         }
-        if is_always_on || is_meant(&VERSION_CHECK) {
+        if is_always_on || WITHOUT_EFFECT.iter().any(|(known, _)| is_meant(known)) {
             return Ok(());
         }
         Err(SettingError::Unknown(name.to_owned()))
@@ -133,10 +140,12 @@ mod tests {
         };
         let rows: String = KEYS.iter().map(row).collect();
         let always_on: String = ALWAYS_ON.iter().map(|name| format!("- `{name}`\n")).collect();
+        let without_effect: String =
+            WITHOUT_EFFECT.iter().map(|(name, why)| format!("- `{name}`: {why}\n")).collect();
         let text = format!(
             "\n| key | default | meaning |\n|---|---|---|\n{rows}\n## Always on\n\n\
-             The test environments of SDKs set these keys to `true`. Here they cannot be switched off. `{VERSION_CHECK}` is \
-             accepted, too, and has no effect.\n\n{always_on}"
+             The test environments of SDKs set these keys to `true`. Here they cannot be switched off.\n\n{always_on}\n\
+             ## Accepted without effect\n\n{without_effect}"
         );
         crate::manual::assert_generated("dynamic-settings.md", &text);
     }
@@ -180,7 +189,11 @@ mod tests {
         settings.set(name, &json!("3 Seconds")).unwrap();
         assert_eq!(settings.poll_hold_max, Duration::from_secs(3));
 
+        settings.set("frontend.keepAliveMaxConnectionAge", &json!("2m")).unwrap();
+        assert_eq!(settings.keep_alive.age_max, Duration::from_secs(120));
+
         let before = settings.clone();
+        assert_eq!(settings.set("frontend.keepAliveMinTime", &json!("10s")), Ok(()));
         let name = "frontend.enableServerVersionCheck";
         assert_eq!(settings.set(name, &json!(false)), Ok(()));
         // What is always on cannot be switched off.

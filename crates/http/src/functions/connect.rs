@@ -11,14 +11,14 @@ use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
-use net::connections::Sender;
+use net::connections::{ClientConnection, Sender};
 use node::outbound::functions::connect::wire::{Frame, Kind};
-use node::outbound::functions::connect::{self, EXTEND_EVERY, Progress, wire};
+use node::outbound::functions::connect::{self, EXTEND_EVERY, Progress, Ready, wire};
 use prost::Message as _;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::KeyPurpose;
 use tokio::sync::{Notify, Semaphore, mpsc};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use uuid::Uuid;
 
@@ -28,6 +28,8 @@ use crate::web_socket::Socket;
 
 const PROTOCOL: &str = "v0.connect.inngest.com";
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
+/// The TypeScript SDK connects again when two heartbeats have had no answer. That only helps if there may be another node.
+const HEARTBEAT_IN_CLUSTER_EVERY: Duration = Duration::from_secs(1);
 /// A worker that says nothing for so long is gone.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// The server knows nothing of a socket until its first message.
@@ -115,7 +117,8 @@ pub(super) async fn accept(
             let client = Arc::new(client);
             // The worker now waits for an answer, so nothing is on its way.
             let mut socket = socket.of_known(net::wire::REPORT_RECEIVE_MAX).await;
-            if let Err(Refusal { status, message }) = serve(&client, greeting, &mut socket).await {
+            let served = serve(&client, greeting, &mut socket, connection.client()).await;
+            if let Err(Refusal { status, message }) = served {
                 tracing::warn!(
                     namespace = client.namespace,
                     why = message,
@@ -177,7 +180,12 @@ async fn greet(
 ///
 /// # Errors
 /// An app is refused.
-async fn serve(client: &Arc<Client>, greeting: Bytes, socket: &mut Socket) -> Result<(), Refusal> {
+async fn serve(
+    client: &Arc<Client>,
+    greeting: Bytes,
+    socket: &mut Socket,
+    connection: &ClientConnection,
+) -> Result<(), Refusal> {
     // Any call refuses a stranger.
     client.call(|namespace| own::ListEventRulesRequest { namespace }).await?;
     let worker = wire::WorkerConnect::decode(greeting)
@@ -195,14 +203,37 @@ async fn serve(client: &Arc<Client>, greeting: Bytes, socket: &mut Socket) -> Re
         });
         client.call(|namespace| own::RegisterAppRequest { namespace, app }).await?;
     }
-    exchange(client, &worker, socket).await;
+    exchange(client, &worker, socket, connection).await;
     Ok(())
+}
+
+/// Returns when the worker should connect again. One that is not ready may be shutting down, so it stays. So does each worker while
+/// the database is away for all nodes, because the Python SDK ends if it finds no node for 20 seconds. The caller asks again each second.
+async fn is_to_move(frontend: &Frontend, connection: &ClientConnection, ready: Option<&Ready<'_>>) {
+    connection.retired().await;
+    let may_find_node = (frontend.node.peers.as_ref())
+        .is_some_and(|peers| peers.membership.holds_lease() || peers.is_isolated());
+    match ready.filter(|_| may_find_node) {
+        Some(ready) => ready.end_when_idle().await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Tells the worker how often to report.
+fn intervals(heartbeat_every: Duration) -> Bytes {
+    let seconds = |span: Duration| format!("{}s", span.as_secs());
+    let intervals = wire::ConnectionReady {
+        heartbeat_interval: seconds(heartbeat_every),
+        extend_lease_interval: seconds(EXTEND_EVERY),
+    };
+    Frame::of(Kind::ConnectionReady, &intervals)
 }
 
 async fn exchange(
     client: &Arc<Client>,
     worker: &wire::WorkerConnect,
     socket: &mut Socket,
+    connection: &ClientConnection,
 ) -> Option<()> {
     let (frontend, functions) = (&client.frontend, &client.frontend.node.functions);
     let namespace = Arc::clone(&frontend.namespaces.by_name(&client.namespace)?.namespace);
@@ -217,12 +248,11 @@ async fn exchange(
         worker.apps.iter().for_each(|app| functions.outages.end_all(namespace.id, &app.name));
         ready
     };
-    let seconds = |span: Duration| format!("{}s", span.as_secs());
-    let intervals = wire::ConnectionReady {
-        heartbeat_interval: seconds(HEARTBEAT_EVERY),
-        extend_lease_interval: seconds(EXTEND_EVERY),
-    };
-    send(socket, Frame::of(Kind::ConnectionReady, &intervals)).await?;
+    let heartbeat_every =
+        if frontend.node.peers.is_some() { HEARTBEAT_IN_CLUSTER_EVERY } else { HEARTBEAT_EVERY };
+    send(socket, intervals(heartbeat_every)).await?;
+    let mut ticks = interval(heartbeat_every);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut ready = (!worker.says_when_ready).then(become_ready);
     let unconfirmed = Arc::new(Semaphore::new(UNCONFIRMED_MAX));
     let has_failed = Arc::new(Notify::new());
@@ -240,6 +270,14 @@ async fn exchange(
             frame = receive(socket) => frame.filter(|_| may_work())?,
             Some(frame) = outgoing.recv() => {
                 send(socket, Some(frame).filter(|_| may_work())?).await?;
+                continue;
+            }
+            () = is_to_move(frontend, connection, ready.as_ref()) => return send(socket, Frame::of(Kind::Closing, &())).await,
+            // The worker's heartbeats wait behind a large reply.
+            _ = ticks.tick() => {
+                if socket.is_receiving() {
+                    send(socket, Frame::of(Kind::Heartbeat, &())).await?;
+                }
                 continue;
             }
             // The SDKs send their unconfirmed replies again only when they connect or close.

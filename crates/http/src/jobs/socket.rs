@@ -31,15 +31,13 @@ use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 
 use super::call::{Client, invalid, kind_of, refusal_of};
 use super::hand_overs::HandOvers;
+use super::pings::{self, Pings};
 use super::pipeline::{Begun, Call, Pipeline};
 use super::refused;
 use crate::json_api::forwarded;
 use crate::web_socket;
 use crate::web_socket::Socket;
 
-const PING_AFTER: Duration = Duration::from_secs(10);
-/// The server closes a connection after so many pings without any frame. A job may keep the client's only thread busy for a while.
-const SILENT_TICKS_MAX: u32 = 6;
 /// How often a connection looks for jobs that no worker has begun, while it has handed some over.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 const WAITS_MAX: usize = 10_000;
@@ -180,11 +178,11 @@ impl<'c> Session<'c> {
         let frontend = &self.client.frontend;
         let mut stopping = frontend.stopping.clone();
         let mut stop = Box::pin(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
-        let mut pings = interval_at(Instant::now() + PING_AFTER, PING_AFTER);
-        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut ticks = interval_at(Instant::now() + pings::TICK, pings::TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut checks = interval_at(Instant::now(), CHECK_EVERY);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut silent_ticks = 0;
+        let mut pings = Pings::default();
         loop {
             tokio::select! {
                 biased;
@@ -195,7 +193,7 @@ impl<'c> Session<'c> {
                     self.outcomes.extend(outcomes);
                 }
                 message = socket.next(), if self.pipeline.has_room() => {
-                    silent_ticks = 0;
+                    pings.heard();
                     match message? {
                         Ok(Message::Text(text)) => {
                             if let Err(error) = self.receive(text).await {
@@ -214,13 +212,18 @@ impl<'c> Session<'c> {
                 _ = checks.tick(), if !self.hand_overs.is_empty() && self.pipeline.has_room() => {
                     self.mark_untouched(Some(Instant::now()));
                 }
-                _ = pings.tick() => {
-                    // Its pong cannot arrive while the server does not read.
-                    silent_ticks += u32::from(self.pipeline.has_room());
-                    if silent_ticks > SILENT_TICKS_MAX {
+                _ = ticks.tick() => {
+                    let ping = pings.tick(pings::Situation {
+                        is_reading: self.pipeline.has_room(),
+                        is_receiving: socket.is_receiving(),
+                        is_retired: self.connection.client().is_retired(),
+                    });
+                    if pings.is_client_gone() {
                         return closing(CloseCode::Away, "the client does not answer");
                     }
-                    socket.send(Message::Ping(Default::default())).await.ok()?;
+                    if let Some(text) = ping {
+                        socket.send(Message::Ping(text.into())).await.ok()?;
+                    }
                 }
             }
             // The commit of an `add` may also have a job for a worker on this connection. One frame has both.

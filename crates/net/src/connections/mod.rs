@@ -14,7 +14,8 @@
 //! - [`calls`]: a gRPC call, from its headers to the last byte that the client receives.
 //! - [`frames`]: reads the headers of a client's HTTP/2 frames. [`gather`]: sends small frames together.
 //! - [`handshake`]: begins TLS. [`socket`]: a socket with TLS or without.
-//! - [`open_files`]: how many connections the system allows.
+//! - [`keep_alive`]: how long a connection lasts.
+//! - [`open_files`]: how many connections the system allows. [`room`]: how many bytes one may hold.
 //! - [`resets`]: clients that cancel calls as fast as they make them.
 //! - [`retirement`]: sends clients to another connection.
 //! - [`stream`]: a socket with time limits.
@@ -28,9 +29,11 @@ mod closing;
 mod frames;
 mod gather;
 mod handshake;
+mod keep_alive;
 mod open_files;
 mod resets;
 mod retirement;
+mod room;
 mod socket;
 mod stream;
 mod task;
@@ -50,9 +53,11 @@ use tokio::time::{Instant, timeout};
 
 use self::closing::{Buffered, Usage, least_used, stalled_to_close};
 use self::resets::Resets;
+use self::room::Room;
 pub use accept::{Listener, STOP_GRACE, accept};
 pub use calls::{CallExecutor, take_answer_until, with_calls};
 pub use gather::Gathering;
+pub use keep_alive::KeepAlive;
 pub use open_files::connections_max;
 pub use retirement::{ClientConnection, MayPoll};
 pub use stream::Stream;
@@ -109,6 +114,7 @@ pub enum Sender {
 pub struct Connections {
     clock: Arc<dyn Clock>,
     started: Instant,
+    keep_alive: KeepAlive,
     grpc: PortConnections,
     http: PortConnections,
     next_id: AtomicU64,
@@ -142,8 +148,13 @@ impl PortConnections {
 impl Connections {
     /// `max` is the number of connections for which there are file descriptors.
     pub fn new(max: usize, clock: Arc<dyn Clock>) -> Arc<Self> {
+        Self::with_keep_alive(max, clock, KeepAlive::default())
+    }
+
+    pub fn with_keep_alive(max: usize, clock: Arc<dyn Clock>, keep_alive: KeepAlive) -> Arc<Self> {
         Arc::new(Self {
             clock,
+            keep_alive: keep_alive.bounded(),
             started: Instant::now(),
             // Workers use gRPC, and HTTP clients must not keep them out.
             grpc: PortConnections::new(max - max / 3),
@@ -485,6 +496,10 @@ impl Connection {
         &self.client
     }
 
+    pub fn keep_alive(&self) -> KeepAlive {
+        self.server.keep_alive
+    }
+
     /// Called when a gRPC connection is over, before its calls are cancelled.
     fn served(&self) {
         let mut state = lock(&self.state);
@@ -585,44 +600,5 @@ struct Kept {
 impl AsRef<[u8]> for Kept {
     fn as_ref(&self) -> &[u8] {
         &self.answer
-    }
-}
-
-/// Room for one kind of messages, in bytes.
-struct Room {
-    small: Arc<Semaphore>,
-    large: Arc<Semaphore>,
-    /// Limits how many requests wait.
-    waiting: Semaphore,
-}
-
-impl Room {
-    fn new() -> Self {
-        Self {
-            small: Arc::new(Semaphore::new(SMALL_ROOM)),
-            large: Arc::new(Semaphore::new(LARGE_ROOM)),
-            waiting: Semaphore::new(WAITING_MAX as usize),
-        }
-    }
-
-    /// The semaphore for a message of this size, and how many permits the message takes: at most all of them.
-    fn of(&self, bytes: usize) -> (Arc<Semaphore>, u32) {
-        let (room, max) = match bytes <= SMALL_MAX {
-            true => (&self.small, SMALL_ROOM),
-            false => (&self.large, LARGE_ROOM),
-        };
-        let taken = u32::try_from(bytes.min(max)).unwrap_or(u32::MAX);
-        (room.clone(), taken)
-    }
-
-    fn try_take(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let (room, taken) = self.of(bytes);
-        room.try_acquire_many_owned(taken).ok()
-    }
-
-    async fn take(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let (room, taken) = self.of(bytes);
-        // The semaphore is never closed, so there is always a permit.
-        room.acquire_many_owned(taken).await.ok()
     }
 }

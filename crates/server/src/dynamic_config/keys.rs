@@ -115,6 +115,14 @@ pub(super) const KEYS: &[Key] = keys! {
         "A worker command tells a worker that its activity is canceled."
     ["system.enableActivityEagerExecution"] => limits.eager_activities_enabled:
         "A worker may get an activity in the answer to its workflow task."
+    ["frontend.keepAliveMaxConnectionAge"] => keep_alive.age_max:
+        "After this time, and up to a fifth more, a client is [asked to connect again](../operate/load-balancer.md#after-a-restart). 0 means never."
+    ["frontend.keepAliveMaxConnectionAgeGrace"] => keep_alive.age_grace:
+        "How long gRPC calls may go on after that. 0 is no limit."
+    ["frontend.keepAliveTime"] => keep_alive.ping_after:
+        "How long a gRPC client may be silent before the server pings it. 0 is no limit."
+    ["frontend.keepAliveTimeout"] => keep_alive.ping_timeout:
+        "How long the server waits for the answer, before it closes the connection. 0 is no limit."
     ["frontend.httpAllowedHosts"] => http_allowed_hosts:
         "The `Host` headers that the HTTP API accepts, as a list. `*` stands for any text."
     ["frontend.namespaceRPS", "frontend.globalNamespaceRPS"] => namespace_quota, by set_rate:

@@ -85,6 +85,27 @@ struct Worker {
 pub struct Ready<'w> {
     workers: &'w Workers,
     id: u64,
+    /// Its room while it has no call.
+    room: u64,
+}
+
+impl Ready<'_> {
+    /// Waits until the worker has no call, and then gives it no further one. Only then may it move to another node, because its leases
+    /// count only here.
+    pub async fn end_when_idle(&self) {
+        loop {
+            let mut changed = pin!(self.workers.changed.notified());
+            changed.as_mut().enable();
+            {
+                let workers = &mut lock(&self.workers.known).workers;
+                if workers.get(&self.id).is_none_or(|worker| worker.room == self.room) {
+                    workers.remove(&self.id);
+                    return;
+                }
+            }
+            changed.await;
+        }
+    }
 }
 
 impl Drop for Ready<'_> {
@@ -153,7 +174,7 @@ impl Workers {
         let (id, room) = (known.last_id, if calls_max == 0 { u32::MAX.into() } else { calls_max });
         known.workers.insert(id, Worker { namespace, functions, room, frames });
         self.changed.notify_waiters();
-        Ready { workers: self, id }
+        Ready { workers: self, id, room }
     }
 
     /// The worker may use another connection than the call did.
