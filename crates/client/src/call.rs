@@ -1,7 +1,7 @@
-//! Raw gRPC calls to one server, without retries and with all errors.
+//! Raw gRPC calls to one server, with all errors. Only a client from [`Client::connect_watchful`] repeats any.
 
 use std::str::FromStr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::{Buf, BufMut, Bytes};
 use http::uri::PathAndQuery;
@@ -22,6 +22,18 @@ const WAIT: Duration = Duration::from_secs(40);
 /// The deadline of polls for tasks and history.
 const POLL: Duration = Duration::from_secs(20);
 const MESSAGE_BYTES_MAX: usize = 128 << 20;
+
+/// While a call is open, a client pings a server that has been silent for `after`. Without an answer, it ends the connection, and its
+/// next call makes a new one.
+#[derive(Debug, Clone, Copy)]
+struct Pings {
+    after: Duration,
+    timeout: Duration,
+}
+
+/// Temporal's server closes the connection of a client that pings within 10 seconds.
+const RARE_PINGS: Pings = Pings { after: Duration::from_secs(15), timeout: Duration::from_secs(30) };
+const QUICK_PINGS: Pings = Pings { after: Duration::from_secs(1), timeout: Duration::from_secs(3) };
 
 /// One method of a service.
 #[derive(Debug, Clone, Copy)]
@@ -49,6 +61,12 @@ impl Method {
             | "PollWorkflowTaskQueue" => POLL,
             _ => SHORT,
         }
+    }
+
+    fn only_reads(&self) -> bool {
+        ["Count", "Describe", "Explain", "Find", "Get", "List", "Read"]
+            .iter()
+            .any(|verb| self.name.starts_with(verb))
     }
 
     /// The HTTP/2 path of the method's requests.
@@ -90,6 +108,7 @@ pub struct Client {
     channel: Channel,
     api_key: Option<ApiKey>,
     namespace: Option<AsciiMetadataValue>,
+    repeats_reads: bool,
 }
 
 impl Client {
@@ -106,18 +125,33 @@ impl Client {
     /// # Errors
     /// As [`Self::connect`], and when the TLS handshake fails.
     pub async fn connect_with(target: &str, options: &ConnectOptions) -> Result<Self, Error> {
+        Self::open(target, options, RARE_PINGS).await
+    }
+
+    /// As [`Self::connect_with`], for a Steadfast server. The client notices a silent node within 4 seconds. [`Self::call`] then
+    /// repeats a read on a new connection, until its deadline. Any other call fails, because it may have taken effect.
+    ///
+    /// # Errors
+    /// As [`Self::connect_with`].
+    pub async fn connect_watchful(target: &str, options: &ConnectOptions) -> Result<Self, Error> {
+        Ok(Self { repeats_reads: true, ..Self::open(target, options, QUICK_PINGS).await? })
+    }
+
+    async fn open(target: &str, options: &ConnectOptions, pings: Pings) -> Result<Self, Error> {
         let address = target.split_once("://").map_or(target, |(_, address)| address);
         let scheme = if options.tls.is_some() { "https" } else { "http" };
         let endpoint = Endpoint::from_shared(format!("{scheme}://{address}"))?
             .tcp_nodelay(true)
             .initial_stream_window_size(1 << 20)
             .initial_connection_window_size(16 << 20)
+            .http2_keep_alive_interval(pings.after)
+            .keep_alive_timeout(pings.timeout)
             .connect_timeout(Duration::from_secs(10));
         let channel = match &options.tls {
             Some(tls) => endpoint.connect_with_connector(tls.clone()).await?,
             None => endpoint.connect().await?,
         };
-        Ok(Self { channel, api_key: options.api_key.clone(), namespace: None })
+        Ok(Self { channel, api_key: options.api_key.clone(), namespace: None, repeats_reads: false })
     }
 
     /// The same connection, with the header by which gateways such as Temporal Cloud's route the calls of a namespace.
@@ -135,7 +169,25 @@ impl Client {
         request: R,
     ) -> Result<R::Response, Status> {
         let method = Method::of::<R>();
-        self.send(method, request, method.deadline()).await
+        if !(self.repeats_reads && method.only_reads()) {
+            return self.send(method, request, method.deadline()).await;
+        }
+        let answer = self.read(method, request.encode_to_vec().into()).await?;
+        R::Response::decode(answer).map_err(|error| Status::internal(error.to_string()))
+    }
+
+    async fn read(&self, method: Method, message: Bytes) -> Result<Bytes, Status> {
+        let end = Instant::now() + method.deadline();
+        loop {
+            let began = Instant::now();
+            let answer = self.exchange(method, message.clone(), end - began, RawCodec).await;
+            // A connection that breaks at once has another fault, such as a wrong port.
+            let was_silent = began.elapsed() >= QUICK_PINGS.after
+                && answer.as_ref().is_err_and(is_broken);
+            if !was_silent || Instant::now() >= end {
+                return answer;
+            }
+        }
     }
 
     /// Sends a message to any method.

@@ -1,4 +1,4 @@
-//! **client calls a server of Temporal's API** over raw gRPC. It does not retry calls and does not hide errors. The
+//! **client calls a server of Temporal's API** over raw gRPC. It repeats no change and hides no error. The
 //! server's command line, the load generator and the crash tests use it.
 //!
 //! May depend on: `proto` for the messages, and public crates. Nothing of the server.

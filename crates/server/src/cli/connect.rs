@@ -57,18 +57,20 @@ impl<'a> Server<'a> {
 /// # Errors
 /// One line that says what is wrong, and which flag helps.
 pub(super) async fn connect(remote: &Remote) -> Result<Client, String> {
-    connect_with_hint(remote, "steadfast dev starts one, --address names another").await
+    let connected = Client::connect_watchful(&remote.address, &options(remote)?).await;
+    let hint = "steadfast dev starts one, --address names another";
+    connected.map_err(|error| no_connection(remote, &error, hint))
 }
 
-/// As [`connect`]. `hint` says what to do if no server answers.
+/// As [`connect`], for a server that may be Temporal's. `hint` says what to do if no server answers.
 pub(super) async fn connect_with_hint(remote: &Remote, hint: &str) -> Result<Client, String> {
-    let options = options(remote)?;
-    let address = &remote.address;
-    Client::connect_with(address, &options).await.map_err(|error| {
-        tls_failure(remote, &error).unwrap_or_else(|| {
-            let cause = origin(&error);
-            format!("no server answers at {address} ({cause}); {hint}")
-        })
+    let connected = Client::connect_with(&remote.address, &options(remote)?).await;
+    connected.map_err(|error| no_connection(remote, &error, hint))
+}
+
+fn no_connection(remote: &Remote, error: &(dyn Error + 'static), hint: &str) -> String {
+    tls_failure(remote, error).unwrap_or_else(|| {
+        format!("no server answers at {} ({}); {hint}", remote.address, origin(error))
     })
 }
 
