@@ -159,13 +159,14 @@ impl Forwarding<'_> {
                     if left.is_zero() {
                         return Err(WireError::unavailable(why));
                     }
-                    let _ = timeout(left.min(pause), changes.next()).await;
+                    let has_changed = timeout(left.min(pause), changes.next()).await.is_ok();
                     patience = patience.saturating_sub(now.elapsed());
                     // The announcement of a move may have been lost.
                     if pause * 2 == PAUSE.1 {
                         drop(self.peers.membership.look());
                     }
-                    pause = PAUSE.1.min(pause * 2);
+                    // A new owner opens its shards a moment after the view shows it.
+                    pause = if has_changed { PAUSE.0 } else { PAUSE.1.min(pause * 2) };
                 }
             }
             match again().await {

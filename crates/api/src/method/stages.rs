@@ -64,7 +64,8 @@ impl Method {
                 let here = call.run(admission).await;
                 call.forward(forwarding.as_deref(), here).await
             };
-            call.until_revoked(entry.as_deref(), std::pin::pin!(served)).await
+            let served = std::pin::pin!(served);
+            call.until_isolated(call.until_revoked(entry.as_deref(), served)).await
         };
         let result = answering.await;
         Answer { namespace: entry.map(|entry| entry.namespace.name.clone()), result }
@@ -118,6 +119,27 @@ impl<'c> Stages<'c> {
         let Some(claim) = claim else { return Ok(None) };
         // Boxed, so that calls without a quota do not carry this future.
         Box::pin(self.frontend.within_quotas(*claim)).await.map(Some)
+    }
+
+    /// Ends a call that would wait in vain on this node, so that its client repeats it on another one
+    /// (docs/operate/cluster.md#a-node-that-is-cut-off). Plain reads go on, because some of them tell people what is wrong.
+    async fn until_isolated(
+        &self,
+        served: impl Future<Output = Result<Bytes, WireError>>,
+    ) -> Result<Bytes, WireError> {
+        let Self { method, frontend, metadata, .. } = *self;
+        let may_wait = method.waits || !method.is_repeatable();
+        let is_watched = metadata.forwarded.is_none() && may_wait && !method.runs_to_end;
+        let Some(peers) = frontend.node.peers.as_deref().filter(|_| is_watched) else {
+            return served.await;
+        };
+        tokio::select! {
+            biased;
+            result = served => result,
+            () = peers.isolated() => {
+                Err(WireError::unavailable("this node is cut off from the cluster; use another one"))
+            }
+        }
     }
 
     /// Ends a call that may wait as soon as its caller loses the role for it.

@@ -327,9 +327,9 @@ impl Transaction<'_> {
         self.put(self.keys(queue).lock(entry.job), entry);
     }
 
-    /// When a lock ends. After a restart it has its full time again, so that a restart stalls no job.
+    /// When a lock ends. Its worker gets time to extend it after a restart or a takeover, so that these stall no job.
     pub(super) fn end_of(&self, lock: &Lock) -> i64 {
-        lock.end.max(later(self.time.server_back, lock.lock_ms))
+        lock.end.max(self.time.downtime.locks_until(lock.lock_ms))
     }
 
     /// The lock of a job, unless it has ended.

@@ -6,9 +6,9 @@
 //! - [`set`]: takes batches of operations, and says what to read, to write and to answer. [`waits`]: those that wait.
 //! - [`keys`]: which rows there are. [`transaction`]: one operation on them.
 //! - [`job`]: a job, and its place in a line. [`large`]: its large values. [`operations`]: the rule of each operation.
-//! - [`notes`]: what sets tell each other. [`wake_ups`]: workers that were told of a job.
+//! - [`notes`]: what sets tell each other. [`wake_ups`]: workers that were told of a job. [`repeats`]: takes that were sent again.
 //! - [`failures`]: what a queue remembers of failures. [`attendance`]: its clients.
-//! - [`request`]: jobs that workflows and schedules add.
+//! - [`request`]: jobs that workflows and schedules add. `lost`: what a lost site has done.
 //! - [`read`]: the operations that need nothing but the store. [`lookup`]: finds an id in all queues.
 //! - [`mod@validate`], [`class`], [`refusal`]: which operations are allowed, and the errors.
 //!
@@ -20,11 +20,13 @@ mod failures;
 mod job;
 mod keys;
 mod large;
+pub(crate) mod lost;
 pub mod lookup;
 mod notes;
 mod operations;
 pub mod read;
 mod refusal;
+mod repeats;
 pub mod request;
 mod session;
 mod set;

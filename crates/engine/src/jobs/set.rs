@@ -15,6 +15,7 @@ use uuid::Uuid;
 use super::keys::Keys;
 use super::operations::events_max;
 use super::refusal::Refusal;
+use super::repeats::Repeats;
 use super::session::needs_receipt;
 use super::transaction::{Decided, OpenQueue, Stop, Times, Transaction, at_latest, later};
 use super::waits::{Awaited, Task, Waits};
@@ -25,6 +26,7 @@ use crate::owned_rows::rules::Rules;
 use crate::owned_rows::{Advanced, Ticket};
 use crate::values::formats::queue_set::{Change, EventBatch, EventId, OutboxEntry, Session};
 use crate::values::ids::Now;
+use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 use crate::{Env, machine};
 
@@ -37,11 +39,12 @@ const WAIT_MAX_MS: u64 = 60_000;
 #[derive(Clone, Debug)]
 pub struct State {
     pub(super) driver: Driver,
-    server_back: Timestamp,
+    downtime: Downtime,
     /// The tasks that do not wait for a job or an event, in the order of their turns.
     pub(super) tasks: VecDeque<Task>,
     pub(super) waits: Waits,
     wake_ups: WakeUps,
+    repeats: Repeats,
     /// When rows may expire. It is 0 until the set has read that.
     pub(super) next_expiry: Option<i64>,
     /// The queues of the chores among the tasks. An empty name stands for the removal of what has expired.
@@ -93,6 +96,7 @@ pub(crate) fn start(
 impl State {
     /// Takes a batch of [valid](fn@super::validate) operations. Only an operation that is alone in its batch can wait.
     pub fn submit(&mut self, batch: Batch, now: Timestamp) -> Ticket {
+        self.repeats.note(&batch, now.millis());
         let mut task = Task { batch, ..Task::default() };
         let wait_ms = match task.first() {
             _ if task.batch.operations.len() > 1 => 0,
@@ -253,8 +257,9 @@ impl State {
         while let Some(operation) = batch.operations.get(outcomes.len()) {
             let session = session.as_mut().filter(|_| uses_session(operation));
             let now = round.now.time.millis();
+            let is_replaced = self.repeats.replace(&batch.session, operation);
             let mut turn = Turn {
-                is_answer_full: task.outcome_bytes >= ANSWER_BYTES,
+                is_answer_full: is_replaced || task.outcome_bytes >= ANSWER_BYTES,
                 only_looks: task.locks_until.is_some_and(|end| end < now),
                 again_at: None,
             };
@@ -275,7 +280,7 @@ impl State {
             if let Some(session) = session {
                 has_receipts |= session.remember(operation.number, &outcome);
             }
-            if now < task.until && is_empty(&outcome) {
+            if now < task.until && !is_replaced && is_empty(&outcome) {
                 if let (Some(Kind::Events(list)), Some(outcome::Kind::Events(found))) =
                     (&mut batch.operations[0].kind, outcome.kind)
                 {
@@ -408,7 +413,7 @@ impl State {
 
     fn times(&self, batch: &Batch, now: &Now) -> Times {
         let now = now.time.millis();
-        Times { now, of_jobs: batch.now.unwrap_or(now), server_back: self.server_back.millis() }
+        Times { now, of_jobs: batch.now.unwrap_or(now), downtime: self.downtime }
     }
 
     /// Tries the operations behind one that has missed a row, and undoes them. So one read gets the rows of all.
@@ -477,10 +482,11 @@ impl Rules for State {
     fn with(driver: Driver) -> Self {
         Self {
             driver,
-            server_back: Timestamp::MIN,
+            downtime: Downtime::NONE,
             tasks: VecDeque::new(),
             waits: Waits::default(),
             wake_ups: WakeUps::default(),
+            repeats: Repeats::default(),
             next_expiry: Some(0),
             chores: BTreeSet::new(),
             clients: BTreeMap::new(),
@@ -546,8 +552,8 @@ impl Rules for State {
         }
     }
 
-    fn outage_ended(&mut self, at: Timestamp) {
-        self.server_back = self.server_back.max(at);
+    fn outage_ended(&mut self, downtime: Downtime) {
+        self.downtime = self.downtime.or_later(downtime);
     }
 }
 

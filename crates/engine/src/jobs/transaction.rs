@@ -11,6 +11,7 @@ use super::keys;
 use super::keys::Keys;
 use super::refusal::Refusal;
 use crate::owned_rows::cache::{Missing, Rows};
+use crate::values::downtime::Downtime;
 use crate::values::formats::queue_set::{EventId, QueueHead, SetHead};
 use crate::values::ids::Now;
 
@@ -65,8 +66,8 @@ pub(super) struct Times {
     pub(super) now: i64,
     /// For delays, schedulers and the times of jobs. It is `now`, unless a test has a fake clock.
     pub(super) of_jobs: i64,
-    /// Before this time, workers could not extend their locks.
-    pub(super) server_back: i64,
+    /// In this time, workers could not extend their locks.
+    pub(super) downtime: Downtime,
 }
 
 pub(super) struct Transaction<'t> {

@@ -7,6 +7,7 @@ use uuid::Uuid;
 use super::{Effect, Envelope, IndexRow, Kind};
 use crate::Namespace;
 use crate::values::ids::EventId;
+use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 
 /// The memory for the state of an activity or a Nexus operation, without its payloads.
@@ -76,8 +77,8 @@ pub trait ExecutionState {
         None
     }
 
-    /// The execution was loaded after a restart of the server at this time. Before that, workers could not report.
-    fn server_came_back(&mut self, _at: Timestamp) {}
+    /// The execution was loaded after a restart or a takeover. Before that, workers could not report.
+    fn server_came_back(&mut self, _downtime: Downtime) {}
 
     fn row(&self, namespace: &Namespace) -> IndexRow;
 

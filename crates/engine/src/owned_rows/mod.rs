@@ -48,6 +48,9 @@ pub trait RowOwner {
 
     /// The receiver could not take a message. The owner sends it again after a deadline.
     fn message_failed(&mut self, seq: u64, now: Timestamp);
+
+    /// Moves that deadline to `now`.
+    fn resend_now(&mut self, now: Timestamp);
 }
 
 /// What the shard must do after a row owner has advanced. `A` is the answer to a request.

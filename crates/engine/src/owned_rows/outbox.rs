@@ -101,6 +101,13 @@ impl Outbox {
         }
     }
 
+    /// Ends the pause before the next pass.
+    pub(crate) fn hurry(&mut self, now: i64) {
+        if let Resend::At(at) = &mut self.resend {
+            *at = now.min(*at);
+        }
+    }
+
     /// The row of a message is removed.
     pub(crate) fn done(&mut self, seq: u64) {
         self.under_way.remove(&seq);

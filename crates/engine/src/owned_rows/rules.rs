@@ -15,6 +15,7 @@ use crate::machine::token::id;
 use crate::machine::{
     ExecutionState, Identity, IndexRow, Journaled, Kind, MessageAnswer, STATE_BYTES,
 };
+use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 
 /// The memory of a request that is not done.
@@ -52,7 +53,7 @@ pub(crate) trait Rules: Sized {
     fn load_at(&self) -> Option<Timestamp>;
     fn time_has_come(&mut self, now: Timestamp);
     /// As [`ExecutionState::server_came_back`].
-    fn outage_ended(&mut self, _at: Timestamp) {}
+    fn outage_ended(&mut self, _downtime: Downtime) {}
 }
 
 impl<R: Rules> RowOwner for R {
@@ -89,6 +90,10 @@ impl<R: Rules> RowOwner for R {
     fn message_failed(&mut self, seq: u64, now: Timestamp) {
         self.driver_mut().outbox.failed(seq, now.millis());
     }
+
+    fn resend_now(&mut self, now: Timestamp) {
+        self.driver_mut().outbox.hurry(now.millis());
+    }
 }
 
 impl<R: Rules> ExecutionState for R {
@@ -118,8 +123,8 @@ impl<R: Rules> ExecutionState for R {
         self.work_count() + usize::from(!self.driver().outbox.is_empty())
     }
 
-    fn server_came_back(&mut self, at: Timestamp) {
-        self.outage_ended(at);
+    fn server_came_back(&mut self, downtime: Downtime) {
+        self.outage_ended(downtime);
     }
 
     fn row(&self, _namespace: &Namespace) -> IndexRow {

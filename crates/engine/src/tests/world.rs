@@ -14,6 +14,7 @@ use crate::machine::{
     Effect, Machine, Record, Reply, StartOutcome, StartedRun, Transition, handle, load, snapshot,
 };
 use crate::routing::deployment::Routing;
+use crate::values::downtime::Downtime;
 use crate::values::ids::Now;
 use crate::values::limits::Limits;
 use crate::values::rejection::Rejection;
@@ -192,7 +193,7 @@ impl<S: Tested> World<S> {
         self.effects.clear();
         if let Some(state) = &self.state {
             let mut state = self.folded(state, None);
-            state.server_came_back(self.now.time);
+            state.server_came_back(Downtime::restart(self.now.time));
             let effects = state.ready(self.now.time);
             self.state = Some(state);
             self.keep(None, effects, &mut outcome);

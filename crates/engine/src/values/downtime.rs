@@ -1,19 +1,142 @@
-//! Timeouts of attempts that a worker had while the server was down. The worker could not report, so its silence does
-//! not count, and it gets some time to report once the server is back.
+//! Timeouts of attempts and locks that a worker had while no server had their execution. The worker could not report, so its
+//! silence does not count (docs/operate/failover.md#timeouts).
 
 use std::time::Duration;
 
 use crate::values::time::Timestamp;
 
-/// How long workers have for their reports. Their clients retry every few seconds.
+/// A call waits so long for a shard without an owner. After a longer downtime, the calls of workers have failed, and their
+/// clients retry every few seconds. So they get as much time for their reports.
 const REPORT_TIME: Duration = Duration::from_secs(10);
+/// How long the calls that have waited need to reach the new owner.
+const ARRIVAL_TIME: Duration = Duration::from_secs(1);
+/// How long a worker needs to notice that its own node is silent, and to reach another one.
+const RECONNECT_TIME: Duration = Duration::from_secs(5);
 
-/// When an attempt ends that began at `began` and was due to end at `end`. The server came back at `back`.
-pub(crate) fn put_off(end: Timestamp, began: Timestamp, back: Timestamp) -> Timestamp {
-    if began < back { end.max(back.after(REPORT_TIME)) } else { end }
+/// The last time in which no server had an execution.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Downtime {
+    since: Timestamp,
+    back: Timestamp,
+    /// The end of the last downtime that was long, or of unknown length. It may be an earlier one.
+    restarted: Timestamp,
 }
 
-/// When an attempt has been silent too long, if the server last `heard` from it at that time.
-pub(crate) fn silent_too_long(heard: Timestamp, timeout: Duration, back: Timestamp) -> Timestamp {
-    put_off(heard.max(back).after(timeout), heard, back)
+impl Downtime {
+    pub(crate) const NONE: Self = Self::restart(Timestamp::MIN);
+
+    /// A downtime of unknown length.
+    pub const fn restart(back: Timestamp) -> Self {
+        Self { since: Timestamp::MIN, back, restarted: back }
+    }
+
+    /// Another node has served until `since`, in a cluster that has been running since `restarted`.
+    pub fn takeover(since: Timestamp, back: Timestamp, restarted: Timestamp) -> Self {
+        Self { since, back, restarted }.until(back)
+    }
+
+    /// The same downtime with a later end.
+    #[must_use]
+    pub fn until(self, back: Timestamp) -> Self {
+        let is_long = back.since(self.since) >= REPORT_TIME;
+        Self { back, restarted: if is_long { back } else { self.restarted }, ..self }
+    }
+
+    /// The later of two downtimes. It keeps the protection of a long one before it.
+    pub(crate) fn or_later(self, other: Self) -> Self {
+        let later = if other.back > self.back { other } else { self };
+        Self { restarted: self.restarted.max(other.restarted), ..later }
+    }
+
+    /// For an execution whose time is ahead of the clock.
+    pub(crate) fn ahead_by(self, ahead: Duration) -> Self {
+        let [since, back, restarted] =
+            [self.since, self.back, self.restarted].map(|time| time.after(ahead));
+        Self { since, back, restarted }
+    }
+
+    pub(crate) fn back(self) -> Timestamp {
+        self.back
+    }
+
+    /// When an attempt ends that began at `began` and was due to end at `end`.
+    pub(crate) fn put_off(self, end: Timestamp, began: Timestamp) -> Timestamp {
+        if began >= self.back {
+            return end;
+        }
+        let without_downtime = end.after(self.back.since(self.since));
+        let put_off = end.max(without_downtime.min(self.back.after(REPORT_TIME)));
+        put_off.max(self.reports_until(began))
+    }
+
+    /// When an attempt has been silent too long, if the server last `heard` from it at that time. The last owner may have heard
+    /// heartbeats that it has not stored, so the timeout begins again.
+    pub(crate) fn silent_too_long(self, heard: Timestamp, timeout: Duration) -> Timestamp {
+        heard.max(self.back).after(timeout).max(self.reports_until(heard))
+    }
+
+    /// No lock with this duration ends earlier, in milliseconds since the epoch. So a worker that lives loses none.
+    pub(crate) fn locks_until(self, lock_ms: u64) -> i64 {
+        let short_ms = lock_ms.min(1000 * RECONNECT_TIME.as_secs());
+        let after_restart = self.restarted.millis().saturating_add_unsigned(lock_ms);
+        after_restart.max(self.back.millis().saturating_add_unsigned(short_ms))
+    }
+
+    /// No attempt that has been running `since` times out earlier.
+    fn reports_until(self, since: Timestamp) -> Timestamp {
+        let after = |back: Timestamp, time| if since < back { back.after(time) } else { since };
+        after(self.restarted, REPORT_TIME).max(after(self.back, ARRIVAL_TIME))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const YEAR: i64 = 365 * 24 * 3600;
+
+    fn at(seconds: i64) -> Timestamp {
+        Timestamp::from_millis(1000 * (YEAR + seconds))
+    }
+
+    /// From second 100 on, in an old cluster.
+    fn takeover(back: i64) -> Downtime {
+        Downtime::takeover(at(100), at(back), at(0))
+    }
+
+    #[test]
+    fn a_takeover_adds_only_its_own_time_to_a_timeout() {
+        let end = |began, end| takeover(102).put_off(at(end), at(began));
+        assert_eq!(end(100, 103), at(105));
+        assert_eq!(end(97, 100), at(103), "a report that has waited is in time");
+        assert_eq!(end(99, 200), at(200));
+        assert_eq!(end(102, 103), at(103));
+        assert_eq!(takeover(102).silent_too_long(at(90), Duration::from_secs(3)), at(105));
+        assert_eq!(takeover(102).silent_too_long(at(104), Duration::from_secs(3)), at(107));
+    }
+
+    #[test]
+    fn after_a_long_downtime_workers_have_time_to_report() {
+        for downtime in [takeover(110), takeover(102).until(at(110)), Downtime::restart(at(110))] {
+            assert_eq!(downtime.put_off(at(100), at(97)), at(120));
+            assert_eq!(downtime.silent_too_long(at(99), Duration::from_secs(3)), at(120));
+            assert_eq!(downtime.locks_until(30_000), at(140).millis());
+        }
+    }
+
+    #[test]
+    fn a_move_soon_after_a_restart_takes_that_time_from_no_worker() {
+        let moved = Downtime::takeover(at(101), at(102), at(100));
+        assert_eq!(moved.put_off(at(50), at(47)), at(110));
+        assert_eq!(moved.put_off(at(104), at(101)), at(105), "it has begun after the restart");
+        assert_eq!(moved.locks_until(30_000), at(130).millis());
+        let known_before = Downtime::restart(at(100));
+        assert_eq!(known_before.or_later(Downtime::takeover(at(101), at(102), at(0))), moved);
+    }
+
+    #[test]
+    fn after_a_takeover_a_lock_lasts_until_its_worker_can_extend_it() {
+        let ends = [2000, 30_000].map(|lock_ms| takeover(102).locks_until(lock_ms));
+        assert_eq!(ends, [at(104).millis(), at(107).millis()]);
+    }
 }

@@ -5,11 +5,11 @@
 //! - `formats`: what is stored and sent, generated from schemas.
 //! - [`causes`]: limits chains of causes in all messages from outside.
 //! - `earlier_starts`: recognises starts that are repeated after the id was used again.
-//! - `downtime`: timeouts of attempts whose worker could not report.
+//! - [`downtime`]: timeouts of attempts whose worker could not report.
 
 pub mod causes;
 pub mod cron;
-pub(crate) mod downtime;
+pub mod downtime;
 pub(crate) mod earlier_starts;
 pub(crate) mod formats;
 pub mod ids;

@@ -78,6 +78,8 @@ pub(super) enum InboxEntry {
     WakeUp(WakeUp),
     /// Look at what is due.
     ClockJumped,
+    /// Send the messages again that have found no receiver.
+    ShardsMoved,
     /// Say whether the shard can write.
     Check(oneshot::Sender<Result<(), StoreError>>),
     /// Start no more workflow tasks, and say when workers have finished those that they have.

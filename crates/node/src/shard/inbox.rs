@@ -190,11 +190,15 @@ impl Shard {
 
     /// Folds a journal into a cell, offers its tasks and sends its messages.
     fn put(&mut self, loaded: Loaded) -> Result<(), FoldError> {
-        let (now, server_back, may_be_stale) = (self.now(), self.server_back, !self.may_write());
+        let (now, downtime, may_be_stale) = (self.now(), self.downtime, !self.may_write());
+        let site_taken_over = self.site_taken_over;
         let caught = std::panic::catch_unwind(|| {
             let mut cell = fold(loaded)?;
             cell.may_be_stale = may_be_stale;
-            cell.state.server_came_back(server_back);
+            cell.state.server_came_back(downtime);
+            if let Some(at) = site_taken_over {
+                cell.state.site_took_over(at.min(now));
+            }
             let effects = cell.state.ready(now);
             Ok::<_, FoldError>((cell, effects))
         });

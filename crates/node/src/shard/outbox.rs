@@ -20,6 +20,22 @@ impl Shard {
         }
     }
 
+    /// Ends the pause of all messages that have failed.
+    pub(super) fn resend_now(&mut self) {
+        if !self.is_at_work() {
+            return;
+        }
+        let now = self.now();
+        self.resend.iter_mut().for_each(|(at, ..)| *at = now);
+        let owners = self.cache.states().filter(|it| it.row_owner().is_some());
+        for run_id in Vec::from_iter(owners.map(|owner| owner.run_id())) {
+            let Some(cell) = self.cache.get_mut(run_id) else { continue };
+            let Some(owner) = cell.state.row_owner_mut() else { continue };
+            owner.resend_now(now);
+            self.rearm(run_id);
+        }
+    }
+
     /// Sends the first message that waits again, unless it has been answered meanwhile. The next ones of the same run go with it:
     /// in a later round, they could reach a receiver that has just refused the first.
     pub(super) fn send_first_again(&mut self) {

@@ -13,6 +13,7 @@ use engine::execution::{
 };
 use engine::jobs::request;
 use engine::owned_rows::{Advanced, Ticket};
+use engine::values::downtime::Downtime;
 use futures_util::FutureExt as _;
 use store::{FoundRows, StoreError, Write};
 use tokio::sync::oneshot;
@@ -56,7 +57,7 @@ impl Shard {
         let now = self.now();
         let submitted = self.cache.get_mut(run_id).and_then(|cell| {
             // Workers could not extend their locks while the store was away.
-            cell.state.server_came_back(self.store_back);
+            cell.state.server_came_back(Downtime::restart(self.store_back));
             Some((cell.state.submit(request, now)?, cell))
         });
         let Some((ticket, cell)) = submitted else {

@@ -17,6 +17,7 @@ use base::memory_budget::MemoryBudget;
 use base::turns::Turns;
 use engine::execution::Execution;
 use engine::execution::permits::Permits;
+use engine::values::downtime::Downtime;
 use engine::values::limits::Limits;
 use engine::values::time::Timestamp;
 use store::{ExecutionKey, Store, StoreError, StoreFuture};
@@ -62,7 +63,7 @@ const SET_BACK_MIN: Duration = Duration::from_secs(1);
 /// If the first deadline fires so late, the process was frozen, or the machine slept.
 const FROZEN_MIN: Duration = Duration::from_secs(5);
 /// How long the shard waits after the store has failed: the first time, and at most.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));
 
 /// What all shards are made of.
 #[derive(Clone)]
@@ -78,6 +79,8 @@ pub(super) struct Parts {
     pub(super) pinned: Arc<MemoryBudget>,
     pub(super) attempts: RunningAttempts,
     pub(super) counters: Arc<Counters>,
+    /// When this site last took over without a hand-over. Workers may remember states that were lost then.
+    pub(super) site_taken_over: Option<Timestamp>,
 }
 
 pub(super) struct Shard {
@@ -114,10 +117,11 @@ pub(super) struct Shard {
     pub(super) permits: HashMap<Uuid, Permits>,
     /// Runs whose steps or writes failed, or that cannot be read.
     pub(super) broken: HashMap<Uuid, Broken>,
-    /// When this shard began to serve, or went on after the process was frozen.
-    pub(super) server_back: Timestamp,
-    /// When it last opened an epoch.
+    /// The time before this shard began to serve, or in which the process was frozen.
+    pub(super) downtime: Downtime,
+    /// When it last opened an epoch after a failure of the store.
     pub(super) store_back: Timestamp,
+    pub(super) site_taken_over: Option<Timestamp>,
     /// The queue sets that have tasks or wait for rows, in the order of their turns.
     pub(super) busy_owners: VecDeque<Uuid>,
     /// This round has offered tasks that are not durable yet.
@@ -153,7 +157,12 @@ enum Phase {
 
 impl Shard {
     /// The shard drops `recovering` when it has offered every task that was ready.
-    pub(super) fn new(id: u32, parts: Parts, recovering: Option<mpsc::Sender<()>>) -> Self {
+    pub(super) fn new(
+        id: u32,
+        parts: Parts,
+        downtime: Downtime,
+        recovering: Option<mpsc::Sender<()>>,
+    ) -> Self {
         let seed = parts.seed.wrapping_add(u64::from(id).wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let opening = parts.store.open_epoch(id, None);
         Self {
@@ -178,8 +187,9 @@ impl Shard {
             offered_until: HashMap::default(),
             permits: HashMap::default(),
             broken: HashMap::default(),
-            server_back: parts.clock.now(),
+            downtime,
             store_back: Timestamp::MIN,
+            site_taken_over: parts.site_taken_over,
             busy_owners: VecDeque::new(),
             expects_claims: false,
             fired_at: Timestamp::MIN,
@@ -231,6 +241,7 @@ impl Shard {
                     }
                     InboxEntry::WakeUp(wake_up) => self.waking.push_back(wake_up),
                     InboxEntry::ClockJumped => {}
+                    InboxEntry::ShardsMoved => self.resend_now(),
                     // The caller may have disconnected.
                     InboxEntry::Check(answer) => drop(answer.send(self.condition())),
                     InboxEntry::Drain(drained) => {
@@ -532,7 +543,9 @@ impl Shard {
                     Poll::Pending => return happened,
                     Poll::Ready(Ok(epoch)) => self.opened(epoch),
                     Poll::Ready(Err(error)) => {
-                        tracing::warn!(shard = self.id, %error, "the store does not open an epoch");
+                        if self.backoff < BACKOFF.1 {
+                            tracing::warn!(shard = self.id, %error, "the store does not open an epoch");
+                        }
                         let store_ended = error == StoreError::Closed && !self.is_stopping();
                         assert!(!store_ended, "a shard cannot go on without its store");
                         let is_fenced = matches!(error, StoreError::Fenced { .. });
@@ -554,11 +567,16 @@ impl Shard {
     }
 
     fn opened(&mut self, epoch: u64) {
+        let now = self.now();
+        if self.pipeline.epoch() == 0 {
+            self.downtime = self.downtime.until(now);
+        }
+        if self.refused.take().is_some() {
+            self.store_back = now;
+        }
         self.pipeline.set_epoch(epoch);
         self.steps = Steps::new(self.seed ^ epoch, epoch);
         self.backoff = Duration::ZERO;
-        self.store_back = self.now();
-        self.refused = None;
         self.counters.recovered();
         self.phase = Phase::Open;
         // Only now does the store show for certain whether a failed commit got through.
@@ -634,9 +652,9 @@ impl Shard {
 
     /// Workers could not report while the process was frozen, just as while it was down.
     fn server_came_back(&mut self, now: Timestamp) {
-        self.server_back = now;
+        self.downtime = Downtime::restart(now);
         for state in self.cache.states_mut() {
-            state.server_came_back(now);
+            state.server_came_back(self.downtime);
         }
     }
 

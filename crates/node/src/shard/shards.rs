@@ -12,6 +12,7 @@ use base::memory_budget::MemoryBudget;
 use base::sync::{Mutex, lock};
 use bytes::Bytes;
 use engine::execution::{Execution, Input, Kind, StartReply};
+use engine::values::downtime::Downtime;
 use engine::values::limits::Limits;
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
@@ -126,6 +127,7 @@ impl Shards {
         let limits = Arc::new(options.limits);
         let (remote, messages) = mpsc::unbounded_channel();
         let (namespaces, peers) = (Arc::clone(&options.namespaces), options.peers);
+        let site = peers.as_ref().and_then(|peers| peers.membership.sites());
         let parts = Parts {
             store: Arc::clone(&store),
             outside: Outside {
@@ -153,6 +155,7 @@ impl Shards {
             pinned: MemoryBudget::new(options.cache_bytes_max.max(PINNED_MIN)),
             counters: Arc::clone(&counters),
             attempts: attempts.clone(),
+            site_taken_over: site.and_then(|report| report.site.taken_over_at).map(Timestamp),
         };
         let waker = options.vital.spawn("the task that wakes workflows", waker);
         let carrier = peers.clone().map(|peers| {
@@ -184,6 +187,11 @@ impl Shards {
 
     /// Opens those of the shards that are not open here, unless the node stops.
     pub fn open_shards(&self, ids: &[u32]) {
+        self.open_shards_after(ids, |_, now| Downtime::restart(now));
+    }
+
+    /// The same for a caller that knows the downtime of a shard, up to the present time.
+    pub fn open_shards_after(&self, ids: &[u32], downtime: impl Fn(u32, Timestamp) -> Downtime) {
         let shared = &self.shared;
         let mut opener = lock(&shared.opener);
         let Some(opener) = &mut *opener else { return };
@@ -193,12 +201,13 @@ impl Shards {
             shared.inboxes.set(id, Some(inbox));
             let (parts, before, recovering) =
                 (opener.parts.clone(), opener.tasks.remove(&id), recovering.clone());
+            let downtime = downtime(id, parts.clock.now());
             let shard = async move {
                 // It may still be finishing its commits.
                 if let Some(before) = before {
                     joined(before).await;
                 }
-                Shard::new(id, parts, recovering).run(messages).await;
+                Shard::new(id, parts, downtime, recovering).run(messages).await;
             };
             opener.tasks.insert(id, opener.vital.spawn_finite(format!("shard {id}"), shard));
         }
@@ -469,6 +478,11 @@ impl Shards {
             let _ = inbox.send(InboxEntry::ClockJumped);
         }
         self.shared.wake_ups.tell(Note::ClockJumped);
+    }
+
+    /// Shards of the cluster have moved, so a message that has found no receiver may find one now.
+    pub fn resend_now(&self) {
+        self.shared.inboxes.all().for_each(|(_, inbox)| drop(inbox.send(InboxEntry::ShardsMoved)));
     }
 
     /// Refuses new calls, finishes the commits, and ends the shards.

@@ -1,7 +1,7 @@
 //! What a node does because it is one of several (docs/operate/cluster.md). [`node::peers`] is how it reaches the others.
 //!
 //! - [`plan`]: decides whom to fence and which shards move. [`ownership`]: carries that out.
-//! - [`pings`]: finds out which peers answer.
+//! - [`pings`]: finds out which peers answer. [`sightings`]: when their shards last served.
 //! - [`trouble`]: sends clients to other nodes while this one cannot serve them.
 //! - [`serve`]: answers the requests of peers.
 //! - [`follow`]: applies what other nodes have changed in the registry.
@@ -13,6 +13,7 @@ mod ownership;
 mod pings;
 mod plan;
 mod serve;
+mod sightings;
 mod trouble;
 
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use store::Membership;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
+use self::sightings::Sightings;
 use crate::alerts::AlertLeader;
 
 /// How long a node that stops tries to hand its shards over, after its calls to apps have ended. Others take the rest when it has left.
@@ -57,8 +59,8 @@ impl Cluster {
         peers: Arc<Peers>,
         leader: AlertLeader,
     ) -> Self {
-        let vital = &frontend.node.vital;
-        let serving = peers.transport.serve(serve::handler(frontend, &peers, &leader));
+        let (vital, sightings) = (&frontend.node.vital, Arc::new(Sightings::new()));
+        let serving = peers.transport.serve(serve::handler(frontend, &peers, &sightings, &leader));
         let mut cluster = Self {
             tasks: vec![vital.spawn("the task that serves other nodes", serving)],
             peers,
@@ -69,17 +71,21 @@ impl Cluster {
         frontend.node.record_event(ClusterEventKind::Join, None, 0);
         let (node, following) =
             (Arc::clone(&frontend.node), (Arc::clone(frontend), Arc::clone(peers)));
-        let (for_pings, for_shards) = (Arc::clone(peers), Arc::clone(peers));
+        let (for_pings, for_shards) = ((Arc::clone(peers), Arc::clone(&sightings)), Arc::clone(peers));
+        let for_moves = (Arc::clone(&node), Arc::clone(peers));
         let (for_quotas, for_trouble) = (Arc::clone(&node), Arc::clone(peers));
         cluster.tasks.extend([
             restarting("share the usage of quotas", move || {
                 let node = Arc::clone(&for_quotas);
                 async move { node.quotas.exchange_usage().await }
             }),
-            restarting("ping other nodes", move || pings::run(Arc::clone(&for_pings))),
+            restarting("ping other nodes", move || pings::run(for_pings.0.clone(), for_pings.1.clone())),
+            restarting("send messages to shards that have moved", move || {
+                ownership::resend_after_moves(for_moves.0.clone(), for_moves.1.clone())
+            }),
             restarting("watch for trouble", move || trouble::watch(Arc::clone(&for_trouble))),
             restarting("take and hand over shards", move || {
-                ownership::run(Arc::clone(&node), Arc::clone(&for_shards))
+                ownership::run(Arc::clone(&node), Arc::clone(&for_shards), Arc::clone(&sightings))
             }),
             restarting("follow the registry", move || {
                 follow::run(following.0.clone(), following.1.clone())

@@ -9,12 +9,14 @@ use node::Node;
 use node::peers::{Link, Peers};
 use node::shard::SHARD_COUNT;
 use proto::steadfast::api::v1::ClusterEventKind;
+use store::site::Phase;
 use store::{Member, StoreError};
 use tokio::time::{Instant, sleep, sleep_until};
 use uuid::Uuid;
 
 use super::plan;
 use super::plan::Move;
+use super::sightings::Sightings;
 
 /// How many shards move at a time, unless the node leaves. Their callers wait meanwhile.
 const MOVES_MAX: usize = 8;
@@ -26,10 +28,12 @@ const ORPHAN_MAX_IF_CUT_OFF: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(100);
 /// The log reports a member that survives so many fences. One slow commit explains a few.
 const FAILED_FENCES_MAX: u32 = 20;
+/// How long a new owner needs to hear of its shards, and to open them.
+const OPEN_TIME: Duration = Duration::from_millis(100);
 
-pub(super) async fn run(node: Arc<Node>, peers: Arc<Peers>) {
+pub(super) async fn run(node: Arc<Node>, peers: Arc<Peers>, sightings: Arc<Sightings>) {
     let mut changes = peers.changes();
-    let mut task = Ownership { node, peers, orphans_since: None, failed_fences: 0 };
+    let mut task = Ownership { node, peers, sightings, orphans_since: None, failed_fences: 0 };
     while !task.node.shards.is_stopping() {
         match task.step().await {
             Ok(None) => {}
@@ -45,12 +49,30 @@ pub(super) async fn run(node: Arc<Node>, peers: Arc<Peers>) {
     }
 }
 
+/// Messages that have failed while a shard had no owner need not wait for their next turn.
+pub(super) async fn resend_after_moves(node: Arc<Node>, peers: Arc<Peers>) {
+    let (mut changes, mut before) = (peers.changes(), peers.view());
+    loop {
+        changes.next().await;
+        let view = peers.view();
+        if view.owners != before.owners {
+            sleep(OPEN_TIME).await;
+            node.shards.resend_now();
+        }
+        before = view;
+    }
+}
+
 /// Whether this node has shards that another one should have.
 pub(super) fn has_shards_to_give(peers: &Peers) -> bool {
     moves(peers).iter().any(|planned| planned.from == Some(peers.id))
 }
 
 fn moves(peers: &Peers) -> Vec<Move> {
+    // When the site hands its work over, all nodes leave.
+    if peers.membership.sites().is_some_and(|it| it.site.phase != Phase::Working) {
+        return Vec::new();
+    }
     let mut links = peers.links();
     if peers.is_cut_off() {
         return plan::retreat(&peers.view(), links, peers.id);
@@ -62,6 +84,7 @@ fn moves(peers: &Peers) -> Vec<Move> {
 struct Ownership {
     node: Arc<Node>,
     peers: Arc<Peers>,
+    sightings: Arc<Sightings>,
     /// Since when there are shards without an owner.
     orphans_since: Option<Instant>,
     /// How often in a row a member has stayed, although this node has fenced it.
@@ -77,7 +100,8 @@ impl Ownership {
                 .filter(|shard| view.owner(*shard).map(|it| it.id) == owner)
                 .collect::<Vec<_>>()
         };
-        self.node.shards.open_shards(&of(Some(me)));
+        let downtime = |shard, now| self.sightings.downtime(shard, now);
+        self.node.shards.open_shards_after(&of(Some(me)), downtime);
         let is_cut_off = plan::is_cut_off(&view, &self.peers.links(), me);
         match (self.peers.set_cut_off(is_cut_off), is_cut_off) {
             (true, true) => tracing::warn!(
@@ -182,8 +206,9 @@ impl Ownership {
             by_taker.entry(planned.to).or_default().push(planned.shard);
         }
         // All shards drain before any closes, so they still serve while one of them waits for a slow worker.
-        join_all(by_taker.values().flatten().map(|shard| self.node.shards.drain_shard(*shard)))
-            .await;
+        // The results of most workers cannot reach a node that is cut off.
+        let to_drain = moves.iter().filter(|_| !self.peers.is_cut_off());
+        join_all(to_drain.map(|planned| self.node.shards.drain_shard(planned.shard))).await;
         join_all(by_taker.values().flatten().map(|shard| self.node.shards.close_shard(*shard)))
             .await;
         for (to, shards) in by_taker {

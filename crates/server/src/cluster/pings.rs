@@ -2,32 +2,42 @@
 //! to notice that a node has died.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use node::peers::{Break, Peers, TransportError};
-use tokio::time::{Instant, sleep_until, timeout};
+use store::{Member, StoreFuture};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use uuid::Uuid;
+
+use super::sightings::Sightings;
 
 const PING_EVERY: Duration = Duration::from_millis(500);
 /// A peer that takes longer counts as silent. That alone has no effect on its shards.
 const PING_TIME: Duration = Duration::from_secs(1);
+/// An answer that is at most so late still shows that the link works, and that a node is only busy.
+const LATE_MAX: Duration = Duration::from_secs(4);
 /// A silent peer is usually replaced before the log reports it.
 const WARN_AFTER: Duration = Duration::from_secs(8);
-/// A link is broken if pings fail for so long. The lease of a peer that has died ends earlier.
-const BROKEN_AFTER: Duration = Duration::from_secs(5);
+/// A link is broken if pings fail for so long.
+const BROKEN_AFTER: Duration = Duration::from_secs(2);
 /// See [`Break::lasts`].
-const LASTS_AFTER: Duration = Duration::from_secs(10);
+const LASTS_AFTER: Duration = Duration::from_secs(4);
+/// A link that has never worked gets so much more time. A node commits for a while before it serves its peers.
+const START_TIME: Duration = Duration::from_secs(3);
+/// When pings have failed for so long, the shards have moved, and the node reads the view no more often than usual.
+const SETTLED_AFTER: Duration = Duration::from_secs(12);
 
-pub(super) async fn run(peers: Arc<Peers>) {
+pub(super) async fn run(peers: Arc<Peers>, sightings: Arc<Sightings>) {
     let (mut known, mut pings, mut changes) =
         (BTreeSet::new(), FuturesUnordered::new(), peers.changes());
     loop {
         peers.note_departures();
         let new = peers.others().into_iter().filter(|peer| known.insert(peer.id));
-        pings.extend(new.map(|peer| ping(&peers, peer.id)));
+        pings.extend(new.map(|peer| watch(&peers, &sightings, peer.id)));
         tokio::select! {
             biased;
             Some(gone) = pings.next() => drop(known.remove(&gone)),
@@ -37,45 +47,62 @@ pub(super) async fn run(peers: Arc<Peers>) {
 }
 
 /// Pings a peer as long as it is a member. Returns its id.
-async fn ping(peers: &Peers, id: Uuid) -> Uuid {
-    let (mut answered, mut has_warned) = (Instant::now(), false);
-    let (mut outage, mut before) = (Outage::default(), (Instant::now(), false));
-    while let Some(peer) = peers.view().member(id) {
-        let (began, holds_lease) = (Instant::now(), peers.membership.holds_lease());
-        let (last_began, held_lease) = std::mem::replace(&mut before, (began, holds_lease));
-        let was_silent = peers.is_silent(id);
-        outage.add(Round {
-            // The time in which this node was frozen does not count.
-            time: PING_TIME.min(began - last_began),
-            has_answered: !was_silent,
-            has_pinged: peers.take_ping(id),
-            commits: peer.commits,
-            holds_lease: began < peer.promise_end,
-            is_view_old: !(held_lease && holds_lease),
-        });
-        // A member without a contact is a tool, which pings nobody.
-        if !peer.contact.is_empty() {
-            peers.set_break(id, outage.broken);
-        }
-        let status = timeout(PING_TIME, peers.ask(peer, &peers.status())).await;
-        let status =
-            status.unwrap_or_else(|_| Err(TransportError::Broken("it does not answer".to_owned())));
-        peers.heard(id, status.as_ref().ok().copied());
-        match status {
-            Ok(_) => (answered, has_warned) = (began, false),
-            // It may have left, or this node may have been fenced.
-            Err(_) if !was_silent => drop(peers.membership.heartbeat()),
-            Err(error) if began - answered > WARN_AFTER && holds_lease && !has_warned => {
-                has_warned = true;
-                let node = &peer.name;
-                tracing::warn!(node, %error, "a node cannot be reached; check its --cluster-address and the firewall");
-            }
-            Err(_) => {}
+async fn watch(peers: &Peers, sightings: &Sightings, id: Uuid) -> Uuid {
+    let (mut outage, mut under_way) = (Outage::default(), FuturesUnordered::new());
+    let (mut look, mut has_warned) = (None::<StoreFuture<()>>, false);
+    while let Some(peer) = peers.view().member(id).cloned() {
+        let (began, mut has_answered, mut failure) = (Instant::now(), false, None);
+        under_way.push(ping(peers, sightings, peer));
+        while let Ok(Some(result)) = timeout_at(began + PING_EVERY, under_way.next()).await {
+            has_answered |= result.is_ok();
+            failure = result.err();
         }
         sleep_until(began + PING_EVERY).await;
+        let looked = look.as_mut().and_then(|look| look.now_or_never());
+        look.take_if(|_| looked.is_some() || has_answered);
+        let view = peers.view();
+        // A member without a contact is a tool, which pings nobody.
+        let Some(peer) = view.member(id).filter(|peer| !peer.contact.is_empty()) else { continue };
+        outage.add(Round {
+            // The time in which this node was frozen does not count.
+            time: PING_TIME.min(began.elapsed()),
+            has_answered,
+            has_pinged: peers.take_ping(id),
+            commits: peer.commits,
+            holds_lease: peer.holds_lease(),
+            has_looked: matches!(looked, Some(Ok(()))),
+        });
+        peers.set_break(id, outage.broken);
+        if outage.needs_look() {
+            look.get_or_insert_with(|| peers.membership.heartbeat());
+        }
+        has_warned &= !has_answered;
+        let is_news = !has_warned && outage.without_answer > WARN_AFTER;
+        if let Some(error) = failure.filter(|_| is_news && peers.membership.holds_lease()) {
+            has_warned = true;
+            let node = &peer.name;
+            tracing::warn!(node, %error, "a node cannot be reached; check its --cluster-address and the firewall");
+        }
     }
     peers.take_ping(id);
     id
+}
+
+/// Sends one ping, and notes whether the answer is in time.
+async fn ping(peers: &Peers, sightings: &Sightings, peer: Member) -> Result<(), TransportError> {
+    let own = peers.status();
+    let mut asked = pin!(peers.ask(&peer, &own));
+    let answer = timeout(PING_TIME, &mut asked).await;
+    let status = if let Ok(Ok(status)) = &answer { Some(*status) } else { None };
+    match status {
+        Some(status) => sightings.note(&peers.view(), peer.id, status),
+        // It may have left, or this node may have been fenced.
+        None if !peers.is_silent(peer.id) => drop(peers.membership.heartbeat()),
+        None => {}
+    }
+    peers.heard(peer.id, status);
+    let answer = if answer.is_ok() { answer } else { timeout(LATE_MAX, asked).await };
+    answer.map_err(|_| TransportError::Broken("it does not answer".to_owned()))?.map(drop)
 }
 
 /// What a node has seen of a peer between two of its pings.
@@ -86,8 +113,8 @@ struct Round {
     has_pinged: bool,
     commits: u64,
     holds_lease: bool,
-    /// This node has been without its database.
-    is_view_old: bool,
+    /// The view is of a heartbeat that [`Outage::needs_look`] has asked for.
+    has_looked: bool,
 }
 
 /// Tells a broken link from a peer that has died.
@@ -95,28 +122,41 @@ struct Round {
 struct Outage {
     without_answer: Duration,
     without_ping: Duration,
-    /// The peer's commits when the outage began.
-    commits: u64,
+    has_worked: bool,
+    /// The peer's commits in the first view since it has stopped answering.
+    commits: Option<u64>,
     broken: Break,
 }
 
 impl Outage {
     fn add(&mut self, round: Round) {
         let go_on = |time, is_over| if is_over { Duration::ZERO } else { time + round.time };
+        // A peer that was frozen may answer a moment before it pings.
+        let is_back = round.has_answered && self.without_answer >= PING_TIME;
+        let is_excused = is_back && self.broken == Break::default();
         self.without_answer = go_on(self.without_answer, round.has_answered);
-        self.without_ping = go_on(self.without_ping, round.has_pinged);
-        // After the database was away, even a dead peer has a lease, and commits that this node had not seen.
-        if round.has_answered || round.is_view_old {
-            self.commits = round.commits;
-        }
-        let works = round.has_answered || round.holds_lease && round.commits != self.commits;
+        self.without_ping = go_on(self.without_ping, round.has_pinged || is_excused);
+        self.has_worked |= round.has_answered && round.has_pinged;
+        let first = self.commits.or(round.has_looked.then_some(round.commits));
+        self.commits = first.filter(|_| !round.has_answered);
+        // One commit may have been on its way when the peer died.
+        let commits = self.commits.is_some_and(|first| round.commits > first + 1);
+        let works = round.has_answered || round.holds_lease && commits;
         if works || self.broken != Break::default() {
+            let more = if self.has_worked { Duration::ZERO } else { START_TIME };
             self.broken = Break {
-                to_peer: self.without_answer >= BROKEN_AFTER,
-                from_peer: self.without_ping >= BROKEN_AFTER,
-                lasts: self.without_answer.max(self.without_ping) >= LASTS_AFTER,
+                to_peer: self.without_answer >= BROKEN_AFTER + more,
+                from_peer: self.without_ping >= BROKEN_AFTER + more,
+                lasts: self.without_answer.max(self.without_ping) >= LASTS_AFTER + more,
             };
         }
+    }
+
+    /// Whether this node should send a heartbeat. Only the database then shows each of the two that the other one works, and
+    /// which shards it has given away. A single round may have no ping, because the rounds of two nodes are not in step.
+    fn needs_look(&self) -> bool {
+        (!self.without_answer.is_zero() || self.without_ping >= PING_TIME)
+            && self.without_answer.max(self.without_ping) < SETTLED_AFTER
     }
 }
 
@@ -125,40 +165,66 @@ mod tests {
     use super::*;
 
     const WELL: Round = Round {
-        time: Duration::from_secs(1),
+        time: PING_EVERY,
         has_answered: true,
         has_pinged: true,
         commits: 1,
         holds_lease: true,
-        is_view_old: false,
+        has_looked: false,
     };
-    const GONE: Round = Round { has_answered: false, has_pinged: false, ..WELL };
+    const GONE: Round = Round { has_answered: false, has_pinged: false, has_looked: true, ..WELL };
+    const COMMITS: Round = Round { commits: 3, ..GONE };
 
     /// After so many rounds of each kind: whether the link is broken to the peer, from it, and for long.
     fn after(rounds: &[(usize, Round)]) -> [bool; 3] {
         let mut outage = Outage::default();
-        outage.add(WELL);
         rounds.iter().for_each(|(count, round)| (0..*count).for_each(|_| outage.add(*round)));
         [outage.broken.to_peer, outage.broken.from_peer, outage.broken.lasts]
     }
 
+    fn after_cut(rounds: &[(usize, Round)]) -> [bool; 3] {
+        after(&[&[(1, WELL), (1, GONE)], rounds].concat())
+    }
+
     #[test]
     fn a_link_breaks_in_each_direction_and_heals() {
-        let commits = Round { commits: 2, ..GONE };
-        assert_eq!(after(&[(4, commits)]), [false; 3]);
-        assert_eq!(after(&[(5, commits)]), [true, true, false]);
-        assert_eq!(after(&[(5, Round { has_pinged: true, ..commits })]), [true, false, false]);
-        assert_eq!(after(&[(10, Round { has_pinged: false, ..WELL })]), [false, true, true]);
-        // An idle node sees the peer's next lease only with its own next heartbeat.
-        assert_eq!(after(&[(9, commits), (1, Round { holds_lease: false, ..commits })]), [true; 3]);
-        assert_eq!(after(&[(10, commits), (1, WELL)]), [false; 3]);
+        assert_eq!(after_cut(&[(2, COMMITS)]), [false; 3]);
+        assert_eq!(after_cut(&[(3, COMMITS)]), [true, true, false]);
+        assert_eq!(after_cut(&[(3, Round { has_pinged: true, ..COMMITS })]), [true, false, false]);
+        assert_eq!(after_cut(&[(7, Round { has_pinged: false, ..WELL })]), [false, true, true]);
+        // The node sees the peer's next lease only with its own next heartbeat.
+        assert_eq!(after_cut(&[(6, COMMITS), (1, Round { holds_lease: false, ..COMMITS })]), [true; 3]);
+        assert_eq!(after_cut(&[(10, COMMITS), (1, WELL)]), [false; 3]);
     }
 
     #[test]
     fn a_peer_that_has_died_is_no_broken_link() {
-        let last = Round { commits: 2, ..GONE };
-        assert_eq!(after(&[(4, last), (9, Round { holds_lease: false, ..last })]), [false; 3]);
-        // It has died together with the database.
-        assert_eq!(after(&[(9, Round { is_view_old: true, ..last }), (9, last)]), [false; 3]);
+        assert_eq!(after_cut(&[(20, Round { commits: 2, ..GONE })]), [false; 3]);
+        // It has committed since this node's last view, and died together with the database.
+        let unseen = Round { has_looked: false, ..GONE };
+        assert_eq!(after(&[(1, WELL), (9, unseen), (9, COMMITS)]), [false; 3]);
+    }
+
+    #[test]
+    fn a_peer_that_was_frozen_is_no_broken_link() {
+        assert_eq!(after_cut(&[(9, GONE), (1, Round { has_pinged: false, ..WELL })]), [false; 3]);
+    }
+
+    #[test]
+    fn a_peer_that_starts_gets_more_time() {
+        assert_eq!(after(&[(1, GONE), (8, COMMITS)]), [false; 3]);
+        assert_eq!(after(&[(1, GONE), (9, COMMITS)]), [true, true, false]);
+    }
+
+    #[test]
+    fn a_node_sends_more_heartbeats_only_while_shards_may_move() {
+        let mut outage = Outage::default();
+        let mut needs_look_after = |count, round| {
+            (0..count).for_each(|_| outage.add(round));
+            outage.needs_look()
+        };
+        assert!(!needs_look_after(1, Round { has_pinged: false, ..WELL }));
+        assert!(needs_look_after(1, GONE));
+        assert!(!needs_look_after(30, GONE));
     }
 }

@@ -10,22 +10,24 @@ use node::peers::{Kind, Look, PeerHandler, Peers, Received, Status, refusal};
 use tokio::time::Instant;
 
 use super::follow;
+use super::sightings::Sightings;
 use crate::alerts::{AlertLeader, AskReport, AskWritten, Written};
 
 pub(super) fn handler(
     frontend: &Arc<Frontend>,
     peers: &Arc<Peers>,
+    sightings: &Arc<Sightings>,
     leader: &AlertLeader,
 ) -> PeerHandler {
-    let leader = leader.clone();
+    let (sightings, leader) = (Arc::clone(sightings), leader.clone());
     let (frontend, peers) = (Arc::downgrade(frontend), Arc::downgrade(peers));
     Arc::new(move |request| {
         let server = frontend.upgrade().zip(peers.upgrade());
-        let leader = leader.clone();
+        let (sightings, leader) = (Arc::clone(&sightings), leader.clone());
         Box::pin(async move {
             match (server, Received::read(request)) {
                 (Some((frontend, peers)), Some(request)) => {
-                    answer(&frontend, &peers, &leader, request).await
+                    answer(&frontend, &peers, &sightings, &leader, request).await
                 }
                 (None, _) => refusal("the node has stopped"),
                 (_, None) => refusal("the node is too old for this request"),
@@ -37,6 +39,7 @@ pub(super) fn handler(
 async fn answer(
     frontend: &Arc<Frontend>,
     peers: &Peers,
+    sightings: &Sightings,
     leader: &AlertLeader,
     request: Received,
 ) -> Bytes {
@@ -45,6 +48,8 @@ async fn answer(
         Kind::Ping => {
             let answer = async |status: Status| {
                 peers.pinged_by(from);
+                // A peer may hand shards over before this node has sent its own first ping.
+                sightings.note(&peers.view(), from, status);
                 // The ping does not show that this node reaches the peer. But a peer that leaves must get no more shards.
                 if status.is_leaving {
                     peers.heard(from, Some(status));

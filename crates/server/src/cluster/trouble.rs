@@ -9,26 +9,32 @@ use std::time::Duration;
 use node::peers::Peers;
 use tokio::time::{Instant, sleep};
 
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_EVERY: Duration = Duration::from_millis(250);
 /// So many checks in a row must fail. A short restart of the database is no reason to move clients.
-const CHECKS: u32 = 3;
+const CHECKS: u32 = 12;
+/// The same if the node is isolated. One that has only been without CPU looks like that for a moment.
+const CHECKS_IF_ISOLATED: u32 = 6;
 
 pub(super) async fn watch(peers: Arc<Peers>) {
-    let (mut failed, mut late) = (0, None);
+    let (mut failed, mut sent_at, mut late) = (0, 0, None);
     loop {
         sleep(CHECK_EVERY).await;
         let is_late = !peers.membership.holds_lease();
-        failed = if is_late || peers.reaches_few_shards() { failed + 1 } else { 0 };
-        if failed == CHECKS {
-            // Those that come back to this node are sent away again.
-            failed = 0;
+        let is_far = peers.reaches_few_shards();
+        (failed, sent_at) = if is_late || is_far { (failed + 1, sent_at) } else { (0, 0) };
+        // Those that come back to this node are sent away again.
+        let waited = failed - sent_at;
+        let is_due = waited >= CHECKS || waited >= CHECKS_IF_ISOLATED && peers.is_isolated();
+        // The pings have already failed for seconds.
+        if is_due || is_far && sent_at == 0 {
+            sent_at = failed;
             peers.send_clients_away();
-            if is_late && late.is_none() {
-                late = Some(Instant::now() - CHECKS * CHECK_EVERY);
-                tracing::warn!(
-                    "commits hang; the database is away, or waits for a lock or a standby (steadfast runbook failing-node)"
-                );
-            }
+        }
+        if is_late && failed >= CHECKS && late.is_none() {
+            late = Some(Instant::now() - CHECKS * CHECK_EVERY);
+            tracing::warn!(
+                "commits hang; the database is away, or waits for a lock or a standby (steadfast runbook failing-node)"
+            );
         }
         if let Some(since) = late.take_if(|_| !is_late) {
             tracing::warn!("commits end again, after about {} s", since.elapsed().as_secs());

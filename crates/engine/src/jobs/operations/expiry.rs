@@ -44,7 +44,7 @@ impl Transaction<'_> {
             return Ok(());
         };
         if keys::sessions().range().contains(&key) {
-            at = at.max(self.time.server_back + SESSIONS_STAY_MS);
+            at = at.max(self.time.downtime.back().millis() + SESSIONS_STAY_MS);
         }
         if at > self.time.now {
             return self.expire(&key, at);

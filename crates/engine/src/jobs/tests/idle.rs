@@ -1,8 +1,9 @@
 //! Workers that may be blocked or gone while they wait.
 
+use proto::steadfast::jobs::v1::{Batch, Operation};
 use serde_json::json;
 
-use super::world::World;
+use super::world::{World, operation};
 use crate::owned_rows::Ticket;
 
 fn wait(world: &mut World, token: &str) -> Ticket {
@@ -87,4 +88,23 @@ fn a_worker_that_closes_gives_back_only_what_its_open_take_has_got() {
     let jobs = &world.call(r#"q get {"ids": ["1", "2"]}"#)["jobs"];
     assert_eq!([&jobs[0]["state"], &jobs[1]["state"]], ["active", "waiting"]);
     assert_eq!(jobs[1]["attemptsStarted"], 0);
+}
+
+#[test]
+fn the_first_attempt_of_a_take_gets_no_job_once_its_repeat_has_come() {
+    for attempts in [[false, true], [true, false]] {
+        let mut world = World::new();
+        let tickets = attempts.map(|is_repeat| {
+            let take = operation(r#"q take {"token": "t", "waitMs": 60000}"#);
+            let operations = vec![Operation { number: 7, is_repeat, ..take }];
+            let ticket = world.submit(Batch { operations, session: "s".into(), ..Batch::default() });
+            world.settle();
+            ticket
+        });
+        world.call("q add");
+        world.call("q add");
+        let jobs = tickets.map(|it| world.answer(it).unwrap()[0]["jobs"].as_array().unwrap().len());
+        assert_eq!(jobs, attempts.map(usize::from));
+        assert_eq!(world.call("q describe")["counts"]["active"], 1);
+    }
 }

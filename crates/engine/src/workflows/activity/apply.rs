@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::record::{AttemptEnded, Change, ChangeKind, Closed, Created, OptionsUpdated, Reset};
 use super::state::{Callback, Core, PendingReset, Phase, State, Status};
 use crate::machine::{CallbackAttempted, ExecutionState, Journaled};
+use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 
 impl Journaled for State {
@@ -152,7 +153,7 @@ impl State {
             namespace_id: Uuid::from_slice(&core.namespace_id).unwrap_or_default(),
             core,
             offered: false,
-            server_back: Timestamp::MIN,
+            downtime: Downtime::NONE,
             calling: BTreeSet::new(),
         }
     }

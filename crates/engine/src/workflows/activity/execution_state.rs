@@ -6,6 +6,7 @@ use super::state::{Callback, State, Status};
 use super::{index_row, outbox, step};
 use crate::Namespace;
 use crate::machine::{Effect, Envelope, ExecutionState, Identity, IndexRow, Kind, STATE_BYTES};
+use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 
 impl ExecutionState for State {
@@ -71,8 +72,8 @@ impl ExecutionState for State {
         outbox::message(self, seq)
     }
 
-    fn server_came_back(&mut self, at: Timestamp) {
-        self.server_back = at;
+    fn server_came_back(&mut self, downtime: Downtime) {
+        self.downtime = downtime;
     }
 
     fn row(&self, namespace: &Namespace) -> IndexRow {

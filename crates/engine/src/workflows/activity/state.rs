@@ -10,7 +10,7 @@ use proto::temporal::api::enums::v1::{ActivityExecutionStatus, PendingActivitySt
 use proto::temporal::api::workflowservice::v1::StartActivityExecutionRequest;
 use uuid::Uuid;
 
-use crate::values::downtime::{put_off, silent_too_long};
+use crate::values::downtime::Downtime;
 pub(crate) use crate::values::formats::activity::{Callback, Core, PendingReset};
 pub(super) use crate::values::formats::activity::{Phase, Status};
 use crate::values::time::{Timestamp, duration};
@@ -24,8 +24,8 @@ pub struct State {
     pub(crate) core: Core,
     /// Whether matching has an offer of the scheduled attempt. In memory only.
     pub offered: bool,
-    /// When the server was started again, if the activity was loaded after that. In memory only.
-    pub(crate) server_back: Timestamp,
+    /// The downtime after which the activity was loaded. In memory only.
+    pub(crate) downtime: Downtime,
     /// The callbacks to external addresses that are on their way. In memory only.
     pub(crate) calling: BTreeSet<u64>,
 }
@@ -162,7 +162,7 @@ impl State {
             return Some(expires);
         }
         let started = Timestamp(self.core.started_time);
-        Some(put_off(expires, started, self.server_back))
+        Some(self.downtime.put_off(expires, started))
     }
 
     /// When the scheduled attempt times out without a worker.
@@ -175,14 +175,14 @@ impl State {
     pub(crate) fn start_to_close_at(&self) -> Option<Timestamp> {
         let timeout = self.span(|s| s.start_to_close_timeout, |o| o.start_to_close_timeout);
         let started = Timestamp(self.core.started_time);
-        Some(put_off(deadline(started, timeout)?, started, self.server_back))
+        Some(self.downtime.put_off(deadline(started, timeout)?, started))
     }
 
     /// When the current attempt times out without a heartbeat.
     pub(crate) fn heartbeat_at(&self) -> Option<Timestamp> {
         let timeout = self.span(|s| s.heartbeat_timeout, |o| o.heartbeat_timeout);
         let heard = self.core.started_time.max(self.core.heartbeat_time);
-        (!timeout.is_zero()).then(|| silent_too_long(Timestamp(heard), timeout, self.server_back))
+        (!timeout.is_zero()).then(|| self.downtime.silent_too_long(Timestamp(heard), timeout))
     }
 
     pub(super) fn callback(&self, index: u64) -> Option<&Callback> {

@@ -6,6 +6,7 @@ use super::outbox;
 use super::state::State;
 use crate::Namespace;
 use crate::machine::{Effect, Envelope, ExecutionState, Identity, IndexRow, Kind};
+use crate::values::downtime::Downtime;
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
 
@@ -53,8 +54,8 @@ impl ExecutionState for State {
         outbox::message(self, seq, self.outbox.get(&seq)?)
     }
 
-    fn server_came_back(&mut self, at: Timestamp) {
-        super::server_came_back(self, at);
+    fn server_came_back(&mut self, downtime: Downtime) {
+        super::server_came_back(self, downtime);
     }
 
     fn row(&self, namespace: &Namespace) -> IndexRow {

@@ -6,16 +6,18 @@ use super::state::{State, TaskFailures};
 use super::step::activity_offer;
 use super::{outbox, worker_commands};
 use crate::machine::{Effect, Priority, WorkflowTaskOffer};
+use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 
 /// Notes when the server came back. Workers that had activities before could not report while it was down.
-pub fn server_came_back(state: &mut State, at: Timestamp) {
-    let at = state.own_time(at);
+pub fn server_came_back(state: &mut State, downtime: Downtime) {
+    let downtime = downtime.ahead_by(state.ahead());
+    let at = downtime.back();
     let before = |activity: &Activity| activity.started.as_ref().is_some_and(|s| s.time < at);
     let with_workers = state.activities.iter().filter(|(_, a)| before(a));
     let ids: Vec<_> = with_workers.map(|(id, _)| *id).collect();
     for id in ids {
-        let change = |activity: &mut Activity| activity.server_back = at;
+        let change = |activity: &mut Activity| activity.downtime = downtime;
         state.activities.update(&id, change);
     }
     state.activities.keep();

@@ -9,6 +9,7 @@ use proto::temporal::api::history::v1::{
 use uuid::Uuid;
 
 use crate::routing::matching::WorkerId;
+use crate::values::downtime::Downtime;
 use crate::values::formats::workflow::outbox_message::Kind as OutboxKind;
 use crate::values::formats::workflow::{
     ActivityEntry, ChildEntry, OutboxMessage, PauseFields, StartedChildFields, StartedFields,
@@ -151,7 +152,7 @@ impl ActivityEntry {
             stamp: self.stamp,
             original_options: self.original_options.map(Arc::new),
             offered: false,
-            server_back: Timestamp::MIN,
+            downtime: Downtime::NONE,
         };
         Some((self.scheduled_event_id, activity))
     }

@@ -10,7 +10,7 @@ use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::ActivityTaskScheduledEventAttributes;
 
 use crate::machine::STUCK_AFTER;
-use crate::values::downtime::{put_off, silent_too_long};
+use crate::values::downtime::Downtime;
 use crate::values::ids::EventId;
 use crate::values::time::{Timestamp, duration};
 
@@ -54,8 +54,8 @@ pub struct Activity {
     pub original_options: Option<Arc<ActivityOptions>>,
     /// A ready attempt was offered to matching. In memory only.
     pub offered: bool,
-    /// When the server came back, if this activity was loaded after a restart. In memory only.
-    pub server_back: Timestamp,
+    /// The downtime after which this activity was loaded. In memory only.
+    pub downtime: Downtime,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -195,14 +195,14 @@ impl Activity {
         let Some(started) = &self.started else {
             return Some(expires);
         };
-        Some(put_off(expires, started.time, self.server_back))
+        Some(self.downtime.put_off(expires, started.time))
     }
 
     /// When the current attempt has run too long.
     pub(crate) fn start_to_close_at(&self) -> Option<Timestamp> {
         let started = self.started.as_ref()?.time;
         let end = deadline(started, self.timeouts.start_to_close)?;
-        Some(put_off(end, started, self.server_back))
+        Some(self.downtime.put_off(end, started))
     }
 
     /// When the current attempt has been silent too long, from its start or its last heartbeat, whichever is later.
@@ -210,7 +210,7 @@ impl Activity {
         let started = self.started.as_ref()?.time;
         let heard = started.max(self.heartbeat_time.unwrap_or(started));
         let timeout = self.timeouts.heartbeat;
-        (!timeout.is_zero()).then(|| silent_too_long(heard, timeout, self.server_back))
+        (!timeout.is_zero()).then(|| self.downtime.silent_too_long(heard, timeout))
     }
 }
 

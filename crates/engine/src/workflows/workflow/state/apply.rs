@@ -27,6 +27,7 @@ use super::timer::UserTimer;
 use super::workflow_task::PendingWorkflowTask;
 use super::{FirstTask, Problem, RequestIdSeen, ScheduledActivity, State};
 use crate::routing::matching::WorkerId;
+use crate::values::downtime::Downtime;
 use crate::values::time::{Timestamp, duration};
 
 /// How many reset points are kept. The oldest are dropped first (docs/reference/behaviour.md#counts).
@@ -66,6 +67,9 @@ impl State {
                 let before = self.core.workflow_task_problem.as_ref();
                 let problem = Problem::failed(a, event_time(event), before);
                 self.core.workflow_task_problem = Some(problem);
+                if a.cause == Cause::FailoverCloseCommand as i32 {
+                    self.core.failover_time = event_time(event);
+                }
                 self.workflow_task_failed(true);
             }
             A::WorkflowTaskTimedOutEventAttributes(a) => {
@@ -292,7 +296,7 @@ impl State {
             stamp: 0,
             original_options: None,
             offered: false,
-            server_back: Timestamp::MIN,
+            downtime: Downtime::NONE,
         };
         self.activities.insert(event.event_id, activity);
         self.activity_ids.insert(a.activity_id.as_str().into(), ScheduledActivity(event.event_id));

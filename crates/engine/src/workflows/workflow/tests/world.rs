@@ -20,6 +20,7 @@ use crate::machine::{
 };
 use crate::routing::deployment::{Deployment, Directive, Routing};
 use crate::search::search_attributes::SearchAttributeType;
+use crate::values::downtime::Downtime;
 use crate::values::ids::{EventId, Now};
 use crate::values::limits::Limits;
 use crate::values::rejection::Rejection;
@@ -35,6 +36,8 @@ use crate::{Env, Namespace};
 
 pub(super) struct World {
     pub(super) now: Timestamp,
+    /// When the site last took over.
+    pub(super) taken_over: Option<Timestamp>,
     /// How far `now` is ahead of the wall clock.
     pub(super) ahead: std::time::Duration,
     seed: u64,
@@ -118,6 +121,7 @@ impl World {
         Self {
             // 2024-01-01T00:00:00Z: a full minute, for crons.
             now: Timestamp(1_704_067_200_000_000_000),
+            taken_over: None,
             ahead: std::time::Duration::ZERO,
             seed,
             task_id: 1000,
@@ -518,7 +522,10 @@ impl World {
             run.workflow_offer = None;
             run.activity_offers.clear();
             run.claimed_offers.clear();
-            server_came_back(&mut run.state, self.now);
+            server_came_back(&mut run.state, Downtime::restart(self.now));
+            if let Some(at) = self.taken_over {
+                workflow::site_took_over(&mut run.state, at);
+            }
             let effects = ready(&mut run.state, self.now);
             self.carry_out(index, None, effects, Vec::new());
             self.runs[index].check(self.now)?;
