@@ -30,6 +30,8 @@ func ServerFlags() *Server {
 func (s Server) Connect(ctx context.Context) (client.Client, error) {
 	onlyErrors := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
 	options := client.Options{HostPort: s.Address, Namespace: s.Namespace, Logger: log.NewStructuredLogger(onlyErrors)}
+	// Leaves a silent node of a cluster after 12 seconds, not after 45. gRPC allows no shorter time than 10.
+	options.ConnectionOptions = client.ConnectionOptions{KeepAliveTime: 10 * time.Second, KeepAliveTimeout: 2 * time.Second}
 	deadline := time.Now().Add(30 * time.Second)
 	for ctx.Err() == nil {
 		connected, err := client.DialContext(ctx, options)

@@ -4,7 +4,10 @@ import asyncio
 import time
 
 from temporalio.client import Client
-from temporalio.service import RPCError
+from temporalio.service import KeepAliveConfig, RPCError
+
+# Leaves a silent node of a cluster after 4 seconds, not after 45. Temporal's own server refuses such frequent pings.
+KEEP_ALIVE = KeepAliveConfig(interval_millis=2000, timeout_millis=2000)
 
 
 async def connect(address: str, namespace: str) -> Client:
@@ -12,7 +15,7 @@ async def connect(address: str, namespace: str) -> Client:
     deadline = time.monotonic() + 30
     while True:
         try:
-            return await Client.connect(address, namespace=namespace)
+            return await Client.connect(address, namespace=namespace, keep_alive_config=KEEP_ALIVE)
         except (RPCError, RuntimeError):
             if time.monotonic() > deadline:
                 raise

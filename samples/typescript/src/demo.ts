@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Client, Connection } from '@temporalio/client';
 import { demo as batch } from './batch/demo';
-import { withRetries } from './harness/connect';
+import { channelArgs, withRetries } from './harness/connect';
 import { paint, Printer, table } from './harness/printer';
 import { type Setting, Stage } from './harness/stage';
 import { demo as invoice } from './invoice/demo';
@@ -85,7 +85,7 @@ async function main(): Promise<void> {
   if (unknown.length > 0) throw new Error(`no such sample: ${unknown.join(', ')}`);
 
   console.log(`Samples in TypeScript, server ${address}, namespace ${namespace}`);
-  const connection = await withRetries(() => Connection.connect({ address, connectTimeout: '3s' }));
+  const connection = await withRetries(() => Connection.connect({ address, channelArgs, connectTimeout: '3s' }));
   const setting: Setting = {
     client: new Client({ connection, namespace }),
     address,

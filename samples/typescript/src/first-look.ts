@@ -6,7 +6,7 @@
  */
 import { parseArgs } from 'node:util';
 import { Client, Connection } from '@temporalio/client';
-import { withRetries } from './harness/connect';
+import { channelArgs, withRetries } from './harness/connect';
 import { paint, table } from './harness/printer';
 import { invoice } from './invoice/workflow';
 import { loanApproval } from './loan/workflow';
@@ -20,7 +20,7 @@ async function main(): Promise<void> {
     },
   });
   const { address, namespace } = values;
-  const connection = await withRetries(() => Connection.connect({ address, connectTimeout: '3s' }));
+  const connection = await withRetries(() => Connection.connect({ address, channelArgs, connectTimeout: '3s' }));
   const { workflow } = new Client({ connection, namespace });
   // Those of an earlier first look may still be open.
   const again = { workflowIdConflictPolicy: 'USE_EXISTING' } as const;

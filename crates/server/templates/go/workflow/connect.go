@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"os"
+	"time"
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
@@ -21,6 +22,8 @@ func Connect() (client.Client, error) {
 		Namespace: os.Getenv("TEMPORAL_NAMESPACE"),
 		Logger:    log.NewStructuredLogger(slog.New(warnings)),
 	}
+	// Leaves a silent node of a cluster after 12 seconds, not after 45. gRPC allows no shorter time than 10.
+	options.ConnectionOptions = client.ConnectionOptions{KeepAliveTime: 10 * time.Second, KeepAliveTimeout: 2 * time.Second}
 	if key := os.Getenv("TEMPORAL_API_KEY"); key != "" {
 		options.Credentials = client.NewAPIKeyStaticCredentials(key)
 	}

@@ -22,6 +22,9 @@ Handler = Callable[[Any], Any]
 PATIENCE_SECONDS = 30
 # How long one request waits for a job. A worker notices only after this that it shall stop.
 WAIT_MS = 1000
+# How long a request waits for its answer. The first repeat comes soon, because the node may be silent. A busy server gets more time.
+FIRST_TIMEOUT_SECONDS = 3
+TIMEOUT_SECONDS_MAX = 15
 PASSING_STATUSES = {429, 500, 502, 503, 504}
 
 log = logging.getLogger(__name__)
@@ -73,15 +76,17 @@ class Queue:
         request = Request(f"{self._url}/{operation}", json.dumps(arguments, allow_nan=False).encode(), headers)
         deadline = time.monotonic() + PATIENCE_SECONDS
         has_warned = False
+        timeout = FIRST_TIMEOUT_SECONDS + arguments.get("waitMs", 0) / 1000
         while True:
             try:
-                return _send(request)
+                return _send(request, timeout)
             except Unavailable as error:
                 if gives_up() if gives_up else time.monotonic() > deadline:
                     raise
                 if not has_warned:
                     log.warning("Waiting for the server: %s", error)
                 has_warned = True
+                timeout = max(timeout, min(2 * timeout, TIMEOUT_SECONDS_MAX))
                 time.sleep(0.5)
 
 
@@ -154,9 +159,9 @@ class Worker:
                 log.warning("The lock of job %s was not renewed: %s", lock["id"], error)
 
 
-def _send(request: Request) -> Json:
+def _send(request: Request, timeout: float) -> Json:
     try:
-        with urlopen(request, timeout=15) as response:
+        with urlopen(request, timeout=timeout) as response:
             answer: Json = json.load(response)
             return answer
     except HTTPError as error:

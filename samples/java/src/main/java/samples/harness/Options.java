@@ -52,10 +52,12 @@ public final class Options {
 
   /** Tries to connect for half a minute, because the server may still be starting. Then it ends the program. */
   public WorkflowClient connect() {
+    var server = WorkflowServiceStubsOptions.newBuilder().setTarget(get("address"));
+    // Leaves a silent node of a cluster after 12 seconds, not after 45. gRPC allows no shorter time than 10.
+    server.setKeepAliveTime(Duration.ofSeconds(10)).setKeepAliveTimeout(Duration.ofSeconds(2));
     WorkflowServiceStubs service = null;
     try {
-      service = WorkflowServiceStubs.newConnectedServiceStubs(
-          WorkflowServiceStubsOptions.newBuilder().setTarget(get("address")).build(), Duration.ofSeconds(30));
+      service = WorkflowServiceStubs.newConnectedServiceStubs(server.build(), Duration.ofSeconds(30));
     } catch (RuntimeException e) {
       System.err.println("cannot connect to " + get("address") + ": " + e.getMessage());
       System.exit(1);

@@ -4,6 +4,7 @@ import io.temporal.client.WorkflowClient;
 import io.temporal.client.WorkflowClientOptions;
 import io.temporal.serviceclient.WorkflowServiceStubs;
 import io.temporal.serviceclient.WorkflowServiceStubsOptions;
+import java.time.Duration;
 
 final class Settings {
   static final String TASK_QUEUE = "greetings";
@@ -14,6 +15,8 @@ final class Settings {
   static WorkflowClient connect() {
     String key = variable("TEMPORAL_API_KEY", "");
     var server = WorkflowServiceStubsOptions.newBuilder().setTarget(variable("TEMPORAL_ADDRESS", "127.0.0.1:7233"));
+    // Leaves a silent node of a cluster after 12 seconds, not after 45. gRPC allows no shorter time than 10.
+    server.setKeepAliveTime(Duration.ofSeconds(10)).setKeepAliveTimeout(Duration.ofSeconds(2));
     if (!key.isEmpty()) {
       server.addApiKey(() -> key);
     }
