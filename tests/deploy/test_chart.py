@@ -16,6 +16,7 @@ ADMIN = {"steadfast-admin": {"password": ADMIN_PASSWORD, "api-key": ADMIN_KEY}}
 ON_OWN_IP = {"listenAddress": "$(POD_IP)"}
 EVERYTHING = {
     "postgres": {"clusterName": "jobs"},
+    "site": {"name": "west", "otherSecret": "east", "waits": True},
     "tls": {"existingSecret": "tls", "clientCaKey": "ca.crt"},
     "autoscaling": {"enabled": True},
     "serviceMonitor": {"enabled": True, "labels": {"release": "a"}, "tlsConfig": {"serverName": "a"}},
@@ -82,6 +83,17 @@ def test_the_defaults_keep_three_servers_and_close_the_cluster_port():
     assert render({"config": {"log-level": "warn"}})[DEPLOYMENT]["spec"]["template"] != spec["template"]
 
 
+@pytest.mark.parametrize("waits", [False, True])
+def test_a_site_that_waits_is_upgraded_without_a_migration_or_a_ready_pod(waits):
+    objects = render({"site": {"name": "west", "otherSecret": "east", "waits": waits}})
+    spec = objects[DEPLOYMENT]["spec"]
+    variables = spec["template"]["spec"]["containers"][0]["env"]
+    assert {"name": "STEADFAST_SITE", "value": "west"} in variables
+    assert {"name": "STEADFAST_OTHER_SITE", "valueFrom": {"secretKeyRef": {"name": "east", "key": "url"}}} in variables
+    assert ("Job/jobs-steadfast-migrate" not in objects) == waits
+    assert spec["strategy"]["rollingUpdate"]["maxUnavailable"] == ("100%" if waits else 0)
+
+
 @pytest.mark.parametrize(
     "values, words",
     [
@@ -90,6 +102,8 @@ def test_the_defaults_keep_three_servers_and_close_the_cluster_port():
         ({"store": "sqlite", "autoscaling": {"enabled": True}}, "autoscaling needs store: postgres"),
         ({"ingress": {"ui": {"enabled": True}}}, "ingress.ui.host is missing"),
         ({"tls": {"clientCaKey": "ca.crt"}}, "needs tls.existingSecret"),
+        ({"site": {"otherSecret": "east"}}, "need site.name"),
+        ({"store": "sqlite", "site": {"name": "west"}}, "site.name needs store: postgres"),
         ({"config": {"port": 1}}, "config.port: the chart sets this itself"),
         ({"config": {"alert-webhook": "https://a"}}, "set STEADFAST_ALERT_WEBHOOK from a Secret"),
     ],

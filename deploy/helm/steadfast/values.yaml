@@ -22,6 +22,15 @@ postgres:
   migrate: true
   migrateDeadlineSeconds: 1800
 
+# For a second site (docs/operate/second-site.md): install the chart in each, with the same values but for these.
+site:
+  name: ""
+  # This key of this Secret has the URL of the other site's database.
+  otherSecret: ""
+  otherUrlKey: url
+  # True while the other site works. The chart then runs no migration, and replaces all pods at once, because none becomes ready.
+  waits: false
+
 sqlite:
   size: 10Gi
   # It must be a block device, not a network file system. Default: the cluster's default class.

@@ -3,6 +3,13 @@
 {{- if and .Values.tls.clientCaKey (not .Values.tls.existingSecret) -}}
 {{- fail "tls.clientCaKey needs tls.existingSecret" -}}
 {{- end -}}
+{{- $site := .Values.site | default dict -}}
+{{- if and (or $site.otherSecret $site.waits) (not $site.name) -}}
+{{- fail "site.otherSecret and site.waits need site.name" -}}
+{{- end -}}
+{{- if and $site.name (not $isCluster) -}}
+{{- fail "site.name needs store: postgres" -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -23,7 +30,7 @@ spec:
     type: RollingUpdate
     rollingUpdate:
       maxSurge: 1
-      maxUnavailable: 0
+      maxUnavailable: {{ if $site.waits }}100%{{ else }}0{{ end }}
   {{- else }}
   # Only one process can use the file.
   replicas: {{ min 1 .Values.replicaCount }}
@@ -101,6 +108,13 @@ spec:
               value: {{ quote . }}
             {{- end }}
             {{- end }}
+            {{- with $site.name }}
+            - name: STEADFAST_SITE
+              value: {{ quote . }}
+            {{- end }}
+            {{- with $site.otherSecret }}
+            {{- include "steadfast.secretVariable" (list "STEADFAST_OTHER_SITE" . ($site.otherUrlKey | default "url")) | nindent 12 }}
+            {{- end }}
             {{- else }}
             - name: STEADFAST_DB_FILENAME
               value: /data/steadfast.db
@@ -149,8 +163,8 @@ spec:
             failureThreshold: {{ div .Values.startupSeconds 2 }}
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
-            periodSeconds: 3
-            timeoutSeconds: 3
+            periodSeconds: 1
+            timeoutSeconds: 1
             failureThreshold: 3
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}

@@ -1,4 +1,4 @@
-{{- if and (eq .Values.store "postgres") .Values.postgres.migrate }}
+{{- if and (eq .Values.store "postgres") .Values.postgres.migrate (not (.Values.site | default dict).waits) }}
 # Helm runs this before it creates anything else, so the Job cannot use the ConfigMap.
 apiVersion: batch/v1
 kind: Job
