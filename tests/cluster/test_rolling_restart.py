@@ -9,6 +9,7 @@ from client import eventually
 from members import PATIENCE, Relay
 
 HERE = Path(__file__).parent
+YOUNG = {"--dynamic-config-value": "frontend.keepAliveMaxConnectionAge=2"}
 
 
 class Load:
@@ -47,8 +48,8 @@ def troubles(client):
 
 
 def test_no_call_and_no_task_fails(cluster, tmp_path):
-    nodes = cluster.start(3)
-    # The connections go to the first node that runs, so they move at least twice.
+    nodes = cluster.start(3, YOUNG)
+    # The connections go to the first node that runs, so they move at least twice. They are also renewed for their age.
     address = f"127.0.0.1:{Relay(*(node.port for node in nodes)).port}"
     code = shutil.copytree(HERE / "load", tmp_path / "load")
     (code / "node_modules").symlink_to(HERE.parent / "ui/node_modules")
