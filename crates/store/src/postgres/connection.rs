@@ -1,7 +1,12 @@
-//! One connection to the database, with the settings for its purpose and its prepared statements.
+//! One connection to the database, or to a pooler before it.
+//!
+//! A direct connection has its settings and prepared statements for as long as it lasts. Behind a pooler, nothing outlives a
+//! transaction (docs/internals/postgresql.md#poolers).
+
+mod backend;
+mod settings;
 
 use std::future::poll_fn;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -9,11 +14,16 @@ use std::time::Duration;
 use hashbrown::HashMap;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
-use tokio_postgres::{AsyncMessage, Client, Config, Row, SimpleQueryMessage, Statement};
+use tokio::time::{Instant, sleep};
+use tokio_postgres::{AsyncMessage, Client, Row, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::address::PostgresAddress;
+use self::backend::Backend;
+use self::settings::Beginnings;
+pub(super) use self::settings::Purpose;
+use super::address::{Connected, PostgresAddress};
 use super::failure::Failure;
+use super::primary;
 use super::statement::Bound;
 
 /// The writer has one statement for each combination of parts. A few dozen occur.
@@ -23,56 +33,23 @@ const PREPARED_MAX: usize = 256;
 const PLANS_LAST: u32 = 4096;
 /// A backend that hangs, or a proxy in front of a dead host, keeps its connection alive.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The settings of a role or a database must not change what the statements mean, or end a connection that the server may
-/// not be able to open again. Without the check, a backend that waits for a lock stays after its connection has ended.
-const FOR_ALL: &str = "SET default_transaction_isolation = 'read committed'; SET jit = off; \
-    SET lock_timeout = 0; SET client_min_messages = warning; SET idle_session_timeout = 0; \
-    SET client_connection_check_interval = 1000";
-/// A prepared statement keeps its plan, also if that was made while the tables were empty. All of them go by keys.
-const BY_KEY: &str = "SET plan_cache_mode = force_generic_plan; SET enable_seqscan = off; \
-    SET enable_bitmapscan = off; SET enable_hashjoin = off; SET enable_mergejoin = off";
-/// A timeout would end the wait for a synchronous standby. The keepalives free the locks of a host that has vanished.
-const DURABLE: &str = "SET statement_timeout = 0; SET synchronous_commit = on; \
-    SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 1; SET tcp_user_timeout = 10000";
-/// Less than [`ANSWER_TIMEOUT`], so that a read which waits for a lock does not cost its connection.
-const BRIEF: &str = "SET statement_timeout = '15s'";
-
-/// While a statement runs, the database keeps old versions of all rows, and commits become slower.
-const LIMITED: &str = "SET statement_timeout = '60s'";
-/// As [`ANSWER_TIMEOUT`], for a database that does not keep that limit.
+/// As [`ANSWER_TIMEOUT`], for a database that does not keep the time limit of lists.
 const LIST_TIMEOUT: Duration = Duration::from_secs(70);
-
-const SHARED_BACKEND: &str = "a pooler such as PgBouncer shares this connection with other clients; \
-    use session mode (pool_mode = session), or connect to the database directly";
-
-/// What a connection is used for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
-    Write,
-    /// Reads by a key.
-    Point,
-    /// Lists and counts. The database plans each one for its values.
-    List,
-}
-
-impl Purpose {
-    fn settings(self, schema: &str) -> String {
-        let own = match self {
-            Self::Write => format!("{BY_KEY}; {DURABLE}"),
-            Self::Point => format!("{BY_KEY}; {BRIEF}"),
-            Self::List => LIMITED.to_owned(),
-        };
-        format!("SET search_path = \"{schema}\"; {FOR_ALL}; {own}")
-    }
-}
+/// How long a node that starts waits for a free connection. Other nodes close their idle ones much sooner.
+pub(super) const ROOM_WAIT: Duration = Duration::from_secs(30);
+const ROOM_PAUSE: Duration = Duration::from_millis(500);
+/// How long the last message of a connection may take to leave.
+const CLOSE_TIME: Duration = Duration::from_secs(1);
 
 pub(super) struct Connection {
     client: Client,
-    _task: Driver,
+    driver: Driver,
     runtime: Handle,
     tls: MakeRustlsConnect,
     purpose: Purpose,
+    beginnings: Beginnings,
+    was_standby: bool,
+    is_in_transaction: bool,
     prepared: HashMap<String, Statement>,
     uses: u32,
     /// Set when the database has stopped waiting for a synchronous standby.
@@ -89,93 +66,57 @@ impl Drop for Driver {
 }
 
 impl Connection {
-    /// Connects to the first host that accepts writes. This needs the runtime.
+    /// Connects to the primary. This needs the runtime.
     pub(super) async fn open(address: &PostgresAddress, purpose: Purpose) -> Result<Self, Failure> {
-        Self::open_with(address, purpose, &purpose.settings(&address.schema)).await
+        primary::connect(address, purpose).await
     }
 
-    /// As [`Self::open`], but it refuses a pooler in transaction mode. That would give the settings to other clients, and run
-    /// our statements without them. So the check comes before the first setting.
+    /// As [`Self::open`], but it waits for a while if all connections of the database are taken.
     pub(super) async fn open_first(
         address: &PostgresAddress,
         purpose: Purpose,
     ) -> Result<Self, Failure> {
-        let connection = Self::open_with(address, purpose, "").await?;
-        // The database may have room for only one connection.
-        let other = Self::open_with(address, purpose, "").await.ok();
-        let set_up = async {
-            if connection.shares_backend(other).await? {
-                return Err(Failure::Other(SHARED_BACKEND.to_owned()));
+        let (began, mut has_warned) = (Instant::now(), false);
+        loop {
+            let cause = match Self::open(address, purpose).await {
+                Err(Failure::Crowded(cause)) => cause,
+                opened => return opened,
+            };
+            if began.elapsed() >= ROOM_WAIT {
+                return Err(Failure::Crowded(format!(
+                    "{cause}; no connection became free within {ROOM_WAIT:?}, so raise the limit, or lower pool_size in the \
+                     URL of all nodes (docs/operate/postgresql.md#connections)"
+                )));
             }
-            connection.execute(&purpose.settings(&address.schema)).await
-        };
-        within(ANSWER_TIMEOUT, set_up).await?;
-        Ok(connection)
-    }
-
-    /// A pooler either takes the backend that was used last, also for another client, or it changes between backends.
-    async fn shares_backend(&self, other: Option<Self>) -> Result<bool, Failure> {
-        let own = self.backend().await?;
-        for _ in 0..2 {
-            if self.backend().await? != own {
-                return Ok(true);
+            if !std::mem::replace(&mut has_warned, true) {
+                tracing::warn!(
+                    "the database has no free connection; waiting for one for up to {ROOM_WAIT:?}: {cause}"
+                );
             }
-            if let Some(other) = &other
-                && other.backend().await? == own
-            {
-                return Ok(true);
-            }
+            sleep(ROOM_PAUSE).await;
         }
-        Ok(false)
     }
 
-    /// The id of the process that answers. This leaves no prepared statement behind.
-    async fn backend(&self) -> Result<Option<String>, Failure> {
-        let messages = self.client.simple_query("SELECT pg_backend_pid()").await?;
-        Ok(messages.iter().find_map(|message| match message {
-            SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
-            _ => None,
-        }))
-    }
-
-    async fn open_with(
+    /// Connects to one host of the address, also if that accepts no writes.
+    pub(super) async fn open_host(
         address: &PostgresAddress,
+        index: usize,
         purpose: Purpose,
-        settings: &str,
     ) -> Result<Self, Failure> {
-        let (tls, file) = (address.tls.clone(), address.password_file.clone());
-        let read = tokio::task::spawn_blocking(move || {
-            Ok((tls.connector()?, file.as_deref().map(read_password).transpose()?))
-        });
-        let read = read.await.unwrap_or_else(|error| Err(error.to_string()));
-        let (tls, password) = read.map_err(Failure::Other)?;
-        let mut causes = Vec::new();
-        for (index, host) in address.hosts() {
-            let mut host = host.clone();
-            if let Some(password) = &password {
-                host.password(password);
-            }
-            // The driver applies this limit only to TCP. A host may accept a connection and then say nothing.
-            let limit = host.get_connect_timeout().copied().unwrap_or(ANSWER_TIMEOUT);
-            match within(limit, Self::connect(&host, &tls, settings, purpose)).await {
-                Ok(connection) => {
-                    address.connected_to(index);
-                    return Ok(connection);
-                }
-                Err(failure) => causes.push(failure.to_string()),
-            }
+        // A host may accept a connection and then say nothing.
+        let (limit, began) = (address.connect_timeout(index), Instant::now());
+        let connected = within(limit, address.connect(index)).await;
+        let mut connection = Self::new(connected.map_err(Failure::of_login)?, purpose);
+        match within(limit.saturating_sub(began.elapsed()), connection.set_up(address)).await {
+            Ok(()) => Ok(connection),
+            Err(Failure::Silent(_)) => Err(Failure::Crowded(format!(
+                "no answer within {limit:?} after the login, as from a pooler that has no free connection or cannot reach its database"
+            ))),
+            Err(failure) => Err(failure.of_login()),
         }
-        causes.dedup();
-        Err(Failure::Other(causes.join("; ")))
     }
 
-    async fn connect(
-        host: &Config,
-        tls: &MakeRustlsConnect,
-        settings: &str,
-        purpose: Purpose,
-    ) -> Result<Self, Failure> {
-        let (client, mut socket) = host.connect(tls.clone()).await?;
+    fn new(Connected { client, mut socket, tls }: Connected, purpose: Purpose) -> Self {
         let is_unconfirmed = Arc::<AtomicBool>::default();
         let unconfirmed = Arc::clone(&is_unconfirmed);
         let task = tokio::spawn(async move {
@@ -191,19 +132,39 @@ impl Connection {
                 }
             }
         });
-        let task = Driver(task.abort_handle());
-        client.batch_execute(settings).await?;
-        let (tls, prepared) = (tls.clone(), HashMap::new());
-        Ok(Self {
+        Self {
             client,
-            _task: task,
+            driver: Driver(task.abort_handle()),
             runtime: Handle::current(),
             tls,
             purpose,
-            prepared,
+            beginnings: Beginnings::direct(),
+            was_standby: false,
+            is_in_transaction: false,
+            prepared: HashMap::new(),
             uses: 0,
             is_unconfirmed,
-        })
+        }
+    }
+
+    async fn set_up(&mut self, address: &PostgresAddress) -> Result<(), Failure> {
+        let Backend { is_own, is_standby } = Backend::of(&self.client).await?;
+        self.was_standby = is_standby;
+        if address.is_pooled.unwrap_or(!is_own) {
+            self.beginnings = Beginnings::pooled(self.purpose, &address.schema, is_standby);
+            return Ok(());
+        }
+        Ok(self.client.batch_execute(&self.purpose.session(&address.schema)).await?)
+    }
+
+    /// Whether the host was in recovery when the connection was opened.
+    pub(super) fn was_standby(&self) -> bool {
+        self.was_standby
+    }
+
+    /// Whether each transaction may get another backend.
+    pub(super) fn is_pooled(&self) -> bool {
+        self.beginnings.single.is_some()
     }
 
     /// Runs a statement as a transaction of its own, unless one is open.
@@ -214,8 +175,8 @@ impl Connection {
     ) -> Result<Vec<Row>, Failure> {
         let (runtime, is_list) = (self.runtime.clone(), self.purpose == Purpose::List);
         let rows = async {
-            match is_list {
-                true => Ok(self.client.query_typed(text, bound).await?),
+            match is_list || self.is_pooled() {
+                true => self.run(self.client.query_typed(text, bound)).await,
                 false => self.query_prepared(text, bound).await,
             }
         };
@@ -246,30 +207,83 @@ impl Connection {
         };
         let values: Vec<_> = bound.iter().map(|(value, _)| *value).collect();
         let rows = self.client.query(&statement, &values).await?;
-        // If somebody cancels the wait for a synchronous standby, the database only warns, and reports success.
-        if self.is_unconfirmed.load(Ordering::Relaxed) {
-            return Err(Failure::Other("a standby may not have the commit".to_owned()));
-        }
-        Ok(rows)
+        self.confirm().map(|()| rows)
     }
 
-    /// Runs statements without parameters.
+    /// Runs statements without parameters as one transaction, unless one is open. They must not begin or end one, and may
+    /// change settings only with `SET LOCAL`.
     pub(super) async fn execute(&self, text: &str) -> Result<(), Failure> {
-        Ok(self.client.batch_execute(text).await?)
+        self.run(self.client.batch_execute(text)).await
+    }
+
+    /// Behind a pooler, this wraps a request into a transaction with our settings. The driver sends each of the three when it
+    /// is first polled, so they take one round trip.
+    async fn run<T>(
+        &self,
+        request: impl Future<Output = Result<T, tokio_postgres::Error>>,
+    ) -> Result<T, Failure> {
+        let answer = match &self.beginnings.single {
+            Some(begin) if !self.is_in_transaction => {
+                let begin = self.client.batch_execute(begin);
+                // After a failure, COMMIT rolls back.
+                let commit = self.client.batch_execute("COMMIT");
+                let (begun, answer, committed) = tokio::join!(biased; begin, request, commit);
+                begun.map_err(Failure::of_beginning)?;
+                answer.and_then(|answer| committed.map(|()| answer))?
+            }
+            _ => request.await?,
+        };
+        self.confirm().map(|()| answer)
+    }
+
+    /// If somebody cancels the wait for a synchronous standby, the database only warns, and reports success.
+    fn confirm(&self) -> Result<(), Failure> {
+        match self.is_unconfirmed.load(Ordering::Relaxed) {
+            true => Err(Failure::Other("a standby may not have the commit".to_owned())),
+            false => Ok(()),
+        }
+    }
+
+    /// Opens a transaction. It is rolled back if the connection is dropped before [`Self::commit`].
+    pub(super) async fn begin(&mut self) -> Result<(), Failure> {
+        self.is_in_transaction = true;
+        self.execute(&self.beginnings.explicit).await
+    }
+
+    /// Opens a transaction that only reads, sees one state, and may last for any time.
+    pub(super) async fn begin_snapshot(&mut self) -> Result<(), Failure> {
+        self.is_in_transaction = true;
+        self.execute(&self.beginnings.snapshot).await
+    }
+
+    /// Ends the open transaction. If one of its statements has failed, this rolls it back.
+    pub(super) async fn commit(&mut self) -> Result<(), Failure> {
+        let committed = self.execute("COMMIT").await;
+        self.is_in_transaction = false;
+        committed
     }
 
     /// Stops the statement that runs, and closes the connection.
     pub(super) fn cancel(self) {
+        // A late request could hit the statement of another program. The pooler closes the backend's connection when we close
+        // ours in the middle of a transaction, and the backend notices that within a second.
+        if self.is_pooled() {
+            return;
+        }
         let (token, tls) = (self.client.cancel_token(), self.tls.clone());
         // If this fails, the statement only runs to its end.
         self.runtime.spawn(async move { token.cancel_query(tls).await });
     }
-}
 
-fn read_password(file: &Path) -> Result<String, String> {
-    let text = std::fs::read_to_string(file);
-    let text = text.map_err(|error| format!("password_file {}: {error}", file.display()))?;
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+    /// Says goodbye, so that the log of the database or the pooler shows no broken connection.
+    pub(super) fn close(self) {
+        let Self { client, driver, runtime, .. } = self;
+        drop(client);
+        runtime.spawn(async move {
+            sleep(CLOSE_TIME).await;
+            drop(driver);
+        });
+    }
 }
 
 /// The time begins with this call, which needs the runtime.

@@ -1,20 +1,21 @@
 //! Reads or empties a whole schema, without joining its cluster.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use tokio_postgres::Row;
 use uuid::Uuid;
 
 use super::PostgresStore;
 use super::address::PostgresAddress;
-use super::connection::{Connection, Purpose};
+use super::connection::{Connection, Purpose, within};
 use super::encoding::escape_owned;
 use super::failure::Failure;
 use super::open::{self, PostgresError};
 use super::row::{COLUMN_COUNT, COLUMNS, bytes, read, text, unsigned};
 use super::schema::{self, VERSION};
 use super::statement::Parameters;
-use super::view::{self, Views};
+use super::view::Views;
 use crate::audit::AuditEntry;
 use crate::dump::{Dumped, Part, Sink, Stop, TABLES};
 use crate::membership::View;
@@ -23,6 +24,8 @@ use crate::model::{NewRecord, Snapshot};
 /// A page has at most so many rows, and ends with the row that passes so many bytes.
 const PAGE_ROWS: usize = 1024;
 const PAGE_BYTES: usize = 4 << 20;
+/// How long a dump waits for the end of its transaction.
+const END_TIME: Duration = Duration::from_secs(5);
 
 impl PostgresStore {
     /// Gives all that the schema has at one moment to `sink`. Returns false if it has no tables.
@@ -31,11 +34,10 @@ impl PostgresStore {
     /// Why the database cannot be used.
     pub async fn dump(address: &PostgresAddress, sink: Sink<'_>) -> Result<bool, PostgresError> {
         let Some(mut connection) = visit(address).await? else { return Ok(false) };
-        // The sink may wait for a slow pipe.
-        const BEGIN: &str = "SET idle_in_transaction_session_timeout = 0; SET statement_timeout = 0; \
-            BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
-        connection.execute(BEGIN).await?;
+        connection.begin_snapshot().await?;
         Stop::failure(parts(&mut connection, sink).await)?;
+        // Otherwise a pooler would give its backend up. The dump is complete even if this fails.
+        drop(within(END_TIME, connection.commit()).await);
         Ok(true)
     }
 
@@ -45,9 +47,7 @@ impl PostgresStore {
     /// Why the database cannot be used.
     pub async fn view(address: &PostgresAddress) -> Result<View, PostgresError> {
         let Some(mut connection) = visit(address).await? else { return Ok(View::default()) };
-        let rows = connection.query(&format!("SELECT 0 {}", view::results()), &[]).await?;
-        let view = rows.first().map(|row| Views::default().read(row)).transpose();
-        Ok(view.map_err(Failure::from)?.unwrap_or_default())
+        Ok(Views::default().query(&mut connection).await?)
     }
 
     /// Deletes all data in the schema, except the note `kept`. The epochs stay. No server may use the schema.
@@ -56,13 +56,14 @@ impl PostgresStore {
     /// Why the database cannot be used.
     pub async fn clear(address: &PostgresAddress, kept: &str) -> Result<(), PostgresError> {
         let Some(mut connection) = visit(address).await? else { return Ok(()) };
-        connection.execute("SET statement_timeout = 0").await?;
-        connection.execute(&format!("BEGIN; TRUNCATE {}", TABLES.join(", "))).await?;
+        connection.begin().await?;
+        let truncate = format!("SET LOCAL statement_timeout = 0; TRUNCATE {}", TABLES.join(", "));
+        connection.execute(&truncate).await?;
         let mut parameters = Parameters::default();
         let others =
             format!("DELETE FROM meta WHERE key <> {}", parameters.bind(escape_owned(kept)));
         connection.query(&others, &parameters.bound()).await?;
-        Ok(connection.execute("COMMIT").await?)
+        Ok(connection.commit().await?)
     }
 }
 

@@ -11,11 +11,38 @@ pub(super) enum Failure {
     Driver(#[from] tokio_postgres::Error),
     #[error("no answer within {0:?}")]
     Silent(Duration),
+    /// The host runs, but has no free connection.
+    #[error("{0}")]
+    Crowded(String),
     #[error("{0}")]
     Other(String),
 }
 
+/// PgBouncer has one code for all its errors, and passes those of the database's logins on as texts.
+const CROWDED: [&str; 4] = [
+    "no more connections allowed",
+    "too many clients",
+    "too many connections",
+    "remaining connection slots",
+];
+
 impl Failure {
+    /// Makes a refusal because of a limit of connections [`Self::Crowded`].
+    pub(super) fn of_login(self) -> Self {
+        let text = self.to_string();
+        let is_of_pooler = self.has_class(&["08"]) && CROWDED.iter().any(|it| text.contains(it));
+        if is_of_pooler || self.has_class(&["53300"]) { Self::Crowded(text) } else { self }
+    }
+
+    /// For the failure of a `BEGIN` behind which a statement was sent. That may have run by itself, so the failure must not
+    /// pass for a refusal.
+    pub(super) fn of_beginning(error: tokio_postgres::Error) -> Self {
+        match Self::Driver(error) {
+            lost if lost.is_lost_connection() => lost,
+            other => Self::Other(other.to_string()),
+        }
+    }
+
     /// Whether the database would refuse the same data again: it breaks a constraint, or is too large.
     pub(super) fn is_about_content(&self) -> bool {
         self.has_class(&["22", "23", "54"]) && !self.is_of_wraparound()
@@ -46,9 +73,11 @@ impl Failure {
         matches!(routine, Some("GetNewTransactionId" | "GetNewMultiXactId"))
     }
 
-    /// Whether the connection had ended, or the database has ended it because it stops.
+    /// Whether the connection had ended, or a pooler has lost its own. The database ends it when it stops, and after a
+    /// transaction was idle for too long.
     pub(super) fn is_lost_connection(&self) -> bool {
-        self.has_class(&["57P"]) || matches!(self, Self::Driver(error) if error.code().is_none())
+        self.has_class(&["57P", "08", "25P03"])
+            || matches!(self, Self::Driver(error) if error.code().is_none())
     }
 
     /// Whether the database has ended the statement, as after its time limit. The connection still works.
@@ -82,11 +111,5 @@ pub(super) fn describe(error: &tokio_postgres::Error) -> String {
         return refusal.message().to_owned();
     }
     let causes = std::iter::successors(error.source(), |cause| (*cause).source());
-    let text = causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"));
-    // The driver has no code for this error.
-    if text.ends_with("password missing") {
-        return "the database asks for a password; set PGPASSWORD, or put it into the URL"
-            .to_owned();
-    }
-    text
+    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }

@@ -1,17 +1,14 @@
-//! Reads of one execution or one key, scans for wakes, and the self-check. Each is one statement, so it sees one state.
-
-use std::ops::Range;
+//! Reads of one execution or one key, and the self-check. Each is one statement, so it sees one state.
 
 use bytes::Bytes;
 use uuid::Uuid;
 
 use super::encoding::escape_owned;
 use super::pool::Read;
-use super::row::{self, COLUMN_COUNT, COLUMNS, KEY, KEY_COUNT, bytes, read_key, unsigned};
+use super::row::{self, COLUMN_COUNT, COLUMNS, KEY, bytes, read_key, unsigned};
 use super::statement::{Parameters, bigint};
 use crate::model::{
-    Changes, Check, ExecutionKey, FoundRows, Loaded, RecordRange, RowQuery, Snapshot, Wake,
-    WakeCursor,
+    Changes, Check, ExecutionKey, FoundRows, Loaded, RecordRange, RowQuery, Snapshot,
 };
 use crate::sql::{OPEN, behind_prefix};
 
@@ -125,35 +122,6 @@ pub(super) fn owned_rows(owner: &ExecutionKey, query: RowQuery) -> Read<FoundRow
         }
         Ok(found)
     })
-}
-
-pub(super) fn wakes(
-    slots: Range<u16>,
-    before: i64,
-    after: Option<WakeCursor>,
-    limit: usize,
-) -> Read<Vec<Wake>> {
-    // Without a cursor, start before the first position. No run has the nil id.
-    let after = after.unwrap_or(WakeCursor { wake_at: i64::MIN, run_id: Uuid::nil() });
-    let mut parameters = Parameters::default();
-    let text = format!(
-        "SELECT {KEY}, wake_at, close_time < {OPEN} FROM executions AS e WHERE (wake_at, run_id) > ({}, {}) \
-         AND wake_at < {} AND slot >= {} AND slot < {} ORDER BY wake_at, run_id LIMIT {}",
-        parameters.bind(after.wake_at),
-        parameters.bind(after.run_id),
-        parameters.bind(before),
-        parameters.bind(i32::from(slots.start)),
-        parameters.bind(i32::from(slots.end)),
-        parameters.bind(bigint(limit)),
-    );
-    let wake = |row: &tokio_postgres::Row| {
-        Ok(Wake {
-            key: read_key(row)?,
-            wake_at: row.try_get(KEY_COUNT)?,
-            is_closed: row.try_get(KEY_COUNT + 1)?,
-        })
-    };
-    Read::new(text, parameters, move |rows| rows.iter().map(wake).collect())
 }
 
 pub(super) fn meta_get(key: &str) -> Read<Option<Bytes>> {

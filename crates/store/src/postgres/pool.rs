@@ -1,4 +1,4 @@
-//! Connections for reading. They are opened when a read first needs them.
+//! Connections for reading. They are opened when a read needs them, and closed when they have been idle for a while.
 //!
 //! Lists may take long, so they have their own connections, and one namespace cannot take all of them.
 
@@ -14,21 +14,37 @@ use tokio_postgres::Row;
 use uuid::Uuid;
 
 use super::address::PostgresAddress;
-use super::connection::{Connection, Purpose};
+use super::connection::{Connection, Purpose, ROOM_WAIT};
 use super::failure::Failure;
+use super::primary::Primary;
 use super::statement::Parameters;
 use crate::StoreFuture;
 use crate::error::StoreError;
 use crate::sync::lock;
 
-const CONNECTIONS: usize = 4;
-/// How many lists of one namespace run at the same time.
-const LISTS_OF_NAMESPACE: usize = 2;
+/// One connection for each purpose. With fewer, a slow list would hold up reads by a key.
+const SIZE_MIN: usize = 3;
+/// Between two searches for connections that have been idle for too long.
+const SWEEP_AFTER: Duration = Duration::from_secs(1);
 /// After a connection could not be opened, the pool is smaller for this time.
 const CONNECT_AGAIN_AFTER: Duration = Duration::from_secs(2);
 /// It reads no row, but needs a connection, and the locks and permissions that the load of an execution needs.
 const TEST_READ: &str = "SELECT FROM executions, journal, snapshots WHERE false";
 const TEST_AGAIN_AFTER: Duration = Duration::from_millis(400);
+
+/// The most connections that a node opens, with that of its writer.
+pub(super) fn size(address: &PostgresAddress) -> usize {
+    address.pool_size.max(SIZE_MIN)
+}
+
+/// How many connections of a node have this purpose.
+fn share(size: usize, purpose: Purpose) -> usize {
+    match purpose {
+        Purpose::Write => 1,
+        Purpose::Point => size / 2,
+        Purpose::List => (size - 1) / 2,
+    }
+}
 
 /// A statement that only reads, and how its rows become the answer.
 pub(super) struct Read<T> {
@@ -45,18 +61,27 @@ impl<T> Read<T> {
     ) -> Self {
         Self { text, parameters, answer: Box::new(answer) }
     }
+
+    /// For a tool that has a connection, and no pool.
+    pub(super) async fn run(self, connection: &mut Connection) -> Result<T, StoreError> {
+        let rows = connection.query(&self.text, &self.parameters.bound()).await;
+        (self.answer)(rows.map_err(StoreError::unavailable)?)
+    }
 }
 
 pub(super) struct Pool {
     address: PostgresAddress,
     purpose: Purpose,
+    primary: Arc<Primary>,
     runtime: Handle,
+    created_at: Instant,
     /// One for each connection. It is closed with the store.
     permits: Arc<Semaphore>,
     /// A connection is only used while this number is the one with which it was opened. It grows when the writer connects
     /// again: that may have moved to another host, while the old one still answers. It also grows when a connection stays
     /// silent: a proxy that has forgotten one idle connection has probably forgotten all.
     generation: Arc<AtomicU64>,
+    /// Reads take the last one, so that the others stay idle if one is enough.
     idle: Mutex<Vec<Pooled>>,
     /// Each connection has a clone, also while it is lent.
     open: Arc<()>,
@@ -71,6 +96,9 @@ pub(super) struct Pool {
 struct Pooled {
     connection: Connection,
     generation: u64,
+    /// [`Primary::changes`] before it was opened.
+    changes: u64,
+    used_at: Instant,
     _open: Arc<()>,
 }
 
@@ -80,18 +108,40 @@ impl Pool {
         purpose: Purpose,
         generation: &Arc<AtomicU64>,
     ) -> Arc<Self> {
-        Arc::new(Self {
+        if purpose == Purpose::Point && address.pool_size < SIZE_MIN {
+            tracing::warn!(
+                "the URL allows {} connections, but a node needs up to {SIZE_MIN}: for writes, for reads by a key, and for lists",
+                address.pool_size
+            );
+        }
+        let pool = Arc::new(Self {
             address: address.clone(),
             purpose,
+            primary: Primary::of(address),
             runtime: Handle::current(),
-            permits: Arc::new(Semaphore::new(CONNECTIONS)),
+            created_at: Instant::now(),
+            permits: Arc::new(Semaphore::new(share(size(address), purpose))),
             generation: Arc::clone(generation),
             idle: Mutex::default(),
             open: Arc::default(),
             has_shrunk: AtomicBool::default(),
             failing: Mutex::default(),
             turns: Mutex::default(),
-        })
+        });
+        pool.runtime.spawn(Self::close_idle(Arc::downgrade(&pool)));
+        pool
+    }
+
+    /// One connection for reads by a key stays, so that the node can work while other programs have all the rest.
+    async fn close_idle(pool: Weak<Self>) {
+        loop {
+            sleep(SWEEP_AFTER).await;
+            let Some(pool) = pool.upgrade() else { return };
+            let mut idle = lock(&pool.idle);
+            let spare = idle.len().saturating_sub(usize::from(pool.purpose == Purpose::Point));
+            let is_due = |pooled: &mut Pooled| pooled.used_at.elapsed() >= pool.address.pool_idle;
+            idle.extract_if(..spare, is_due).for_each(|pooled| pooled.connection.close());
+        }
     }
 
     pub(super) fn read<T: Send + 'static>(self: &Arc<Self>, read: Read<T>) -> StoreFuture<T> {
@@ -115,7 +165,8 @@ impl Pool {
         let mut all = lock(&self.turns);
         all.retain(|_, turns| turns.strong_count() > 0);
         let turns = all.get(&namespace).and_then(Weak::upgrade);
-        let turns = turns.unwrap_or_else(|| Arc::new(Semaphore::new(LISTS_OF_NAMESPACE)));
+        let half = (share(size(&self.address), self.purpose) / 2).max(1);
+        let turns = turns.unwrap_or_else(|| Arc::new(Semaphore::new(half)));
         all.insert(namespace, Arc::downgrade(&turns));
         let read = self.read(read);
         Box::pin(async move {
@@ -166,33 +217,28 @@ impl Pool {
         text: &str,
         parameters: &Parameters<'_>,
     ) -> Result<Result<Vec<Row>, Failure>, StoreError> {
+        let asked_at = Instant::now();
         let mut permit = self.permit().await?;
         loop {
             let generation = self.generation.load(Ordering::SeqCst);
+            let changes = self.primary.changes();
             let idle = std::iter::from_fn(|| lock(&self.idle).pop())
-                .find(|pooled| pooled.generation == generation);
+                .find(|pooled| (pooled.generation, pooled.changes) == (generation, changes));
             let was_idle = idle.is_some();
             let pooled = match idle {
                 Some(pooled) => pooled,
-                None => match self.connect().await {
-                    Ok(connection) => {
-                        self.has_shrunk.store(false, Ordering::Relaxed);
-                        Pooled { connection, generation, _open: Arc::clone(&self.open) }
-                    }
-                    Err(failure) if Arc::strong_count(&self.open) == 1 => return Ok(Err(failure)),
-                    Err(failure) => {
+                None => match self.attend(changes, self.connect()).await {
+                    Some(Ok(connection)) => self.adopt(connection, generation, changes),
+                    Some(Err(failure)) if self.is_worth_waiting(&failure, asked_at) => {
                         self.shrink(permit, &failure);
                         permit = self.permit().await?;
                         continue;
                     }
+                    Some(Err(failure)) => return Ok(Err(failure)),
+                    None => continue,
                 },
             };
-            let mut lent = Lent { pool: self, pooled: None, is_running: true };
-            let rows = lent.pooled.insert(pooled).connection.query(text, &parameters.bound()).await;
-            lent.is_running = false;
-            if rows.as_ref().is_err_and(|failure| !failure.is_canceled()) {
-                lent.pooled = None;
-            }
+            let Some(rows) = self.lend(pooled, text, parameters).await else { continue };
             match &rows {
                 Err(Failure::Silent(_)) => {
                     self.generation.fetch_max(generation + 1, Ordering::SeqCst);
@@ -204,6 +250,43 @@ impl Pool {
                 _ => {}
             }
         }
+    }
+
+    /// Runs a statement, and keeps the connection if it still works. `None` if the primary was replaced meanwhile.
+    async fn lend(
+        &self,
+        pooled: Pooled,
+        text: &str,
+        parameters: &Parameters<'_>,
+    ) -> Option<Result<Vec<Row>, Failure>> {
+        let (changes, bound) = (pooled.changes, parameters.bound());
+        let mut lent = Lent { pool: self, pooled: None, is_running: true };
+        let query = lent.pooled.insert(pooled).connection.query(text, &bound);
+        let rows = self.attend(changes, query).await;
+        lent.is_running = false;
+        if rows.as_ref().is_none_or(|rows| rows.as_ref().is_err_and(|it| !it.is_canceled())) {
+            lent.pooled = None;
+        }
+        rows
+    }
+
+    /// A list may take long, so only a read by a key that hangs makes the node look for another primary.
+    async fn attend<T>(&self, changes: u64, work: impl Future<Output = T>) -> Option<T> {
+        self.primary.attend(changes, self.purpose != Purpose::List, work).await
+    }
+
+    fn adopt(&self, connection: Connection, generation: u64, changes: u64) -> Pooled {
+        self.has_shrunk.store(false, Ordering::Relaxed);
+        let open = Arc::clone(&self.open);
+        Pooled { connection, generation, changes, used_at: Instant::now(), _open: open }
+    }
+
+    /// Whether a read that has got no new connection can expect one: of this pool, or one that somebody else closes. A node
+    /// that starts would end without its first reads, so they wait longer.
+    fn is_worth_waiting(&self, failure: &Failure, asked_at: Instant) -> bool {
+        let is_starting = self.purpose == Purpose::Point && self.created_at.elapsed() < ROOM_WAIT;
+        let is_patient = is_starting || asked_at.elapsed() < self.address.patience;
+        Arc::strong_count(&self.open) > 1 || is_patient && matches!(failure, Failure::Crowded(_))
     }
 
     async fn permit(&self) -> Result<OwnedSemaphorePermit, StoreError> {
@@ -233,7 +316,7 @@ impl Pool {
     /// Later reads get [`StoreError::Closed`].
     pub(super) fn close(&self) {
         self.permits.close();
-        lock(&self.idle).clear();
+        lock(&self.idle).drain(..).for_each(|pooled| pooled.connection.close());
     }
 }
 
@@ -247,13 +330,28 @@ struct Lent<'p> {
 impl Drop for Lent<'_> {
     fn drop(&mut self) {
         let Self { pool, pooled, is_running } = self;
-        let Some(pooled) = pooled.take().filter(|_| !pool.permits.is_closed()) else { return };
+        let Some(mut pooled) = pooled.take().filter(|_| !pool.permits.is_closed()) else { return };
+        pooled.used_at = Instant::now();
         // If a statement still runs, its caller has disconnected.
         match (*is_running, pool.purpose) {
             (false, _) => lock(&pool.idle).push(pooled),
             (true, Purpose::List) => pooled.connection.cancel(),
             // It ends soon. Until then, reads take the other connections first.
             (true, _) => lock(&pool.idle).insert(0, pooled),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_purpose_has_a_share_of_each_size() {
+        let shares = |size| [Purpose::Write, Purpose::Point, Purpose::List].map(|it| share(size, it));
+        assert_eq!([3, 4, 9].map(shares), [[1, 1, 1], [1, 2, 1], [1, 4, 4]]);
+        for size in SIZE_MIN..100 {
+            assert_eq!(shares(size).iter().sum::<usize>(), size);
         }
     }
 }
