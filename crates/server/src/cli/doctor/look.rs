@@ -10,7 +10,11 @@ use engine::values::steady_time::SteadyTime;
 use engine::values::time::Timestamp;
 use net::tls::{CertificateKind, Tls, TlsError, Validity};
 use prost::Message;
-use store::{Disk, PostgresError, PostgresExamination, PostgresStore, SqliteStore, StoreError};
+use store::site::{self, SiteName};
+use store::{
+    Disk, PostgresAddress, PostgresError, PostgresExamination, PostgresSetup, PostgresStore,
+    SiteReader, SqliteStore, StoreError,
+};
 
 use super::ask::{Answers, ask};
 use crate::config::{CommandLine, Dev, Doctor};
@@ -71,9 +75,23 @@ pub(super) enum State {
 pub(super) struct Database {
     /// Without a password.
     pub address: String,
-    pub state: Result<PostgresExamination, PostgresError>,
+    pub state: Result<Usable, PostgresError>,
     /// How this machine's clock differs from the database's, if a start would fail for that.
     pub clock_fault: Option<String>,
+}
+
+pub(super) struct Usable {
+    pub examined: PostgresExamination,
+    pub setup: PostgresSetup,
+    pub sites: Sites,
+}
+
+pub(super) struct Sites {
+    /// The value of `--site`.
+    pub name: Option<SiteName>,
+    pub own: site::Database,
+    /// What `--other-site` names, or why it cannot be read.
+    pub other: Option<Result<site::Database, String>>,
 }
 
 /// A port that a start would open.
@@ -114,11 +132,31 @@ pub(super) async fn look(Doctor { dev, security, .. }: &Doctor) -> Facts {
 
 async fn database(dev: &Dev) -> Result<Option<Database>, String> {
     let Some(address) = dev.postgres.address()? else { return Ok(None) };
-    let (state, clock_fault) = match compare_clocks(&address, &dev.cluster).await {
-        Ok(clocks) => (PostgresStore::examine(&address, dev.cluster.name()).await, clocks.err()),
-        Err(error) => (Err(error), None),
+    let other = dev.sites.other()?;
+    let state = usable(dev, &address, other.as_ref()).await;
+    let clock_fault = match &state {
+        // A node compares the clocks only when it joins.
+        Ok(usable) if !usable.setup.is_standby => {
+            compare_clocks(&address, &dev.cluster).await.ok().and_then(Result::err)
+        }
+        _ => None,
     };
     Ok(Some(Database { address: address.to_string(), state, clock_fault }))
+}
+
+async fn usable(
+    dev: &Dev,
+    address: &PostgresAddress,
+    other: Option<&PostgresAddress>,
+) -> Result<Usable, PostgresError> {
+    let examined = PostgresStore::examine(address, dev.cluster.name()).await?;
+    let setup = PostgresStore::setup(address).await?;
+    let own = SiteReader::new(address).read().await.map_err(PostgresError::Refused)?;
+    let other = match other {
+        Some(other) => Some(SiteReader::new(other).read().await),
+        None => None,
+    };
+    Ok(Usable { examined, setup, sites: Sites { name: dev.sites.name.clone(), own, other } })
 }
 
 /// The file that the user named, or else that of the server that runs.

@@ -1,8 +1,9 @@
 //! `steadfast doctor`: would a server start here, and is the one that runs well? It changes nothing.
 //!
-//! `look` and `ask` collect the facts, and `rules` decides what they mean.
+//! `look` and `ask` collect the facts, and `rules` decides what they mean. `database` has the rules for PostgreSQL.
 
 mod ask;
+mod database;
 mod look;
 mod rules;
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 use engine::values::time::Timestamp;
 use net::tls::{CertificateKind, Validity};
 use proto::steadfast::api::v1::DescribeServerResponse;
-use store::{Durability, PostgresError, PostgresExamination, StoreError, Tables};
+use store::StoreError;
 use ui::Runbook;
 
-use super::Finding;
 use super::ask::Answers;
-use super::look::{DataFile, Database, Facts, Port, State};
+use super::look::{DataFile, Facts, Port, State};
+use super::{Finding, database};
 use crate::dynamic_config::SettingError;
 
 const MB: u64 = 1_000_000;
@@ -40,7 +40,7 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
         (.., Err(error)) => {
             found.push(Finding::urgent(format!("{error}."), "No server starts with this URL."))
         }
-        (.., Ok(Some(named))) => found.extend(database(named)),
+        (.., Ok(Some(named))) => found.extend(database::findings(named)),
         (Some(file), ..) => found.extend(data_file(file, facts)),
         (None, Some(server), _) if server.database.starts_with("postgres://") => {
             let text =
@@ -116,68 +116,6 @@ fn data_file(file: &DataFile, facts: &Facts) -> Vec<Finding> {
     }));
     found.extend(file.disk.as_ref().map(|disk| room(disk.free, disk.total)));
     found
-}
-
-fn database(Database { address, state, clock_fault }: &Database) -> Vec<Finding> {
-    let mut found = match state {
-        Ok(examined) => vec![tables(address, &examined.tables), durability(examined)],
-        Err(error) => {
-            let text = format!("{address}: {error}.");
-            let finding = Finding::urgent(text, "No server starts on this database.");
-            vec![match error {
-                PostgresError::Newer(_) | PostgresError::Older(_) => finding.see(Runbook::Upgrade),
-                _ => finding,
-            }]
-        }
-    };
-    let refused = |fault| Finding::urgent(format!("No server starts here: {fault}."), "");
-    found.extend(clock_fault.as_ref().map(refused));
-    found
-}
-
-fn tables(address: &str, tables: &Tables) -> Finding {
-    match tables {
-        Tables::Missing => Finding::note(
-            format!("{address} has no tables yet. The first start creates them."),
-            "If you expect your workflows there, check the database and the schema in the URL.",
-        ),
-        Tables::InUse(nodes) => {
-            Finding::fine(format!("{address} is in use by {}.", nodes.join(", ")))
-        }
-        Tables::Read(Ok(damage)) if damage.is_empty() => {
-            Finding::fine(format!("{address} is not damaged."))
-        }
-        Tables::Read(Ok(damage)) => Finding::urgent(
-            format!("{address} is damaged: {}.", damage.join("; ")),
-            "Restore a backup. Make a dump of the present state first.",
-        ),
-        Tables::Read(Err(error)) => Finding::note(
-            format!("Doctor could not read all rows of {address}: {error}."),
-            "A timeout only means that the tables are large. Otherwise, see the database's log.",
-        ),
-    }
-}
-
-fn durability(
-    PostgresExamination { durability, replication, .. }: &PostgresExamination,
-) -> Finding {
-    let (needed, connected) = (replication.synchronous_count, replication.standbys.len());
-    match durability {
-        _ if connected < needed as usize => Finding::urgent(
-            format!("Synchronous standbys are missing: {connected} of {needed} are connected."),
-            "No commit ends without them. Start them, or change synchronous_standby_names.",
-        )
-        .see(Runbook::FailingNode),
-        Durability::Unsynced => Finding::urgent(
-            "The database runs with fsync = off.",
-            "Switch it on. A power failure loses acknowledged work.",
-        ),
-        Durability::OneDisk => Finding::note(
-            "The database has no synchronous standby.",
-            "A failover, or the loss of its disk, loses acknowledged work.",
-        ),
-        Durability::Replicated => Finding::fine("The database has a synchronous standby."),
-    }
 }
 
 fn in_use(file: &DataFile, facts: &Facts) -> Finding {
@@ -547,28 +485,6 @@ mod tests {
             let change = |facts: &mut Facts| file(facts).disk.as_mut().unwrap().free = free;
             assert_finds(change, &[expected]);
         }
-    }
-
-    #[test]
-    fn databases() {
-        use Weight::{Note, Urgent};
-        let named = |state, clock_fault| {
-            let database = Database { address: "postgres://db/app".into(), state, clock_fault };
-            |facts: &mut Facts| (facts.file, facts.postgres) = (None, Ok(Some(database)))
-        };
-        let examined = |tables, durability, synchronous_count| {
-            let replication = store::Replication { synchronous_count, ..Default::default() };
-            named(Ok(PostgresExamination { durability, replication, tables }), None)
-        };
-        let expected = [(Note, "no tables yet"), (Note, "no synchronous standby")];
-        assert_finds(examined(Tables::Missing, Durability::OneDisk, 0), &expected);
-        let damaged = Tables::Read(Ok(vec!["a row".to_owned()]));
-        let expected = [(Urgent, "is damaged: a row"), (Urgent, "fsync = off")];
-        assert_finds(examined(damaged, Durability::Unsynced, 0), &expected);
-        let in_use = Tables::InUse(vec!["a node".to_owned()]);
-        assert_finds(examined(in_use, Durability::Replicated, 1), &[(Urgent, "0 of 1")]);
-        let refused = named(Err(PostgresError::Newer(9)), Some("7s behind".to_owned()));
-        assert_finds(refused, &[(Urgent, "version 9"), (Urgent, "7s behind")]);
     }
 
     #[test]
