@@ -1,7 +1,7 @@
 //! Where the database is, and how to connect to it (docs/operate/postgresql-url.md).
 //!
 //! `syntax` splits the text into `parameters`, and `environment` adds those that it leaves out. They become the `hosts` and the
-//! settings of TLS. `connect` uses these, and reads the `password` and the certificates each time.
+//! settings of `tls`. `connect` uses these, and reads the `password` and the certificates each time.
 
 mod connect;
 mod environment;
@@ -11,6 +11,7 @@ mod password;
 mod syntax;
 #[cfg(test)]
 mod tests;
+mod tls;
 mod unserved;
 
 use std::fmt::{self, Debug, Display, Formatter};
@@ -25,9 +26,9 @@ use tokio_postgres::{Client, Config, Socket};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use self::environment::Variables;
-pub(super) use self::parameters::Parameters;
+use self::parameters::Parameters;
 use self::password::PasswordFiles;
-use super::tls::TlsSettings;
+use self::tls::TlsSettings;
 
 const SCHEMA: &str = "steadfast";
 /// A restart of the database usually takes less.

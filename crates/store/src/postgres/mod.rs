@@ -27,7 +27,6 @@ pub(crate) mod site;
 mod standbys;
 mod statement;
 mod status;
-mod tls;
 mod view;
 mod wakes;
 mod writer;

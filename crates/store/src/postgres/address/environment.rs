@@ -87,7 +87,8 @@ fn service(file: &Path, name: &str) -> Result<Option<Values>, String> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         read => read.map_err(|error| format!("the service file {}: {error}", file.display()))?,
     };
-    let (text, heading) = (String::from_utf8_lossy(&text), format!("[{name}]"));
+    let text = String::from_utf8_lossy(&text).replace("\r\n", "\n").replace('\r', "\n");
+    let heading = format!("[{name}]");
     let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..);
     if !lines.any(|(line, _)| line.starts_with(&heading)) {
         return Ok(None);

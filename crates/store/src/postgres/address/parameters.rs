@@ -93,7 +93,7 @@ pub(super) struct Given {
 
 /// No error repeats a value: after a mistake in the syntax, any of them may be a part of the password.
 #[derive(Default)]
-pub(in crate::postgres) struct Parameters {
+pub(super) struct Parameters {
     pub(super) values: BTreeMap<&'static str, Given>,
     pub(super) is_url: bool,
     pub(super) home: Option<PathBuf>,
@@ -106,32 +106,32 @@ impl Parameters {
     }
 
     /// An empty value asks for the default.
-    pub(in crate::postgres) fn text(&self, name: &str) -> Option<String> {
+    pub(super) fn text(&self, name: &str) -> Option<String> {
         let value = self.bytes(name).filter(|value| !value.is_empty())?;
         Some(String::from_utf8_lossy(value).into_owned())
     }
 
     /// No shell expands a `~` in a URL.
-    pub(in crate::postgres) fn path(&self, name: &str) -> Option<PathBuf> {
+    pub(super) fn path(&self, name: &str) -> Option<PathBuf> {
         let text = self.text(name)?;
         let at_home = text.strip_prefix("~/").and_then(|rest| self.at_home(rest));
         Some(at_home.unwrap_or_else(|| text.into()))
     }
 
-    pub(in crate::postgres) fn at_home(&self, path: &str) -> Option<PathBuf> {
+    pub(super) fn at_home(&self, path: &str) -> Option<PathBuf> {
         self.home.as_ref().map(|home| home.join(path))
     }
 
-    pub(in crate::postgres) fn origin<'a>(&'a self, name: &'a str) -> &'a str {
+    pub(super) fn origin<'a>(&'a self, name: &'a str) -> &'a str {
         self.values.get(name).map_or(name, |given| &given.origin)
     }
 
-    pub(in crate::postgres) fn is_inherited(&self, name: &str) -> bool {
+    pub(super) fn is_inherited(&self, name: &str) -> bool {
         self.values.get(name).is_some_and(|given| given.is_inherited)
     }
 
     /// An empty value is refused: an unset variable of a script must not turn a check off.
-    pub(in crate::postgres) fn choice(
+    pub(super) fn choice(
         &self,
         name: &str,
         choices: &[&'static str],
@@ -142,7 +142,7 @@ impl Parameters {
         found.copied().map(Some).ok_or_else(wrong)
     }
 
-    pub(in crate::postgres) fn switch(&self, name: &str) -> Result<Option<bool>, String> {
+    pub(super) fn switch(&self, name: &str) -> Result<Option<bool>, String> {
         let value = self.choice(name, &["1", "true", "on", "yes", "0", "false", "off", "no"])?;
         Ok(value.map(|value| matches!(value, "1" | "true" | "on" | "yes")))
     }
@@ -152,7 +152,7 @@ impl Parameters {
         number.map_err(|_| format!("{} is a whole number without a unit", self.origin(name)))
     }
 
-    pub(in crate::postgres) fn warn(&mut self, warning: String) {
+    pub(super) fn warn(&mut self, warning: String) {
         self.warnings.push(warning);
     }
 }

@@ -39,8 +39,9 @@ impl PasswordFiles {
         };
         Ok(Some(match look_up(file, host) {
             Ok(password) => {
+                let hint = if password.ends_with(b" ") { ", where it ends with a space" } else { "" };
                 host.password(password);
-                format!("the password is from {}", file.display())
+                format!("the password is from {}{hint}", file.display())
             }
             Err(cause) => format!("{} {cause}", file.display()),
         }))
@@ -71,9 +72,8 @@ fn look_up(file: &Path, host: &Config) -> Result<Vec<u8>, String> {
 /// The password in the first line for this host, port, database and user.
 fn find(text: &[u8], wanted: [&str; 4]) -> Option<Vec<u8>> {
     let is_local = SOCKET_FOLDERS.contains(&wanted[0]);
-    let lines = text.split(|byte| *byte == b'\n').filter(|line| !line.starts_with(b"#"));
-    let mut lines = lines.map(|line| fields(line.strip_suffix(b"\r").unwrap_or(line)));
-    let password = lines.find_map(|fields| {
+    let lines = text.split(|byte| b"\r\n".contains(byte)).filter(|line| !line.starts_with(b"#"));
+    let password = lines.map(fields).find_map(|fields| {
         let matches = |index: usize| {
             let field = fields[index];
             field == b"*"

@@ -19,8 +19,10 @@ use self::files::{Identity, Roots};
 use self::verifier::Verifier;
 
 const NOTHING_IN_COMMON: &str = "the database needs TLS 1.2 or 1.3 within ssl_min_protocol_version \
-    and ssl_max_protocol_version, a key with RSA, ECDSA or Ed25519, and its default cipher and \
-    curve settings; a key on P-521 needs TLS 1.3";
+    and ssl_max_protocol_version, a key with RSA, ECDSA or Ed25519 (not RSA-PSS), and its default \
+    cipher and curve settings; a key on P-521 needs TLS 1.3";
+const NO_BINDING: &str = "channel_binding=require needs scram-sha-256 in pg_hba.conf, and TLS with \
+    a certificate that is signed with SHA-256 or SHA-384";
 
 pub(super) struct TlsSettings {
     verify: Verify,
@@ -97,7 +99,7 @@ impl TlsSettings {
                 format!("{} asks for TLS, so set ssl = on in the database", self.origin)
             }
             _ if text.ends_with("did not use channel binding") => {
-                "channel_binding=require needs TLS, and scram-sha-256 in pg_hba.conf".to_owned()
+                NO_BINDING.to_owned()
             }
             _ if self.is_direct && text.contains("TLS handshake") => {
                 "sslnegotiation=direct needs PostgreSQL 17 or newer with ssl = on".to_owned()

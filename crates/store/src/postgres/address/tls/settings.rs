@@ -9,7 +9,7 @@ use tokio_postgres::config::{Host, SslMode, SslNegotiation};
 
 use super::files::{Identity, Roots};
 use super::{TlsSettings, Verify};
-use crate::postgres::address::Parameters;
+use crate::postgres::address::parameters::Parameters;
 
 const MODES: &[&str] = &["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
 /// In the order of both their age and their names.
@@ -26,7 +26,7 @@ enum Mode {
 
 impl TlsSettings {
     /// Also sets the mode of each host.
-    pub(in crate::postgres) fn new(given: &mut Parameters, hosts: &mut [Config]) -> Result<Self, String> {
+    pub(in crate::postgres::address) fn new(given: &mut Parameters, hosts: &mut [Config]) -> Result<Self, String> {
         let (mut mode, origin) = mode(given)?;
         let is_direct = given.choice("sslnegotiation", &["postgres", "direct"])? == Some("direct");
         if is_direct && mode == Mode::Prefer {

@@ -13,7 +13,7 @@ use x509_cert::ext::pkix::{
 };
 use x509_cert::{TbsCertificate, Version};
 
-use super::refusal::Refusal;
+use super::refusal::{ODD_SIGNATURE, Refusal};
 use super::signatures::{Algorithm, algorithms, is_signed};
 
 /// The most CAs between a certificate and its root.
@@ -133,7 +133,7 @@ impl<'a> Certificate<'a> {
 
     fn without_issuer(&self) -> Refusal {
         match self.algorithms().is_empty() {
-            true => Refusal::unusable("its signature has an algorithm such as SHA-1"),
+            true => Refusal::unusable(ODD_SIGNATURE),
             false => Refusal::UnknownIssuer,
         }
     }

@@ -1,5 +1,7 @@
 //! Why the certificate of a database is refused, and what to do.
 
+pub(super) const ODD_SIGNATURE: &str = "the server cannot check its CA's signature, as with SHA-1, or SHA-512 on P-256";
+
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Refusal {
     #[error(
@@ -48,6 +50,8 @@ impl From<webpki::Error> for Refusal {
             Error::UnknownRevocationStatus
             | Error::CrlExpired { .. }
             | Error::InvalidCrlSignatureForPublicKey => Self::NoRevocationList,
+            Error::UnsupportedSignatureAlgorithmContext(_)
+            | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => Self::unusable(ODD_SIGNATURE),
             // The name of the error is followed by long lists of bytes.
             other => Self::unusable(other.to_string().split('(').next().unwrap_or_default()),
         }
