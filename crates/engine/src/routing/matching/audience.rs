@@ -123,7 +123,7 @@ impl Audience {
         has_lapsed
     }
 
-    /// When [`Self::give_up`] or [`Self::search`] has something to do.
+    /// When [`Self::give_up`] or [`Self::choose`] has something to do.
     pub(super) fn due_ns(&self) -> Option<i64> {
         let invited = self.demands.values().filter(|demand| demand.expected > 0);
         invited.map(|demand| demand.invited_ns + INVITATION_NS).chain(self.search_ns).min()
@@ -135,22 +135,33 @@ impl Audience {
         self.demands.values_mut().for_each(|demand| demand.is_invited = false);
     }
 
-    /// The nodes that must hear now of `count` ready tasks.
-    pub(super) fn choose(&mut self, count: u32, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {
+    /// The nodes that must hear now of `count` ready tasks. A backlog on another node shows that no worker is idle, whatever
+    /// the nodes have said, and that these tasks are not the oldest.
+    pub(super) fn choose(
+        &mut self,
+        count: u32,
+        has_backlog: bool,
+        peers: &[Peer],
+        now_ns: i64,
+    ) -> Vec<Uuid> {
         self.nodes = peers.len() + 1;
+        let can_wait = has_backlog && self.nodes > SMALL_CLUSTER;
         if count == 0 {
             (self.need, self.search_ns) = (Need::None, None);
             self.demands.values_mut().for_each(|demand| demand.expected = 0);
         }
-        let mut chosen = Vec::new();
+        let searches = self.search_ns.take_if(|at_ns| *at_ns <= now_ns).is_some() && !can_wait;
+        let mut chosen = if searches { self.with_pollers(peers, now_ns) } else { Vec::new() };
         let mut expected: u32 = self.demands.values().map(|demand| demand.expected).sum();
-        while expected < count {
-            let Some((node, polls)) = self.invite(count - expected, peers, now_ns) else {
-                chosen.extend(self.inform(peers, now_ns));
-                break;
-            };
+        while expected < count
+            && !can_wait
+            && let Some((node, polls)) = self.invite(count - expected, peers, now_ns)
+        {
             chosen.push(node);
             expected += polls;
+        }
+        if expected < count {
+            chosen.extend(self.inform(can_wait, peers, now_ns));
         }
         chosen
     }
@@ -169,14 +180,14 @@ impl Audience {
     }
 
     /// No poll is known to wait, so the tasks stay for now. Chooses the nodes that must know them when a poll comes.
-    fn inform(&mut self, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {
+    fn inform(&mut self, can_wait: bool, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {
         match std::mem::take(&mut self.need) {
             Need::None => return Vec::new(),
             Need::Better if self.nodes > SMALL_CLUSTER => {}
             Need::Better | Need::Pressing => return answering(peers).collect(),
         }
         let polled = self.with_pollers(peers, now_ns);
-        if self.can_afford(now_ns) {
+        if !can_wait && self.can_afford(now_ns) {
             self.spend(polled.len().saturating_sub(1), now_ns);
             return polled;
         }
@@ -184,12 +195,6 @@ impl Audience {
         // It is the most likely one to have a poll by now.
         let waited_ns = |id: &Uuid| self.demands.get(id).map(|demand| demand.waited_ns);
         Vec::from_iter(polled.into_iter().max_by_key(waited_ns))
-    }
-
-    /// The nodes that must hear of tasks which have stayed. A backlog elsewhere shows that no worker is idle.
-    pub(super) fn search(&mut self, has_backlog: bool, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {
-        let is_due = self.search_ns.take_if(|at_ns| *at_ns <= now_ns).is_some();
-        if is_due && !has_backlog { self.with_pollers(peers, now_ns) } else { Vec::new() }
     }
 
     fn with_pollers(&self, peers: &[Peer], now_ns: i64) -> Vec<Uuid> {

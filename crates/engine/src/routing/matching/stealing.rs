@@ -136,7 +136,8 @@ struct Remote {
 
 impl Remote {
     fn is_backlog(&self) -> bool {
-        self.heard_ns.saturating_sub(self.next.created_at_ns) > BACKLOG_FROM_NS
+        // A query and a task for only some workers have no time.
+        (1..self.heard_ns - BACKLOG_FROM_NS).contains(&self.next.created_at_ns)
     }
 }
 
@@ -242,9 +243,8 @@ impl WorkStealing {
                 round: self.round,
             }
         });
-        let mut urgent = self.audience.choose(count, peers, now_ns);
         let has_backlog = self.has_remote(now_ns) && self.remote.values().any(Remote::is_backlog);
-        urgent.extend(self.audience.search(has_backlog, peers, now_ns));
+        let mut urgent = self.audience.choose(count, has_backlog, peers, now_ns);
         let must_hear = |peer: &&Peer| is_for_all || is_for_older && !peer.takes_riders;
         urgent.extend(peers.iter().filter(must_hear).map(|peer| peer.id));
         let times = [

@@ -180,6 +180,16 @@ fn a_task_that_stays_looks_for_a_poll_that_has_moved_unless_there_is_a_backlog()
 }
 
 #[test]
+fn behind_a_backlog_a_task_is_worth_one_call() {
+    let mut node = OneOfTwelve::with(&ALL.map(|peer| (peer, 1)));
+    let backlog = Announcement { next: Some(rank(3, 200)), count: 1, ..Default::default() };
+    node.stealing.receive(NODES[0], &backlog, NOW);
+    let tasks = Supply { ready: Some((rank(3, 0), 5)), ..Supply::default() };
+    let counts = [0, 20, 100].map(|ms| node.calls(tasks, NOW + ms * MILLISECOND_NS).len());
+    assert_eq!(counts, [1, 0, 0]);
+}
+
+#[test]
 fn all_nodes_hear_of_a_better_priority_and_of_a_task_that_nobody_polls_for() {
     let mut node = OneOfTwelve::with(&[(1, 0)]);
     assert_eq!(node.calls(supply(rank(3, 0)), NOW), [1]);
