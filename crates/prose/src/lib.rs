@@ -2,6 +2,7 @@
 //! This crate uses no other crate of the workspace.
 
 mod amount;
+pub mod csv;
 pub mod duration;
 mod error_form;
 pub mod mistyped;

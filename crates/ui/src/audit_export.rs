@@ -3,7 +3,7 @@
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome};
 use serde_json::json;
 
-use crate::csv;
+use prose::csv;
 use crate::words::time;
 
 /// How an export of the audit log is written.

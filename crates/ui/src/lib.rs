@@ -16,7 +16,7 @@
 //! - [`listing`]: lists with a filter, an order and pages.
 //! - [`pages`]: one file for each page.
 //! - [`runbooks`]: the runbooks, and which of them helps with a problem.
-//! - [`csv`], [`audit_export`]: files to download.
+//! - [`audit_export`]: a file to download.
 //! - [`values`]: what came in the query of an address or in a form.
 //! - [`words`]: times, spans and numbers as text.
 
@@ -29,7 +29,6 @@ mod assets;
 mod audit_export;
 mod codec;
 mod component;
-mod csv;
 mod forgery;
 mod frame;
 mod headers;

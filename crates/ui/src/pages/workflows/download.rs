@@ -15,7 +15,7 @@ use serde_json::json;
 
 use crate::api::Failure;
 use crate::component::payload;
-use crate::csv;
+use prose::csv;
 use crate::listing::list::List;
 use crate::values::Values;
 use crate::view::View;

@@ -1,7 +1,7 @@
 //! Lines of CSV files that are safe to open in a spreadsheet.
 
 /// A line, with its end.
-pub(crate) fn line(values: impl Iterator<Item = String>) -> String {
+pub fn line(values: impl Iterator<Item = String>) -> String {
     let values = values.map(|value| {
         // Spreadsheets run a text that begins like a formula. Anyone who starts workflows can choose such an id.
         let is_formula = value.starts_with(['\t', '\r']) || value.trim_start().starts_with(FORMULA);
