@@ -3,6 +3,7 @@
 //! - [`export`] and [`import`] move a whole store, in the [`mod@format`] of an export.
 //! - [`temporal`] takes namespaces over from a Temporal server.
 //! - [`backup`] copies a SQLite file, and puts a copy back.
+//! - [`lost`] compares the databases of two sites.
 //! - [`place`]: where a store is. [`target`]: a store that an import writes. [`notes`]: keep servers off an unfinished import.
 //!
 //! May use `client`, `node` and all below it. It needs no running server.
@@ -16,6 +17,7 @@ mod error;
 pub mod export;
 mod format;
 pub mod import;
+pub mod lost;
 mod new_file;
 pub mod notes;
 mod place;

@@ -29,6 +29,7 @@
 
 mod attempts;
 mod existing;
+pub mod lost;
 pub mod permits;
 mod reset;
 mod row_requests;

@@ -16,6 +16,7 @@ mod job;
 mod journal;
 mod kind;
 mod long_poll;
+mod loss;
 mod message;
 mod observation;
 mod reply;
@@ -45,6 +46,7 @@ pub(crate) use journal::{Journaled, Record, load, snapshot};
 pub use kind::{Kind, missing};
 pub(crate) use long_poll::long_poll_token;
 pub use long_poll::records_seen;
+pub use loss::{Loss, LostInput};
 pub use message::{
     ActionClosed, ChildAwaits, ChildClosed, Envelope, Inherited, JobNews, JobNewsKind, JobRequest,
     Message, MessageAnswer, Origin, RequestCancelExternal, Sender, SignalExternal, StartChild,
