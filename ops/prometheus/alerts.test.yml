@@ -710,3 +710,90 @@ tests:
       - expr: count by (job) (ALERTS{alertname="SteadfastStandbyLagging", alertstate="firing"})
         eval_time: 20m
         exp_samples: []
+
+  - name: the nodes of the second site wait, and then the first site is lost
+    interval: 1m
+    input_series:
+      - series: 'steadfast_ready{job="bad", instance="east"}'
+        values: '1x9 stale'
+      - series: 'steadfast_ready{job="bad", instance="west"}'
+        values: '0x14 1x9'
+      - series: 'steadfast_site_waiting{job="bad", instance="west"}'
+        values: '1x14 stale'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastNotReady", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastNoSiteWorks", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastNoSiteWorks", alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+      - expr: count by (job) (ALERTS{alertname="SteadfastNoSiteWorks", alertstate="firing"})
+        eval_time: 17m
+        exp_samples: []
+
+  - name: the other site lags, is away, and comes back as a primary
+    interval: 1m
+    input_series:
+      - series: 'steadfast_site_lag_seconds{job="bad", instance="a"}'
+        values: '0x4 60+60x34'
+      - series: 'steadfast_site_other_reachable{job="bad", instance="a"}'
+        values: '1x9 0x9 1x19'
+      - series: 'steadfast_site_other_standby{job="bad", instance="a"}'
+        values: '1x9 0x29'
+      - series: 'steadfast_site_lag_seconds{job="good", instance="b"}'
+        values: '0x5 90 0x32'
+      - series: 'steadfast_site_other_reachable{job="good", instance="b"}'
+        values: '1x11 0 1x26'
+      - series: 'steadfast_site_other_standby{job="good", instance="b"}'
+        values: '1x11 0 1x26'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteLagging", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteLagging", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteLagging", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteUnreachable", alertstate="firing"})
+        eval_time: 11m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteUnreachable", alertstate="firing"})
+        eval_time: 13m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteUnreachable", alertstate="firing"})
+        eval_time: 21m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteNotFollowing", alertstate="firing"})
+        eval_time: 25m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteNotFollowing", alertstate="firing"})
+        eval_time: 31m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+
+  - name: the guard runs out, but not on an idle node with a short one
+    interval: 1m
+    input_series:
+      - series: 'steadfast_site_guard_seconds{job="bad", instance="a"}'
+        values: '600x10'
+      - series: 'steadfast_site_guard_left_seconds{job="bad", instance="a"}'
+        values: '600-60x10'
+      - series: 'steadfast_site_lag_seconds{job="bad", instance="a"}'
+        values: '0+60x10'
+      - series: 'steadfast_site_guard_seconds{job="good", instance="b"}'
+        values: '10x10'
+      - series: 'steadfast_site_guard_left_seconds{job="good", instance="b"}'
+        values: '4x10'
+      - series: 'steadfast_site_lag_seconds{job="good", instance="b"}'
+        values: '0x10'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteGuardRunsOut", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastSiteGuardRunsOut", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]

@@ -25,7 +25,7 @@ groups:
           runbook_url: http://localhost:8233/runbooks/slow-or-failing-server
 
       - alert: SteadfastNotReady
-        expr: steadfast_ready == 0
+        expr: steadfast_ready == 0 unless on (job, instance) steadfast_site_waiting == 1
         for: 2m
         labels:
           severity: critical
@@ -178,7 +178,7 @@ groups:
           severity: warning
         annotations:
           summary: A node of {{ $labels.job }} was fenced
-          description: It crashed, froze or lost the database. Nothing is lost. The page Nodes of the web UI says which one it was.
+          description: It crashed, froze or lost the database. A fence itself loses nothing. The page Nodes of the web UI says which one it was.
           runbook_url: http://localhost:8233/runbooks/failing-node
 
       - alert: SteadfastNodeUnreachable
@@ -220,6 +220,58 @@ groups:
           summary: A standby of the database of {{ $labels.job }} lags
           description: It is {{ $value | humanizeDuration }} behind. A failover to it would take long, or lose work.
           runbook_url: http://localhost:8233/runbooks/failing-node
+
+  # Give the nodes of both sites the same job.
+  - name: steadfast-sites
+    rules:
+      - alert: SteadfastNoSiteWorks
+        expr: max by (job) (steadfast_site_waiting) == 1 unless max by (job) (steadfast_ready) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No site of {{ $labels.job }} works
+          description: Nodes wait for their site to become active, and no node of the active site accepts work.
+          runbook_url: http://localhost:8233/runbooks/lost-site
+
+      - alert: SteadfastSiteGuardRunsOut
+        expr: min by (job) (steadfast_site_guard_left_seconds / steadfast_site_guard_seconds and steadfast_site_lag_seconds > steadfast_site_guard_seconds / 4) < 0.5
+        labels:
+          severity: critical
+        annotations:
+          summary: The guard is about to stop {{ $labels.job }}
+          description: The other site confirms no commits, and less than half of the guard is left.
+          runbook_url: http://localhost:8233/runbooks/lost-site
+
+      - alert: SteadfastSiteUnreachable
+        expr: min by (job) (steadfast_site_other_reachable) == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The other site of {{ $labels.job }} cannot be reached
+          description: If the active site is lost now, the other one may lack recent work.
+          runbook_url: http://localhost:8233/runbooks/lost-site
+
+      - alert: SteadfastSiteNotFollowing
+        expr: min by (job) (steadfast_site_other_standby and steadfast_site_other_reachable == 1) == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The other site of {{ $labels.job }} is not a standby
+          description: It gets no commits, so it cannot take over. It needs a rewind.
+          runbook_url: http://localhost:8233/runbooks/lost-site
+
+      - alert: SteadfastSiteLagging
+        expr: max by (job) (steadfast_site_lag_seconds and steadfast_site_other_standby == 1) > 30
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The other site of {{ $labels.job }} lags
+          description: It is {{ $value | humanizeDuration }} behind. A take-over would lose the work of that time.
+          runbook_url: http://localhost:8233/runbooks/lost-site
 
   - name: steadfast-workflows
     rules:

@@ -12,9 +12,11 @@ import shlex
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
+import postgres
 from client import PATIENCE, eventually
 from http_api import request
 from own_server import binary, free_port
@@ -58,6 +60,26 @@ def blocks(name):
             found[label] = code, role, bool(everywhere)
         end = block.end()
     return found
+
+
+def block_of(page, name):
+    """The code of a block in any page of the documentation."""
+    return next(it[3] for it in _BLOCK.finditer((ROOT / page).read_text()) if it[2] == name)
+
+
+def shell(script, variables, is_postgres=False, fails=False):
+    """Runs commands that need no server of `Trial`, and returns what they print. `is_postgres`: as the owner of the databases' files."""
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "steadfast").symlink_to(Path(binary()).resolve())
+        path = os.pathsep.join([folder, str(Path(postgres.program("psql")).parent), os.environ["PATH"]])
+        env = {"PATH": path, **{name: str(value) for name, value in variables.items()}}
+        # PostgreSQL refuses to run as root.
+        owner = {"user": "nobody", "cwd": "/"} if is_postgres and os.getuid() == 0 else {"cwd": folder}
+        command = ["bash", "-euo", "pipefail", "-c", script]
+        done = subprocess.run(command, check=False, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **owner)
+    print(f"$ {script}{done.stdout}")
+    assert bool(done.returncode) == fails, f"the commands have ended with {done.returncode}"
+    return done.stdout
 
 
 async def until(check, timeout=PATIENCE):

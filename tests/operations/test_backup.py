@@ -6,13 +6,14 @@ import sqlite3
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 from client import Client, eventually, payloads
 from moved import Deployment, serving, steadfast
-from postgres import program
-from runbook import ROOT
+from own_server import free_port
+from postgres import Postgres, program
+from runbook import ROOT, block_of, shell
 from scene import Scene
 
 
@@ -97,16 +98,16 @@ def test_a_damaged_backup_replaces_nothing(tmp_path):
 
 
 def test_the_drill_for_postgres(tmp_path, postgres):
-    name, page = postgres.create_database(), (ROOT / "docs/operate/backup.md").read_text()
+    name = postgres.create_database()
     setup = re.search(r"```sql\n(.*?)```", (ROOT / "docs/operate/postgresql.md").read_text(), re.DOTALL)[1]
     postgres.sql(setup, name)
     url = postgres.url(name).replace("postgres@", "steadfast@")
     path = os.pathsep.join([str(Path(program("psql")).parent), os.environ["PATH"]])
 
     def run(block, schema="steadfast"):
-        code = re.search(rf"<!-- run: {block} -->\n```sh\n(.*?)```", page, re.DOTALL)[1]
+        code = block_of("docs/operate/backup.md", block)
         env = {"PATH": path, "DATABASE": url, "SCHEMA": schema}
-        done = subprocess.run(["sh", "-c", code], env=env, cwd=tmp_path, capture_output=True, text=True)
+        done = subprocess.run(["sh", "-c", code], check=False, env=env, cwd=tmp_path, capture_output=True, text=True)
         assert (done.returncode == 0) == (schema == "steadfast"), done
         return done
 
@@ -128,6 +129,38 @@ def test_the_drill_for_postgres(tmp_path, postgres):
         assert deployment.shown(server) == before
         check_load(*loaded, server)
         deployment.finish(server)
+
+
+def test_the_drill_for_a_point_in_time():
+    with ExitStack() as stack:
+        old = Postgres(settings="archive_mode = on\narchive_command = 'mkdir -p ../archive && cp %p ../archive/%f'")
+        stack.callback(old.stop)
+        port, folder = free_port(), old.folder
+        variables = {"DATABASE": old.url(), "RECOVERED": f"postgres://postgres@127.0.0.1:{port}/postgres", "PGPORT": port}
+        variables |= {"SCHEMA": "steadfast", "BACKUP": f"{folder}/base", "ARCHIVE": f"{folder}/archive", "PGDATA": f"{folder}/new"}
+
+        def run(block, **more):
+            return shell(block_of("docs/operate/backup.md", block), {**variables, **more}, is_postgres=block != "lost")
+
+        with serving("--store", old.url(), "--audit", killed=True) as server:
+            # All work comes after the base backup, so only the archive has it.
+            run("base")
+            deployment = Deployment(server)
+            before = deployment.shown(server)
+            with load(server) as loaded:
+                time = old.sql("SELECT clock_timestamp()")
+            server.client("DeleteSchedule", schedule_id="nightly")
+        last = old.sql("SELECT pg_walfile_name(pg_switch_wal())")
+        eventually(lambda: old.sql("SELECT last_archived_wal FROM pg_stat_archiver") >= last or None)
+
+        stack.callback(shell, "pg_ctl stop --mode immediate || true", variables, is_postgres=True)
+        run("recover", TIME=time)
+        lost = run("lost")
+        assert re.search(r"signal +\S+ +after the backup", lost) and re.search(r"shop +schedule +nightly +deleted", lost), lost
+        with serving("--store", variables["RECOVERED"], "--audit") as server:
+            assert deployment.shown(server) == before
+            check_load(*loaded, server)
+            deployment.finish(server)
 
 
 def test_the_log_warns_if_a_long_read_lets_the_wal_grow(tmp_path):

@@ -507,6 +507,8 @@ def test_prometheus_has_data_for_the_dashboard_and_the_rules(server, tmp_path):
         # Only a server with TLS has these: see test_tls.py.
         names.remove("tls_certificate_start_timestamp_seconds")
         names.remove("tls_certificate_expiry_timestamp_seconds")
+        # Only a cluster with two sites has these: see test_runbook_lost_site.py.
+        names = {name for name in names if not name.startswith("steadfast_site_")}
         assert len(queries) > 50 and len(names) > 50
         assert [query for query in [*queries, *names] if not prom.values(query)] == []
 

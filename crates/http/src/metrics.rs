@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use api::Frontend;
 use engine::Namespace;
+use engine::values::time::duration;
 use net::tls::Validity;
 use node::Node;
 use node::cluster::problems::{lag, missing_standbys};
-use proto::steadfast::api::v1::Replication;
+use proto::steadfast::api::v1::{Replication, Sites};
 use store::{Disk, Stats};
 use telemetry::metrics::{Exposition, Labels, names};
 use tokio::task::{JoinError, spawn_blocking};
@@ -71,6 +72,27 @@ fn expose_cluster(node: &Node, out: &mut Exposition) {
         cluster.shards_without_owner.len() as u64,
     );
     node.expose_events(out);
+    for (kind, count) in node.peers.iter().flat_map(|peers| peers.calls_made()) {
+        out.count(&names::PEER_CALLS, &Labels::NONE.with("kind", kind), count);
+    }
+    if let Some(sites) = &cluster.sites {
+        expose_sites(sites, out);
+    }
+}
+
+fn expose_sites(sites: &Sites, out: &mut Exposition) {
+    let seconds = |span: &proto::Duration| duration(Some(span)).as_secs_f64();
+    out.count(&names::SITE_GENERATION, &Labels::NONE.with("site", &sites.active_site), sites.generation);
+    if let Some((guard, left)) = sites.guard.as_ref().zip(sites.guard_left.as_ref()) {
+        out.add(&names::SITE_GUARD, &Labels::NONE, seconds(guard));
+        out.add(&names::SITE_GUARD_LEFT, &Labels::NONE, seconds(left));
+    }
+    let Some(other) = &sites.other else { return };
+    out.count(&names::OTHER_SITE_REACHABLE, &Labels::NONE, other.error.is_empty().into());
+    out.count(&names::OTHER_SITE_FOLLOWS, &Labels::NONE, other.is_standby.into());
+    if let Some(lag) = &other.lag {
+        out.add(&names::OTHER_SITE_LAG, &Labels::NONE, seconds(lag));
+    }
 }
 
 fn expose_standbys(replication: &Replication, out: &mut Exposition) {

@@ -3,7 +3,7 @@
 //! They are part of the program, so that links to them work without internet access and match the version that runs.
 //! A package has only the files of its crate, so `manual/` has symbolic links to the pages. This crate may use `proto`.
 
-use proto::steadfast::api::v1::{Condition, Explanation, Problem, Reason};
+use proto::steadfast::api::v1::{ClusterProblem, Condition, Explanation, Problem, Reason};
 
 /// The page that the runbooks build on, as Markdown.
 pub const WHY_IS_IT_STUCK: &str = include_str!("../manual/why-is-it-stuck.md");
@@ -23,6 +23,7 @@ pub enum Runbook {
     FailingNode,
     StuckJobs,
     StuckFunctions,
+    LostSite,
 }
 
 /// The name of a runbook, and its Markdown.
@@ -33,7 +34,7 @@ macro_rules! page {
 }
 
 impl Runbook {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::StuckWorkflow,
         Self::FailingActivity,
         Self::GrowingBacklog,
@@ -46,6 +47,7 @@ impl Runbook {
         Self::Upgrade,
         Self::SlowOrFailingServer,
         Self::FailingNode,
+        Self::LostSite,
     ];
 
     /// The page that lists all runbooks and says how to run their commands, as Markdown.
@@ -120,6 +122,11 @@ impl Runbook {
         }
     }
 
+    /// The runbook for a problem of the cluster.
+    pub fn for_cluster(problem: &ClusterProblem) -> Self {
+        if problem.reason.starts_with("Site") { Self::LostSite } else { Self::FailingNode }
+    }
+
     /// The runbook for a workflow or a schedule. A harmless reason can come with a bad condition: a workflow that waits
     /// for a stuck child is stuck, too.
     pub fn for_explanation(why: &Explanation) -> Option<Self> {
@@ -181,6 +188,7 @@ impl Runbook {
             Self::Upgrade => page!("upgrade"),
             Self::SlowOrFailingServer => page!("slow-or-failing-server"),
             Self::FailingNode => page!("failing-node"),
+            Self::LostSite => page!("lost-site"),
         }
     }
 }

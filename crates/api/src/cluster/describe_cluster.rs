@@ -1,9 +1,10 @@
-//! DescribeCluster: the nodes, their shards, the standbys of the database, and what is wrong with them. It answers within seconds,
+//! DescribeCluster: the nodes, their shards, the standbys of the database, the sites, and what is wrong with them. It answers within seconds,
 //! also while nodes or the database do not.
 
 use base::clock::wall_time;
 use engine::values::time::wire;
 use node::cluster::problems::FENCE_COUNTS_FOR;
+use node::cluster::sites;
 use node::in_time;
 use node::peers::{Kind, PeerRequest};
 use prost::Message;
@@ -21,9 +22,15 @@ impl PeerRequest for DescribeNode {
 }
 
 pub(crate) async fn handle(
-    Call { frontend, .. }: Call<DescribeClusterRequest, ()>,
+    Call { frontend, request, .. }: Call<DescribeClusterRequest, ()>,
 ) -> Result<DescribeClusterResponse, WireError> {
     let node = &frontend.node;
+    if request.sites_only {
+        let sites = node.sites();
+        let problems = sites.iter().flat_map(sites::problems).collect();
+        let is_cluster = node.peers.is_some();
+        return Ok(DescribeClusterResponse { is_cluster, sites, problems, ..Default::default() });
+    }
     let others = async {
         let Some(peers) = &node.peers else { return Vec::new() };
         peers.ask_reachable(&DescribeNode {}).await

@@ -10,6 +10,8 @@ use proto::steadfast::api::v1::{
     ClusterEventKind, ClusterNode, ClusterProblem, DescribeClusterResponse, Replication, Standby,
 };
 
+use super::problem::{LAG_MAX, critical, problem};
+use super::sites;
 use crate::peers::{AUTH, Contact};
 
 const NODE_FENCED: &str = "NodeFenced";
@@ -21,16 +23,19 @@ const STANDBY_LAGGING: &str = "StandbyLagging";
 /// The alerts find this one in another way, because one server can have it, too.
 const REFUSES_WRITES: &str = "ServerRefusesWrites";
 
-pub const REASONS: [&str; 6] = [
+pub const REASONS: [&str; 10] = [
     NODE_FENCED,
     NODE_UNREACHABLE,
     SHARDS_WITHOUT_OWNER,
     SETTINGS_DIFFER,
     STANDBY_MISSING,
     STANDBY_LAGGING,
+    sites::GUARD_RUNS_OUT,
+    sites::UNREACHABLE,
+    sites::NOT_FOLLOWING,
+    sites::LAGGING,
 ];
 
-const LAG_MAX: Duration = Duration::from_secs(30);
 /// How long a fence counts as a problem, unless the caller needs it for longer.
 pub const FENCE_COUNTS_FOR: Duration = Duration::from_secs(10 * 60);
 
@@ -41,6 +46,7 @@ pub fn of(
     fences_since: Timestamp,
 ) -> Vec<ClusterProblem> {
     let mut all = cluster.replication.as_ref().map(of_standbys).unwrap_or_default();
+    all.extend(cluster.sites.iter().flat_map(sites::problems));
     all.extend(faults(cluster));
     all.extend(without_owner(cluster.shards_without_owner.len()));
     all.extend(cluster.nodes.iter().filter_map(|node| unreachable(node, &cluster.nodes)));
@@ -48,15 +54,6 @@ pub fn of(
     all.extend(settings);
     all.sort_by_key(|problem| !problem.is_critical);
     all
-}
-
-fn problem(reason: &str, subject: &str, summary: String, advice: &str) -> ClusterProblem {
-    let [reason, subject, advice] = [reason, subject, advice].map(str::to_owned);
-    ClusterProblem { reason, subject, summary, advice, ..ClusterProblem::default() }
-}
-
-fn critical(problem: ClusterProblem) -> ClusterProblem {
-    ClusterProblem { is_critical: true, ..problem }
 }
 
 fn faults(cluster: &DescribeClusterResponse) -> Option<ClusterProblem> {
@@ -129,10 +126,10 @@ fn fences(cluster: &DescribeClusterResponse, since: Timestamp) -> Vec<ClusterPro
         let summary = format!("{name} stopped committing, and was fenced.");
         let advice = match cluster.nodes.iter().any(|node| node.name == *name) {
             true => {
-                "Nothing is lost, and it has joined again. Its log says whether it crashed, froze or lost the database."
+                "A fence loses nothing, and it has joined again. Its log says whether it crashed, froze or lost the database, and whether a failover of the database has lost commits."
             }
             false => {
-                "Nothing is lost, and the other nodes do its work. Find the cause in its log, and start it again or replace it."
+                "A fence loses nothing, and the other nodes do its work. Find the cause in its log, and start it again or replace it."
             }
         };
         problems.push(ClusterProblem {

@@ -63,6 +63,7 @@ impl Node {
             is_cluster: true,
             nodes,
             shards_without_owner,
+            sites: self.sites(),
             ..Default::default()
         }
     }

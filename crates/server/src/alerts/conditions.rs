@@ -222,7 +222,7 @@ pub(super) fn of_cluster(problem: &ClusterProblem, now: Timestamp) -> Alert {
         summary: shortened(&problem.summary),
         detail: problem.advice.clone(),
         page: "/nodes".to_owned(),
-        ..of_server(&problem.reason, Some(Runbook::FailingNode), since)
+        ..of_server(&problem.reason, Some(Runbook::for_cluster(problem)), since)
     }
 }
 

@@ -3,10 +3,12 @@
 use std::process::ExitCode;
 
 use engine::explain::plain;
+use engine::values::time::duration;
 use jiff::tz::TimeZone;
+use prose::duration::rounded;
 use proto::steadfast::api::v1::{
     DescribeClusterRequest, DescribeClusterResponse, DescribeServerRequest, DescribeServerResponse,
-    GetStatisticsRequest, Level, ListProblemsRequest, ListProblemsResponse, Problem, Text,
+    GetStatisticsRequest, Level, ListProblemsRequest, ListProblemsResponse, Problem, Sites, Text,
 };
 use ui::Runbook;
 
@@ -50,14 +52,16 @@ pub(super) async fn status(
         Err(error) => return Err(error),
     };
     let (server, about_server) = server(session, health.as_ref());
+    let (sites, about_sites) = health.as_ref().and_then(|(_, it)| it.sites.as_ref()).map(sites).unzip();
     let urgent = rows.iter().filter(|row| row.level != Level::Info).count();
     let json = object! {
-        "namespace": session.namespace, "needsAttention": urgent > 0, "server": server,
+        "namespace": session.namespace, "needsAttention": urgent > 0, "server": server, "sites": sites,
         "workflows": workflows.0, "jobs": jobs.0, "functions": functions.0,
         "problems": Vec::from_iter(rows.iter().map(Row::json)),
     };
     let all = [
         ("Server", about_server),
+        ("Sites", about_sites.unwrap_or_default()),
         ("Namespace", session.namespace.clone()),
         ("Workflows", workflows.1),
         ("Jobs", jobs.1),
@@ -73,7 +77,7 @@ async fn health(session: &Session<'_>) -> Result<Option<Health>, String> {
         return Ok(None);
     }
     let server = session.call(DescribeServerRequest {}).await?;
-    Ok(Some((server, session.call(DescribeClusterRequest {}).await?)))
+    Ok(Some((server, session.call(DescribeClusterRequest::default()).await?)))
 }
 
 fn server(session: &Session<'_>, health: Option<&Health>) -> (Option<Json>, String) {
@@ -98,6 +102,35 @@ fn server(session: &Session<'_>, health: Option<&Health>) -> (Option<Json>, Stri
     (Some(json), Vec::from_iter(parts.into_iter().flatten()).join(", "))
 }
 
+fn sites(sites: &Sites) -> (Json, String) {
+    let seconds = |span: Option<proto::Duration>| span.map(|it| duration(Some(&it)).as_secs_f64());
+    let words = |span: Option<proto::Duration>| rounded(duration(span.as_ref()));
+    let other = sites.other.as_ref().map(|other| {
+        object! {
+            "name": given(&other.name), "isStandby": other.is_standby,
+            "lagSeconds": seconds(other.lag), "error": given(&other.error),
+        }
+    });
+    let json = object! {
+        "this": given(&sites.this_site), "active": sites.active_site, "generation": sites.generation,
+        "guardSeconds": seconds(sites.guard), "isGuardPaused": sites.is_guard_paused, "other": other,
+    };
+    let guard = match sites.guard {
+        None => "no guard".to_owned(),
+        guard if sites.is_guard_paused => format!("guard of {} (paused)", words(guard)),
+        guard => format!("guard of {}", words(guard)),
+    };
+    let other = sites.other.as_ref().map_or("no --other-site".to_owned(), |other| {
+        let name = given(&other.name).unwrap_or("the other site");
+        match other.is_standby {
+            _ if !other.error.is_empty() => format!("{name} cannot be reached"),
+            false => format!("{name} is no standby"),
+            true => format!("{name} follows, {} behind", words(other.lag)),
+        }
+    });
+    (json, format!("{} is active, generation {}, {guard}; {other}", sites.active_site, sites.generation))
+}
+
 fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
     let is_told = cluster.problems.iter().any(|problem| problem.summary.contains(&server.fault));
     let fault = given(&server.fault).filter(|_| !is_told).map(|fault| Row {
@@ -116,7 +149,7 @@ fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
         detail: problem.advice.clone(),
         count: 1,
         since: of_wire(problem.since),
-        command: Runbook::named("failing-node").map(runbook::command),
+        command: Some(runbook::command(Runbook::for_cluster(problem))),
     });
     fault.into_iter().chain(of_cluster).collect()
 }

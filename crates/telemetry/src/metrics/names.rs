@@ -226,6 +226,8 @@ metrics! {
         "Nodes that do not answer this one.";
     SHARDS_WITHOUT_OWNER: Gauge "steadfast_cluster_shards_without_owner"
         "Shards that no node owns.";
+    PEER_CALLS: Counter "steadfast_cluster_peer_calls_total"
+        "Calls that this node has made to other nodes.";
     FENCES: Counter "steadfast_cluster_fences_total"
         "Nodes that this one has fenced.";
     SHARDS_TAKEN: Counter "steadfast_cluster_shards_taken_total"
@@ -240,6 +242,20 @@ metrics! {
         "Standbys that are required or have a replication slot, and are not connected.";
     STANDBY_LAG: Gauge "steadfast_database_standby_lag_seconds"
         "How far the slowest standby is behind.";
+    SITE_WAITING: Gauge "steadfast_site_waiting"
+        "1 on a node that waits because its site is not the active one.";
+    SITE_GENERATION: Gauge "steadfast_site_generation"
+        "Grows with each switch. The label site has the active site.";
+    SITE_GUARD: Gauge "steadfast_site_guard_seconds"
+        "The guard, while it holds.";
+    SITE_GUARD_LEFT: Gauge "steadfast_site_guard_left_seconds"
+        "When this node stops, unless the other site confirms a newer commit.";
+    OTHER_SITE_REACHABLE: Gauge "steadfast_site_other_reachable"
+        "1 if this node can read the other site's database.";
+    OTHER_SITE_FOLLOWS: Gauge "steadfast_site_other_standby"
+        "1 if that database answers, and is a standby.";
+    OTHER_SITE_LAG: Gauge "steadfast_site_lag_seconds"
+        "The age of this node's oldest commit that the other site lacks.";
 
     // Process
     PROCESS_CPU: Counter "process_cpu_seconds_total"

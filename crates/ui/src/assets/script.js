@@ -138,7 +138,7 @@ function changeRows(old, fresh) {
 }
 
 async function read(address) {
-  const response = await fetch(address, { headers: { accept: "text/html", "x-refresh": "1" } });
+  const response = await fetch(address, { headers: { accept: "text/html", "x-refresh": "1" }, signal: AbortSignal.timeout(15_000) });
   if (response.status >= 500 || response.status === 401 || response.status === 403) throw new Error(response.status);
   return response;
 }

@@ -1,5 +1,7 @@
 //! The cluster: who is alive, who owns what, how safe is the database, and what has happened lately?
 
+pub(super) mod sites;
+
 use std::time::Duration;
 
 use axum::response::Response;
@@ -27,10 +29,11 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn show(view: View) -> Result<Response, Failure> {
-    let cluster = view.call(DescribeClusterRequest {}).await?;
+    let cluster = view.call(DescribeClusterRequest::default()).await?;
     let main = html! {
         h1 { "Nodes" }
         (health(&view, &cluster))
+        @if let Some(known) = &cluster.sites { section id="sites" data-live { h2.head { "Sites" } (sites::shown(&view, known)) } }
         section id="nodes" data-live { h2.head { "Who owns what" } (nodes(&view, &cluster)) }
         @if cluster.is_cluster {
             div.cols {
@@ -60,7 +63,7 @@ fn health(view: &View, cluster: &DescribeClusterResponse) -> Markup {
         Some(_) => ("is-warn", "s-stuck"),
         None => ("is-ok", "s-ok"),
     };
-    let help = if cluster.is_cluster { Runbook::FailingNode } else { Runbook::FullDisk };
+    let help = worst.map(|it| if cluster.is_cluster { Runbook::for_cluster(it) } else { Runbook::FullDisk });
     html! {
         section class={ "why " (class) } id="health" data-live {
             p.why-say {
@@ -80,7 +83,7 @@ fn health(view: &View, cluster: &DescribeClusterResponse) -> Markup {
                     }
                 }
             }
-            @if worst.is_some() { (runbook(help)) }
+            @if let Some(help) = help { (runbook(help)) }
         }
     }
 }

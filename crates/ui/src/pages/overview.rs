@@ -3,7 +3,7 @@
 mod other_kinds;
 
 use axum::response::Response;
-use futures_util::future::{join, join4};
+use futures_util::future::{join3, join4};
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
@@ -25,6 +25,7 @@ use crate::component::workflows_address;
 use crate::component::{name, problem};
 use crate::frame::{Page, Place};
 use crate::listing::filter::quoted;
+use crate::pages::nodes::sites;
 use crate::pages::task_queues::oldest;
 use crate::pages::task_queues::queue::{Queue, queues, rate};
 use crate::routes::Routes;
@@ -56,8 +57,8 @@ async fn overview(view: View) -> Result<Response, Failure> {
         view.call(ListTaskQueuesRequest { namespace: namespace(), ..Default::default() }),
         view.call(ListWorkerDeploymentsRequest { namespace: namespace(), ..Default::default() }),
     );
-    let ((found, statistics, listed, deployments), others) =
-        join(of_workflows, OtherKinds::read(&view)).await;
+    let ((found, statistics, listed, deployments), others, of_sites) =
+        join3(of_workflows, OtherKinds::read(&view), sites::problems(&view)).await;
     let found = found?;
     let (problems, notes): (Vec<_>, Vec<_>) =
         found.problems.iter().partition(|it| problem::needs_attention(it));
@@ -70,6 +71,7 @@ async fn overview(view: View) -> Result<Response, Failure> {
     if has_no_workflows
         && found.problems.is_empty()
         && others.is_empty()
+        && of_sites.is_empty()
         && has_no_closed_work(&view).await
     {
         return Ok(first_steps(&view).await);
@@ -77,11 +79,11 @@ async fn overview(view: View) -> Result<Response, Failure> {
     let has_workflows = !has_no_workflows
         || others.is_empty()
         || statistics.points.iter().any(|it| it.started_count > 0);
-    let (title, rest) = (title(problems.len()), rest(found, has_workflows));
+    let (title, rest) = (title(problems.len() + of_sites.len()), rest(found, has_workflows));
     let new_build = new_build(&view, &deployments.unwrap_or_default().worker_deployments);
     let main = html! {
         div.row id="title" data-live { h1 { (title) } " " span.soft { (rest) @if let Some(at) = old { " As of " (view.when(at)) "." } } }
-        div id="problems" data-live { (listed_problems(&view, &problems)) }
+        div id="problems" data-live { (sites::listed(&of_sites)) (listed_problems(&view, &problems)) }
         section id="notes" data-live hidden[notes.is_empty()] {
             @if !notes.is_empty() {
                 div.head { h2 { "Waiting" } " " span.soft { "nothing to do, if this is what you expect" } }
