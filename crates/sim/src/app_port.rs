@@ -13,6 +13,7 @@ use server::server::{AppTransport, TransportError};
 use crate::network::{Endpoint, Host, Network};
 use crate::scheduler::OUTSIDE;
 use crate::shared::Shared;
+use crate::trace;
 
 /// No name is looked up: there is only one app.
 pub(crate) const APP_URL: &str = "http://app.invalid/";
@@ -25,6 +26,8 @@ pub(crate) struct AppPort {
     /// Of the server.
     pub(crate) from: Endpoint,
     pub(crate) app: App,
+    /// Whether another site has taken over.
+    pub(crate) is_replaced: Shared<bool>,
 }
 
 impl fmt::Debug for AppPort {
@@ -38,6 +41,9 @@ impl AppTransport for AppPort {
         &self,
         request: Request<Full<Bytes>>,
     ) -> BoxFuture<'static, Result<Response<Collected<Bytes>>, TransportError>> {
+        if *self.is_replaced.lock() {
+            trace::problem("the old site calls the app after the take-over");
+        }
         let app = self.app.lock().clone();
         let serve = async move {
             let app =

@@ -13,12 +13,12 @@ use tonic::Status;
 use crate::app_port::{App, AppPort};
 use crate::cluster_port::{ClusterPort, ClusterPorts};
 use crate::database::{Database, NodeStore};
+pub(crate) use crate::network::NODES;
 use crate::network::{Endpoint, Host, Network};
 use crate::scheduler::{self, ClockError, Millis, OUTSIDE, ProcessId, timeout};
 use crate::shared::Shared;
 use crate::{chance, trace};
 
-pub(crate) const NODES: usize = 3;
 /// A process that has not ended so long after it was told to stop is killed.
 const STOP_TIME: Millis = 8_000;
 /// After a start that has failed.
@@ -27,7 +27,7 @@ const START_AGAIN_AFTER: Duration = Duration::from_millis(500);
 pub(crate) struct Cluster {
     pub(crate) network: Network,
     pub(crate) database: Arc<Database>,
-    pub(crate) app: App,
+    pub(crate) app: Shared<App>,
     /// By how much the wall clock of a new process may be wrong.
     clock_offset_max: Millis,
     ports: ClusterPorts,
@@ -35,6 +35,10 @@ pub(crate) struct Cluster {
     only_node: Shared<Option<usize>>,
     /// The last process of each node.
     nodes: Shared<[Option<Arc<Node>>; NODES]>,
+    /// It gets the calls for nodes that do not serve, as behind one load balancer.
+    other_site: Shared<Option<Arc<Cluster>>>,
+    /// Whether another site has taken over.
+    is_replaced: Shared<bool>,
 }
 
 struct Node {
@@ -46,16 +50,17 @@ struct Node {
 }
 
 impl Cluster {
-    pub(crate) fn new() -> Arc<Self> {
-        let network = Network::new();
+    pub(crate) fn on(database: Arc<Database>) -> Arc<Self> {
         Arc::new(Self {
-            database: Database::start(network.clone()),
-            network,
+            network: database.network.clone(),
+            database,
             app: Shared::default(),
             clock_offset_max: chance::one_of(&[0, 200]),
             ports: Shared::default(),
             only_node: Shared::default(),
             nodes: Shared::default(),
+            other_site: Shared::default(),
+            is_replaced: Shared::default(),
         })
     }
 
@@ -67,7 +72,7 @@ impl Cluster {
         let error = |most: u64| chance::within(0..2 * most + 1).cast_signed() - most.cast_signed();
         // A lease allows for clocks whose speeds differ by a twentieth.
         let clock_error = ClockError { drift: error(20), offset: error(self.clock_offset_max) };
-        let process = scheduler::start(&format!("node-{number}"), clock_error);
+        let process = scheduler::start(&format!("{}-{number}", self.database.site_name().unwrap_or("node")), clock_error);
         trace::outline(format_args!("node {number} starts with {clock_error:?}"));
         let (stop, stopping) = watch::channel(false);
         let endpoint = Endpoint { host: Host::Node(number), process };
@@ -91,8 +96,22 @@ impl Cluster {
     /// Kills all nodes, and starts one again.
     pub(crate) fn start_alone(self: &Arc<Self>, number: usize) {
         (0..NODES).for_each(|node| self.kill(node));
-        *self.only_node.lock() = Some(number);
         self.start(number);
+    }
+
+    pub(crate) fn call_only(&self, number: usize) {
+        *self.only_node.lock() = Some(number);
+    }
+
+    /// Lets the clients and the app of this site also work with another one.
+    pub(crate) fn share_clients_with(&self, other: &Arc<Self>) {
+        *other.app.lock() = self.app.lock().clone();
+        *self.other_site.lock() = Some(Arc::clone(other));
+    }
+
+    /// From now on, it is a problem if a node acknowledges anything, hands out a task or calls the app.
+    pub(crate) fn forbid_work(&self) {
+        *self.is_replaced.lock() = true;
     }
 
     pub(crate) fn only_node(&self) -> Option<usize> {
@@ -128,13 +147,22 @@ impl Cluster {
         request: Bytes,
     ) -> Result<Result<Bytes, Status>, TransportError> {
         let closed = || TransportError::Unreachable("the port is closed".to_owned());
-        let node = self.node(number).ok_or_else(closed)?;
+        let serves = |node: Arc<Node>| scheduler::is_alive(node.endpoint.process) && node.api.lock().is_some();
+        let other = self.other_site.lock().clone().filter(|_| !self.node(number).is_some_and(serves));
+        let site = other.as_deref().unwrap_or(self);
+        let (node, is_replaced) = (site.node(number).ok_or_else(closed)?, site.is_replaced.clone());
         let (from, to) = (Endpoint { host: Host::Clients, process: OUTSIDE }, node.endpoint);
         let serve = async move {
             let api = node.api.lock().clone().ok_or_else(closed)?;
-            Ok(api.call(service, method, &headers, request).await)
+            let answer = api.call(service, method, &headers, request).await;
+            // A poll without a task has an empty answer.
+            let is_work = |answer: &Bytes| !(method.starts_with("Poll") && answer.is_empty());
+            if *is_replaced.lock() && answer.as_ref().is_ok_and(is_work) {
+                trace::problem(format_args!("the old site answers {method} after the take-over"));
+            }
+            Ok(answer)
         };
-        self.network.exchange(from, to, serve).await?
+        site.network.exchange(from, to, serve).await?
     }
 
     fn node(&self, number: usize) -> Option<Arc<Node>> {
@@ -155,12 +183,19 @@ impl Cluster {
             }
         };
         *node.api.lock() = Some(server.api());
-        tokio::select! {
+        let is_handed_over = tokio::select! {
             () = store.fenced() => return trace::count("zombies that found that they are fenced"),
             part = server.failed() => return trace::problem(format_args!("{part} has ended")),
-            _ = stopping.wait_for(|stop| *stop) => {}
+            _ = stopping.wait_for(|stop| *stop) => false,
+            () = store.handed_over() => true,
+        };
+        if is_handed_over {
+            trace::count("nodes that drain for a hand-over");
         }
-        server.stop().await;
+        tokio::select! {
+            () = server.stop() => {}
+            () = store.fenced(), if is_handed_over => {}
+        }
     }
 
     async fn start_server(
@@ -172,7 +207,8 @@ impl Cluster {
         let cluster = ClusterOptions { membership: store.clone(), transport: Arc::new(port) };
         let options =
             Options { cluster: Some(cluster), settings: settings()?, ..Options::default() };
-        let app = AppPort { network: self.network.clone(), from: endpoint, app: self.app.clone() };
+        let (app, is_replaced) = (self.app.lock().clone(), self.is_replaced.clone());
+        let app = AppPort { network: self.network.clone(), from: endpoint, app, is_replaced };
         Ok((Server::start_with(options, store.clone(), Some(Arc::new(app))).await?, store))
     }
 }

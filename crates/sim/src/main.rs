@@ -5,7 +5,7 @@
 //!
 //! - [`simulation`]: one seed. [`seeds`]: many, each in a process of its own.
 //! - [`scheduler`], [`os`], [`network`], [`database`]: the world of the servers.
-//! - [`cluster`], [`cluster_port`], [`app_port`]: the nodes. [`faults`]: what happens to them.
+//! - [`cluster`], [`cluster_port`], [`app_port`]: the nodes. [`faults`]: what happens to them. [`sites`]: two clusters.
 //! - [`workload`]: clients and workers of workflows, and the checks of what they have seen. [`scenarios`]: the same for jobs,
 //!   functions and limit rules. [`connection`]: how both call the nodes.
 
@@ -27,6 +27,7 @@ mod scheduler;
 mod seeds;
 mod shared;
 mod simulation;
+mod sites;
 mod trace;
 mod workload;
 
@@ -56,20 +57,23 @@ struct Arguments {
     /// With --seed: prints only the faults and the problems.
     #[arg(long, requires = "seed")]
     outline: bool,
+    /// Simulates two sites. Even seeds take over with a guard, and odd ones hand over.
+    #[arg(long)]
+    sites: bool,
 }
 
 fn main() -> ExitCode {
-    let Arguments { seeds, first, seed, outline } = Arguments::parse();
+    let Arguments { seeds, first, seed, outline, sites } = Arguments::parse();
     let has_passed = match seed {
-        Some(seed) => run_one(seed, outline),
-        None => seeds::run(first..first.saturating_add(seeds)),
+        Some(seed) => run_one(seed, sites, outline),
+        None => seeds::run(first..first.saturating_add(seeds), sites),
     };
     if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn run_one(seed: u64, is_outline: bool) -> bool {
+fn run_one(seed: u64, has_sites: bool, is_outline: bool) -> bool {
     os::limit_processor_time(PROCESSOR_TIME_MAX);
-    let Ok(trace) = std::thread::spawn(move || simulation::run(seed)).join() else {
+    let Ok(trace) = std::thread::spawn(move || simulation::run(seed, has_sites)).join() else {
         println!("the simulation itself has panicked");
         return false;
     };

@@ -10,6 +10,8 @@ use tokio::task::JoinHandle;
 use crate::scheduler::{self, Millis, OUTSIDE, ProcessId, sleep, timeout};
 use crate::{chance, trace};
 
+/// In one site.
+pub(crate) const NODES: usize = 3;
 /// After this time, an attempt to connect fails.
 const CONNECT_TIME: Millis = 1_000;
 /// After this time, a silent connection breaks.
@@ -91,6 +93,12 @@ impl Network {
             scheduler::spawn(OUTSIDE, connection.carry(serve, reply));
         }
         async { replied.await.unwrap_or_else(|_| Err(broken("the sender is dead"))) }
+    }
+
+    /// Waits as long as one message takes. For tasks of [`OUTSIDE`].
+    pub(crate) async fn pass(&self, route: Route) {
+        self.travel(route).await;
+        self.until(|| !self.is_cut(route)).await;
     }
 
     fn defects_of(&self, route: Route) -> Vec<Defect> {

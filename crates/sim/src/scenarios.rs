@@ -27,7 +27,7 @@ pub(crate) fn new(cluster: &Arc<Cluster>, subjects: &[Subject], is_gentle: bool)
     let connection = Connection::new(cluster, chance::percent(30).then(|| chance::index(NODES)));
     let scenarios =
         Scenarios::new(Arc::new(Simulated { connection, is_gentle }), subjects, APP_URL);
-    *cluster.app.lock() = Some(Arc::clone(&scenarios));
+    *cluster.app.lock().lock() = Some(Arc::clone(&scenarios));
     scenarios
 }
 

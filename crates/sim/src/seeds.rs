@@ -25,16 +25,16 @@ pub(crate) fn count_line(name: &str, count: u64) -> String {
 }
 
 /// Returns whether all seeds have passed.
-pub(crate) fn run(seeds: Range<u64>) -> bool {
-    let began = Instant::now();
+pub(crate) fn run(seeds: Range<u64>, has_sites: bool) -> bool {
+    let (began, flag) = (Instant::now(), has_sites.then_some("--sites"));
     let (seeds, totals) = (Shared::new(seeds), Shared::new(Totals::default()));
     let next = || seeds.lock().next().filter(|_| totals.lock().failed.len() < FAILURES_MAX);
     std::thread::scope(|scope| {
         for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
                 while let Some(seed) = next() {
-                    let output = run_process(seed);
-                    totals.lock().add(seed, output, began.elapsed());
+                    let output = run_process(seed, flag);
+                    totals.lock().add((seed, flag), output, began.elapsed());
                 }
             });
         }
@@ -45,13 +45,13 @@ pub(crate) fn run(seeds: Range<u64>) -> bool {
     failed.is_empty()
 }
 
-fn run_process(seed: u64) -> io::Result<Output> {
+fn run_process(seed: u64, flag: Option<&str>) -> io::Result<Output> {
     // This path stays valid if a build replaces the program meanwhile.
-    Command::new("/proc/self/exe").args(["--outline", "--seed", &seed.to_string()]).output()
+    Command::new("/proc/self/exe").args(["--outline", "--seed", &seed.to_string()]).args(flag).output()
 }
 
 impl Totals {
-    fn add(&mut self, seed: u64, output: io::Result<Output>, elapsed: Duration) {
+    fn add(&mut self, (seed, flag): (u64, Option<&str>), output: io::Result<Output>, elapsed: Duration) {
         let (has_passed, text) = match output {
             Ok(Output { status, stdout, stderr }) => (
                 status.success(),
@@ -72,7 +72,7 @@ impl Totals {
         if !has_passed {
             self.failed.push(seed);
             println!("seed {seed} has failed:\n{}", outline.join("\n"));
-            println!("repeat it with: cargo xtask sim --seed {seed}\n");
+            println!("repeat it with: cargo xtask sim --seed {seed} {}\n", flag.unwrap_or_default());
         }
         if self.done.is_multiple_of(PROGRESS_EVERY) {
             println!("{} seeds after {elapsed:.0?}", self.done);

@@ -6,16 +6,18 @@ use crash::scenarios::{Scenarios, Subject};
 use tokio::task::JoinHandle;
 
 use crate::cluster::{Cluster, NODES};
+use crate::database::Database;
 use crate::scheduler::{self, Millis, timeout};
+use crate::sites::{self, Sites};
 use crate::trace::{self, Trace};
 use crate::workload::Workload;
 use crate::{chance, faults, os, scenarios};
 
 /// How long clients begin requests and faults begin.
-const STORM: Millis = 12_000;
+pub(crate) const STORM: Millis = 12_000;
 /// After the last fault, all calls and workflows must end within this time. It is shorter than a poll, so that a task which only
 /// the next poll finds is a problem.
-const RECOVERY_MAX: Millis = 45_000;
+pub(crate) const RECOVERY_MAX: Millis = 45_000;
 /// If a crash loses the end of a holder, a limit rule only frees the permit when it next asks its holders.
 const RECOVERY_OF_LIMITS_MAX: Millis = 180_000;
 /// Each such seed has no fault but a rolling restart, which must not even lose a task on its way to a worker.
@@ -25,27 +27,53 @@ const SUBJECTS: [&[Subject]; 5] =
     [&[], &[Subject::Jobs], &[Subject::Functions], &[Subject::Limits], &Subject::ALL];
 
 /// Call this on a new thread, once in a process: tokio and `uuid` have counters for the whole process.
-pub(crate) fn run(seed: u64) -> Trace {
+pub(crate) fn run(seed: u64, has_sites: bool) -> Trace {
     os::seed(seed);
     chance::seed(seed);
     trace::begin();
     let subjects = SUBJECTS[(seed % SUBJECTS.len() as u64) as usize];
-    scheduler::run(simulate(subjects, seed.is_multiple_of(GENTLE_EVERY)));
+    match has_sites {
+        true if seed.is_multiple_of(2) => scheduler::run(sites::take_over(subjects)),
+        true => scheduler::run(hand_over(subjects)),
+        false => scheduler::run(one_site(subjects, seed.is_multiple_of(GENTLE_EVERY))),
+    }
     trace::end()
 }
 
-async fn simulate(subjects: &'static [Subject], is_gentle: bool) {
-    let cluster = Cluster::new();
+async fn one_site(subjects: &'static [Subject], is_gentle: bool) {
+    let cluster = Cluster::on(Database::start(None));
     (0..NODES).for_each(|node| cluster.start(node));
-    let workload = Workload::new(Arc::clone(&cluster));
+    let storm = async {
+        match is_gentle {
+            true => faults::restart_in_turn(Arc::clone(&cluster), STORM).await,
+            false => faults::cause(Arc::clone(&cluster), STORM).await,
+        }
+        &cluster
+    };
+    simulate(&cluster, subjects, is_gentle, storm).await;
+}
+
+/// All checks hold as with one site, so a hand-over loses and doubles nothing.
+async fn hand_over(subjects: &'static [Subject]) {
+    let sites = Sites::start(chance::percent(50).then_some(store::site::GUARD_MIN));
+    let [first, second] = &sites.clusters;
+    first.share_clients_with(second);
+    simulate(first, subjects, false, sites.hand_over_under_faults()).await;
+}
+
+/// The clients call `cluster`. `storm` causes the faults, and returns the cluster that works after them.
+async fn simulate<'c>(
+    cluster: &'c Arc<Cluster>,
+    subjects: &'static [Subject],
+    is_gentle: bool,
+    storm: impl Future<Output = &'c Arc<Cluster>>,
+) {
+    let workload = Workload::new(Arc::clone(cluster));
     let clients = tokio::spawn(Arc::clone(&workload).run(STORM, subjects.is_empty()));
-    let scenarios = scenarios::new(&cluster, subjects, is_gentle);
+    let scenarios = scenarios::new(cluster, subjects, is_gentle);
     let workers = tokio::spawn(Arc::clone(&scenarios).work());
     let played = tokio::spawn(scenarios::play(Arc::clone(&scenarios), subjects, STORM));
-    match is_gentle {
-        true => faults::restart_in_turn(Arc::clone(&cluster), STORM).await,
-        false => faults::cause(Arc::clone(&cluster), STORM).await,
-    }
+    let active = storm.await;
     let (ended, have_ended) =
         tokio::join!(timeout(RECOVERY_MAX, clients), finish(&scenarios, subjects, played));
     if ended.is_none() || !have_ended {
@@ -59,11 +87,16 @@ async fn simulate(subjects: &'static [Subject], is_gentle: bool) {
     workload.stop_workers();
     workers.abort();
     trace::outline("all nodes are killed, and one starts for the checks");
-    cluster.start_alone(0);
+    active.start_alone(0);
+    cluster.call_only(0);
     let verify = async { tokio::join!(workload.verify(is_gentle), scenarios.verify()) };
     if timeout(RECOVERY_MAX, verify).await.is_none() {
         trace::problem("the data cannot be read");
     }
+    check_store(active);
+}
+
+pub(crate) fn check_store(cluster: &Cluster) {
     match cluster.database.check() {
         Ok(store::Check { orphans: 0, gaps: 0, doubles: 0, .. }) => {}
         other => trace::problem(format_args!("the store's check: {other:?}")),

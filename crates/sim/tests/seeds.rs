@@ -52,6 +52,22 @@ fn the_cluster_keeps_its_guarantees_under_faults() {
 }
 
 #[test]
+fn two_sites_never_work_together_and_a_hand_over_loses_nothing() {
+    // With these, each choice of scenarios has both kinds of switch.
+    let summary = simulate(&["--sites", "--seeds", "10"]);
+    for reached in [
+        "take-overs that lose work",
+        "take-overs that repeat an attempt",
+        "nodes that their guard has stopped",
+        "nodes that have read of a take-over",
+        "hand-overs between sites",
+        "nodes that drain for a hand-over",
+    ] {
+        assert!(summary.contains(reached), "no {reached} in:\n{summary}");
+    }
+}
+
+#[test]
 fn a_seed_repeats_exactly() {
     // The first has all scenarios, and the second has many workflows.
     let traces = ["4", "5"].map(|seed| {

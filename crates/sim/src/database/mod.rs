@@ -4,17 +4,22 @@
 //! - [`node`]: a node's row, and its commits.
 //! - [`writer`]: the task that makes group commits.
 //! - [`node_store`]: what the server calls.
+//! - [`pair`], [`standing`]: the databases of two sites, and what their nodes do besides.
 
 mod node;
 mod node_store;
+mod pair;
+mod standing;
 mod tables;
 mod writer;
 
 use std::sync::Arc;
 
 use server::server::TransportError;
+use store::site::SiteName;
 
 pub(crate) use self::node_store::NodeStore;
+pub(crate) use self::pair::Pair;
 use self::tables::Tables;
 use crate::chance;
 use crate::network::{Endpoint, Host, Network};
@@ -22,21 +27,36 @@ use crate::scheduler::{self, ClockError, Millis, ProcessId, sleep};
 use crate::shared::Shared;
 
 pub(crate) struct Database {
-    network: Network,
+    /// Within its site.
+    pub(crate) network: Network,
+    of_site: Option<OfSite>,
     process: Shared<ProcessId>,
     tables: Shared<Tables>,
     /// How long a store repeats a commit. After that, the server hears that the outcome is unknown.
     patience: Millis,
 }
 
+/// What the database of one of two sites has besides.
+pub(crate) struct OfSite {
+    name: SiteName,
+    /// The network between the sites.
+    link: Network,
+    other: Shared<Option<Arc<Database>>>,
+}
+
 impl Database {
-    pub(crate) fn start(network: Network) -> Arc<Self> {
+    pub(crate) fn start(of_site: Option<OfSite>) -> Arc<Self> {
         Arc::new(Self {
-            network,
+            network: Network::new(),
+            of_site,
             process: Shared::new(start_process()),
             tables: Shared::default(),
             patience: chance::one_of(&[0, 500, 5_000]),
         })
+    }
+
+    pub(crate) fn site_name(&self) -> Option<&str> {
+        self.of_site.as_ref().map(|it| it.name.as_str())
     }
 
     /// Kills the database, and starts it again later. It keeps all that it has committed.
@@ -73,9 +93,24 @@ impl Database {
         connection: ProcessId,
         statement: impl FnOnce(&mut Tables) -> T + Send + 'static,
     ) -> Result<T, TransportError> {
+        self.query_over(&self.network, from, connection, statement).await
+    }
+
+    async fn query_over<T: Send + 'static>(
+        &self,
+        network: &Network,
+        from: Endpoint,
+        connection: ProcessId,
+        statement: impl FnOnce(&mut Tables) -> T + Send + 'static,
+    ) -> Result<T, TransportError> {
         let (to, tables) =
             (Endpoint { host: Host::Database, process: connection }, self.tables.clone());
-        self.network.exchange(from, to, async move { statement(&mut tables.lock()) }).await
+        network.exchange(from, to, async move { tables.lock().run(statement) }).await
+    }
+
+    /// A statement of the operator, which no fault reaches.
+    fn run<T>(&self, statement: impl FnOnce(&mut Tables) -> T) -> T {
+        self.tables.lock().run(statement)
     }
 }
 

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use store::site::{Site, Wait};
 use store::{Lease, Member, StoreError, View};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 use super::Database;
+use super::standing::Standing;
 use super::tables::{MemberRow, Refusal, Seen, Tables};
 use crate::network::Endpoint;
 use crate::scheduler::{self, Millis, ProcessId};
@@ -31,7 +33,9 @@ pub(super) struct Status {
     pub(super) endpoint: Endpoint,
     pub(super) lease: Shared<Lease>,
     pub(super) view: watch::Sender<Arc<View>>,
+    /// Also if its site may not work any more.
     pub(super) is_fenced: watch::Sender<bool>,
+    pub(super) standing: Standing,
 }
 
 pub(super) struct Node {
@@ -58,18 +62,22 @@ impl Node {
         database: Arc<Database>,
         endpoint: Endpoint,
     ) -> Result<Self, StoreError> {
+        let other = database.wait_at_gate(endpoint).await;
+        let site = database.of_site.as_ref().map(|it| it.name.clone());
         let (id, now, connection) = (Uuid::new_v4(), Instant::now(), database.connect());
         let name = format!("{}/{:.4}", scheduler::name(endpoint.process), id.to_string());
         let joined = database.query(endpoint, connection, move |tables| {
+            site.map_or(Ok(()), |site| tables.admit(&site, other.as_ref()))?;
             trace::outline(format_args!("{name} joins"));
             let (at, lasts) = (scheduler::now(), millis(Lease::FIRST));
             tables.members.insert(id, MemberRow { name, commits: 0, at, lasts });
+            Ok::<(), Wait>(())
         });
-        joined.await.map_err(unavailable)?;
-        let lease = Shared::new(Lease::new(now));
+        joined.await.map_err(unavailable)?.map_err(unavailable)?;
+        let (lease, standing) = (Shared::new(Lease::new(now)), Standing::new(now));
         let (view, is_fenced) = Default::default();
         Ok(Self {
-            status: Arc::new(Status { id, database, endpoint, lease, view, is_fenced }),
+            status: Arc::new(Status { id, database, endpoint, lease, view, is_fenced, standing }),
             commits: 0,
             connection: Some(connection),
             failing_since: None,
@@ -101,7 +109,8 @@ impl Node {
         Ok(())
     }
 
-    fn view(&mut self, Seen { members, owners, revision }: Seen) -> View {
+    fn view(&mut self, Seen { members, owners, revision, site }: Seen) -> View {
+        self.status.note_site(site);
         let before = std::mem::take(&mut self.leases);
         let member = |(id, row, left): (Uuid, MemberRow, Millis)| {
             let MemberRow { name, commits, lasts, .. } = row;
@@ -110,7 +119,7 @@ impl Node {
                 end = end.min(*first);
             }
             self.leases.insert(id, (commits, end));
-            let excused = Lease::RECONNECT_TIME + Duration::from_millis(lasts);
+            let excused = Lease::excused(Duration::from_millis(lasts));
             let promise_end = self.reconnected_at.map_or(end, |at| end.max(at + excused));
             // The port is found by the id, but a member without a contact counts as a tool.
             Member { id, name, contact: Bytes::from_static(b"port"), commits, promise_end }
@@ -126,6 +135,8 @@ impl Node {
     ) -> Result<Committed<T>, StoreError> {
         // The real store knows the result of a statement whose answer is lost, because it reads before it writes.
         let (statement, result) = (Shared::new(Some(statement)), Shared::new(None));
+        // The number of the commit, when it was sent, and the guard that it has read.
+        let counted = Shared::new(None);
         let is_acknowledged = loop {
             let connection = self.connected().await?;
             if result.lock().is_some() {
@@ -134,9 +145,10 @@ impl Node {
             }
             let (id, expected, sent) = (self.status.id, self.commits, Instant::now());
             let lasts = self.status.lease.lock().send(sent, writes);
-            let (statement, kept) = (statement.clone(), result.clone());
+            let (statement, kept, noted) = (statement.clone(), result.clone(), counted.clone());
             let run = move |tables: &mut Tables| {
                 tables.count_commit(id, expected, millis(lasts), writes)?;
+                *noted.lock() = Some((expected + 1, sent, tables.site.as_ref().and_then(Site::guard_in_force)));
                 *kept.lock() = statement.lock().take().map(|statement| statement(tables));
                 Ok(())
             };
@@ -161,6 +173,10 @@ impl Node {
             }
         };
         self.failing_since = None;
+        let counted = counted.lock().take();
+        if counted.is_some_and(|(number, sent, guard)| !self.status.note_commit(number, sent, guard)) {
+            return Err(unavailable("the guard has run out"));
+        }
         let result =
             result.lock().take().ok_or_else(|| unavailable("the statement has not run"))?;
         Ok(Committed { result, is_acknowledged })
@@ -169,11 +185,11 @@ impl Node {
     /// After a failure the connection is a new one, and no statement of the old one can run any more.
     async fn connected(&mut self) -> Result<ProcessId, StoreError> {
         loop {
-            if let Some(connection) = self.connection {
-                return Ok(connection);
-            }
             if *self.status.is_fenced.borrow() {
                 return Err(unavailable("other nodes have taken its place"));
+            }
+            if let Some(connection) = self.connection {
+                return Ok(connection);
             }
             let Status { id, ref database, endpoint, .. } = *self.status;
             let connection = database.connect();

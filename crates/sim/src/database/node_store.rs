@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use super::Database;
 use super::node::{Node, Status, unavailable};
+use super::tables::Change;
 use super::writer::{Item, Reply, Request, Writer};
 use crate::network::Endpoint;
 
@@ -34,7 +35,18 @@ impl NodeStore {
         let status = Arc::clone(&node.status);
         let (writer, queue) = mpsc::unbounded_channel();
         tokio::spawn(Writer::new(node).await?.run(queue));
-        Ok(Self { status, writer })
+        let store = Self { status, writer };
+        if !store.status.begin_to_serve().await {
+            drop(store.close().await);
+            return Err(unavailable("the other site does not show this node"));
+        }
+        Ok(store)
+    }
+
+    /// Waits until the node has read that another site is active.
+    pub(crate) async fn handed_over(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.status.standing.is_handed_over.subscribe().wait_for(|it| *it).await;
     }
 
     /// Waits until the node has found that it is fenced.
@@ -70,9 +82,13 @@ impl NodeStore {
 
     fn write(
         &self,
-        call: impl FnOnce(&dyn Store) -> StoreFuture<()> + Send + 'static,
+        call: impl Fn(&dyn Store) -> StoreFuture<()> + Send + 'static,
     ) -> StoreFuture<()> {
-        self.tell(Request::Write(Item::Other(Box::new(|tables| tables.data(call).map(|()| 0)))))
+        Box::pin(self.change(Box::new(move |data| Box::pin(call(data).map_ok(|()| 0)))).map_ok(drop))
+    }
+
+    fn change(&self, change: Change) -> StoreFuture<u64> {
+        self.ask(Request::Write(Item::Other(Box::new(|tables| tables.change(change)))))
     }
 }
 
@@ -182,13 +198,11 @@ impl Store for NodeStore {
         audit: Vec<AuditEntry>,
     ) -> StoreFuture<u64> {
         let prefix = prefix.to_owned();
-        self.ask(Request::Write(Item::Other(Box::new(move |tables| {
-            tables.data(|data| data.registry_write(&prefix, known, writes, audit))
-        }))))
+        self.change(Box::new(move |data| data.registry_write(&prefix, known, writes.clone(), audit.clone())))
     }
 
     fn audit_append(&self, entries: Vec<AuditEntry>) -> StoreFuture<()> {
-        self.write(|data| data.audit_append(entries))
+        self.write(move |data| data.audit_append(entries.clone()))
     }
 
     fn audit_list(&self, query: AuditQuery) -> StoreFuture<AuditPage> {
@@ -205,7 +219,7 @@ impl Store for NodeStore {
     }
 
     fn meta_put(&self, writes: Vec<(String, Option<Bytes>)>) -> StoreFuture<()> {
-        self.write(|data| data.meta_put(writes))
+        self.write(move |data| data.meta_put(writes.clone()))
     }
 
     fn probe(&self) -> StoreFuture<()> {

@@ -1,9 +1,12 @@
 //! What the database keeps: a [`MemoryStore`], the members, and the owners of shards. Each method is part of one statement.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use store::{Batch, Lease, MemoryStore, Store, StoreError, StoreFuture};
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use store::site::{self, Site};
+use store::{Batch, Bytes, Lease, Member, MemoryStore, Store, StoreError, StoreFuture};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::scheduler::{self, Millis};
@@ -17,9 +20,29 @@ pub(super) struct Tables {
     /// When the database last started again.
     pub(super) started_at: Option<Millis>,
     pub(super) is_full: bool,
+    /// `None` if the cluster has only one site.
+    pub(super) site: Option<Site>,
+    pub(super) is_standby: bool,
+    /// What the statement that runs has done to the data.
+    changes: Vec<Change>,
+    /// The transactions that the other site's database has not got.
+    log: VecDeque<Transaction>,
+    /// The small tables after the last transaction.
+    logged: Option<SmallTables>,
 }
 
-#[derive(Clone)]
+/// A write of the data. A standby repeats it.
+pub(super) type Change = Box<dyn Fn(&dyn Store) -> StoreFuture<u64> + Send>;
+
+type SmallTables = (BTreeMap<Uuid, MemberRow>, BTreeMap<u32, ShardRow>, Option<Site>);
+
+pub(super) struct Transaction {
+    time: Millis,
+    changes: Vec<Change>,
+    small: SmallTables,
+}
+
+#[derive(Clone, PartialEq)]
 pub(super) struct MemberRow {
     pub(super) name: String,
     pub(super) commits: u64,
@@ -28,6 +51,7 @@ pub(super) struct MemberRow {
     pub(super) lasts: Millis,
 }
 
+#[derive(Clone, PartialEq)]
 struct ShardRow {
     owner: Uuid,
     epoch: u64,
@@ -39,6 +63,7 @@ pub(super) struct Seen {
     pub(super) members: Vec<(Uuid, MemberRow, Millis)>,
     pub(super) owners: BTreeMap<u32, Uuid>,
     pub(super) revision: u64,
+    pub(super) site: Option<Site>,
 }
 
 /// Why a commit has written nothing.
@@ -58,6 +83,59 @@ impl Tables {
     ) -> Result<T, StoreError> {
         // The memory store answers at once.
         call(&self.data).now_or_never().unwrap_or(Err(StoreError::Closed))
+    }
+
+    pub(super) fn change(&mut self, change: Change) -> Result<u64, StoreError> {
+        let result = self.data(&change);
+        self.changes.extend(self.site.is_some().then_some(change));
+        result
+    }
+
+    pub(super) fn run<T>(&mut self, statement: impl FnOnce(&mut Self) -> T) -> T {
+        let result = statement(self);
+        self.end_statement();
+        result
+    }
+
+    /// What a node or a command reads of the sites.
+    pub(super) fn shown(&self) -> site::Database {
+        let member = |(id, row): (&Uuid, &MemberRow)| {
+            let (name, contact, promise_end) = (row.name.clone(), Bytes::new(), Instant::now());
+            Member { id: *id, name, contact, commits: row.commits, promise_end }
+        };
+        let (site, members) = (self.site.clone(), self.members.iter().map(member).collect());
+        site::Database { site, members, is_standby: self.is_standby, ..Default::default() }
+    }
+
+    /// For a primary whose standby has all its data.
+    pub(super) fn become_standby(&mut self) {
+        if self.log.iter().any(|transaction| !transaction.changes.is_empty()) {
+            trace::problem("a hand-over has left commits behind");
+        }
+        (self.is_standby, self.log, self.logged) = (true, VecDeque::new(), None);
+    }
+
+    /// Puts a statement into the log, if it has changed anything.
+    fn end_statement(&mut self) {
+        if self.site.is_none() || self.is_standby {
+            return;
+        }
+        let small = (self.members.clone(), self.shards.clone(), self.site.clone());
+        if !self.changes.is_empty() || self.logged.as_ref() != Some(&small) {
+            self.logged = Some(small.clone());
+            let changes = std::mem::take(&mut self.changes);
+            self.log.push_back(Transaction { time: scheduler::now(), changes, small });
+        }
+    }
+
+    /// Takes the next transaction for the standby, if it has ended by this time.
+    pub(super) fn next_in_log(&mut self, time: Millis) -> Option<Transaction> {
+        self.log.front().is_some_and(|it| it.time <= time).then(|| self.log.pop_front()).flatten()
+    }
+
+    pub(super) fn replay(&mut self, Transaction { changes, small, .. }: Transaction) {
+        changes.iter().for_each(|change| drop(self.data(change)));
+        (self.members, self.shards, self.site) = small;
     }
 
     /// The first part of each commit.
@@ -85,15 +163,17 @@ impl Tables {
     }
 
     pub(super) fn look(&self) -> Seen {
-        let excused =
-            self.started_at.map_or(0, |at| at + Lease::RECONNECT_TIME.as_millis() as Millis);
-        let left =
-            |row: &MemberRow| (row.at.max(excused) + row.lasts).saturating_sub(scheduler::now());
+        let left = |row: &MemberRow| {
+            let excused = Lease::excused(Duration::from_millis(row.lasts)).as_millis() as Millis;
+            let end = (row.at + row.lasts).max(self.started_at.map_or(0, |at| at + excused));
+            end.saturating_sub(scheduler::now())
+        };
         let registry = self.data(|data| data.registry_read("", u64::MAX));
         Seen {
             members: self.members.iter().map(|(id, row)| (*id, row.clone(), left(row))).collect(),
             owners: self.shards.iter().map(|(shard, row)| (*shard, row.owner)).collect(),
             revision: registry.map_or(0, |changes| changes.revision),
+            site: self.site.clone(),
         }
     }
 
@@ -123,10 +203,10 @@ impl Tables {
     pub(super) fn take(&mut self, id: Uuid, wanted: &BTreeSet<u32>) -> Vec<(u32, u64)> {
         let mut own = Vec::new();
         for &shard in wanted {
-            let row = self.shards.entry(shard).or_insert_with(|| {
-                drop(self.data.open_epoch(shard, None));
-                ShardRow { owner: id, epoch: 0 }
-            });
+            if !self.shards.contains_key(&shard) {
+                drop(self.change(Box::new(move |data| data.open_epoch(shard, None))));
+            }
+            let row = self.shards.entry(shard).or_insert(ShardRow { owner: id, epoch: 0 });
             if row.owner == id || !self.members.contains_key(&row.owner) {
                 row.owner = id;
                 own.push((shard, row.epoch));
@@ -142,14 +222,15 @@ impl Tables {
     }
 
     pub(super) fn commit(&mut self, id: Uuid, batch: Batch) -> Result<(), StoreError> {
-        let (name, shard) = (self.name(id), batch.shard);
+        let (name, shard) = (self.name(id).to_owned(), batch.shard);
         let ids = Vec::from_iter(batch.writes.iter().map(|write| &write.key.id));
         trace::detail(format_args!("{name} commits {ids:?} in shard {shard}"));
         if self.shards.get(&shard).is_none_or(|row| row.owner != id) {
             trace::problem(format_args!("{name} writes shard {shard}, but does not own it"));
         }
-        let committed = self.data(|data| data.commit(Batch { epoch: DATA_EPOCH, ..batch }));
-        committed.inspect_err(|error| trace::problem(format_args!("a commit of {name}: {error}")))
+        let batch = Batch { epoch: DATA_EPOCH, ..batch };
+        let committed = self.change(Box::new(move |data| Box::pin(data.commit(batch.clone()).map_ok(|()| 0))));
+        committed.map(drop).inspect_err(|error| trace::problem(format_args!("a commit of {name}: {error}")))
     }
 
     fn name(&self, id: Uuid) -> &str {

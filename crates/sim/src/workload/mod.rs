@@ -1,11 +1,12 @@
 //! Clients and workers (docs/internals/simulation.md#the-workload).
 //!
 //! - [`sdk`]: calls. [`worker`]: tasks. [`plan`]: the code of the workflows.
-//! - [`shared_ids`]: requests that compete for a few workflow ids.
+//! - [`shared_ids`]: requests that compete for a few workflow ids. [`probes`]: starts that show what a take-over loses.
 //! - [`ledger`]: what all of them have heard. [`verify`] compares it with the histories.
 
 mod ledger;
 mod plan;
+mod probes;
 mod sdk;
 mod shared_ids;
 mod verify;
@@ -21,6 +22,7 @@ use tokio::task::JoinSet;
 use tonic::Code;
 
 use self::ledger::Ledger;
+pub(crate) use self::probes::Probe;
 use self::sdk::{Sdk, unexpected};
 use self::shared_ids::Caller;
 use crate::cluster::{Cluster, NODES};
