@@ -20,6 +20,13 @@ impl Execution {
         task.is_some_and(|task| task.started.is_some())
     }
 
+    /// Tells an execution that was just loaded when its site last took over. That time must not be in the future.
+    pub fn site_took_over(&mut self, at: Timestamp) {
+        if let Self::Workflow(state) = self {
+            workflow::site_took_over(state, at);
+        }
+    }
+
     /// See [`query::route`].
     ///
     /// # Errors

@@ -82,7 +82,7 @@ pub fn route(
     }
     let direct = Route::Direct(Direct {
         task_queue: core.start.task_queue.clone(),
-        sticky: core.sticky.clone(),
+        sticky: core.sticky.clone().filter(|_| !state.volatile.cache_may_be_ahead),
         directive: state.directive(),
     });
     let none_completed = core.previous_started_event_id == 0;

@@ -238,6 +238,7 @@ impl CoreFields {
                 queue: sticky.queue.to_string(),
                 timeout: span::to_nanos(sticky.timeout),
             }),
+            failover_time: core.failover_time.0,
             memo: Some(Memo::clone(&core.memo)),
             search_attributes: Some(SearchAttributes::clone(&core.search_attributes)),
             cancel_requested: core.cancel_requested,
@@ -295,6 +296,7 @@ impl CoreFields {
                 timeout: span::from_nanos(sticky.timeout),
             })
         });
+        core.failover_time = Timestamp(self.failover_time);
         core.memo = Arc::new(self.memo.unwrap_or_default());
         core.search_attributes = Arc::new(self.search_attributes.unwrap_or_default());
         core.cancel_requested = self.cancel_requested;

@@ -62,6 +62,7 @@ impl State {
             previous_started_event_id: 0,
             last_completed_event_id: 0,
             sticky: None,
+            failover_time: Timestamp::default(),
             memo: Arc::new(attributes.memo.clone().unwrap_or_default()),
             search_attributes: Arc::new(attributes.search_attributes.clone().unwrap_or_default()),
             cancel_requested: false,

@@ -174,6 +174,8 @@ pub struct Core {
     /// Completed event of the last completed workflow task; 0 before the first.
     pub last_completed_event_id: EventId,
     pub sticky: Option<Arc<Sticky>>,
+    /// When a workflow task last failed because another site had taken over; 0 if never.
+    pub failover_time: Timestamp,
     pub memo: Arc<Memo>,
     pub search_attributes: Arc<SearchAttributes>,
     /// A cancel request was recorded or waits in the buffer.
@@ -317,6 +319,8 @@ pub struct Volatile {
     pub admitted: Vec<AdmittedUpdate>,
     /// The workflow tasks that failed since the last completed one.
     pub failures: TaskFailures,
+    /// A worker may have the run in its cache with events that were lost with a site.
+    pub cache_may_be_ahead: bool,
 }
 
 /// Workflow tasks that failed or timed out in a row.

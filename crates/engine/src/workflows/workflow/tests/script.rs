@@ -142,6 +142,11 @@ impl Script {
                 let crashed = self.world.crash(back).map_err(Fault::Broken);
                 crashed.map(|()| String::new())
             }
+            "take-over" => {
+                self.world.taken_over = Some(self.world.now);
+                let crashed = self.world.crash(std::time::Duration::ZERO).map_err(Fault::Broken);
+                crashed.map(|()| String::new())
+            }
             "deliver" => self.deliver(&mut words),
             "lose" => self
                 .world

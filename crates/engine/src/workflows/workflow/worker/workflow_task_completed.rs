@@ -23,7 +23,7 @@ use crate::workflows::workflow::input::WorkflowTaskCompleted;
 use crate::workflows::workflow::record::{ChangeKind, Sticky};
 use crate::workflows::workflow::state::{State, TaskFailures};
 use crate::workflows::workflow::step::Step;
-use crate::workflows::workflow::{command, started_task, update, versioning};
+use crate::workflows::workflow::{command, lost_site, started_task, update, versioning};
 
 /// The size limit for the inputs of activities that the answer to a completion brings. Clients accept answers of 4 MB.
 const EAGER_ACTIVITIES_SIZE_MAX: usize = 2 << 20;
@@ -48,6 +48,9 @@ pub(crate) fn complete(
             Paged::Kept => return Ok(Reply::Done),
             Paged::TooLarge(bad) => return bad_command(step, bad, &identity),
         };
+    if step.state.volatile.cache_may_be_ahead && request.sticky_attributes.is_some() {
+        return lost_site::refuse_completion(step, &identity);
+    }
     let said = check_sequence(&request).and_then(|()| versioning::completed(&request))?;
     if heartbeat_expired(step, &request) {
         started_task::time_out(step, TimeoutType::StartToClose);

@@ -14,11 +14,11 @@ pub(crate) fn start(step: &mut Step<'_>, claim: &StartWorkflowTask) -> Result<Re
     if task.scheduled_event_id != claim.scheduled_event_id || task.attempt != claim.attempt {
         return Err(Rejection::TaskGone);
     }
+    let is_cached = claim.sticky && !step.state.volatile.cache_may_be_ahead;
     if let Some(started) = &task.started {
         // A claim that is delivered twice gets the same answer.
         if *started.request_id == claim.request_id {
-            let again =
-                started_task::answer(step.state, claim.sticky).ok_or(Rejection::TaskGone)?;
+            let again = started_task::answer(step.state, is_cached).ok_or(Rejection::TaskGone)?;
             return Ok(Reply::WorkflowTask(Box::new(again)));
         }
         // The offer names the worker from which the task may be taken. An offer that was made before this worker
@@ -57,7 +57,7 @@ pub(crate) fn start(step: &mut Step<'_>, claim: &StartWorkflowTask) -> Result<Re
         identity: &claim.identity,
         id: claim.worker,
         request_id: &claim.request_id,
-        sticky: claim.sticky,
+        sticky: is_cached,
         resend: true,
         build: claim.build.as_ref(),
         transition,
