@@ -80,6 +80,15 @@ class Node:
 
         eventually(check, PATIENCE)
 
+    def await_reason(self, words):
+        """Waits until /readyz has these words anywhere."""
+
+        def check():
+            assert words in (found := self.readiness()), found
+            return found
+
+        eventually(check, PATIENCE)
+
 
 class Cluster:
     def __init__(self, postgres, folder):

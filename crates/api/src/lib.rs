@@ -43,6 +43,7 @@ pub mod test_env;
 pub(crate) mod tests;
 mod trace;
 pub mod validate;
+pub mod waiting;
 mod versions;
 
 mod health;

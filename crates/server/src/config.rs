@@ -29,6 +29,7 @@ mod secret;
 mod shared;
 mod short_help;
 mod sign_in;
+pub(crate) mod site;
 mod span;
 #[cfg(test)]
 mod tests;
@@ -56,7 +57,7 @@ pub(crate) use self::cluster::ClusterFlags;
 pub(crate) use self::file::FromFile;
 pub(crate) use self::mistake::explain;
 pub(crate) use self::output::TextOrJson;
-pub(crate) use self::postgres::PostgresFlag;
+pub(crate) use self::postgres::{PostgresFlag, postgres_address};
 pub(crate) use self::remote::{Remote, Security};
 pub(crate) use self::short_help::short_help;
 use self::tls::TlsFlags;
@@ -408,6 +409,9 @@ pub(crate) struct Dev {
     pub cluster: ClusterFlags,
 
     #[command(flatten)]
+    pub sites: site::SiteFlags,
+
+    #[command(flatten)]
     pub access: AccessFlags,
 
     #[command(flatten)]
@@ -454,6 +458,7 @@ impl Dev {
             output: OutputFormat::Text,
             audit: audit::AuditFlags::default(),
             cluster: ClusterFlags::default(),
+            sites: site::SiteFlags::default(),
             access: AccessFlags::default(),
             tls: TlsFlags::default(),
             alerts: AlertFlags::default(),

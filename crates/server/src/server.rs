@@ -1,6 +1,7 @@
 //! A whole server over a store. It runs in a process of its own, or inside another program, which then needs no open
 //! port. Several servers may run in one process.
 
+mod hand_over;
 mod start;
 
 use std::collections::BTreeMap;
@@ -268,6 +269,17 @@ impl Server {
     /// Begins no more calls to apps. Returns how long a stop may wait for those that are under way.
     pub(crate) fn begin_to_drain(&self) -> Duration {
         self.frontend.node.functions.drain.stop()
+    }
+
+    /// Before the stop of a whole site: waits until the calls to apps have ended on all of its nodes.
+    pub(crate) async fn drain_with_peers(&self) {
+        hand_over::drain_with_peers(&self.frontend.node).await;
+    }
+
+    /// Ready when a server that stops accepts no more connections.
+    pub(crate) fn accepts_no_more(&self) -> impl Future<Output = ()> + use<> {
+        let mut stopping = self.stopping.subscribe();
+        async move { drop(stopping.wait_for(|stopping| *stopping).await) }
     }
 
     /// Lets its calls to apps end, hands its shards over if it has peers, refuses new requests, finishes what is being committed, and

@@ -9,22 +9,66 @@ use std::time::Duration;
 use base::clock::wall_time;
 use engine::values::time::Timestamp;
 use node::peers::{AUTH, Contact, Endpoint};
+use store::site::Wait;
 use store::{
-    BoxFuture, Durability, Ended, Joining, Member, Membership, MemoryStore, PostgresAddress,
-    PostgresError, PostgresStore, SqliteStore, Store, StoreError,
+    BoxFuture, Durability, Joining, Member, Membership, MemoryStore, NotJoined, PostgresAddress,
+    PostgresError, PostgresStore, SiteGate, SqliteStore, Stopped, Store, StoreError,
 };
 use tokio::net::{TcpListener, UdpSocket};
 
 use crate::cluster::ClusterOptions;
 use crate::config::{ClusterFlags, Dev};
+use crate::server::StartError;
 
 pub(crate) struct Storage {
     pub(crate) store: Arc<dyn Store>,
     /// Where the data is and how safe it is there, for the greeting.
     pub(crate) summary: String,
-    /// Ready when the store can never write again.
-    pub(crate) ended: BoxFuture<Ended>,
+    pub(crate) endings: Endings,
     pub(crate) cluster: Option<ClusterOptions>,
+}
+
+/// The ways in which a store ends the work of its node.
+pub(crate) struct Endings {
+    /// Ready when the store can never write again.
+    pub(crate) stopped: BoxFuture<Stopped>,
+    /// Ready when another site should work. The store still writes.
+    pub(crate) handed_over: BoxFuture<Wait>,
+}
+
+/// Why a node cannot start.
+pub(crate) enum Obstacle {
+    /// Its site may not work.
+    Site(Wait),
+    /// Its database is away, is behind, or refuses it for now.
+    Database(String),
+    /// Its program, its flags, its files or its machine.
+    Own(String),
+}
+
+impl Obstacle {
+    fn of(address: &PostgresAddress, error: &PostgresError) -> Self {
+        let text = format!("--store {address}: {error}");
+        match error {
+            PostgresError::Connect(_) | PostgresError::Refused(_) => Self::Database(text),
+            _ => Self::Own(text),
+        }
+    }
+}
+
+impl From<String> for Obstacle {
+    fn from(text: String) -> Self {
+        Self::Own(text)
+    }
+}
+
+impl From<StartError> for Obstacle {
+    fn from(error: StartError) -> Self {
+        match error {
+            StartError::Store(_) => Self::Database(error.to_string()),
+            _ => Self::Own(error.to_string()),
+        }
+    }
 }
 
 impl Storage {
@@ -32,7 +76,10 @@ impl Storage {
         Self {
             store: Arc::new(store),
             summary,
-            ended: Box::pin(std::future::pending()),
+            endings: Endings {
+                stopped: Box::pin(std::future::pending()),
+                handed_over: Box::pin(std::future::pending()),
+            },
             cluster: None,
         }
     }
@@ -53,14 +100,15 @@ impl Storage {
         Ok(Self::of(store, format!("{}{new}; all acknowledged work is on disk", path.display())))
     }
 
-    /// Joins the cluster in a database. `listener` is the cluster port.
+    /// Joins the cluster in a database, through the `gate` of its site if it has one. `listener` is the cluster port.
     pub(crate) async fn in_postgres(
         address: &PostgresAddress,
+        gate: Option<&mut SiteGate>,
         dev: &Dev,
         listener: TcpListener,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Obstacle> {
         let flags = &dev.cluster;
-        let refused = |error: PostgresError| format!("--store {address}: {error}");
+        let refused = |error: PostgresError| Obstacle::of(address, &error);
         compare_clocks(address, flags).await.map_err(refused)??;
         let own = own_address(address, flags, &listener).await?;
         let host = whoami::hostname().unwrap_or_default();
@@ -72,43 +120,57 @@ impl Storage {
             name,
             contact: endpoint.contact(dev.shared_settings()),
         };
-        let store = Arc::new(PostgresStore::open(address, &joining).await.map_err(refused)?);
+        let store = Arc::new(match gate {
+            None => PostgresStore::open(address, &joining).await.map_err(refused)?,
+            Some(gate) => gate.open(&joining).await.map_err(|error| match error {
+                NotJoined::Wait(wait) => Obstacle::Site(wait),
+                NotJoined::Refused(error) => refused(error),
+            })?,
+        });
         let is_protected = store.views().borrow().members.iter().any(has_access_control);
         if is_protected && !dev.access.is_on() && !dev.access.allow_anyone_full_access {
             // After a failure, the others fence this member.
             let _ = store.close().await;
-            return Err("other nodes of this cluster have access control, and this one would open it to all callers; add --auth, \
-                or --allow-anyone-full-access if you want that".to_owned());
+            return Err(Obstacle::Own("other nodes of this cluster have access control, and this one would open it to all callers; add --auth, \
+                or --allow-anyone-full-access if you want that".to_owned()));
         }
-        let safety = match store.durability() {
-            Durability::Unsynced => {
-                tracing::warn!(
-                    "the database runs with fsync = off, so a power failure loses acknowledged work"
-                );
-                "it does not sync its disk"
-            }
-            Durability::OneDisk => {
-                "all acknowledged work is on its disk; it has no synchronous standby"
-            }
-            Durability::Replicated => "all acknowledged work is on its disk and on a standby",
-        };
-        let runs = |it: &&Member| it.id != store.id() && it.holds_lease();
-        let others = match store.views().borrow().members.iter().filter(runs).count() {
-            0 => "no other node yet".to_owned(),
-            1 => "1 other node".to_owned(),
-            count => format!("{count} other nodes"),
-        };
-        let new = if store.is_new() { " (new)" } else { "" };
         let cluster = ClusterOptions {
             membership: store.clone(),
             transport: endpoint.into_transport(store.clone()),
         };
-        let summary = format!(
-            "{address}{new}; {safety}\nCluster:   {}, with {others}; nodes reach this one at {own}",
-            flags.name()
-        );
-        Ok(Self { ended: store.ended(), store, summary, cluster: Some(cluster) })
+        let summary = summary(address, &store, dev, &own);
+        let endings = Endings { stopped: store.stopped(), handed_over: store.handed_over() };
+        Ok(Self { endings, store, summary, cluster: Some(cluster) })
     }
+}
+
+/// The lines of the greeting about the database. `own` is the address of the cluster port.
+fn summary(address: &PostgresAddress, store: &PostgresStore, dev: &Dev, own: &str) -> String {
+    let safety = match store.durability() {
+        Durability::Unsynced => {
+            tracing::warn!(
+                "the database runs with fsync = off, so a power failure loses acknowledged work"
+            );
+            "it does not sync its disk"
+        }
+        Durability::OneDisk => {
+            "all acknowledged work is on its disk; it has no synchronous standby"
+        }
+        Durability::Replicated => "all acknowledged work is on its disk and on a standby",
+    };
+    let runs = |it: &&Member| it.id != store.id() && it.holds_lease();
+    let others = match store.views().borrow().members.iter().filter(runs).count() {
+        0 => "no other node yet".to_owned(),
+        1 => "1 other node".to_owned(),
+        count => format!("{count} other nodes"),
+    };
+    let new = if store.is_new() { " (new)" } else { "" };
+    let site = dev.sites.name.as_ref().map_or_else(String::new, |name| match store.sites() {
+        Some(_) => format!("\nSite:      {name}, which is active"),
+        None => format!("\nSite:      {name}; the database has no sites until `steadfast site init`"),
+    });
+    let cluster = dev.cluster.name();
+    format!("{address}{new}; {safety}\nCluster:   {cluster}, with {others}; nodes reach this one at {own}{site}")
 }
 
 /// A node that has died does not count: the operator may start the whole cluster again without access control.

@@ -74,10 +74,12 @@ pub const EVENTS_LEVEL: u32 = 2;
 pub const ENDPOINTS_LEVEL: u32 = 3;
 /// The level of a node that also knows bulk actions, paused functions, and runs that begin at a step.
 pub const BULK_LEVEL: u32 = 4;
+/// The level of a node that also obeys the table `site`.
+pub const SITES_LEVEL: u32 = 5;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
-    pub(crate) fn is_below(&self, level: u32) -> bool {
+    pub fn is_below(&self, level: u32) -> bool {
         !self.address.is_empty() && self.level < level
     }
 
@@ -114,7 +116,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: BULK_LEVEL,
+            level: SITES_LEVEL,
         }
         .encode_to_vec()
         .into()

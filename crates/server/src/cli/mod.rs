@@ -28,6 +28,7 @@ mod print;
 mod quota;
 mod runbook;
 mod session;
+mod site;
 mod status;
 mod summary;
 mod table;
@@ -142,6 +143,7 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode), String> {
             Ok((text, ExitCode::from(u8::from(is_urgent))))
         }
         Tool::Migrate(flag) => Ok((wait_for(migrate::migrate(flag))??, ExitCode::SUCCESS)),
+        Tool::Site(command) => Ok((String::new(), wait_for(site::site(command, look))??)),
         Tool::Moving(command) => wait_for(moving::moving(command))?,
         Tool::Runbook { name } => Ok((runbook::text(name.as_deref())?, ExitCode::SUCCESS)),
         Tool::Alerts(AlertsCommand::Test(dev)) => wait_for(alerts::test(dev))?,

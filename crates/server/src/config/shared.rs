@@ -7,6 +7,7 @@ use base::digest::Digest;
 use node::peers::AUTH;
 
 use super::Dev;
+use super::site::OTHER_SITE;
 
 impl Dev {
     /// A digest of each such setting, by the name that the operator knows. Only those of the same version can be compared.
@@ -28,9 +29,12 @@ impl Dev {
         ];
         let groups = groups.map(|(name, value)| (name.to_owned(), format!("{value:?}")));
         let auth = access.is_on().then(|| (AUTH.to_owned(), String::new()));
+        let site = self.sites.name.as_ref().map(|name| ("--site".to_owned(), name.to_string()));
+        // Each node may reach the other site by another URL.
+        let other_site = self.sites.has_other().then(|| (OTHER_SITE.to_owned(), String::new()));
         let dynamic = self.dynamic_config_values.iter();
         let dynamic = dynamic.map(|(name, value)| (name.to_lowercase(), value.to_string()));
         let digest = |(name, text): (_, String)| (name, Digest::of(&text).as_str().to_owned());
-        groups.into_iter().chain(auth).chain(dynamic).map(digest).collect()
+        groups.into_iter().chain(auth).chain(site).chain(other_site).chain(dynamic).map(digest).collect()
     }
 }

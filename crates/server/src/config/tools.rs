@@ -53,6 +53,18 @@ Examples:
 Examples:
   steadfast migrate --store postgres://steadfast@db.internal/app")]
     Migrate(PostgresFlag),
+    /// Show and change which of two sites works.
+    #[command(
+        subcommand,
+        after_help = "\
+Examples:
+  steadfast site init --config east.toml
+  steadfast site status --config east.toml
+  steadfast site guard 30s --config east.toml
+  steadfast site hand-over west --config east.toml     a planned switch
+  steadfast site take-over --config west.toml          after east was lost"
+    )]
+    Site(Box<super::site::SiteCommand>),
     #[command(flatten)]
     Moving(super::moving::Moving),
     /// Print what to do about a problem, step by step. Needs no server.

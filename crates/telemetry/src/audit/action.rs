@@ -13,6 +13,10 @@ actions! {
     RESUME_SESSION = "ResumeSession";
     OPEN_PAGE = "OpenPage";
     CREATE_FIRST_ADMIN = "CreateFirstAdmin";
+    INIT_SITES = "InitSites";
+    SET_SITE_GUARD = "SetSiteGuard";
+    HAND_OVER_SITE = "HandOverSite";
+    TAKE_OVER_SITE = "TakeOverSite";
     METRICS = "Metrics";
     REFLECTION = "ServerReflection";
     TEST_SERVICE = "TestService";

@@ -85,6 +85,11 @@ impl Event {
         self.bounded(&CHANGE).stored(false, 0)
     }
 
+    /// The entry of a change that a command writes to the database by itself.
+    pub fn done_at(self, time: Timestamp) -> store::AuditEntry {
+        store::AuditEntry { time: time.0, ..self.done() }
+    }
+
     /// As the entry of a refusal has it.
     pub(super) fn shortened(self) -> Self {
         self.bounded(&REFUSAL)
