@@ -15,6 +15,9 @@ pub enum Error {
     /// The server ended before it was ready.
     #[error("the server did not start ({status}): {stderr}")]
     Start { status: String, stderr: String },
+    /// A command of the server's program has failed.
+    #[error("steadfast {command}: {stderr}")]
+    Command { command: String, stderr: String },
     /// Something did not happen in time.
     #[error("gave up waiting for {0}")]
     Late(String),

@@ -6,8 +6,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use steadfast_crash::kill_loop::chaos::{self, Fault};
-use steadfast_crash::kill_loop::{self, Options};
+use steadfast_crash::Error;
+use steadfast_crash::kill_loop::chaos::{self, Fault, hand_overs};
+use steadfast_crash::kill_loop::{self, Options, Report};
 use steadfast_crash::power::{Exposure, Syncs};
 
 /// Kills the server many times under load, and checks that it loses no acknowledged work.
@@ -22,7 +23,7 @@ struct Arguments {
     kills: u64,
     /// Make each kill a power failure: take back all or some of the writes that no sync has covered. This needs Linux,
     /// rustc, and a dynamically linked server.
-    #[arg(long, conflicts_with_all = ["store", "chaos"])]
+    #[arg(long, conflicts_with_all = ["store", "chaos", "hand_overs"])]
     power_failures: bool,
     /// Test this program: syncs cover nothing, so it must find lost work.
     #[arg(long, requires = "power_failures")]
@@ -36,6 +37,9 @@ struct Arguments {
     /// Number of workers.
     #[arg(long, default_value_t = 4)]
     workers: u64,
+    /// Each client rests this long before its next workflow, job or event. With 2000, the load needs little CPU.
+    #[arg(long, value_name = "MILLISECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=10_000))]
+    rest: u64,
     /// The longest time from a start to the next kill, in milliseconds.
     #[arg(long, default_value_t = 1_500)]
     life_max: u64,
@@ -58,6 +62,9 @@ struct Arguments {
     /// Put no load on the cluster. An idle node has a longer lease, so others replace it later.
     #[arg(long, requires = "chaos")]
     idle: bool,
+    /// Start two sites with two nodes each instead, and hand the work over and back so many times. It prints each gap.
+    #[arg(long, value_name = "N", conflicts_with_all = ["store", "kills", "check_every", "chaos"])]
+    hand_overs: Option<u64>,
     /// Only check this database file, which no server may have open.
     #[arg(long, conflicts_with = "folder")]
     check_file: Option<PathBuf>,
@@ -104,23 +111,14 @@ async fn run(arguments: Arguments) -> Result<ExitCode, String> {
         seed,
         concurrency: arguments.concurrency,
         workers: arguments.workers,
+        rest: Duration::from_millis(arguments.rest),
         life_max: arguments.life_max,
         awaits_redo_log: arguments.store.is_none(),
         check_every: arguments.check_every,
         folder,
-        postgres: arguments.store,
+        postgres: arguments.store.clone(),
     };
-    let outcome = match arguments.chaos.map(Duration::from_secs) {
-        Some(duration) => {
-            let plan = chaos::Plan { duration, faults: arguments.faults, is_idle: arguments.idle };
-            chaos::run(&options, &plan).await.map(|(report, pauses)| {
-                say(&pauses.to_string());
-                report
-            })
-        }
-        None => kill_loop::run(&options).await,
-    };
-    let report = match outcome {
+    let report = match disturb(&arguments, &options).await {
         Ok(report) => report,
         Err(error) => {
             let kept = temporary.keep();
@@ -146,6 +144,19 @@ async fn run(arguments: Arguments) -> Result<ExitCode, String> {
     let folder = arguments.folder.unwrap_or(kept);
     say(&format!("{} findings; see {}", report.finding_count, folder.display()));
     Ok(ExitCode::from(2))
+}
+
+async fn disturb(arguments: &Arguments, options: &Options) -> Result<Report, Error> {
+    if let Some(rounds) = arguments.hand_overs {
+        return hand_overs::run(options, rounds, |gap| say(&gap.to_string())).await;
+    }
+    let Some(duration) = arguments.chaos.map(Duration::from_secs) else {
+        return kill_loop::run(options).await;
+    };
+    let plan = chaos::Plan { duration, faults: arguments.faults.clone(), is_idle: arguments.idle };
+    let (report, pauses) = chaos::run(options, &plan).await?;
+    say(&pauses.to_string());
+    Ok(report)
 }
 
 fn say(line: &str) {

@@ -60,6 +60,17 @@ fn found(path: PathBuf) -> Result<PathBuf, Error> {
     if path.is_file() { Ok(path) } else { Err(Error::NoServer(path.display().to_string())) }
 }
 
+/// Runs a command of the server's program, which must succeed.
+pub(crate) async fn command(arguments: &[&str]) -> Result<(), Error> {
+    let command = arguments.join(" ");
+    let output = Command::new(program()?).args(arguments).kill_on_drop(true).output();
+    let output = tokio::time::timeout(PATIENCE, output).await;
+    let output = output.map_err(|_| Error::Late(format!("steadfast {command}")))?;
+    let output = output.map_err(Error::io("run a command"))?;
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    if output.status.success() { Ok(()) } else { Err(Error::Command { command, stderr }) }
+}
+
 /// How to start a server.
 #[derive(Debug, Clone)]
 pub struct Start {

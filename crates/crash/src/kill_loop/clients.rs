@@ -55,7 +55,7 @@ impl Intervention {
 /// Runs one workflow after the other until the test stops.
 pub(super) async fn run(context: Arc<Context>, name: String) {
     let mut number = 0;
-    while !*context.stopping.borrow() {
+    while context.goes_on().await {
         let id = format!("{name}-{number}");
         number += 1;
         let mut random = Random::named(context.seed, &id);
@@ -84,7 +84,7 @@ pub(super) async fn run(context: Arc<Context>, name: String) {
 /// a worker has its task, and the server makes snapshots of its state.
 pub(super) async fn run_hubs(context: Arc<Context>, name: String) {
     let mut number = 0;
-    while !*context.stopping.borrow() {
+    while context.goes_on().await {
         let id = format!("{name}-{number}");
         number += 1;
         let plan = Plan::hub(&id);
@@ -287,7 +287,7 @@ impl<'a> Caller<'a> {
 
     async fn send_to_hub(&self, sender: u64, mut random: Random) {
         for turn in 0..HUB_SIGNALS / HUB_SENDERS {
-            if *self.context.stopping.borrow() {
+            if !self.context.goes_on().await {
                 return;
             }
             let number = 1_000 + turn * HUB_SENDERS + sender;

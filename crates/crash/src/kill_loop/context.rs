@@ -31,6 +31,8 @@ pub(super) struct Context {
     turn: AtomicUsize,
     /// Whether the clients should start no more workflows.
     pub(super) stopping: watch::Sender<bool>,
+    /// How long each client rests before its next piece of work.
+    rest: Duration,
     pub(super) ledger: Ledger,
     pub(super) seed: u64,
     /// The task queue of the workflows and their activities.
@@ -38,15 +40,25 @@ pub(super) struct Context {
 }
 
 impl Context {
-    pub(super) fn new(seed: u64) -> Arc<Self> {
+    pub(super) fn new(seed: u64, rest: Duration) -> Arc<Self> {
         Arc::new(Self {
             servers: watch::Sender::default(),
             turn: AtomicUsize::new(0),
             stopping: watch::Sender::new(false),
+            rest,
             ledger: Ledger::default(),
             seed,
             queue: String::from("crash-test"),
         })
+    }
+
+    /// Lets a client rest, and returns whether it should begin its next piece of work.
+    pub(super) async fn goes_on(&self) -> bool {
+        let mut stopping = self.stopping.subscribe();
+        if !self.rest.is_zero() {
+            drop(tokio::time::timeout(self.rest, stopping.wait_for(|stopping| *stopping)).await);
+        }
+        !*self.stopping.borrow()
     }
 
     /// Waits until a server runs, and returns a client.

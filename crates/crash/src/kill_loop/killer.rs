@@ -39,6 +39,8 @@ pub struct Options {
     pub concurrency: u64,
     /// How many workers there are for workflow tasks. Every second one has a sticky queue.
     pub workers: u64,
+    /// How long each client rests before its next workflow, job or event. This lowers the load.
+    pub rest: Duration,
     /// The longest time between a start of the server and the next kill, in ms.
     pub life_max: u64,
     /// Whether every second server works until it has written to its redo log. Its `life_max` counts from then.
@@ -76,7 +78,7 @@ pub async fn run(options: &Options) -> Result<Report, Error> {
         Some(disk) => disk.record(start),
         None => start,
     };
-    let context = Context::new(options.seed);
+    let context = Context::new(options.seed, options.rest);
     let load = start_load(&context, options).await?;
     let mut server = start.serve().await?;
     context.servers.send_replace(vec![server.client().await?]);

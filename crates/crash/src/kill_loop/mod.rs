@@ -5,7 +5,7 @@
 //! - [`workloads`]: more load: updates, resets, batch operations, schedules, Nexus, standalone activities.
 //! - [`scenarios`]: job queues, functions and limit rules.
 //! - [`ledger`]: records what the server has acknowledged. [`verify`]: compares this with the data at the end.
-//! - [`killer`]: the whole run. [`chaos`]: the same with a cluster, and more kinds of faults.
+//! - [`killer`]: the whole run. [`chaos`]: the same with a cluster, and more kinds of faults, or with two sites.
 
 mod activity_worker;
 pub mod chaos;

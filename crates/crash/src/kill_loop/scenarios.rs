@@ -50,7 +50,7 @@ pub(super) async fn start(
     for subject in subjects.repeat(CLIENTS) {
         let (context, scenarios) = (Arc::clone(context), Arc::clone(&scenarios));
         clients.spawn(async move {
-            while !*context.stopping.borrow() && scenarios.play(subject).await {}
+            while context.goes_on().await && scenarios.play(subject).await {}
         });
     }
     Ok(scenarios)

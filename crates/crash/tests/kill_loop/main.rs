@@ -82,6 +82,18 @@ async fn no_acknowledged_work_is_lost_in_a_cluster() {
     run(0, 800, None, disturb).await;
 }
 
+/// `steadfast-crash --hand-overs 20` does this more often, and prints the gaps.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_acknowledged_work_is_lost_in_a_hand_over_there_and_back() {
+    let hand_over = async |options: &Options| {
+        let options = Options { concurrency: 4, rest: Duration::from_millis(200), ..options.clone() };
+        let report = chaos::hand_overs::run(&options, 1, |gap| println!("{gap}")).await?;
+        assert_eq!(report.counts.get("hand-overs"), Some(&2));
+        Ok(report)
+    };
+    run(0, 800, None, hand_over).await;
+}
+
 fn options(kills: u64, life_max: u64, folder: &Evidence) -> Options {
     let seed = std::env::var("STEADFAST_KILL_SEED").map_or(1, |seed| seed.parse().unwrap());
     println!("seed {seed}");
@@ -91,6 +103,7 @@ fn options(kills: u64, life_max: u64, folder: &Evidence) -> Options {
         seed,
         concurrency: 16,
         workers: 4,
+        rest: Duration::ZERO,
         life_max,
         awaits_redo_log: false,
         check_every: 5,

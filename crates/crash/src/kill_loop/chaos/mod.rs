@@ -3,8 +3,10 @@
 //!
 //! - [`cluster`]: the processes. [`wire`]: the network between them.
 //! - [`witness`]: measures how long a fault stops a shard, and looks for stale answers.
+//! - [`hand_overs`]: two sites that hand the work to each other.
 
 mod cluster;
+pub mod hand_overs;
 mod wire;
 mod witness;
 
@@ -45,6 +47,8 @@ pub enum Fault {
     Restart,
     /// The database crashes, and its synchronous standby is promoted.
     Failover,
+    /// The database falls silent, and its synchronous standby is promoted at another address.
+    SilentPrimary,
 }
 
 /// What happens to the cluster.
@@ -65,14 +69,14 @@ pub struct Pauses(BTreeMap<Fault, Vec<Duration>>);
 impl fmt::Display for Pauses {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(to, "seconds from a fault to the first progress on a shard that it has hit")?;
-        writeln!(to, "{:<12} {:>6} {:>6} {:>6} {:>6}", "fault", "times", "median", "p99", "max")?;
+        writeln!(to, "{:<14} {:>6} {:>6} {:>6} {:>6}", "fault", "times", "median", "p99", "max")?;
         for (fault, pauses) in &self.0 {
             let mut sorted = pauses.clone();
             sorted.sort_unstable();
             let [median, p99, max] = [50, 99, 100]
                 .map(|percent| sorted[(sorted.len() * percent).div_ceil(100) - 1].as_secs_f64());
             let (name, times) = (format!("{fault:?}"), sorted.len());
-            writeln!(to, "{name:<12} {times:>6} {median:>6.2} {p99:>6.2} {max:>6.2}")?;
+            writeln!(to, "{name:<14} {times:>6} {median:>6.2} {p99:>6.2} {max:>6.2}")?;
         }
         Ok(())
     }
@@ -80,7 +84,7 @@ impl fmt::Display for Pauses {
 
 /// Uses the seed, the load, the time between faults and the folder of `options`. The runtime must have several threads.
 pub async fn run(options: &Options, plan: &Plan) -> Result<(Report, Pauses), Error> {
-    let context = Context::new(options.seed);
+    let context = Context::new(options.seed, options.rest);
     let cluster = Cluster::start(&options.folder).await?;
     context.servers.send_replace(cluster.clients(None));
     let load = if plan.is_idle { None } else { Some(killer::start_load(&context, options).await?) };
@@ -104,21 +108,7 @@ pub async fn run(options: &Options, plan: &Plan) -> Result<(Report, Pauses), Err
         killer::end_load(&context, load, options).await?;
     }
     for node in &mut cluster.nodes {
-        if !node.server.is_running() {
-            context
-                .ledger
-                .finding(format!("a node has ended by itself; see {}", node.log.display()));
-        }
-        node.server.kill().await?;
-        let log = std::fs::read_to_string(&node.log).map_err(Error::io("read a log"))?;
-        let is_expected =
-            |line: &&str| line.contains("this node starts again, because other nodes");
-        let (fenced, rest): (Vec<_>, Vec<_>) = log.lines().partition(is_expected);
-        fenced.iter().for_each(|_| context.ledger.count("new starts of fenced nodes"));
-        let rest = Vec::from_iter(
-            rest.into_iter().filter(|line| !line.contains("the store is unavailable")),
-        );
-        killer::note_panics(&context, &rest.join("\n"));
+        node.end(&context).await?;
     }
     let deleting = killer::check_postgres(&context, &cluster.database.url()).await?;
     Ok((killer::report(&context, deleting), pauses))
@@ -136,8 +126,8 @@ impl Chaos {
     /// Causes a fault at the owner of a new witness, and repairs it. Returns how long the witness accepted no change.
     async fn cause(&mut self, fault: Fault, witness: String) -> Result<Duration, Error> {
         let Self { context, cluster, random, .. } = self;
-        let standby =
-            if fault == Fault::Failover { Some(cluster.add_standby().await?) } else { None };
+        let promotes = matches!(fault, Fault::Failover | Fault::SilentPrimary);
+        let standby = if promotes { Some(cluster.add_standby().await?) } else { None };
         // Otherwise the fault comes while shards still move.
         if random.percent(70) {
             cluster.settle().await?;
@@ -162,9 +152,10 @@ impl Chaos {
             Fault::Stop => node.server.terminate()?,
             Fault::Unreachable => node.from_peers.cut(true),
             Fault::Split => cluster.nodes.iter().for_each(|node| node.from_peers.cut(true)),
-            Fault::NoDatabase => node.to_database.cut(true),
+            Fault::NoDatabase => node.cut_from_database(true),
             Fault::Restart => block_in_place(|| cluster.database.crash()),
             Fault::Failover => standby.into_iter().for_each(|standby| cluster.fail_over(standby)),
+            Fault::SilentPrimary => standby.into_iter().for_each(|it| cluster.fail_over_in_silence(it)),
         }
         let mut watch = witness.watch(others, all.clone());
         match fault {
@@ -177,7 +168,7 @@ impl Chaos {
         sleep(Duration::from_millis(100 + random.below(400))).await;
         for node in &cluster.nodes {
             node.from_peers.cut(false);
-            node.to_database.cut(false);
+            node.cut_from_database(false);
         }
         let node = &mut cluster.nodes[victim];
         match fault {

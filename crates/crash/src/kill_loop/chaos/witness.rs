@@ -29,8 +29,8 @@ pub(super) struct Witness {
 
 /// Signals a witness again and again, and reads it on each node after each signal.
 pub(super) struct Watch {
-    /// When the first signal was acknowledged.
-    progress: watch::Receiver<Option<Instant>>,
+    /// When each signal was acknowledged.
+    progress: watch::Receiver<Vec<Instant>>,
     stop: watch::Sender<bool>,
     task: JoinSet<()>,
     witness: Arc<Witness>,
@@ -45,7 +45,7 @@ impl Witness {
     /// Signals go to `writers` in turn. Reads go to all `readers`, also to one that is frozen: it answers when it wakes up.
     pub(super) fn watch(self: &Arc<Self>, writers: Vec<Client>, readers: Vec<Client>) -> Watch {
         let ((progressed, progress), (stop, stopped)) =
-            (watch::channel(None), watch::channel(false));
+            (watch::channel(Vec::new()), watch::channel(false));
         let (witness, mut task) = (Arc::clone(self), JoinSet::new());
         task.spawn(async move {
             let (mut reads, mut events) = (JoinSet::new(), FIRST_EVENTS);
@@ -53,7 +53,7 @@ impl Witness {
             for writer in writers.iter().cycle().take_while(|_| !*stopped.borrow()) {
                 match writer.call(signal.clone()).await {
                     Ok(_) => {
-                        progressed.send_modify(|at| *at = at.or(Some(Instant::now())));
+                        progressed.send_modify(|times| times.push(Instant::now()));
                         witness.context.ledger.acknowledged("signals to witnesses");
                         (signal, events) = (api::signal(&witness.id, "seen", None), events + 1);
                         for (node, reader) in readers.iter().cloned().enumerate() {
@@ -101,8 +101,20 @@ impl Witness {
 impl Watch {
     /// Waits for the first acknowledged signal, and returns its time.
     pub(super) async fn progress(&mut self) -> Result<Instant, Error> {
-        let waited = timeout(PATIENCE, self.progress.wait_for(Option::is_some)).await;
-        let at = waited.ok().and_then(|at| *at.ok()?);
+        self.progress_after(None).await
+    }
+
+    /// Waits for a signal that is acknowledged from now on. Returns the longest time between two signals so far.
+    pub(super) async fn longest_gap(&mut self) -> Result<Duration, Error> {
+        self.progress_after(Some(Instant::now())).await?;
+        let times = self.progress.borrow();
+        Ok(times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default())
+    }
+
+    async fn progress_after(&mut self, time: Option<Instant>) -> Result<Instant, Error> {
+        let first = |times: &Vec<Instant>| times.iter().copied().find(|at| Some(*at) > time);
+        let waited = timeout(PATIENCE, self.progress.wait_for(|times| first(times).is_some())).await;
+        let at = waited.ok().and_then(|times| first(&*times.ok()?));
         at.ok_or_else(|| Error::Late(format!("a signal to {}", self.witness.id)))
     }
 

@@ -30,7 +30,7 @@ const PER_SECOND: f32 = 40.0;
 /// Runs one pair of operations after the other. The first one signals each target, the second one ends it.
 pub(super) async fn run(context: Arc<Context>) {
     let mut number = 0;
-    while !*context.stopping.borrow() {
+    while context.goes_on().await {
         let ids: Vec<String> =
             (0..TARGETS).map(|target| format!("{PREFIX}{number}-{target}")).collect();
         number += 1;

@@ -37,7 +37,7 @@ pub(super) async fn run(context: Arc<Context>) {
         return;
     }
     let mut number = 0;
-    while !*context.stopping.borrow() {
+    while context.goes_on().await {
         let id = format!("{PREFIX}{number}");
         number += 1;
         if start_workflow(&context, CALLER, &id).await.is_none() {

@@ -23,7 +23,7 @@ const RESETS: usize = 2;
 /// Runs one workflow after the other.
 pub(super) async fn run(context: Arc<Context>) {
     let mut number = 0;
-    while !*context.stopping.borrow() {
+    while context.goes_on().await {
         let id = format!("{PREFIX}{number}");
         number += 1;
         if start_workflow(&context, SLEEPER, &id).await.is_none() {

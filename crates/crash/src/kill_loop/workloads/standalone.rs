@@ -26,7 +26,7 @@ const QUEUE: &str = "standalone";
 /// Runs one activity after the other.
 pub(super) async fn run(context: Arc<Context>, client: u64) {
     let mut number = 0;
-    while !*context.stopping.borrow() {
+    while context.goes_on().await {
         let id = format!("standalone-{client}-{number}");
         number += 1;
         let mut random = Random::named(context.seed, &id);

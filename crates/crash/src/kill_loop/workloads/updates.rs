@@ -27,7 +27,7 @@ const UPDATES: u64 = 6;
 /// Runs one workflow after the other.
 pub(super) async fn run(context: Arc<Context>, client: u64) {
     let mut number = 0;
-    while !*context.stopping.borrow() {
+    while context.goes_on().await {
         let id = format!("{PREFIX}{client}-{number}");
         number += 1;
         if start_workflow(&context, TALLY, &id).await.is_none() {
