@@ -60,8 +60,13 @@ def test_a_node_that_has_lost_its_database_ends_the_calls_that_wait_there(cluste
     node, _, database = start_behind_gates(cluster)
     node.await_readiness()
     cluster.await_shares(32, 32)
+    client, fields = node.client(), {"workflow_type": {"name": "T"}, "task_queue": QUEUE}
+    client("StartWorkflowExecution", workflow_id="open", request_id="open", **fields)
+    until_close = {"wait_new_event": True, "history_event_filter_type": "HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT"}
     with database.closed():
+        result = client.future("GetWorkflowExecutionHistory", execution={"workflow_id": "open"}, **until_close)
         assert count_cut_off(start_workflows(node, "w")) > 0
+        assert count_cut_off([result]) == 1
         cluster.await_shares(64)
     cluster.await_shares(32, 32)
 

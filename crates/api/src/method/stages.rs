@@ -65,7 +65,7 @@ impl Method {
                 call.forward(forwarding.as_deref(), here).await
             };
             let served = std::pin::pin!(served);
-            call.until_isolated(call.until_revoked(entry.as_deref(), served)).await
+            call.until_isolated(entry.as_deref(), call.until_revoked(entry.as_deref(), served)).await
         };
         let result = answering.await;
         Answer { namespace: entry.map(|entry| entry.namespace.name.clone()), result }
@@ -122,14 +122,14 @@ impl<'c> Stages<'c> {
     }
 
     /// Ends a call that would wait in vain on this node, so that its client repeats it on another one
-    /// (docs/operate/cluster.md#a-node-that-is-cut-off). Plain reads go on, because some of them tell people what is wrong.
+    /// (docs/operate/cluster.md#a-node-that-is-cut-off). Calls without a namespace go on, because some tell people what is wrong.
     async fn until_isolated(
         &self,
+        entry: Option<&Entry>,
         served: impl Future<Output = Result<Bytes, WireError>>,
     ) -> Result<Bytes, WireError> {
         let Self { method, frontend, metadata, .. } = *self;
-        let may_wait = method.waits || !method.is_repeatable();
-        let is_watched = metadata.forwarded.is_none() && may_wait && !method.runs_to_end;
+        let is_watched = metadata.forwarded.is_none() && entry.is_some() && !method.runs_to_end;
         let Some(peers) = frontend.node.peers.as_deref().filter(|_| is_watched) else {
             return served.await;
         };

@@ -20,7 +20,7 @@ use crate::registry::namespaces::{NamespaceById, NamespaceLookup};
 use crate::shard::Shards;
 
 /// If the store is unavailable: the pause before the next try.
-const AGAIN_AFTER: Duration = Duration::from_millis(500);
+pub(crate) const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// Makes all calls that come in, until all senders are gone. The calls end with this future.
 pub(crate) async fn make_all<C, F>(mut asked: mpsc::UnboundedReceiver<C>, make: impl Fn(C) -> F)

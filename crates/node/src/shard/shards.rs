@@ -605,7 +605,7 @@ impl Shards {
         answer
     }
 
-    async fn confirm(&self) -> Result<(), StoreError> {
+    pub(crate) async fn confirm(&self) -> Result<(), StoreError> {
         match &self.shared.peers {
             Some(peers) => peers.confirm().await,
             None => Ok(()),

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use node::peers::Peers;
+use node::peers::{Link, Peers};
 use tokio::time::{Instant, sleep};
 
 const CHECK_EVERY: Duration = Duration::from_millis(250);
@@ -14,6 +14,8 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 const CHECKS: u32 = 12;
 /// The same if the node is isolated. One that has only been without CPU looks like that for a moment.
 const CHECKS_IF_ISOLATED: u32 = 6;
+/// The same if no other node is better. A balancer then refuses all connections, and SDKs wait for seconds before they try again.
+const CHECKS_IF_ALL_ARE_LATE: u32 = 40;
 
 pub(super) async fn watch(peers: Arc<Peers>) {
     let (mut failed, mut sent_at, mut late) = (0, 0, None);
@@ -24,7 +26,8 @@ pub(super) async fn watch(peers: Arc<Peers>) {
         (failed, sent_at) = if is_late || is_far { (failed + 1, sent_at) } else { (0, 0) };
         // Those that come back to this node are sent away again.
         let waited = failed - sent_at;
-        let is_due = waited >= CHECKS || waited >= CHECKS_IF_ISOLATED && peers.is_isolated();
+        let is_due = waited >= CHECKS_IF_ISOLATED && peers.is_isolated()
+            || waited >= CHECKS && (failed >= CHECKS_IF_ALL_ARE_LATE || may_another_serve(&peers));
         // The pings have already failed for seconds.
         if is_due || is_far && sent_at == 0 {
             sent_at = failed;
@@ -40,4 +43,10 @@ pub(super) async fn watch(peers: Arc<Peers>) {
             tracing::warn!("commits end again, after about {} s", since.elapsed().as_secs());
         }
     }
+}
+
+fn may_another_serve(peers: &Peers) -> bool {
+    let is_well = |link: &Link| link.silent_since.is_none() && link.late_since.is_none();
+    // The nodes of the other site are no peers.
+    peers.links().values().any(is_well) || peers.membership.sites().is_some()
 }

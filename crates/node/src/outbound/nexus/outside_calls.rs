@@ -18,7 +18,7 @@ use proto::temporal::api::nexus::v1::Request;
 use proto::temporal::api::nexus::v1::request::Variant;
 use store::ExecutionKey;
 use tokio::sync::mpsc;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::breaker::{Breakers, Destination, destination};
@@ -28,7 +28,7 @@ use super::tasks::NexusTasks;
 use super::{json, wire};
 use crate::matching::Matching;
 use crate::outbound::callback_tokens::{CallbackTokens, TokenHolder};
-use crate::outbound::calls::{CallsMax, Executions, Permits, guarded, make_all};
+use crate::outbound::calls::{AGAIN_AFTER, CallsMax, Executions, Permits, guarded, make_all};
 use crate::registry::namespaces::NamespaceLookup;
 
 /// The part of a request's time that is reserved for its way to the worker and back.
@@ -232,6 +232,11 @@ impl OutsideCalls {
         call: impl Future<Output = A>,
         is_down: impl FnOnce(&A) -> bool,
     ) -> Result<A, Failure> {
+        // Another node, or another site, may have taken the execution while the call has waited.
+        let shards = &self.executions.shards;
+        while shards.confirm().await.is_err() && !shards.is_stopping() {
+            sleep(AGAIN_AFTER).await;
+        }
         let call = async {
             #[cfg(test)]
             assert!(destination.1 != "panic", "as asked");
