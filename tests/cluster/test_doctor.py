@@ -24,5 +24,4 @@ def test_doctor_examines_both_sites(tmp_path):
         assert "is not damaged" in advice and "ok    Nodes of the site west wait" in advice, advice
         assert "hot_standby_feedback" not in advice
         west.postgres.set("hot_standby_feedback", "on")
-        for site in (east, west):
-            eventually(lambda: "hot_standby_feedback = on" in doctor(site.flags))
+        eventually(lambda: all("hot_standby_feedback = on" in doctor(site.flags) for site in (east, west)))

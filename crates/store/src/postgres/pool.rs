@@ -14,8 +14,9 @@ use tokio_postgres::Row;
 use uuid::Uuid;
 
 use super::address::PostgresAddress;
-use super::connection::{Connection, Purpose, ROOM_WAIT};
+use super::connection::{Connection, Purpose};
 use super::failure::Failure;
+use super::opening::ROOM_WAIT;
 use super::primary::Primary;
 use super::statement::Parameters;
 use crate::StoreFuture;
