@@ -9,6 +9,9 @@ use crate::network::{Defect, Host, Route};
 use crate::scheduler::{self, Millis, sleep};
 use crate::{chance, trace};
 
+/// How long clients begin requests and faults begin.
+pub(crate) const STORM: Millis = 12_000;
+
 #[derive(Debug, Clone, Copy)]
 enum Fault {
     Crash,

@@ -7,17 +7,19 @@ use tokio::task::JoinHandle;
 
 use crate::cluster::{Cluster, NODES};
 use crate::database::Database;
+use crate::faults::{self, STORM};
 use crate::scheduler::{self, Millis, timeout};
-use crate::sites::{self, Sites};
+use crate::shared::Shared;
+use crate::sites::Sites;
 use crate::trace::{self, Trace};
-use crate::workload::Workload;
-use crate::{chance, faults, os, scenarios};
+use crate::workload::{Probe, Workload};
+use crate::{chance, os, scenarios};
 
-/// How long clients begin requests and faults begin.
-pub(crate) const STORM: Millis = 12_000;
+/// How long the new site gets new work after a take-over.
+const AFTERMATH: Millis = 8_000;
 /// After the last fault, all calls and workflows must end within this time. It is shorter than a poll, so that a task which only
 /// the next poll finds is a problem.
-pub(crate) const RECOVERY_MAX: Millis = 45_000;
+const RECOVERY_MAX: Millis = 45_000;
 /// If a crash loses the end of a holder, a limit rule only frees the permit when it next asks its holders.
 const RECOVERY_OF_LIMITS_MAX: Millis = 180_000;
 /// Each such seed has no fault but a rolling restart, which must not even lose a task on its way to a worker.
@@ -33,7 +35,7 @@ pub(crate) fn run(seed: u64, has_sites: bool) -> Trace {
     trace::begin();
     let subjects = SUBJECTS[(seed % SUBJECTS.len() as u64) as usize];
     match has_sites {
-        true if seed.is_multiple_of(2) => scheduler::run(sites::take_over(subjects)),
+        true if seed.is_multiple_of(2) => scheduler::run(take_over(subjects)),
         true => scheduler::run(hand_over(subjects)),
         false => scheduler::run(one_site(subjects, seed.is_multiple_of(GENTLE_EVERY))),
     }
@@ -59,6 +61,46 @@ async fn hand_over(subjects: &'static [Subject]) {
     let [first, second] = &sites.clusters;
     first.share_clients_with(second);
     simulate(first, subjects, false, sites.hand_over_under_faults()).await;
+}
+
+/// A seed with a guarded take-over. The clients, workers and app of each site stay with it.
+async fn take_over(subjects: &'static [Subject]) {
+    let guard = store::site::GUARD_MIN;
+    let sites = Sites::start(Some(guard));
+    let [old, new] = &sites.clusters;
+    let [old_work, new_work] = [old, new].map(|cluster| Workload::new(Arc::clone(cluster)));
+    let (old_probes, new_probes) = (Shared::<Vec<Probe>>::default(), Shared::<Vec<Probe>>::default());
+    // These never end, because their site stops. They are there to keep it busy with work of all kinds.
+    let scenarios = scenarios::new(old, subjects, false);
+    tokio::spawn(Arc::clone(&scenarios).work());
+    tokio::spawn(scenarios::play(scenarios, subjects, 2 * STORM));
+    tokio::spawn(Arc::clone(&old_work).probe("east", old_probes.clone()));
+    tokio::spawn(faults::cause(Arc::clone(old), chance::one_of(&[0, STORM, 2 * STORM])));
+    tokio::join!(sites.disturb(STORM / 2), sites.lose_the_first());
+
+    timeout(AFTERMATH, Arc::clone(&new_work).probe("west", new_probes.clone())).await;
+    let (old_probes, new_probes) = (old_probes.lock().clone(), new_probes.lock().clone());
+    let finish = async { tokio::join!(new_work.finish_probes(old_probes), new_work.finish_probes(new_probes.clone())) };
+    let Some((lost, lost_of_new)) = timeout(RECOVERY_MAX, finish).await else {
+        return trace::problem("the workflows do not end on the new site");
+    };
+    if new_probes.is_empty() || !lost_of_new.is_empty() {
+        trace::problem("the new site takes no work, or loses it");
+    }
+    check_losses(&lost, guard.as_millis() as Millis);
+    if old_work.shares_attempts_with(&new_work) {
+        trace::count("take-overs that repeat an attempt");
+    }
+    check_store(new);
+}
+
+fn check_losses(lost: &[Probe], guard: Millis) {
+    let first = lost.iter().min_by_key(|probe| probe.acknowledged);
+    let Some((first, last)) = first.zip(lost.iter().max_by_key(|probe| probe.sent)) else { return };
+    trace::count("take-overs that lose work");
+    if last.sent > first.acknowledged + guard {
+        trace::problem(format_args!("{} and {} are lost, and are more than a guard apart", first.id, last.id));
+    }
 }
 
 /// The clients call `cluster`. `storm` causes the faults, and returns the cluster that works after them.
@@ -96,7 +138,7 @@ async fn simulate<'c>(
     check_store(active);
 }
 
-pub(crate) fn check_store(cluster: &Cluster) {
+fn check_store(cluster: &Cluster) {
     match cluster.database.check() {
         Ok(store::Check { orphans: 0, gaps: 0, doubles: 0, .. }) => {}
         other => trace::problem(format_args!("the store's check: {other:?}")),
