@@ -27,10 +27,10 @@ def trips(cluster):
 def test_an_idle_cluster_sends_at_most_one_query_a_second(trips):
     def measure():
         trips.clear()
-        # Each node looks every 4 s. With a window that is no multiple of this, the best try would miss some looks.
-        time.sleep(8)
-        print(len(trips), "queries in 8 s")
-        assert 0 < len(trips) <= 8
+        # Each node has a heartbeat every 3.5 s. With a window that is no multiple of this, the best try would miss some.
+        time.sleep(7)
+        print(len(trips), "queries in 7 s")
+        assert 0 < len(trips) <= 7
         return True
 
     patiently(measure)

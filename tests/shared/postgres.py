@@ -31,7 +31,9 @@ wal_retrieve_retry_interval = 200ms
 def program(name):
     """The path of one of PostgreSQL's programs. Debian keeps them out of the PATH."""
     folders = [os.environ.get("POSTGRES_BIN", ""), *glob("/usr/lib/postgresql/*/bin")]
-    initdb = shutil.which("initdb", path=os.pathsep.join([*folders, os.environ["PATH"]]))
+    initdb = shutil.which(
+        "initdb", path=os.pathsep.join([*folders, os.environ["PATH"]])
+    )
     assert initdb, "PostgreSQL 15 or newer is needed: apt-get install postgresql"
     return str(Path(initdb).resolve().with_name(name))
 
@@ -48,7 +50,17 @@ class Postgres:
 
     def __init__(self, fsync=False, settings=""):
         self._reserve()
-        self._run("initdb", "--no-sync", "--no-locale", "-E", "UTF8", "-A", "trust", "-U", "postgres")
+        self._run(
+            "initdb",
+            "--no-sync",
+            "--no-locale",
+            "-E",
+            "UTF8",
+            "-A",
+            "trust",
+            "-U",
+            "postgres",
+        )
         with open(f"{self.data}/postgresql.conf", "a") as file:
             file.write(f"{_SETTINGS}fsync = {fsync}\n{settings}\n")
         self.start()
@@ -67,7 +79,9 @@ class Postgres:
 
     def _run(self, name, *arguments):
         command = [program(name), *arguments, "-D", self.data]
-        done = subprocess.run(command, check=False, capture_output=True, text=True, **_OWNER)
+        done = subprocess.run(
+            command, check=False, capture_output=True, text=True, **_OWNER
+        )
         assert done.returncode == 0, f"{name}: {done.stderr}"
 
     def url(self, database="postgres"):
@@ -76,7 +90,9 @@ class Postgres:
     def sql(self, statement, database="postgres"):
         """Returns what the statement prints."""
         command = [program("psql"), "-XAtq", "-v", "ON_ERROR_STOP=1", "-c", statement]
-        return subprocess.check_output([*command, self.url(database)], text=True).strip()
+        return subprocess.check_output(
+            [*command, self.url(database)], text=True
+        ).strip()
 
     def create_database(self):
         """Returns the name of a new database."""
@@ -91,7 +107,9 @@ class Postgres:
 
     def start(self):
         """Starts it again after `crash` or `shut_down`."""
-        self._run("pg_ctl", "start", "-l", f"{self.folder}/log", "-o", f"-p {self.port}")
+        self._run(
+            "pg_ctl", "start", "-l", f"{self.folder}/log", "-o", f"-p {self.port}"
+        )
 
     def crash(self):
         self._run("pg_ctl", "stop", "-m", "immediate")
@@ -106,7 +124,9 @@ class Postgres:
         processes = [parent]
         try:
             os.kill(parent, signal.SIGSTOP)
-            processes += map(int, Path(f"/proc/{parent}/task/{parent}/children").read_text().split())
+            processes += map(
+                int, Path(f"/proc/{parent}/task/{parent}/children").read_text().split()
+            )
             for process in processes:
                 os.kill(process, signal.SIGSTOP)
             yield
@@ -119,18 +139,28 @@ class Postgres:
         """Starts a standby of this server. `port` is that of a relay through which it replicates."""
         new = Postgres.__new__(Postgres)
         new._reserve()
-        new._run("pg_basebackup", "--checkpoint=fast", "--no-sync", "--dbname", self.url())
+        new._run(
+            "pg_basebackup", "--checkpoint=fast", "--no-sync", "--dbname", self.url()
+        )
         new._start_as_standby(port or self.port)
         if synchronous:
             self.set("synchronous_standby_names", "*")
-            _until(lambda: "sync" in self.sql("SELECT sync_state FROM pg_stat_replication").split(), "no standby")
+            _until(
+                lambda: (
+                    "sync"
+                    in self.sql("SELECT sync_state FROM pg_stat_replication").split()
+                ),
+                "no standby",
+            )
             # Commits wait once the checkpointer has read the setting.
             self.sql("CHECKPOINT")
         return new
 
     def _start_as_standby(self, port):
         Path(self.data, "standby.signal").touch()
-        Path(self.data, "postgresql.auto.conf").write_text(f"primary_conninfo = '{_source(port)}'\n")
+        Path(self.data, "postgresql.auto.conf").write_text(
+            f"primary_conninfo = '{_source(port)}'\n"
+        )
         self.start()
 
     def follow(self, port):
@@ -143,7 +173,12 @@ class Postgres:
     def catch_up(self, standby):
         """Waits until the standby shows all that this server has committed."""
         written = self.sql("SELECT pg_current_wal_flush_lsn()")
-        _until(lambda: standby.sql(f"SELECT pg_last_wal_replay_lsn() >= '{written}'") == "t", "the standby is behind")
+        _until(
+            lambda: (
+                standby.sql(f"SELECT pg_last_wal_replay_lsn() >= '{written}'") == "t"
+            ),
+            "the standby is behind",
+        )
 
     def promote(self):
         assert self.sql("SELECT pg_promote()") == "t"

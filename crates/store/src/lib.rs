@@ -21,6 +21,7 @@ mod group;
 mod id_search;
 mod inline_commits;
 mod item;
+mod lease;
 mod membership;
 mod memory;
 mod model;
@@ -44,8 +45,9 @@ pub use id_search::{IdSearch, Searched};
 #[allow(deprecated)]
 pub use inline_commits::InlineCommits;
 #[expect(deprecated, reason = "programs may use it")]
-pub use membership::Promise;
-pub use membership::{Lease, Member, Membership, View};
+pub use lease::Promise;
+pub use lease::{Lease, Member};
+pub use membership::{Membership, View};
 pub use memory::MemoryStore;
 pub use model::{
     AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,

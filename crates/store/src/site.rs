@@ -9,7 +9,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 pub use self::guard::{GUARD_MIN, Guard};
-use crate::membership::Member;
+use crate::lease::Member;
 
 /// The name of a site. It may be part of the text of a statement.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -216,7 +216,7 @@ pub enum Wait {
     #[error("{}", on_standby(.0.as_ref()))]
     Standby(Option<SiteName>),
     #[error(
-        "the hand-over to the site \"{0}\" is not finished; run `steadfast site hand-over` again, or `steadfast site take-over` if its database was promoted too early"
+        "the hand-over to the site \"{0}\" is under way; if that lasts, run `steadfast site hand-over` again, or `steadfast site take-over` if its database was promoted too early"
     )]
     Unfinished(SiteName),
     #[error(

@@ -36,6 +36,8 @@ impl Postgres {
         new.configure("listen_addresses = '127.0.0.1'\nunix_socket_directories = ''\nfsync = off\nshared_buffers = 32MB");
         // Tests share a server, and a machine with many cores runs many of them at a time.
         new.configure("max_connections = 500");
+        // pg_rewind needs the hints, and the log since the last common checkpoint.
+        new.configure("wal_log_hints = on\nwal_keep_size = 256MB\nwal_retrieve_retry_interval = 200ms");
         new.start_again();
         new
     }
@@ -104,7 +106,24 @@ impl Postgres {
         self.control(&["stop", "-m", "immediate"]);
     }
 
-    /// Starts the server after a [`crash`](Self::crash).
+    /// Stops the server in good order. Its standbys get all that it has written.
+    pub fn shut_down(&self) {
+        self.control(&["stop", "-m", "fast"]);
+    }
+
+    /// Makes an old primary a standby of the new one. It loses what only it had.
+    pub fn rewind(&self, primary: &Self) {
+        if self.data().join("postmaster.pid").exists() {
+            self.shut_down();
+        }
+        // pg_rewind reads the timeline of the last checkpoint.
+        primary.sql("CHECKPOINT");
+        let options = ["--write-recovery-conf", "--no-sync", "--source-server", &primary.url()];
+        run(program("pg_rewind").args(options).arg("-D").arg(self.data()));
+        self.start_again();
+    }
+
+    /// Starts the server after it was stopped.
     pub fn start_again(&self) {
         let log = self.folder.join("log");
         self.control(&["start", "-o", &format!("-p {}", self.port), "-l", log.to_str().unwrap()]);

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_postgres::Row;
@@ -23,11 +22,11 @@ use super::failure::Failure;
 use super::primary::{self, Primary, lookout};
 use super::row::unsigned;
 use super::schema;
-use super::site::{self, Admission, NotJoined, Standing};
+use super::site::{self, Admission, NotJoined};
 use super::statement::{Bound, Parameters};
-use super::status::{Ended, Status, Stopped};
+use super::status::{Ended, Joining, Standing, Status, Stopped};
 use super::view::{self, Views};
-use crate::membership::Lease;
+use crate::lease::Lease;
 
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -64,17 +63,6 @@ pub(super) struct CommitStatement<'a> {
     pub(super) parameters: Parameters<'a>,
 }
 
-/// What a node says about itself when it joins.
-#[derive(Debug, Clone, Default)]
-pub struct Joining {
-    /// The name of its cluster. A schema keeps the first one, and refuses all others. `None` accepts any, for tools.
-    pub cluster: Option<String>,
-    /// See [`Member::name`](crate::Member::name).
-    pub name: String,
-    /// See [`Member::contact`](crate::Member::contact).
-    pub contact: Bytes,
-}
-
 pub(super) struct Node {
     address: PostgresAddress,
     pub(super) status: Arc<Status>,
@@ -102,7 +90,8 @@ impl Node {
         joining: &Joining,
         admission: Admission,
     ) -> Result<Self, NotJoined> {
-        let status = Arc::new(Status::new(Primary::of(address), Standing::new(&admission, joining)));
+        let standing = Standing::new(admission.name.clone(), admission.other.is_some(), joining);
+        let status = Arc::new(Status::new(Primary::of(address), standing));
         let had_sites = schema::has_sites(&mut connection).await?;
         if had_sites {
             admission.begin(&mut connection, joining).await?;
@@ -114,7 +103,9 @@ impl Node {
         // `site init` tells only the nodes whose rows it finds.
         let has_sites = had_sites || schema::has_sites(&mut connection).await?;
         let mut tasks = JoinSet::new();
-        tasks.spawn(lookout::run(address.clone(), Arc::clone(&status)));
+        let own = Arc::clone(&status);
+        let is_busy = Box::new(move || own.lease().is_busy(Instant::now()));
+        tasks.spawn(lookout::run(address.clone(), status.view.subscribe(), is_busy));
         tasks.spawn(site::watch::keep_guard(Arc::clone(&status)));
         if let Some(other) = admission.other {
             tasks.spawn(site::watch::follow(address.clone(), other, Arc::clone(&status)));

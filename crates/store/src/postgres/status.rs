@@ -1,16 +1,20 @@
 //! What a node shows to others than its writer.
 
+mod standing;
+
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub(super) use self::standing::{NO_ADDRESS, Standing};
 use super::primary::Primary;
-use super::site::Standing;
 use crate::BoxFuture;
-use crate::membership::{Lease, View};
+use crate::lease::Lease;
+use crate::membership::View;
 use crate::site::Wait;
 use crate::sync::lock;
 
@@ -34,6 +38,17 @@ pub enum Stopped {
     Ended(Ended),
     #[error(transparent)]
     Site(Wait),
+}
+
+/// What a node says about itself when it joins.
+#[derive(Debug, Clone, Default)]
+pub struct Joining {
+    /// The name of its cluster. A schema keeps the first one, and refuses all others. `None` accepts any, for tools.
+    pub cluster: Option<String>,
+    /// See [`Member::name`](crate::Member::name).
+    pub name: String,
+    /// See [`Member::contact`](crate::Member::contact).
+    pub contact: Bytes,
 }
 
 pub(super) struct Status {
@@ -88,7 +103,7 @@ impl Status {
     }
 }
 
-pub(super) fn set_once<T>(sender: &watch::Sender<Option<T>>, value: T) {
+fn set_once<T>(sender: &watch::Sender<Option<T>>, value: T) {
     sender.send_if_modified(|first| first.is_none() && first.replace(value).is_none());
 }
 

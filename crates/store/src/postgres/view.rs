@@ -10,7 +10,8 @@ use uuid::Uuid;
 use super::connection::Connection;
 use super::failure::Failure;
 use super::row::unsigned;
-use crate::membership::{Lease, Member, View};
+use crate::lease::{Lease, Member};
+use crate::membership::View;
 
 /// The index of the first column after the [`results`].
 pub(super) const END: usize = 10;

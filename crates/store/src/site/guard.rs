@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Site;
-use crate::membership::counted;
+use crate::lease::counted;
 
 /// The shortest guard. It is longer than any lease, and than two heartbeats of an idle node.
 pub const GUARD_MIN: Duration = Duration::from_secs(10);

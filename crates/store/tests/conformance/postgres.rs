@@ -16,13 +16,13 @@ use tokio::runtime::Runtime;
 use crate::support::*;
 
 /// For the tests that do not harm it. Each has a schema of its own.
-static SHARED: LazyLock<Postgres> = LazyLock::new(Postgres::start);
-static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
+pub(crate) static SHARED: LazyLock<Postgres> = LazyLock::new(Postgres::start);
+pub(crate) static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
 
 /// On a busy machine, a restart may take longer than the store waits by default.
-const PATIENT: &str = "patience=60";
+pub(crate) const PATIENT: &str = "patience=60";
 
-fn try_open(url: &str) -> Result<PostgresStore, PostgresError> {
+pub(crate) fn try_open(url: &str) -> Result<PostgresStore, PostgresError> {
     join(url, "one")
 }
 
@@ -31,11 +31,11 @@ fn join(url: &str, cluster: &str) -> Result<PostgresStore, PostgresError> {
     RUNTIME.block_on(PostgresStore::open(&url.parse().unwrap(), &joining))
 }
 
-fn open(url: &str) -> PostgresStore {
+pub(crate) fn open(url: &str) -> PostgresStore {
     try_open(url).unwrap()
 }
 
-fn new_schema() -> String {
+pub(crate) fn new_schema() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     format!("test_{}", COUNT.fetch_add(1, Ordering::Relaxed))
 }
@@ -45,7 +45,7 @@ pub(crate) fn new_store() -> PostgresStore {
 }
 
 /// A URL with which the store finds the one of two servers that accepts writes.
-fn url_of_both(one: &Postgres, other: &Postgres) -> String {
+pub(crate) fn url_of_both(one: &Postgres, other: &Postgres) -> String {
     format!(
         "postgres://postgres@127.0.0.1:{},127.0.0.1:{}/postgres?{PATIENT}",
         one.port(),
@@ -54,7 +54,7 @@ fn url_of_both(one: &Postgres, other: &Postgres) -> String {
 }
 
 #[track_caller]
-fn eventually(mut condition: impl FnMut() -> bool) {
+pub(crate) fn eventually(mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while !condition() {
         assert!(Instant::now() < deadline, "the condition never held");
@@ -63,17 +63,17 @@ fn eventually(mut condition: impl FnMut() -> bool) {
     }
 }
 
-fn ended(store: &PostgresStore) -> Option<Ended> {
+pub(crate) fn ended(store: &PostgresStore) -> Option<Ended> {
     RUNTIME
         .block_on(async { tokio::time::timeout(Duration::from_secs(60), store.ended()).await.ok() })
 }
 
-fn catch_up(primary: &Postgres, standby: &Postgres) {
+pub(crate) fn catch_up(primary: &Postgres, standby: &Postgres) {
     let written = primary.sql("SELECT pg_current_wal_lsn()");
     eventually(|| standby.sql(&format!("SELECT pg_last_wal_replay_lsn() >= '{written}'")) == "t");
 }
 
-fn last_record(store: &dyn Store, key: &ExecutionKey) -> u64 {
+pub(crate) fn last_record(store: &dyn Store, key: &ExecutionKey) -> u64 {
     let loaded = wait(store.load(key)).unwrap().unwrap();
     loaded.records.last().unwrap().0
 }
@@ -237,7 +237,7 @@ fn two_nodes() -> [PostgresStore; 2] {
     [open(&url), open(&url)]
 }
 
-fn look(store: &PostgresStore) -> Arc<View> {
+pub(crate) fn look(store: &PostgresStore) -> Arc<View> {
     wait(store.look()).unwrap();
     store.views().borrow().clone()
 }
@@ -454,12 +454,6 @@ fn a_database_that_cannot_be_used_is_refused_with_the_reason() {
         "CREATE ROLE guest LOGIN PASSWORD 'right'; CREATE SCHEMA theirs; CREATE TABLE theirs.executions (); \
          CREATE SCHEMA future; CREATE TABLE future.steadfast AS SELECT 99 AS version",
     );
-    // All connections of this role seem to have the same backend, as behind a pooler in transaction mode.
-    SHARED.sql(
-        "CREATE ROLE pooled LOGIN PASSWORD 'right'; CREATE SCHEMA pooler AUTHORIZATION pooled; \
-         CREATE FUNCTION pooler.pg_backend_pid() RETURNS int RETURN 1; \
-         ALTER ROLE pooled SET search_path = pooler, pg_catalog",
-    );
     let place = format!("127.0.0.1:{}", SHARED.port());
     for (url, words) in [
         (
@@ -467,7 +461,6 @@ fn a_database_that_cannot_be_used_is_refused_with_the_reason() {
             "cannot connect: error connecting to server: Connection refused",
         ),
         (format!("guest:wrong@{place}/postgres"), "password authentication failed"),
-        (format!("pooled:right@{place}/postgres"), "use session mode"),
         (format!("postgres@{place}/none"), "database \"none\" does not exist"),
         (format!("postgres@{place}/postgres?sslmode=require"), "does not support TLS"),
         (format!("postgres@{place}/latin"), "encoding of the database is LATIN1"),

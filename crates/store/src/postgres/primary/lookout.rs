@@ -9,15 +9,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use super::answer::{self, Answer, Role};
-use super::{choice, survey};
+use super::{Primary, choice, survey};
+use crate::membership::View;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::{Connection, Purpose, within};
 use crate::postgres::failure::Failure;
-use crate::postgres::status::Status;
 
 const ROUND: Duration = Duration::from_secs(1);
 const URGENT_ROUND: Duration = Duration::from_millis(500);
@@ -31,7 +32,8 @@ const LOST_AT_MOST_EVERY: Duration = Duration::from_secs(30);
 
 struct Lookout {
     address: PostgresAddress,
-    status: Arc<Status>,
+    primary: Arc<Primary>,
+    is_busy: Box<dyn Fn() -> bool + Send>,
     hosts: Vec<Host>,
     asking: JoinSet<(usize, Result<Heard, Failure>)>,
     surveys: JoinSet<()>,
@@ -55,15 +57,17 @@ struct Heard {
     is_at_rest: bool,
 }
 
-/// Never returns.
-pub(in crate::postgres) async fn run(address: PostgresAddress, status: Arc<Status>) {
-    let (mut heartbeats, mut hanging) = (status.view.subscribe(), status.primary.hanging.subscribe());
+/// Never returns. `is_busy` says whether the node writes, and keeps the sender of the heartbeats alive.
+pub(in crate::postgres) async fn run(address: PostgresAddress, mut heartbeats: watch::Receiver<Arc<View>>, is_busy: Box<dyn Fn() -> bool + Send>) {
+    let primary = Primary::of(&address);
+    let mut hanging = primary.hanging.subscribe();
     let host = |_| Host { kept: None, last: None, asked: Instant::now(), pending: 0 };
     let hosts = address.hosts().map(host).collect();
     let (asking, surveys) = (JoinSet::new(), JoinSet::new());
     let mut lookout = Lookout {
         address,
-        status,
+        primary,
+        is_busy,
         hosts,
         asking,
         surveys,
@@ -92,8 +96,8 @@ pub(in crate::postgres) async fn run(address: PostgresAddress, status: Arc<Statu
 impl Lookout {
     fn ask_hosts(&mut self) {
         let (now, hangs) = (Instant::now(), self.hangs_since.is_some());
-        let in_use = self.status.primary.chosen().answer.map(|answer| answer.host);
-        let (is_busy, suspects_loss) = (self.status.lease().is_busy(now), self.suspects_loss());
+        let in_use = self.primary.chosen().answer.map(|answer| answer.host);
+        let (is_busy, suspects_loss) = ((self.is_busy)(), self.suspects_loss());
         for (index, host) in self.hosts.iter_mut().enumerate() {
             let (is_own, since) = (in_use == Some(index), now - host.asked);
             let is_old = |(_, opened): &mut (_, Instant)| !hangs || now - *opened >= OWN_CONNECTION_LASTS;
@@ -120,7 +124,7 @@ impl Lookout {
     fn hear(&mut self, index: usize, heard: Option<Heard>) {
         let host = &mut self.hosts[index];
         (host.pending, host.last) = (host.pending - 1, heard.as_ref().map(|heard| heard.answer));
-        let known = self.status.primary.chosen().answer;
+        let known = self.primary.chosen().answer;
         let (Some(Heard { kept, answer, is_at_rest }), Some(known)) = (heard, known) else { return };
         let spare = match index != known.host || self.hangs_since.is_some() {
             true => host.kept.replace(kept),
@@ -134,7 +138,7 @@ impl Lookout {
         } else if is_at_rest && answer.server == known.server && self.suspects_loss() {
             tracing::warn!("the database answers only new connections, so the open ones are given up");
             self.lost_at = Some(Instant::now());
-            self.status.primary.give_connections_up();
+            self.primary.give_connections_up();
         } else if answer.role == Role::Writable
             && choice::is_newer(&known, &answer)
             && !std::mem::replace(&mut self.has_warned, true)
@@ -160,10 +164,10 @@ impl Lookout {
     /// The last answers are of different ages, so only new ones decide.
     fn survey(&mut self) {
         self.hosts.iter_mut().for_each(|host| host.last = None);
-        let (address, status) = (self.address.clone(), Arc::clone(&self.status));
+        let (address, primary) = (self.address.clone(), Arc::clone(&self.primary));
         self.surveys.spawn(async move {
             // The writer reports a refusal, when it connects again.
-            let chosen = survey::of_all(&address, &status.primary, Purpose::Point, None).await;
+            let chosen = survey::of_all(&address, &primary, Purpose::Point, None).await;
             if let Ok((connection, _)) = chosen {
                 connection.close();
             }

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::reader::SiteReader;
 use super::row;
 use crate::audit::AuditEntry;
-use crate::membership::Member;
+use crate::lease::Member;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::Connection;
 use crate::postgres::failure::Failure;

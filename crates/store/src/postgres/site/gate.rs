@@ -10,10 +10,10 @@ use crate::membership::Membership as _;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::Connection;
 use crate::postgres::failure::Failure;
-use crate::postgres::node::Joining;
 use crate::postgres::open::PostgresError;
+use crate::postgres::status::{Joining, NO_ADDRESS, Stopped};
 use crate::postgres::view::Views;
-use crate::postgres::{PostgresStore, Stopped};
+use crate::postgres::PostgresStore;
 use crate::site::{self, Database, GUARD_MIN, Phase, SiteName, Wait};
 use crate::Store as _;
 
@@ -83,7 +83,7 @@ impl SiteGate {
         let limit = (!is_guarded || is_handed_over).then_some(READ_TIME);
         let other = match &mut self.other {
             Some((_, reader)) => foremost(&reader.read_all(limit).await),
-            None => Err(watch::NO_ADDRESS.to_owned()),
+            None => Err(NO_ADDRESS.to_owned()),
         };
         match (site::may_join(&self.name, &own, other.as_ref().ok()), other) {
             (Ok(()), other) => self.passed = Some((Instant::now(), other.ok())),

@@ -5,7 +5,6 @@ mod gate;
 pub mod lost;
 mod reader;
 pub(super) mod row;
-mod standing;
 mod take_over;
 pub(super) mod watch;
 
@@ -13,5 +12,4 @@ pub use self::commands::Sites;
 pub(super) use self::gate::Admission;
 pub use self::gate::{NotJoined, SiteGate};
 pub use self::reader::SiteReader;
-pub(super) use self::standing::Standing;
 pub use self::take_over::TakeOver;

@@ -15,6 +15,9 @@ use crate::site::{Database, SiteName};
 const LAST_COMMIT_AGE: &str = "(SELECT (extract(epoch FROM clock_timestamp() \
     - greatest(max(at), pg_last_xact_replay_timestamp())) * 1000)::bigint FROM nodes)";
 
+/// After this time without an answer, a connection that was kept is replaced. A short break of the network must not use a guard up.
+const KEPT_TIME: Duration = Duration::from_secs(2);
+
 /// Reads the database of one site. It keeps a connection to each host, so it belongs to one runtime.
 pub struct SiteReader {
     address: PostgresAddress,
@@ -110,7 +113,7 @@ async fn read_host(
 ) -> Result<(Host, Database), Failure> {
     // The database may have restarted since the last reading.
     if let Some(mut host) = kept
-        && let Ok(database) = host.read(&address.schema, comment, waiting).await
+        && let Ok(database) = within(KEPT_TIME, host.read(&address.schema, comment, waiting)).await
     {
         return Ok((host, database));
     }

@@ -5,15 +5,13 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::reader::SiteReader;
+use super::reader::{SiteReader, foremost};
 use super::row;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::{Connection, Purpose, within};
 use crate::postgres::failure::Failure;
 use crate::postgres::status::{Status, Stopped};
 use crate::site::{self, Database, GuardState, Phase, Site, Wait};
-
-pub(super) const NO_ADDRESS: &str = "this node has no --other-site";
 
 /// Between two readings, while the standby lacks a commit.
 const PAUSE: Duration = Duration::from_millis(400);
@@ -53,7 +51,7 @@ pub(in crate::postgres) async fn follow(own: PostgresAddress, other: PostgresAdd
             note_take_over(&own, other, NOTE_TIME).await;
             return status.stop(Stopped::Site(Wait::Superseded(newer.active.clone())));
         }
-        let follows = status.note_other(&site, &all);
+        let follows = status.note_other(&site, &all, foremost(&all));
         let has_node = |other: &Database| other.members.iter().any(|member| member.id == status.id);
         if follows && is_paused(&site) && all.iter().flatten().all(has_node) && status.standing.lag() < FOLLOWS_WITHIN {
             resume_guard(&own).await;

@@ -8,13 +8,11 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::gate::Admission;
-use super::reader::foremost;
-use super::watch::NO_ADDRESS;
-use crate::postgres::node::Joining;
-use crate::postgres::status::{Status, Stopped, set_once};
+use super::{Joining, Status, Stopped, set_once};
 use crate::site::{Database, Guard, Report, Site, SiteName, Wait};
 use crate::sync::lock;
+
+pub(in crate::postgres) const NO_ADDRESS: &str = "this node has no --other-site";
 
 pub(in crate::postgres) struct Standing {
     name: Option<SiteName>,
@@ -37,36 +35,36 @@ struct Known {
 }
 
 impl Standing {
-    pub(in crate::postgres) fn new(admission: &Admission, joining: &Joining) -> Self {
-        let (guard, has_other) = (Guard::new(Instant::now()), admission.other.is_some());
+    pub(in crate::postgres) fn new(name: Option<SiteName>, has_other: bool, joining: &Joining) -> Self {
+        let guard = Guard::new(Instant::now());
         let obstacle = (!has_other).then(|| NO_ADDRESS.to_owned());
         Self {
-            name: admission.name.clone(),
             has_other,
-            is_tool: admission.name.is_none() && joining.cluster.is_none(),
-            is_serving: AtomicBool::new(admission.name.is_none()),
+            is_tool: name.is_none() && joining.cluster.is_none(),
+            is_serving: AtomicBool::new(name.is_none()),
+            name,
             handed_over: watch::Sender::new(None),
             known: Mutex::new(Known { site: None, guard, other: None, unread_since: None, obstacle }),
         }
     }
 
-    pub(super) fn begin_to_serve(&self) {
+    pub(in crate::postgres) fn begin_to_serve(&self) {
         self.is_serving.store(true, Ordering::SeqCst);
     }
 
-    pub(super) fn site(&self) -> Option<Site> {
+    pub(in crate::postgres) fn site(&self) -> Option<Site> {
         lock(&self.known).site.clone()
     }
 
-    pub(super) fn guard_end(&self) -> Option<Instant> {
+    pub(in crate::postgres) fn guard_end(&self) -> Option<Instant> {
         lock(&self.known).guard.until()
     }
 
-    pub(super) fn lag(&self) -> Duration {
+    pub(in crate::postgres) fn lag(&self) -> Duration {
         lock(&self.known).guard.lag(Instant::now())
     }
 
-    pub(super) fn unconfirmed(&self) -> Wait {
+    pub(in crate::postgres) fn unconfirmed(&self) -> Wait {
         let lag = self.lag();
         let obstacle = lock(&self.known).obstacle.clone();
         Wait::Unconfirmed(obstacle.unwrap_or_else(|| match lag.is_zero() {
@@ -118,9 +116,9 @@ impl Status {
         lock(known).site = site;
     }
 
-    /// Called with what the hosts of the other site have shown. Returns whether all of them follow.
-    pub(super) fn note_other(&self, own: &Site, all: &[Result<Database, String>]) -> bool {
-        let (other, shown) = (foremost(all), confirmation(own, self.id, all));
+    /// Called with what the hosts of the other site have shown, and the one that speaks for it. Returns whether all of them follow.
+    pub(in crate::postgres) fn note_other(&self, own: &Site, all: &[Result<Database, String>], other: Result<Database, String>) -> bool {
+        let shown = confirmation(own, self.id, all);
         let mut known = lock(&self.standing.known);
         known.unread_since = other.is_err().then(|| known.unread_since.unwrap_or_else(Instant::now));
         known.other = Some(other);
