@@ -23,7 +23,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
-use super::queue::Queue;
+use super::queue::{Announcer, Due, Queue};
 use super::{Matching, QueueKey, QueueKind, Shared};
 use crate::peers::{Kind, PeerRequest, Peers, Riders, id_of};
 
@@ -58,16 +58,7 @@ impl PeerRequest for Announcements {
     type Response = ();
 }
 
-/// A queue that may have something to announce at this time, in nanoseconds since the epoch.
-type Due = (i64, Weak<Queue>);
-
-/// How queues reach the task that announces. The task ends when this is dropped.
-pub(super) struct Announcer {
-    due: mpsc::UnboundedSender<Due>,
-    outboxes: Arc<Outboxes>,
-}
-
-struct Outboxes {
+pub(super) struct Outboxes {
     peers: Arc<Peers>,
     /// The number of the last announcement, and the outbox of each peer. This lock is taken before that of a queue.
     all: Mutex<(u64, BTreeMap<Uuid, Outbox>)>,
@@ -85,12 +76,12 @@ struct Outbox {
     takes_riders: bool,
 }
 
-impl Announcer {
+/// Starts the task that announces.
     pub(super) fn start(
         matching: &Weak<Shared>,
         (peers, vital): (Arc<Peers>, &Vital),
         clock: &Arc<dyn Clock>,
-    ) -> Self {
+    ) -> (Announcer, Arc<Outboxes>) {
         peers.carry(AnnouncementRiders(Weak::clone(matching)));
         let forgetting = forget_nodes(peers.membership.views(), Weak::clone(matching));
         let (due, changed) = mpsc::unbounded_channel();
@@ -103,14 +94,8 @@ impl Announcer {
                 () = announcing => {}
             }
         });
-        Self { due, outboxes }
+        (Announcer(due), outboxes)
     }
-
-    pub(super) fn announce_at(&self, due_ns: i64, queue: &Arc<Queue>) {
-        // The receiver ends with the node.
-        let _ = self.due.send((due_ns, Arc::downgrade(queue)));
-    }
-}
 
 async fn run(
     mut changed: mpsc::UnboundedReceiver<Due>,
@@ -244,7 +229,7 @@ struct AnnouncementRiders(Weak<Shared>);
 impl Riders for AnnouncementRiders {
     fn take(&self, peer: Uuid) -> Vec<u8> {
         let taken = self.0.upgrade().and_then(|shared| {
-            let mut all = lock(&shared.context.announcer.as_ref()?.outboxes.all);
+            let mut all = lock(&shared.outboxes.as_ref()?.all);
             let outbox = all.1.get_mut(&peer)?;
             (outbox.takes_riders && outbox.waiting.len() <= RIDERS_MAX).then(|| outbox.take())
         });
@@ -253,8 +238,8 @@ impl Riders for AnnouncementRiders {
 
     fn receive(&self, peer: Uuid, rider: &[u8]) {
         let Some(shared) = self.0.upgrade() else { return };
-        if let Some(announcer) = &shared.context.announcer {
-            lock(&announcer.outboxes.all).1.entry(peer).or_default().takes_riders = true;
+        if let Some(outboxes) = &shared.outboxes {
+            lock(&outboxes.all).1.entry(peer).or_default().takes_riders = true;
         }
         if let Some(announcements) = Announcements::decode(rider).ok().filter(|_| !rider.is_empty()) {
             Matching { shared }.receive_announcements(peer, announcements);
@@ -265,11 +250,11 @@ impl Riders for AnnouncementRiders {
 impl Matching {
     /// Brings the outboxes up to date, so that the answer to a peer's request takes the news of this queue along.
     pub(super) fn announce_now(&self, queue: &Arc<Queue>) {
-        let Some(announcer) = &self.shared.context.announcer else { return };
-        if let Some(due_ns) = announcer.outboxes.fill(queue, None) {
+        let (Some(announcer), Some(outboxes)) = (&self.shared.context.announcer, &self.shared.outboxes) else { return };
+        if let Some(due_ns) = outboxes.fill(queue, None) {
             announcer.announce_at(due_ns, queue);
         }
-        announcer.outboxes.filled.notify_one();
+        outboxes.filled.notify_one();
     }
 
     pub fn receive_announcements(&self, from: Uuid, announcements: Announcements) {

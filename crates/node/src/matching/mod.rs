@@ -60,7 +60,7 @@ use telemetry::metrics::Metrics;
 use telemetry::traces::SpanContext;
 use uuid::Uuid;
 
-use self::announcements::Announcer;
+use self::announcements::Outboxes;
 pub use self::describe::{Descriptions, QueueDescription};
 use self::families::Families;
 use self::life_signs::LifeSigns;
@@ -163,6 +163,7 @@ struct Shared {
     life_signs: LifeSigns,
     routes: Arc<Routes>,
     peers: Option<Arc<Peers>>,
+    outboxes: Option<Arc<Outboxes>>,
     /// Whether executions still offer the tasks that were ready before the start.
     recovering: AtomicBool,
     closed: AtomicBool,
@@ -181,12 +182,14 @@ impl Matching {
         cluster: Option<(Arc<Peers>, &Vital)>,
     ) -> Self {
         let peers = cluster.as_ref().map(|(peers, _)| Arc::clone(peers));
-        let shared = Arc::new_cyclic(|shared| Shared {
+        let shared = Arc::new_cyclic(|shared| {
+let (announcer, outboxes) = cluster.map(|cluster| announcements::start(shared, cluster, &clock)).unzip();
+Shared {
             stripes: std::array::from_fn(|_| Mutex::default()),
             hasher: RandomState::new(),
             context: Arc::new(Context {
                 matching: Weak::clone(shared),
-                announcer: cluster.map(|cluster| Announcer::start(shared, cluster, &clock)),
+                announcer,
                 clock,
                 tasks: WaitingTasks::new(),
                 configs,
@@ -199,11 +202,12 @@ impl Matching {
             life_signs: LifeSigns::default(),
             routes,
             peers,
+            outboxes,
             recovering: AtomicBool::new(true),
             closed: AtomicBool::new(false),
             swept_at_ns: AtomicI64::new(0),
             sweeps: AtomicUsize::new(0),
-        });
+        }});
         Self { shared }
     }
 

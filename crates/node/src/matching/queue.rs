@@ -26,7 +26,7 @@ use telemetry::metrics::{Counts, Metrics};
 use tokio::sync::oneshot;
 use tokio::time::timeout_at;
 
-use super::announcements::Announcer;
+pub(super) use self::cluster::{Announcer, Due};
 use super::waiting::{Generation, Location, TaskId, WaitingTasks};
 use super::{Matching, Poll, QueueDescription, QueueKey, QueueName, Shared, Task};
 use crate::registry::task_queues::{TaskQueueConfigs, rate_of};

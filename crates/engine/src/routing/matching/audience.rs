@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
-use super::stealing::{Announcement, MILLISECOND_NS, SECOND_NS};
+use super::announcement::{Announcement, MILLISECOND_NS, SECOND_NS};
 
 /// A node counts as one with pollers for this long after its last poll.
 pub(super) const POLLED_WITHIN_NS: i64 = 8 * SECOND_NS;

@@ -10,6 +10,7 @@
 //!
 //! Rules: docs/reference/behaviour.md#sticky-queues, docs/reference/behaviour.md#task-queues.
 
+mod announcement;
 mod audience;
 mod backlog;
 mod connection_end;
@@ -39,7 +40,8 @@ use self::pollers::{Pollers, Waiters};
 pub use self::presence::{Presence, PresentWorker};
 pub use self::reserved::Reserved;
 use self::reserved::ReservedTasks;
-pub use self::stealing::{Announcement, Notice, Rank, Steal, Supply, WorkStealing};
+pub use self::announcement::{Announcement, Rank};
+pub use self::stealing::{Notice, Steal, Supply, WorkStealing};
 use self::workers::Workers;
 pub use self::workers::{Arrival, Poller, WorkerId};
 

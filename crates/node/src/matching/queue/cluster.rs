@@ -1,12 +1,26 @@
 //! What a queue tells its parts on other nodes, and does with their news.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use base::sync::lock;
 use engine::routing::matching::{Announcement, Notice, Peer, STICKY_POLLER_WITHIN};
+use tokio::sync::mpsc::UnboundedSender;
 use uuid::Uuid;
 
 use super::{Inner, Queue};
+
+/// A queue that may have something to announce at this time, in nanoseconds since the epoch.
+pub(in crate::matching) type Due = (i64, Weak<Queue>);
+
+/// How queues reach the task that announces. The task ends when this is dropped.
+pub(in crate::matching) struct Announcer(pub(in crate::matching) UnboundedSender<Due>);
+
+impl Announcer {
+    pub(in crate::matching) fn announce_at(&self, due_ns: i64, queue: &Arc<Queue>) {
+        // The receiver ends with the node.
+        let _ = self.0.send((due_ns, Arc::downgrade(queue)));
+    }
+}
 
 impl Queue {
     /// In a cluster, other nodes may have to hear of a change.

@@ -2,7 +2,8 @@
 
 use uuid::Uuid;
 
-use crate::routing::matching::stealing::{BUSY_FROM, MILLISECOND_NS, REPEAT_NS, SECOND_NS};
+use crate::routing::matching::announcement::{MILLISECOND_NS, SECOND_NS};
+use crate::routing::matching::stealing::{BUSY_FROM, REPEAT_NS};
 use crate::routing::matching::{Announcement, Notice, Peer, Rank, Steal, Supply, WorkStealing};
 
 const NOW: i64 = 1000 * SECOND_NS;
