@@ -43,8 +43,8 @@ pub mod test_env;
 pub(crate) mod tests;
 mod trace;
 pub mod validate;
-pub mod waiting;
 mod versions;
+pub mod waiting;
 
 mod health;
 mod reflection;

@@ -32,7 +32,8 @@ struct Pings {
 }
 
 /// Temporal's server closes the connection of a client that pings within 10 seconds.
-const RARE_PINGS: Pings = Pings { after: Duration::from_secs(15), timeout: Duration::from_secs(30) };
+const RARE_PINGS: Pings =
+    Pings { after: Duration::from_secs(15), timeout: Duration::from_secs(30) };
 const QUICK_PINGS: Pings = Pings { after: Duration::from_secs(1), timeout: Duration::from_secs(3) };
 
 /// One method of a service.
@@ -151,7 +152,12 @@ impl Client {
             Some(tls) => endpoint.connect_with_connector(tls.clone()).await?,
             None => endpoint.connect().await?,
         };
-        Ok(Self { channel, api_key: options.api_key.clone(), namespace: None, repeats_reads: false })
+        Ok(Self {
+            channel,
+            api_key: options.api_key.clone(),
+            namespace: None,
+            repeats_reads: false,
+        })
     }
 
     /// The same connection, with the header by which gateways such as Temporal Cloud's route the calls of a namespace.
@@ -182,8 +188,8 @@ impl Client {
             let began = Instant::now();
             let answer = self.exchange(method, message.clone(), end - began, RawCodec).await;
             // A connection that breaks at once has another fault, such as a wrong port.
-            let was_silent = began.elapsed() >= QUICK_PINGS.after
-                && answer.as_ref().is_err_and(is_broken);
+            let was_silent =
+                began.elapsed() >= QUICK_PINGS.after && answer.as_ref().is_err_and(is_broken);
             if !was_silent || Instant::now() >= end {
                 return answer;
             }

@@ -82,7 +82,11 @@ fn expose_cluster(node: &Node, out: &mut Exposition) {
 
 fn expose_sites(sites: &Sites, out: &mut Exposition) {
     let seconds = |span: &proto::Duration| duration(Some(span)).as_secs_f64();
-    out.count(&names::SITE_GENERATION, &Labels::NONE.with("site", &sites.active_site), sites.generation);
+    out.count(
+        &names::SITE_GENERATION,
+        &Labels::NONE.with("site", &sites.active_site),
+        sites.generation,
+    );
     if let Some((guard, left)) = sites.guard.as_ref().zip(sites.guard_left.as_ref()) {
         out.add(&names::SITE_GUARD, &Labels::NONE, seconds(guard));
         out.add(&names::SITE_GUARD_LEFT, &Labels::NONE, seconds(left));

@@ -167,10 +167,14 @@ fn summary(address: &PostgresAddress, store: &PostgresStore, dev: &Dev, own: &st
     let new = if store.is_new() { " (new)" } else { "" };
     let site = dev.sites.name.as_ref().map_or_else(String::new, |name| match store.sites() {
         Some(_) => format!("\nSite:      {name}, which is active"),
-        None => format!("\nSite:      {name}; the database has no sites until `steadfast site init`"),
+        None => {
+            format!("\nSite:      {name}; the database has no sites until `steadfast site init`")
+        }
     });
     let cluster = dev.cluster.name();
-    format!("{address}{new}; {safety}\nCluster:   {cluster}, with {others}; nodes reach this one at {own}{site}")
+    format!(
+        "{address}{new}; {safety}\nCluster:   {cluster}, with {others}; nodes reach this one at {own}{site}"
+    )
 }
 
 /// A node that has died does not count: the operator may start the whole cluster again without access control.

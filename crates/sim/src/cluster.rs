@@ -72,7 +72,10 @@ impl Cluster {
         let error = |most: u64| chance::within(0..2 * most + 1).cast_signed() - most.cast_signed();
         // A lease allows for clocks whose speeds differ by a twentieth.
         let clock_error = ClockError { drift: error(20), offset: error(self.clock_offset_max) };
-        let process = scheduler::start(&format!("{}-{number}", self.database.site_name().unwrap_or("node")), clock_error);
+        let process = scheduler::start(
+            &format!("{}-{number}", self.database.site_name().unwrap_or("node")),
+            clock_error,
+        );
         trace::outline(format_args!("node {number} starts with {clock_error:?}"));
         let (stop, stopping) = watch::channel(false);
         let endpoint = Endpoint { host: Host::Node(number), process };
@@ -147,8 +150,11 @@ impl Cluster {
         request: Bytes,
     ) -> Result<Result<Bytes, Status>, TransportError> {
         let closed = || TransportError::Unreachable("the port is closed".to_owned());
-        let serves = |node: Arc<Node>| scheduler::is_alive(node.endpoint.process) && node.api.lock().is_some();
-        let other = self.other_site.lock().clone().filter(|_| !self.node(number).is_some_and(serves));
+        let serves = |node: Arc<Node>| {
+            scheduler::is_alive(node.endpoint.process) && node.api.lock().is_some()
+        };
+        let other =
+            self.other_site.lock().clone().filter(|_| !self.node(number).is_some_and(serves));
         let site = other.as_deref().unwrap_or(self);
         let (node, is_replaced) = (site.node(number).ok_or_else(closed)?, site.is_replaced.clone());
         let (from, to) = (Endpoint { host: Host::Clients, process: OUTSIDE }, node.endpoint);

@@ -47,11 +47,19 @@ pub(crate) fn run(seeds: Range<u64>, has_sites: bool) -> bool {
 
 fn run_process(seed: u64, flag: Option<&str>) -> io::Result<Output> {
     // This path stays valid if a build replaces the program meanwhile.
-    Command::new("/proc/self/exe").args(["--outline", "--seed", &seed.to_string()]).args(flag).output()
+    Command::new("/proc/self/exe")
+        .args(["--outline", "--seed", &seed.to_string()])
+        .args(flag)
+        .output()
 }
 
 impl Totals {
-    fn add(&mut self, (seed, flag): (u64, Option<&str>), output: io::Result<Output>, elapsed: Duration) {
+    fn add(
+        &mut self,
+        (seed, flag): (u64, Option<&str>),
+        output: io::Result<Output>,
+        elapsed: Duration,
+    ) {
         let (has_passed, text) = match output {
             Ok(Output { status, stdout, stderr }) => (
                 status.success(),
@@ -72,7 +80,10 @@ impl Totals {
         if !has_passed {
             self.failed.push(seed);
             println!("seed {seed} has failed:\n{}", outline.join("\n"));
-            println!("repeat it with: cargo xtask sim --seed {seed} {}\n", flag.unwrap_or_default());
+            println!(
+                "repeat it with: cargo xtask sim --seed {seed} {}\n",
+                flag.unwrap_or_default()
+            );
         }
         if self.done.is_multiple_of(PROGRESS_EVERY) {
             println!("{} seeds after {elapsed:.0?}", self.done);

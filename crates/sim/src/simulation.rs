@@ -69,7 +69,8 @@ async fn take_over(subjects: &'static [Subject]) {
     let sites = Sites::start(Some(guard));
     let [old, new] = &sites.clusters;
     let [old_work, new_work] = [old, new].map(|cluster| Workload::new(Arc::clone(cluster)));
-    let (old_probes, new_probes) = (Shared::<Vec<Probe>>::default(), Shared::<Vec<Probe>>::default());
+    let (old_probes, new_probes) =
+        (Shared::<Vec<Probe>>::default(), Shared::<Vec<Probe>>::default());
     // These never end, because their site stops. They are there to keep it busy with work of all kinds.
     let scenarios = scenarios::new(old, subjects, false);
     tokio::spawn(Arc::clone(&scenarios).work());
@@ -80,7 +81,9 @@ async fn take_over(subjects: &'static [Subject]) {
 
     timeout(AFTERMATH, Arc::clone(&new_work).probe("west", new_probes.clone())).await;
     let (old_probes, new_probes) = (old_probes.lock().clone(), new_probes.lock().clone());
-    let finish = async { tokio::join!(new_work.finish_probes(old_probes), new_work.finish_probes(new_probes.clone())) };
+    let finish = async {
+        tokio::join!(new_work.finish_probes(old_probes), new_work.finish_probes(new_probes.clone()))
+    };
     let Some((lost, lost_of_new)) = timeout(RECOVERY_MAX, finish).await else {
         return trace::problem("the workflows do not end on the new site");
     };
@@ -99,7 +102,10 @@ fn check_losses(lost: &[Probe], guard: Millis) {
     let Some((first, last)) = first.zip(lost.iter().max_by_key(|probe| probe.sent)) else { return };
     trace::count("take-overs that lose work");
     if last.sent > first.acknowledged + guard {
-        trace::problem(format_args!("{} and {} are lost, and are more than a guard apart", first.id, last.id));
+        trace::problem(format_args!(
+            "{} and {} are lost, and are more than a guard apart",
+            first.id, last.id
+        ));
     }
 }
 

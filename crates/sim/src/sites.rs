@@ -46,7 +46,11 @@ impl Sites {
                 self.pair.hand_over(from).await;
             }
         };
-        tokio::join!(operate, self.disturb(STORM), faults::cause(Arc::clone(&self.clusters[0]), STORM));
+        tokio::join!(
+            operate,
+            self.disturb(STORM),
+            faults::cause(Arc::clone(&self.clusters[0]), STORM)
+        );
         &self.clusters[count % 2]
     }
 
@@ -58,7 +62,11 @@ impl Sites {
         let span = chance::one_of(&[0, 2_000, 12_000, 20_000, 60_000]);
         let (pair, is_total) = (self.pair.clone(), chance::percent(70));
         tokio::spawn(async move {
-            if is_total { pair.damage(Defect::Cut, span).await } else { pair.stall_replication(span).await }
+            if is_total {
+                pair.damage(Defect::Cut, span).await
+            } else {
+                pair.stall_replication(span).await
+            }
         });
         sleep(chance::within(0..span.min(3_000) + 1)).await;
         // A node that wakes up has missed the end of its guard.

@@ -266,7 +266,9 @@ pub fn may_join(name: &SiteName, own: &Database, other: Option<&Database>) -> Re
     match (site.guard_in_force(), other) {
         (None, _) => Ok(()),
         (Some(_), Some(other)) if other.as_standby_of(site).is_some() => Ok(()),
-        (Some(_), Some(_)) => Err(Wait::Unconfirmed("its database is no standby of this one".into())),
+        (Some(_), Some(_)) => {
+            Err(Wait::Unconfirmed("its database is no standby of this one".into()))
+        }
         (Some(_), None) => Err(Wait::Unconfirmed("its database cannot be read".into())),
     }
 }
@@ -352,7 +354,10 @@ mod tests {
         assert_eq!(site.handed_over(&west).guard_for_take_over(&west), Some(GUARD_MIN));
         assert_eq!(site.handed_over(&west).guard_for_take_over(&east), None);
         assert_eq!(site.taken_over(&west).guard_for_take_over(&east), None);
-        assert_eq!((ending.guard_in_force(), ending.guard_for_take_over(&west)), (site.guard, None));
+        assert_eq!(
+            (ending.guard_in_force(), ending.guard_for_take_over(&west)),
+            (site.guard, None)
+        );
         assert!(matches!(may_join(&east, &primary(&site), None), Err(Wait::Unconfirmed(_))));
         assert_eq!(may_join(&east, &primary(&site), Some(&standby(&site))), Ok(()));
     }

@@ -37,7 +37,9 @@ impl Postgres {
         // Tests share a server, and a machine with many cores runs many of them at a time.
         new.configure("max_connections = 500");
         // pg_rewind needs the hints, and the log since the last common checkpoint.
-        new.configure("wal_log_hints = on\nwal_keep_size = 256MB\nwal_retrieve_retry_interval = 200ms");
+        new.configure(
+            "wal_log_hints = on\nwal_keep_size = 256MB\nwal_retrieve_retry_interval = 200ms",
+        );
         new.start_again();
         new
     }

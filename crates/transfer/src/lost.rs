@@ -93,7 +93,8 @@ impl Reader {
                 self.end_execution();
                 let kind = Kind::of(key.kind);
                 let (journal, rows) = (kind.map(LossReader::new), LostRows::new());
-                let losses = Vec::from_iter(kind.is_none().then(|| unreadable("it is of a newer version")));
+                let losses =
+                    Vec::from_iter(kind.is_none().then(|| unreadable("it is of a newer version")));
                 self.execution = Some(Execution { key, kind, journal, rows, losses });
             }
             Found::Record { bytes, is_lost } => {
@@ -107,14 +108,18 @@ impl Reader {
                 }
             }
             Found::Deleted(key, row) => {
-                let loss = Loss { id: id_of(&key), ..Loss::request("deletion", &*row.workflow_type) };
+                let loss =
+                    Loss { id: id_of(&key), ..Loss::request("deletion", &*row.workflow_type) };
                 self.losses.push((key.namespace, Some(key.run_id), loss));
             }
         }
     }
 
     fn entry(&mut self, key: &str, value: Option<Bytes>, lost: Option<(i64, Option<Bytes>)>) {
-        let Some((prefix, what)) = ENTRIES.iter().find(|(prefix, _)| key.starts_with(prefix)) else { return };
+        let Some((prefix, what)) = ENTRIES.iter().find(|(prefix, _)| key.starts_with(prefix))
+        else {
+            return;
+        };
         let (namespace, id) = match &key[prefix.len()..] {
             rest if *prefix == ENDPOINT => (Uuid::nil(), rest.to_owned()),
             rest => namespace_and_id(rest),
@@ -129,7 +134,9 @@ impl Reader {
             self.namespaces.extend(named.map(|it| (namespace, it.name.into())));
         }
         // Whoever has lost a session signs in again.
-        let Some((transaction, new)) = lost.filter(|_| is_removed || *prefix != SESSION) else { return };
+        let Some((transaction, new)) = lost.filter(|_| is_removed || *prefix != SESSION) else {
+            return;
+        };
         let how = match (is_removed, new) {
             (true, _) if prefix.starts_with("account/") => "revoked",
             (true, _) => "removed",
@@ -138,16 +145,26 @@ impl Reader {
         };
         let time = self.times.get(&transaction).copied().map(Timestamp);
         let id = if *prefix == SESSION { String::new() } else { id };
-        self.losses.push((namespace, None, Loss { id, time, ..Loss::request("registry", *what).saying(how) }));
+        self.losses.push((
+            namespace,
+            None,
+            Loss { id, time, ..Loss::request("registry", *what).saying(how) },
+        ));
     }
 
     fn end_execution(&mut self) {
-        let Some(Execution { key, kind, rows, mut losses, .. }) = self.execution.take() else { return };
+        let Some(Execution { key, kind, rows, mut losses, .. }) = self.execution.take() else {
+            return;
+        };
         losses.extend(of_set(&rows).unwrap_or_else(|error| vec![unreadable(error)]));
         let owns_rows = kind.is_some_and(Kind::owns_rows);
         for loss in losses {
             let id = if owns_rows { loss.id.clone() } else { id_of(&key) };
-            self.losses.push((key.namespace, Some(key.run_id).filter(|_| !owns_rows), Loss { id, ..loss }));
+            self.losses.push((
+                key.namespace,
+                Some(key.run_id).filter(|_| !owns_rows),
+                Loss { id, ..loss },
+            ));
         }
     }
 
@@ -155,8 +172,13 @@ impl Reader {
         self.end_execution();
         let Self { losses, mut audit, namespaces, .. } = self;
         let named = |(namespace, run_id, loss): (Uuid, Option<Uuid>, Loss)| {
-            let unknown = || if namespace.is_nil() { String::new() } else { namespace.to_string() }.into();
-            Lost { namespace: namespaces.get(&namespace).cloned().unwrap_or_else(unknown), run_id, loss }
+            let unknown =
+                || if namespace.is_nil() { String::new() } else { namespace.to_string() }.into();
+            Lost {
+                namespace: namespaces.get(&namespace).cloned().unwrap_or_else(unknown),
+                run_id,
+                loss,
+            }
         };
         let mut losses = Vec::from_iter(losses.into_iter().map(named));
         losses.sort_by_key(|it| (it.loss.time.is_none(), it.loss.time));
@@ -199,6 +221,7 @@ fn unreadable(cause: impl ToString) -> Loss {
 
 /// Splits the rest of a registry key. The id of the namespace is nil if it has none.
 fn namespace_and_id(rest: &str) -> (Uuid, String) {
-    let (ids, names): (Vec<_>, Vec<_>) = rest.split('/').partition(|part| Uuid::try_parse(part).is_ok());
+    let (ids, names): (Vec<_>, Vec<_>) =
+        rest.split('/').partition(|part| Uuid::try_parse(part).is_ok());
     (ids.first().and_then(|id| Uuid::try_parse(id).ok()).unwrap_or_default(), names.join("/"))
 }

@@ -3,8 +3,8 @@
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome};
 use serde_json::json;
 
-use prose::csv;
 use crate::words::time;
+use prose::csv;
 
 /// How an export of the audit log is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -65,7 +65,8 @@ impl Method {
                 call.forward(forwarding.as_deref(), here).await
             };
             let served = std::pin::pin!(served);
-            call.until_isolated(entry.as_deref(), call.until_revoked(entry.as_deref(), served)).await
+            call.until_isolated(entry.as_deref(), call.until_revoked(entry.as_deref(), served))
+                .await
         };
         let result = answering.await;
         Answer { namespace: entry.map(|entry| entry.namespace.name.clone()), result }

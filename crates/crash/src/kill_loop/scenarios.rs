@@ -49,9 +49,9 @@ pub(super) async fn start(
     workers.spawn(Arc::clone(&scenarios).work());
     for subject in subjects.repeat(CLIENTS) {
         let (context, scenarios) = (Arc::clone(context), Arc::clone(&scenarios));
-        clients.spawn(async move {
-            while context.goes_on().await && scenarios.play(subject).await {}
-        });
+        clients.spawn(
+            async move { while context.goes_on().await && scenarios.play(subject).await {} },
+        );
     }
     Ok(scenarios)
 }

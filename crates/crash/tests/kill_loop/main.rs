@@ -86,7 +86,8 @@ async fn no_acknowledged_work_is_lost_in_a_cluster() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_acknowledged_work_is_lost_in_a_hand_over_there_and_back() {
     let hand_over = async |options: &Options| {
-        let options = Options { concurrency: 4, rest: Duration::from_millis(200), ..options.clone() };
+        let options =
+            Options { concurrency: 4, rest: Duration::from_millis(200), ..options.clone() };
         let report = chaos::hand_overs::run(&options, 1, |gap| println!("{gap}")).await?;
         assert_eq!(report.counts.get("hand-overs"), Some(&2));
         Ok(report)

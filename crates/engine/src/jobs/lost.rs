@@ -60,10 +60,12 @@ fn jobs(rows: &LostRows, queue: Keys) -> Result<BTreeMap<String, (Job, bool)>, D
     let (mut jobs, number_at) = (BTreeMap::new(), queue.jobs().done().len());
     for (key, (lost, other)) in rows.range(queue.jobs().range()) {
         let mut stored = StoredJob::decode(lost.clone())?;
-        let large = |key: Bytes| Ok::<_, Infallible>(rows.get(&key).map(|(value, _)| value.clone()));
+        let large =
+            |key: Bytes| Ok::<_, Infallible>(rows.get(&key).map(|(value, _)| value.clone()));
         let Ok(()) = stored.fill_in((queue, keys::number_at(key, number_at)), large);
         let (job, other) = (stored.job, other.clone().map(StoredJob::decode).transpose()?);
-        let is_kept = other.is_some_and(|it| it.job.id == job.id && it.job.added_at == job.added_at);
+        let is_kept =
+            other.is_some_and(|it| it.job.id == job.id && it.job.added_at == job.added_at);
         jobs.insert(job.id.clone(), (job, is_kept));
     }
     Ok(jobs)
@@ -79,7 +81,9 @@ fn of_event(event: &Event, job: Option<&Job>) -> Option<Loss> {
         "waiting" if matches!(event.previous(), JobState::Completed | JobState::Failed) => {
             Loss::request("job-change", name).saying("retried")
         }
-        "paused" | "resumed" | "cleaned" => Loss::request("job-queue", "").saying(event.event.as_str()),
+        "paused" | "resumed" | "cleaned" => {
+            Loss::request("job-queue", "").saying(event.event.as_str())
+        }
         _ => return None,
     };
     Some(Loss { id: event.job_id().to_owned(), ..loss })

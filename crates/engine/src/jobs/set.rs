@@ -24,9 +24,9 @@ use crate::machine::{Envelope, JobRequest, Observation, StartOutcome};
 use crate::owned_rows::driver::{Driver, Receipt};
 use crate::owned_rows::rules::Rules;
 use crate::owned_rows::{Advanced, Ticket};
+use crate::values::downtime::Downtime;
 use crate::values::formats::queue_set::{Change, EventBatch, EventId, OutboxEntry, Session};
 use crate::values::ids::Now;
-use crate::values::downtime::Downtime;
 use crate::values::time::Timestamp;
 use crate::{Env, machine};
 

@@ -6,8 +6,8 @@ use uuid::Uuid;
 
 use super::{Effect, Envelope, IndexRow, Kind};
 use crate::Namespace;
-use crate::values::ids::EventId;
 use crate::values::downtime::Downtime;
+use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
 
 /// The memory for the state of an activity or a Nexus operation, without its payloads.

@@ -59,13 +59,15 @@ mod tests {
 
     #[test]
     fn ages_differ_by_up_to_a_fifth() {
-        let ages = BTreeSet::from_iter((0..100).map(|_| KeepAlive::default().random_age().as_secs()));
+        let ages =
+            BTreeSet::from_iter((0..100).map(|_| KeepAlive::default().random_age().as_secs()));
         assert!(ages.len() > 10 && ages.iter().all(|age| (300..360).contains(age)), "{ages:?}");
     }
 
     #[test]
     fn any_setting_gives_a_time_that_a_timer_takes() {
-        let ages = [(Duration::ZERO, NEVER), (Duration::MAX, NEVER), (Duration::from_nanos(1), SHORTEST)];
+        let ages =
+            [(Duration::ZERO, NEVER), (Duration::MAX, NEVER), (Duration::from_nanos(1), SHORTEST)];
         for (age_max, expected) in ages {
             let bounded = KeepAlive { age_max, ..KeepAlive::default() }.bounded();
             assert_eq!(bounded, KeepAlive { age_max: expected, ..KeepAlive::default() });

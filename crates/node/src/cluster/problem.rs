@@ -7,7 +7,12 @@ use proto::steadfast::api::v1::ClusterProblem;
 /// How far a standby or the other site may be behind.
 pub(super) const LAG_MAX: Duration = Duration::from_secs(30);
 
-pub(super) fn problem(reason: &str, subject: &str, summary: String, advice: &str) -> ClusterProblem {
+pub(super) fn problem(
+    reason: &str,
+    subject: &str,
+    summary: String,
+    advice: &str,
+) -> ClusterProblem {
     let [reason, subject, advice] = [reason, subject, advice].map(str::to_owned);
     ClusterProblem { reason, subject, summary, advice, ..ClusterProblem::default() }
 }

@@ -58,10 +58,12 @@ pub fn problems(sites: &Sites) -> Vec<ClusterProblem> {
 /// An idle node commits seldom, so little of a short guard may be left although the other site has everything.
 fn guard_runs_out(sites: &Sites, lag: Duration) -> Option<ClusterProblem> {
     let (guard, left) = (duration(Some(&sites.guard?)), duration(Some(&sites.guard_left?)));
-    let summary = format!("The guard stops all work of {} in {}.", sites.active_site, rounded(left));
+    let summary =
+        format!("The guard stops all work of {} in {}.", sites.active_site, rounded(left));
     let advice = "The other site does not confirm commits. Bring it back. If it stays away and nobody takes over there, run \
         `steadfast site guard off --force`.";
-    (left < guard / 2 && lag > guard / 4).then(|| critical(problem(GUARD_RUNS_OUT, "", summary, advice)))
+    (left < guard / 2 && lag > guard / 4)
+        .then(|| critical(problem(GUARD_RUNS_OUT, "", summary, advice)))
 }
 
 fn of_other(other: &OtherSite, lag: Duration) -> Option<ClusterProblem> {

@@ -77,25 +77,25 @@ struct Outbox {
 }
 
 /// Starts the task that announces.
-    pub(super) fn start(
-        matching: &Weak<Shared>,
-        (peers, vital): (Arc<Peers>, &Vital),
-        clock: &Arc<dyn Clock>,
-    ) -> (Announcer, Arc<Outboxes>) {
-        peers.carry(AnnouncementRiders(Weak::clone(matching)));
-        let forgetting = forget_nodes(peers.membership.views(), Weak::clone(matching));
-        let (due, changed) = mpsc::unbounded_channel();
-        let outboxes = Arc::new(Outboxes { peers, all: Mutex::default(), filled: Notify::new() });
-        let announcing = run(changed, Arc::clone(&outboxes), Arc::clone(clock));
-        vital.spawn("the task that announces tasks", async {
-            tokio::select! {
-                biased;
-                () = forgetting => {}
-                () = announcing => {}
-            }
-        });
-        (Announcer(due), outboxes)
-    }
+pub(super) fn start(
+    matching: &Weak<Shared>,
+    (peers, vital): (Arc<Peers>, &Vital),
+    clock: &Arc<dyn Clock>,
+) -> (Announcer, Arc<Outboxes>) {
+    peers.carry(AnnouncementRiders(Weak::clone(matching)));
+    let forgetting = forget_nodes(peers.membership.views(), Weak::clone(matching));
+    let (due, changed) = mpsc::unbounded_channel();
+    let outboxes = Arc::new(Outboxes { peers, all: Mutex::default(), filled: Notify::new() });
+    let announcing = run(changed, Arc::clone(&outboxes), Arc::clone(clock));
+    vital.spawn("the task that announces tasks", async {
+        tokio::select! {
+            biased;
+            () = forgetting => {}
+            () = announcing => {}
+        }
+    });
+    (Announcer(due), outboxes)
+}
 
 async fn run(
     mut changed: mpsc::UnboundedReceiver<Due>,
@@ -172,7 +172,11 @@ impl Outboxes {
         for peer in peers {
             let outbox = outboxes.entry(peer.id).or_default();
             if let Some(announcement) = announcement {
-                outbox.add(&key, Announcement { number: *number, ..announcement }, queue.is_sticky());
+                outbox.add(
+                    &key,
+                    Announcement { number: *number, ..announcement },
+                    queue.is_sticky(),
+                );
             }
             outbox.is_urgent |= urgent.contains(&peer.id) && outbox.waiting.contains_key(&key);
         }
@@ -241,7 +245,8 @@ impl Riders for AnnouncementRiders {
         if let Some(outboxes) = &shared.outboxes {
             lock(&outboxes.all).1.entry(peer).or_default().takes_riders = true;
         }
-        if let Some(announcements) = Announcements::decode(rider).ok().filter(|_| !rider.is_empty()) {
+        if let Some(announcements) = Announcements::decode(rider).ok().filter(|_| !rider.is_empty())
+        {
             Matching { shared }.receive_announcements(peer, announcements);
         }
     }
@@ -250,7 +255,11 @@ impl Riders for AnnouncementRiders {
 impl Matching {
     /// Brings the outboxes up to date, so that the answer to a peer's request takes the news of this queue along.
     pub(super) fn announce_now(&self, queue: &Arc<Queue>) {
-        let (Some(announcer), Some(outboxes)) = (&self.shared.context.announcer, &self.shared.outboxes) else { return };
+        let (Some(announcer), Some(outboxes)) =
+            (&self.shared.context.announcer, &self.shared.outboxes)
+        else {
+            return;
+        };
         if let Some(due_ns) = outboxes.fill(queue, None) {
             announcer.announce_at(due_ns, queue);
         }

@@ -183,31 +183,33 @@ impl Matching {
     ) -> Self {
         let peers = cluster.as_ref().map(|(peers, _)| Arc::clone(peers));
         let shared = Arc::new_cyclic(|shared| {
-let (announcer, outboxes) = cluster.map(|cluster| announcements::start(shared, cluster, &clock)).unzip();
-Shared {
-            stripes: std::array::from_fn(|_| Mutex::default()),
-            hasher: RandomState::new(),
-            context: Arc::new(Context {
-                matching: Weak::clone(shared),
-                announcer,
-                clock,
-                tasks: WaitingTasks::new(),
-                configs,
-                statistics,
-                metrics,
-            }),
-            families: Families::new(),
-            shut_down: ShutDown::new(),
-            last_workers: LastWorkers::default(),
-            life_signs: LifeSigns::default(),
-            routes,
-            peers,
-            outboxes,
-            recovering: AtomicBool::new(true),
-            closed: AtomicBool::new(false),
-            swept_at_ns: AtomicI64::new(0),
-            sweeps: AtomicUsize::new(0),
-        }});
+            let (announcer, outboxes) =
+                cluster.map(|cluster| announcements::start(shared, cluster, &clock)).unzip();
+            Shared {
+                stripes: std::array::from_fn(|_| Mutex::default()),
+                hasher: RandomState::new(),
+                context: Arc::new(Context {
+                    matching: Weak::clone(shared),
+                    announcer,
+                    clock,
+                    tasks: WaitingTasks::new(),
+                    configs,
+                    statistics,
+                    metrics,
+                }),
+                families: Families::new(),
+                shut_down: ShutDown::new(),
+                last_workers: LastWorkers::default(),
+                life_signs: LifeSigns::default(),
+                routes,
+                peers,
+                outboxes,
+                recovering: AtomicBool::new(true),
+                closed: AtomicBool::new(false),
+                swept_at_ns: AtomicI64::new(0),
+                sweeps: AtomicUsize::new(0),
+            }
+        });
         Self { shared }
     }
 

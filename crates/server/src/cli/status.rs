@@ -52,7 +52,8 @@ pub(super) async fn status(
         Err(error) => return Err(error),
     };
     let (server, about_server) = server(session, health.as_ref());
-    let (sites, about_sites) = health.as_ref().and_then(|(_, it)| it.sites.as_ref()).map(sites).unzip();
+    let (sites, about_sites) =
+        health.as_ref().and_then(|(_, it)| it.sites.as_ref()).map(sites).unzip();
     let urgent = rows.iter().filter(|row| row.level != Level::Info).count();
     let json = object! {
         "namespace": session.namespace, "needsAttention": urgent > 0, "server": server, "sites": sites,
@@ -128,7 +129,13 @@ fn sites(sites: &Sites) -> (Json, String) {
             true => format!("{name} follows, {} behind", words(other.lag)),
         }
     });
-    (json, format!("{} is active, generation {}, {guard}; {other}", sites.active_site, sites.generation))
+    (
+        json,
+        format!(
+            "{} is active, generation {}, {guard}; {other}",
+            sites.active_site, sites.generation
+        ),
+    )
 }
 
 fn problems_of_server((server, cluster): &Health) -> Vec<Row> {

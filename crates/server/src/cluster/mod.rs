@@ -71,7 +71,8 @@ impl Cluster {
         frontend.node.record_event(ClusterEventKind::Join, None, 0);
         let (node, following) =
             (Arc::clone(&frontend.node), (Arc::clone(frontend), Arc::clone(peers)));
-        let (for_pings, for_shards) = ((Arc::clone(peers), Arc::clone(&sightings)), Arc::clone(peers));
+        let (for_pings, for_shards) =
+            ((Arc::clone(peers), Arc::clone(&sightings)), Arc::clone(peers));
         let for_moves = (Arc::clone(&node), Arc::clone(peers));
         let (for_quotas, for_trouble) = (Arc::clone(&node), Arc::clone(peers));
         cluster.tasks.extend([
@@ -79,7 +80,9 @@ impl Cluster {
                 let node = Arc::clone(&for_quotas);
                 async move { node.quotas.exchange_usage().await }
             }),
-            restarting("ping other nodes", move || pings::run(for_pings.0.clone(), for_pings.1.clone())),
+            restarting("ping other nodes", move || {
+                pings::run(for_pings.0.clone(), for_pings.1.clone())
+            }),
             restarting("send messages to shards that have moved", move || {
                 ownership::resend_after_moves(for_moves.0.clone(), for_moves.1.clone())
             }),

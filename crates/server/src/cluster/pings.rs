@@ -193,7 +193,10 @@ mod tests {
         assert_eq!(after_cut(&[(3, Round { has_pinged: true, ..COMMITS })]), [true, false, false]);
         assert_eq!(after_cut(&[(7, Round { has_pinged: false, ..WELL })]), [false, true, true]);
         // The node sees the peer's next lease only with its own next heartbeat.
-        assert_eq!(after_cut(&[(6, COMMITS), (1, Round { holds_lease: false, ..COMMITS })]), [true; 3]);
+        assert_eq!(
+            after_cut(&[(6, COMMITS), (1, Round { holds_lease: false, ..COMMITS })]),
+            [true; 3]
+        );
         assert_eq!(after_cut(&[(10, COMMITS), (1, WELL)]), [false; 3]);
     }
 

@@ -42,9 +42,12 @@ pub(crate) fn explain(error: &clap::Error, arguments: &[OsString]) -> String {
     if error.kind() == ErrorKind::UnknownArgument && flag.contains("://") {
         return format!("error: a URL needs a flag before it; {USE_STORE}");
     }
-    if error.kind() == ErrorKind::UnknownArgument && !flag.starts_with('-') && may_have_password(flag)
+    if error.kind() == ErrorKind::UnknownArgument
+        && !flag.starts_with('-')
+        && may_have_password(flag)
     {
-        return "error: put all key=value pairs of a database into quotes, after --store".to_owned();
+        return "error: put all key=value pairs of a database into quotes, after --store"
+            .to_owned();
     }
     let flag = flag.split([' ', '=', '[']).next().unwrap_or(flag);
     let value = text(ContextKind::InvalidValue);

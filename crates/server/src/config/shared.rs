@@ -35,6 +35,13 @@ impl Dev {
         let dynamic = self.dynamic_config_values.iter();
         let dynamic = dynamic.map(|(name, value)| (name.to_lowercase(), value.to_string()));
         let digest = |(name, text): (_, String)| (name, Digest::of(&text).as_str().to_owned());
-        groups.into_iter().chain(auth).chain(site).chain(other_site).chain(dynamic).map(digest).collect()
+        groups
+            .into_iter()
+            .chain(auth)
+            .chain(site)
+            .chain(other_site)
+            .chain(dynamic)
+            .map(digest)
+            .collect()
     }
 }

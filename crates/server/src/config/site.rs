@@ -128,9 +128,7 @@ impl Named {
                 "the command names the site {name}, but --site says that this is {site}; run it with the flags of the site that should work"
             )),
             (Some(name), _) | (None, Some(name)) => Ok(name),
-            (None, None) => {
-                Err("name this site with --site NAME, as its nodes have it".to_owned())
-            }
+            (None, None) => Err("name this site with --site NAME, as its nodes have it".to_owned()),
         }
     }
 }

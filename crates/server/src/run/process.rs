@@ -56,7 +56,11 @@ pub(super) struct Process {
 }
 
 impl Process {
-    pub(super) fn new(dev: Dev, settings: Settings, test: Option<&TestServer>) -> Result<Self, String> {
+    pub(super) fn new(
+        dev: Dev,
+        settings: Settings,
+        test: Option<&TestServer>,
+    ) -> Result<Self, String> {
         dev.sites.check_for_node(&dev.postgres)?;
         Ok(Self {
             postgres: dev.postgres.address()?,
@@ -77,7 +81,8 @@ impl Process {
     pub(super) async fn serve(&mut self, stop_signal: &mut StopSignal) -> Result<Next, String> {
         survive_file_size_limits()?;
         let hangups = (!ends_with_terminal(&self.dev)).then(|| signal(SignalKind::hangup()));
-        let hangups = hangups.transpose().map_err(|error| format!("signals cannot be received: {error}"))?;
+        let hangups =
+            hangups.transpose().map_err(|error| format!("signals cannot be received: {error}"))?;
         let start = async {
             match self.start().await {
                 Ok(started) => Ok(Ok(started)),
@@ -125,7 +130,12 @@ impl Process {
     }
 
     /// Stops as on SIGTERM, but keeps the ports.
-    async fn hand_over(&mut self, server: Server, why: &Wait, stop_signal: &mut StopSignal) -> Result<Next, String> {
+    async fn hand_over(
+        &mut self,
+        server: Server,
+        why: &Wait,
+        stop_signal: &mut StopSignal,
+    ) -> Result<Next, String> {
         self.log_waiting(why);
         let ports_are_free = server.accepts_no_more();
         let leave = async {
@@ -190,7 +200,9 @@ impl Process {
         let failing_since = self.failing_since.take().unwrap_or_else(Instant::now);
         let error = match obstacle {
             Obstacle::Site(wait) => return self.wait(&wait).await.map(|()| reason_of(&wait)),
-            Obstacle::Database(error) | Obstacle::Own(error) if !self.is_set_up => return Err(error),
+            Obstacle::Database(error) | Obstacle::Own(error) if !self.is_set_up => {
+                return Err(error);
+            }
             Obstacle::Own(error) if failing_since.elapsed() > REJOIN_TIME => return Err(error),
             Obstacle::Own(error) => {
                 self.failing_since = Some(failing_since);

@@ -33,7 +33,8 @@ pub(super) struct Addresses {
 impl Sockets {
     pub(super) async fn open(dev: &Dev) -> Result<Self, String> {
         // The server reads the files, too, but a wrong one must not leave a new database behind.
-        let tls = dev.tls.options().map(Tls::open).transpose().map_err(|error| error.to_string())?;
+        let tls =
+            dev.tls.options().map(Tls::open).transpose().map_err(|error| error.to_string())?;
         let grpc = bind(dev.ip, dev.port, "--port").await?;
         let (http_port, is_set) = dev.http_port();
         let http = bind_default(dev.ip, http_port, is_set, "--http-port").await?;

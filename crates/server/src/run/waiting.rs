@@ -25,7 +25,8 @@ impl Waiting {
         let (shared, tls) = (sockets.share()?, sockets.addresses.tls.clone());
         let work = move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            let served = runtime.and_then(|it| it.block_on(serve(shared, tls, reasons, is_stopping)));
+            let served =
+                runtime.and_then(|it| it.block_on(serve(shared, tls, reasons, is_stopping)));
             if let Err(error) = served {
                 tracing::warn!(%error, "the ports do not answer while this node waits");
             }
@@ -61,8 +62,15 @@ async fn serve(
     let connections = Connections::new(connections_max(), Arc::new(SystemClock::default()));
     let http = [(TlsPort::Http, Some(http)), (TlsPort::Ui, ui), (TlsPort::Metrics, metrics)];
     let http = join_all(http.into_iter().filter_map(|(port, socket)| {
-        let (listener, connections) = (Listener::new(socket?, port, tls.as_ref()), connections.clone());
-        Some(http_port::waiting::serve(listener, port, reason.clone(), connections, stopping.clone()))
+        let (listener, connections) =
+            (Listener::new(socket?, port, tls.as_ref()), connections.clone());
+        Some(http_port::waiting::serve(
+            listener,
+            port,
+            reason.clone(),
+            connections,
+            stopping.clone(),
+        ))
     }));
     let grpc = Listener::new(grpc, TlsPort::Grpc, tls.as_ref());
     join(http, api::waiting::serve(grpc, reason, connections, stopping)).await;

@@ -239,7 +239,11 @@ pub(super) fn listen(
     settings: &Settings,
 ) -> Vec<JoinHandle<()>> {
     let (vital, tls) = (&frontend.node.vital, frontend.tls.as_ref());
-    let connections = Connections::with_keep_alive(connections_max(), frontend.node.clock.clone(), settings.keep_alive);
+    let connections = Connections::with_keep_alive(
+        connections_max(),
+        frontend.node.clock.clone(),
+        settings.keep_alive,
+    );
     let http = [
         (PortKind::Api, TlsPort::Http, Some(ports.http)),
         (PortKind::Pages(pages), TlsPort::Ui, ports.ui),

@@ -148,7 +148,8 @@ impl Node {
             let (statement, kept, noted) = (statement.clone(), result.clone(), counted.clone());
             let run = move |tables: &mut Tables| {
                 tables.count_commit(id, expected, millis(lasts), writes)?;
-                *noted.lock() = Some((expected + 1, sent, tables.site.as_ref().and_then(Site::guard_in_force)));
+                *noted.lock() =
+                    Some((expected + 1, sent, tables.site.as_ref().and_then(Site::guard_in_force)));
                 *kept.lock() = statement.lock().take().map(|statement| statement(tables));
                 Ok(())
             };
@@ -174,7 +175,9 @@ impl Node {
         };
         self.failing_since = None;
         let counted = counted.lock().take();
-        if counted.is_some_and(|(number, sent, guard)| !self.status.note_commit(number, sent, guard)) {
+        if counted
+            .is_some_and(|(number, sent, guard)| !self.status.note_commit(number, sent, guard))
+        {
             return Err(unavailable("the guard has run out"));
         }
         let result =

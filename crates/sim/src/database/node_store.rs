@@ -84,7 +84,9 @@ impl NodeStore {
         &self,
         call: impl Fn(&dyn Store) -> StoreFuture<()> + Send + 'static,
     ) -> StoreFuture<()> {
-        Box::pin(self.change(Box::new(move |data| Box::pin(call(data).map_ok(|()| 0)))).map_ok(drop))
+        Box::pin(
+            self.change(Box::new(move |data| Box::pin(call(data).map_ok(|()| 0)))).map_ok(drop),
+        )
     }
 
     fn change(&self, change: Change) -> StoreFuture<u64> {
@@ -198,7 +200,9 @@ impl Store for NodeStore {
         audit: Vec<AuditEntry>,
     ) -> StoreFuture<u64> {
         let prefix = prefix.to_owned();
-        self.change(Box::new(move |data| data.registry_write(&prefix, known, writes.clone(), audit.clone())))
+        self.change(Box::new(move |data| {
+            data.registry_write(&prefix, known, writes.clone(), audit.clone())
+        }))
     }
 
     fn audit_append(&self, entries: Vec<AuditEntry>) -> StoreFuture<()> {

@@ -31,7 +31,8 @@ impl Pair {
         let link = Network::new();
         let site = Site { guard, ..Site::new(Uuid::nil(), name(0)) };
         let databases = [0, 1].map(|number| {
-            let of_site = OfSite { name: name(number), link: link.clone(), other: Shared::default() };
+            let of_site =
+                OfSite { name: name(number), link: link.clone(), other: Shared::default() };
             let database = Database::start(Some(of_site));
             let mut tables = database.tables.lock();
             (tables.site, tables.is_standby) = (Some(site.clone()), number == 1);
@@ -51,12 +52,15 @@ impl Pair {
         trace::outline(format_args!("the replication lags by {lag} ms"));
         loop {
             self.link.pass(REPLICATION).await;
-            let Some(standby) = self.databases.iter().position(|it| it.tables.lock().is_standby) else {
+            let Some(standby) = self.databases.iter().position(|it| it.tables.lock().is_standby)
+            else {
                 sleep(PAUSE).await;
                 continue;
             };
             let (from, to) = (&self.databases[1 - standby].tables, &self.databases[standby].tables);
-            while let Some(transaction) = from.lock().next_in_log(scheduler::now().saturating_sub(lag)) {
+            while let Some(transaction) =
+                from.lock().next_in_log(scheduler::now().saturating_sub(lag))
+            {
                 to.lock().replay(transaction);
             }
             sleep(chance::within(1..PAUSE)).await;
@@ -66,7 +70,9 @@ impl Pair {
     /// For the replication, and for what nodes read of the other site.
     pub(crate) async fn damage(&self, defect: Defect, span: Millis) {
         trace::outline(format_args!("the network between the sites is {defect:?} for {span} ms"));
-        let reads = (0..NODES).map(Host::Node).flat_map(|node| [(node, Host::Database), (Host::Database, node)]);
+        let reads = (0..NODES)
+            .map(Host::Node)
+            .flat_map(|node| [(node, Host::Database), (Host::Database, node)]);
         self.link.damage(&Vec::from_iter(reads.chain([REPLICATION])), defect, span).await;
     }
 
@@ -97,7 +103,9 @@ impl Pair {
     /// Hands over to the other site and promotes its database. The old one has nothing more, so it follows without a rewind.
     pub(crate) async fn hand_over(&self, from: usize) {
         let (old, to) = (&self.databases[from], name(1 - from));
-        while !old.run(|tables| tables.site.as_ref().is_some_and(|site| site.lets_work(&name(from)).is_ok())) {
+        while !old.run(|tables| {
+            tables.site.as_ref().is_some_and(|site| site.lets_work(&name(from)).is_ok())
+        }) {
             sleep(PAUSE).await;
         }
         trace::outline(format_args!("{} hands over to {to}", NAMES[from]));

@@ -46,7 +46,9 @@ impl Database {
                 let other = self.read_other(from).await;
                 match (site::may_join(name, &own, other.as_ref()), other) {
                     (Ok(()), other) => return other,
-                    (Err(Wait::Superseded(_)), Some(other)) => self.note_take_over(from, other).await,
+                    (Err(Wait::Superseded(_)), Some(other)) => {
+                        self.note_take_over(from, other).await
+                    }
                     _ => {}
                 }
             }
@@ -63,14 +65,23 @@ impl Database {
     async fn note_take_over(&self, from: Endpoint, other: site::Database) {
         trace::count("nodes that have read of a take-over");
         let supersede = move |site: &Site| {
-            other.site.as_ref().filter(|_| site::outranks(&other, site)).map(|it| site.superseded_by(it))
+            other
+                .site
+                .as_ref()
+                .filter(|_| site::outranks(&other, site))
+                .map(|it| site.superseded_by(it))
         };
         self.change_site(from, supersede).await;
     }
 
-    async fn change_site(&self, from: Endpoint, change: impl FnOnce(&Site) -> Option<Site> + Send + 'static) {
+    async fn change_site(
+        &self,
+        from: Endpoint,
+        change: impl FnOnce(&Site) -> Option<Site> + Send + 'static,
+    ) {
         let statement = |tables: &mut Tables| {
-            if let Some(new) = tables.site.as_ref().filter(|_| !tables.is_standby).and_then(change) {
+            if let Some(new) = tables.site.as_ref().filter(|_| !tables.is_standby).and_then(change)
+            {
                 tables.site = Some(new);
             }
         };
@@ -81,7 +92,11 @@ impl Database {
 
 impl Tables {
     /// The beginning of the transaction in which a node joins.
-    pub(super) fn admit(&mut self, name: &SiteName, other: Option<&site::Database>) -> Result<(), Wait> {
+    pub(super) fn admit(
+        &mut self,
+        name: &SiteName,
+        other: Option<&site::Database>,
+    ) -> Result<(), Wait> {
         site::may_join(name, &self.shown(), other)?;
         if let Some(site) = self.site.as_mut().filter(|site| site.phase == Phase::HandingOver) {
             *site = site.begun();
@@ -99,7 +114,8 @@ impl Status {
     }
 
     fn obey_guard(&self) -> bool {
-        let may_go_on = self.lease.lock().is_within_limit(Instant::now()) || !*self.standing.is_serving.lock();
+        let may_go_on =
+            self.lease.lock().is_within_limit(Instant::now()) || !*self.standing.is_serving.lock();
         if !may_go_on && !self.is_fenced.send_replace(true) {
             trace::outline("the guard stops this node");
             trace::count("nodes that their guard has stopped");
@@ -109,7 +125,11 @@ impl Status {
 
     /// Called with the row that a heartbeat has read.
     pub(super) fn note_site(&self, site: Option<Site>) {
-        match site.as_ref().zip(self.database.of_site.as_ref()).map(|(site, own)| site.lets_work(&own.name)) {
+        match site
+            .as_ref()
+            .zip(self.database.of_site.as_ref())
+            .map(|(site, own)| site.lets_work(&own.name))
+        {
             Some(Err(Wait::Superseded(_))) => _ = self.is_fenced.send_replace(true),
             Some(Err(_)) => _ = self.standing.is_handed_over.send_replace(true),
             Some(Ok(())) | None => {}
@@ -125,7 +145,10 @@ impl Status {
         tokio::spawn(Arc::clone(self).keep_guard());
         tokio::spawn(Arc::clone(self).follow());
         let deadline = Instant::now() + GUARD_MIN;
-        while Instant::now() < deadline && !*self.is_fenced.borrow() && !*self.standing.is_handed_over.borrow() {
+        while Instant::now() < deadline
+            && !*self.is_fenced.borrow()
+            && !*self.standing.is_handed_over.borrow()
+        {
             if self.lease.lock().is_within_limit(Instant::now()) {
                 *self.standing.is_serving.lock() = true;
                 return true;
@@ -139,7 +162,13 @@ impl Status {
         let mut heartbeats = self.view.subscribe();
         while self.obey_guard() {
             let (end, now) = (self.standing.guard.lock().until(), Instant::now());
-            drop(timeout_at(end.filter(|end| *end > now).unwrap_or(now + PAUSES.1), heartbeats.changed()).await);
+            drop(
+                timeout_at(
+                    end.filter(|end| *end > now).unwrap_or(now + PAUSES.1),
+                    heartbeats.changed(),
+                )
+                .await,
+            );
         }
     }
 
@@ -171,9 +200,12 @@ impl Status {
         let member = other.members.iter().find(|member| member.id == self.id);
         self.standing.guard.lock().seen(member.map_or(0, |member| member.commits), shown);
         self.lease.lock().limit_to(self.standing.guard.lock().until());
-        let is_paused = |site: &Site| site.phase == Phase::Working && site.guard_state == GuardState::Paused;
+        let is_paused =
+            |site: &Site| site.phase == Phase::Working && site.guard_state == GuardState::Paused;
         if is_paused(own) && member.is_some() && self.lag() < FOLLOWS_WITHIN {
-            let resume = move |site: &Site| is_paused(site).then(|| Site { guard_state: GuardState::On, ..site.clone() });
+            let resume = move |site: &Site| {
+                is_paused(site).then(|| Site { guard_state: GuardState::On, ..site.clone() })
+            };
             self.database.change_site(self.endpoint, resume).await;
         }
         true

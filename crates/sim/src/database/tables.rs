@@ -229,8 +229,11 @@ impl Tables {
             trace::problem(format_args!("{name} writes shard {shard}, but does not own it"));
         }
         let batch = Batch { epoch: DATA_EPOCH, ..batch };
-        let committed = self.change(Box::new(move |data| Box::pin(data.commit(batch.clone()).map_ok(|()| 0))));
-        committed.map(drop).inspect_err(|error| trace::problem(format_args!("a commit of {name}: {error}")))
+        let committed =
+            self.change(Box::new(move |data| Box::pin(data.commit(batch.clone()).map_ok(|()| 0))));
+        committed
+            .map(drop)
+            .inspect_err(|error| trace::problem(format_args!("a commit of {name}: {error}")))
     }
 
     fn name(&self, id: Uuid) -> &str {

@@ -26,10 +26,14 @@ impl Workload {
         self.start_worker(NAMESPACE);
         let mut clients = JoinSet::new();
         for number in 0_u64.. {
-            let (sdk, probes, id) = (self.client(NAMESPACE), probes.clone(), format!("{site}-{number}"));
+            let (sdk, probes, id) =
+                (self.client(NAMESPACE), probes.clone(), format!("{site}-{number}"));
             clients.spawn(async move {
                 // After the timer, the standby may have the start, but not the attempt.
-                let plan = [Step::Timer(chance::within(1..3_000)), Step::Activity { is_retried: true, is_eager: false }];
+                let plan = [
+                    Step::Timer(chance::within(1..3_000)),
+                    Step::Activity { is_retried: true, is_eager: false },
+                ];
                 let sent = scheduler::now();
                 if create(&sdk, &id, &plan::start(NAMESPACE, &id, &plan)).await {
                     probes.lock().push(Probe { id, sent, acknowledged: scheduler::now() });

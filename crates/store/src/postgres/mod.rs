@@ -219,7 +219,9 @@ impl Store for PostgresStore {
         let status = Arc::clone(&self.status);
         Box::pin(async move {
             // The runtime of a node that has ended drops its tasks in any order. A closed store would look like a bug to a shard.
-            opened.await.map_err(|error| status.check().err().map_or(error, StoreError::unavailable))
+            opened
+                .await
+                .map_err(|error| status.check().err().map_or(error, StoreError::unavailable))
         })
     }
 

@@ -38,7 +38,8 @@ const LEAVE_TIME: Duration = Duration::from_secs(1);
 /// Behind a pooler, the statement may run although the one with the settings has failed. This setting must hold even then.
 const SYNCHRONOUS: &str = "set_config('synchronous_commit', 'on', true)";
 
-const REPLACED: &str = "the connection was given up, because the primary has changed or is in doubt";
+const REPLACED: &str =
+    "the connection was given up, because the primary has changed or is in doubt";
 
 /// Why a statement of the writer has failed.
 #[derive(Debug, thiserror::Error)]
@@ -141,7 +142,8 @@ impl Node {
                 results += &format!(", {}", site::row::SITE);
             }
             self.status.lease().begin_heartbeat(Instant::now());
-            let committed = self.commit(&CommitStatement { results, ..CommitStatement::default() }).await;
+            let committed =
+                self.commit(&CommitStatement { results, ..CommitStatement::default() }).await;
             self.attempted_at = Instant::now();
             if let Some(row) = committed?.filter(|_| had_sites == self.has_sites) {
                 break row;
@@ -194,7 +196,10 @@ impl Node {
         Ok(row)
     }
 
-    async fn commit_once(&mut self, commit: &CommitStatement<'_>) -> Result<Option<Row>, WriteError> {
+    async fn commit_once(
+        &mut self,
+        commit: &CommitStatement<'_>,
+    ) -> Result<Option<Row>, WriteError> {
         let CommitStatement { parts, parameters, .. } = commit;
         let id = self.status.id;
         let mut sent_with = None;
@@ -247,7 +252,10 @@ impl Node {
     }
 
     /// The statement of a commit. If there are sites, its first column is the guard.
-    fn text_of(&self, CommitStatement { parts, results, parameters }: &CommitStatement<'_>) -> String {
+    fn text_of(
+        &self,
+        CommitStatement { parts, results, parameters }: &CommitStatement<'_>,
+    ) -> String {
         let [first, second, third] = [1, 2, 3].map(|index| parameters.count() + index);
         let guard = if self.has_sites { site::row::GUARD } else { "1" };
         // Without the row, the division fails, and with it all parts.
@@ -301,13 +309,15 @@ impl Node {
         let read = |row: &Row| Ok::<(i64, bool), Failure>((row.try_get(0)?, row.try_get(1)?));
         match rows.first().map(read).transpose()? {
             Some((commits, has_sites)) if commits >= self.commits => {
-                (self.commits, self.has_sites, self.connection) = (commits, has_sites, Some(connection));
+                (self.commits, self.has_sites, self.connection) =
+                    (commits, has_sites, Some(connection));
                 self.views.reconnected_at = Some(Instant::now());
                 self.status.generation.fetch_add(1, Ordering::SeqCst);
                 self.status.changes.store(changes, Ordering::SeqCst);
             }
             Some((commits, _)) => {
-                self.status.stop(Stopped::Ended(Ended::LostCommits(self.commits.abs_diff(commits))));
+                self.status
+                    .stop(Stopped::Ended(Ended::LostCommits(self.commits.abs_diff(commits))));
             }
             None => self.status.stop(Stopped::Ended(Ended::Fenced)),
         }
@@ -353,7 +363,11 @@ impl Node {
 }
 
 /// Adds the node's row, and returns its seat.
-async fn insert(connection: &mut Connection, status: &Status, joining: &Joining) -> Result<i16, Failure> {
+async fn insert(
+    connection: &mut Connection,
+    status: &Status,
+    joining: &Joining,
+) -> Result<i16, Failure> {
     const INSERT: &str = "INSERT INTO nodes SELECT $1, min(free), $2, $3, (SELECT revision FROM steadfast), 0, $4, \
         clock_timestamp() FROM generate_series(0, (SELECT count(*) FROM nodes)) AS free \
         WHERE free NOT IN (SELECT seat FROM nodes) ON CONFLICT DO NOTHING RETURNING seat";

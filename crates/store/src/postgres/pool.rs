@@ -349,7 +349,8 @@ mod tests {
 
     #[test]
     fn each_purpose_has_a_share_of_each_size() {
-        let shares = |size| [Purpose::Write, Purpose::Point, Purpose::List].map(|it| share(size, it));
+        let shares =
+            |size| [Purpose::Write, Purpose::Point, Purpose::List].map(|it| share(size, it));
         assert_eq!([3, 4, 9].map(shares), [[1, 1, 1], [1, 2, 1], [1, 4, 4]]);
         for size in SIZE_MIN..100 {
             assert_eq!(shares(size).iter().sum::<usize>(), size);

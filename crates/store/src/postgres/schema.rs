@@ -289,7 +289,10 @@ pub(super) async fn migrate(connection: &mut Connection, schema: &str) -> Result
         let step = match found {
             Found::Missing => format!("CREATE SCHEMA \"{schema}\""),
             // In one transaction: another server would refuse the tables of an earlier version.
-            Found::Empty => (0..VERSION).map(|from| step(from) + ";").collect::<String>() + wakes::INDEX_WITH_SLOTS,
+            Found::Empty => {
+                (0..VERSION).map(|from| step(from) + ";").collect::<String>()
+                    + wakes::INDEX_WITH_SLOTS
+            }
             Found::Ours(version) if version < VERSION => step(version),
             Found::Ours(_) | Found::Foreign => {
                 return connection.commit().await.map(|()| first);
@@ -311,9 +314,12 @@ pub(super) fn sites_exist() -> String {
 }
 
 pub(super) async fn add_sites(connection: &mut Connection) -> Result<(), Failure> {
-    let added = connection.execute(&format!("{SITE} UPDATE steadfast SET version = {SITES_VERSION}")).await;
+    let added =
+        connection.execute(&format!("{SITE} UPDATE steadfast SET version = {SITES_VERSION}")).await;
     added.map_err(|failure| match failure.is_refusal() {
-        true => Failure::Other(format!("the table site cannot be created: {failure}; {PERMISSIONS}")),
+        true => {
+            Failure::Other(format!("the table site cannot be created: {failure}; {PERMISSIONS}"))
+        }
         false => failure,
     })
 }

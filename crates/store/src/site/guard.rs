@@ -118,7 +118,8 @@ mod tests {
     fn a_long_outage_needs_little_memory_and_keeps_its_beginning() {
         let start = Instant::now();
         let mut guard = Guard::new(start);
-        (0..10_000).for_each(|number| guard.committed(number.into(), start + number * SECOND, None));
+        (0..10_000)
+            .for_each(|number| guard.committed(number.into(), start + number * SECOND, None));
         assert!(guard.unseen.len() <= UNSEEN_MAX);
         assert_eq!(guard.lag(start + 10_000 * SECOND), 10_000 * SECOND);
     }

@@ -6,7 +6,8 @@ use steadfast_store::{Ended, Lease, Membership, PostgresStore, Store};
 use test_postgres::{Postgres, Relay};
 
 use crate::postgres::{
-    PATIENT, RUNTIME, SHARED, catch_up, ended, eventually, last_record, look, new_schema, open, try_open,
+    PATIENT, RUNTIME, SHARED, catch_up, ended, eventually, last_record, look, new_schema, open,
+    try_open,
 };
 use crate::support::*;
 
@@ -85,7 +86,9 @@ fn of_two_primaries_on_one_timeline_none_is_used_until_one_stops() {
     let ports = [second.port(), first.port(), Relay::to(first.port()).port()];
     let store = open(&url("a", &ports).replace(PATIENT, "patience=0"));
     second.promote();
-    eventually(|| wait(store.heartbeat()).is_err_and(|error| error.to_string().contains("neither is newer")));
+    eventually(|| {
+        wait(store.heartbeat()).is_err_and(|error| error.to_string().contains("neither is newer"))
+    });
     assert!(!store.holds_lease() && wait(store.meta_get("k")).is_err());
     assert_refused(&url("b", &ports), "neither is newer");
     second.crash();
@@ -124,7 +127,10 @@ fn a_standby_that_was_promoted_long_ago_does_not_replace_the_primary() {
     stale.promote();
     stale.sql("UPDATE steadfast.nodes SET at = at - interval '1 hour'");
     wait(store.meta_put(vec![("clock".into(), Some("later".into()))])).unwrap();
-    assert_refused(&url("b", &[old.port(), stale.port()]), "stop the one whose commits you give up");
+    assert_refused(
+        &url("b", &[old.port(), stale.port()]),
+        "stop the one whose commits you give up",
+    );
 }
 
 #[test]
@@ -132,13 +138,15 @@ fn commits_and_reads_that_hang_go_on_after_the_promotion() {
     for is_one_address in [false, true] {
         let old = new_primary();
         let (new, relay) = (old.standby(), Relay::to(old.port()));
-        let ports = if is_one_address { vec![relay.port()] } else { vec![relay.port(), new.port()] };
+        let ports =
+            if is_one_address { vec![relay.port()] } else { vec![relay.port(), new.port()] };
         let store = open(&url("a", &ports));
         let (a, shard) = (key("a", 1), Shard::open(&store));
         shard.begin(&a, row(&a));
         assert_eq!(last_record(&store, &a), 1);
         relay.silence();
-        let (commit, read) = (store.commit(shard.batch(vec![append(&a, 2)])), RUNTIME.spawn(store.load(&a)));
+        let (commit, read) =
+            (store.commit(shard.batch(vec![append(&a, 2)])), RUNTIME.spawn(store.load(&a)));
         let began = Instant::now();
         old.shut_down();
         new.promote();
@@ -172,7 +180,9 @@ fn a_stall_of_the_database_costs_few_connections_and_no_long_lease() {
     let other = open(&format!("{}?{PATIENT}&schema={schema}", SHARED.url()));
     let before = relay.connections();
     std::thread::scope(|scope| {
-        let stall = scope.spawn(|| SHARED.sql(&format!("BEGIN; LOCK {schema}.nodes; SELECT pg_sleep({STALL}); COMMIT")));
+        let stall = scope.spawn(|| {
+            SHARED.sql(&format!("BEGIN; LOCK {schema}.nodes; SELECT pg_sleep({STALL}); COMMIT"))
+        });
         while !stall.is_finished() {
             wait(slow.heartbeat()).unwrap();
             let longest = SHARED.sql(&format!("SELECT max(promise_ms) FROM {schema}.nodes"));

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use steadfast_store::site::{GUARD_MIN, GuardState, Phase, SiteName, Wait};
 use steadfast_store::{
-    AuditEntry, BoxFuture, Joining, Membership, Migration, NotJoined, PostgresAddress, PostgresStore, SiteGate, Sites,
-    Stopped, Store,
+    AuditEntry, BoxFuture, Joining, Membership, Migration, NotJoined, PostgresAddress,
+    PostgresStore, SiteGate, Sites, Stopped, Store,
 };
 use test_postgres::{Postgres, Relay};
 
@@ -27,7 +27,8 @@ impl Side {
     }
 
     fn addresses(&self, other: &Self) -> [PostgresAddress; 2] {
-        [self.postgres.url(), other.relay.url()].map(|url| format!("{url}?{PATIENT}&connect_timeout=60").parse().unwrap())
+        [self.postgres.url(), other.relay.url()]
+            .map(|url| format!("{url}?{PATIENT}&connect_timeout=60").parse().unwrap())
     }
 
     fn gate(&self, other: &Self) -> SiteGate {
@@ -63,7 +64,9 @@ fn entry(action: &str) -> AuditEntry {
 fn two_sites() -> (Side, Side) {
     let primary = Postgres::start();
     let (west, east) = (Side::new("west", primary.standby()), Side::new("east", primary));
-    RUNTIME.block_on(east.commands(&west, MINUTE).init(&east.name, |_| Ok(()), entry("Init"))).unwrap();
+    RUNTIME
+        .block_on(east.commands(&west, MINUTE).init(&east.name, |_| Ok(()), entry("Init")))
+        .unwrap();
     catch_up(&east.postgres, &west.postgres);
     (east, west)
 }
@@ -89,8 +92,11 @@ fn init_tells_running_nodes_and_keeps_nodes_without_a_site_out() {
     let owner = format!("{}?schema={name}", SHARED.url());
     let address: PostgresAddress = owner.parse().unwrap();
     RUNTIME.block_on(PostgresStore::migrate(&address)).unwrap();
-    SHARED.sql(&format!("GRANT USAGE ON SCHEMA {name} TO {name}; GRANT ALL ON ALL TABLES IN SCHEMA {name} TO {name}"));
-    let url = format!("postgres://{name}:secret@127.0.0.1:{}/postgres?schema={name}", SHARED.port());
+    SHARED.sql(&format!(
+        "GRANT USAGE ON SCHEMA {name} TO {name}; GRANT ALL ON ALL TABLES IN SCHEMA {name} TO {name}"
+    ));
+    let url =
+        format!("postgres://{name}:secret@127.0.0.1:{}/postgres?schema={name}", SHARED.port());
     let (running, mut commands) = (open(&url), Sites::new(&address, None, MINUTE));
     let [east, west]: [SiteName; 2] = ["east", "west"].map(|name| name.parse().unwrap());
 
@@ -99,19 +105,30 @@ fn init_tells_running_nodes_and_keeps_nodes_without_a_site_out() {
         let refuse = |members: &[_]| Err(format!("{} too old", members.len()));
         RUNTIME.block_on(commands.init(&east, refuse, entry("Init"))) == Err("1 too old".to_owned())
     });
-    assert_eq!(RUNTIME.block_on(PostgresStore::migrate(&address)), Ok(Migration { from: 2, to: 2 }));
+    assert_eq!(
+        RUNTIME.block_on(PostgresStore::migrate(&address)),
+        Ok(Migration { from: 2, to: 2 })
+    );
     for _ in 0..2 {
         RUNTIME.block_on(commands.init(&east, |_| Ok(()), entry("Init"))).unwrap();
     }
-    assert_says(RUNTIME.block_on(commands.init(&west, |_| Ok(()), entry("Init"))), "has sites already");
-    assert_eq!(RUNTIME.block_on(PostgresStore::migrate(&address)), Ok(Migration { from: 3, to: 3 }));
+    assert_says(
+        RUNTIME.block_on(commands.init(&west, |_| Ok(()), entry("Init"))),
+        "has sites already",
+    );
+    assert_eq!(
+        RUNTIME.block_on(PostgresStore::migrate(&address)),
+        Ok(Migration { from: 3, to: 3 })
+    );
 
     wait(running.heartbeat()).unwrap();
     assert!(note(&running, "1") && running.sites().unwrap().site.active == east);
     assert_says(try_open(&url), "--site");
     let tool = RUNTIME.block_on(PostgresStore::open(&address, &Joining::default())).unwrap();
     assert!(note(&tool, "2"));
-    let join = |name: &SiteName| RUNTIME.block_on(SiteGate::new(&url.parse().unwrap(), name.clone(), None).open(&joining()));
+    let join = |name: &SiteName| {
+        RUNTIME.block_on(SiteGate::new(&url.parse().unwrap(), name.clone(), None).open(&joining()))
+    };
     assert_eq!(join(&west).err(), Some(NotJoined::Wait(Wait::OtherSite(east.clone()))));
     assert!(note(&join(&east).unwrap(), "3"));
 }
@@ -140,15 +157,23 @@ fn a_hand_over_loses_nothing_and_can_be_taken_back_until_the_promotion() {
     soon(store.handed_over());
     assert!(note(&store, "the last one"));
     wait(store.close()).unwrap();
-    assert_says(RUNTIME.block_on(east.commands(&west, Duration::ZERO).finish_hand_over()), "have not left");
+    assert_says(
+        RUNTIME.block_on(east.commands(&west, Duration::ZERO).finish_hand_over()),
+        "have not left",
+    );
     wait(straggler.close()).unwrap();
-    east.postgres.sql("INSERT INTO steadfast.nodes VALUES (gen_random_uuid(), 9, 'dead', '', 0, 0, 1000, now())");
+    east.postgres.sql(
+        "INSERT INTO steadfast.nodes VALUES (gen_random_uuid(), 9, 'dead', '', 0, 0, 1000, now())",
+    );
     RUNTIME.block_on(commands.finish_hand_over()).unwrap();
     assert_says(west.join(&east), "not promoted");
     west.postgres.promote();
     let store = west.join(&east).unwrap();
     assert_eq!(wait(store.meta_get("k")), Ok(Some("the last one".into())));
-    assert_says(RUNTIME.block_on(commands.hand_over(&east.name, entry("HandOver"))), "cannot be taken back");
+    assert_says(
+        RUNTIME.block_on(commands.hand_over(&east.name, entry("HandOver"))),
+        "cannot be taken back",
+    );
     assert_says(east.take_over(&west, true), "lacks its work");
 
     assert_eq!(store.sites().unwrap().site.guard_state, GuardState::Paused);
@@ -183,7 +208,10 @@ fn the_guard_has_stopped_the_first_site_when_the_second_takes_over() {
     let store = west.join(&east).unwrap();
     assert!(note(&store, "new") && store.sites().unwrap().site.taken_over_at.is_some());
     assert_eq!(store.views().borrow().members.len(), 1);
-    assert_eq!(west.postgres.sql("SELECT action FROM steadfast.audit ORDER BY seat DESC"), "Init\nGuard\nTakeOver");
+    assert_eq!(
+        west.postgres.sql("SELECT action FROM steadfast.audit ORDER BY seat DESC"),
+        "Init\nGuard\nTakeOver"
+    );
 }
 
 #[test]
@@ -193,7 +221,10 @@ fn without_a_guard_the_first_site_stops_when_it_reads_the_second_and_remembers_t
     RUNTIME.block_on(commands.guard(MINUTE, entry("Guard"))).unwrap();
     RUNTIME.block_on(commands.guard_off(false, entry("Guard"))).unwrap();
     wait(store.heartbeat()).unwrap();
-    assert_says(RUNTIME.block_on(commands.plan_take_over(&west.name, true)), "nodes commit to this database");
+    assert_says(
+        RUNTIME.block_on(commands.plan_take_over(&west.name, true)),
+        "nodes commit to this database",
+    );
 
     west.relay.cut(true);
     eventually(|| note(&store, "1") && store.sites().unwrap().lag > Some(Duration::from_secs(1)));
@@ -206,7 +237,10 @@ fn without_a_guard_the_first_site_stops_when_it_reads_the_second_and_remembers_t
     west.relay.cut(false);
     let superseded = Wait::Superseded(west.name.clone());
     assert_eq!(soon(store.stopped()), Stopped::Site(superseded.clone()));
-    eventually(|| east.join(&west).is_err() && east.postgres.sql("SELECT phase FROM steadfast.site") == "superseded");
+    eventually(|| {
+        east.join(&west).is_err()
+            && east.postgres.sql("SELECT phase FROM steadfast.site") == "superseded"
+    });
     west.relay.cut(true);
     assert_eq!(east.join(&west).err(), Some(NotJoined::Wait(superseded)));
 }

@@ -63,7 +63,8 @@ fn health(view: &View, cluster: &DescribeClusterResponse) -> Markup {
         Some(_) => ("is-warn", "s-stuck"),
         None => ("is-ok", "s-ok"),
     };
-    let help = worst.map(|it| if cluster.is_cluster { Runbook::for_cluster(it) } else { Runbook::FullDisk });
+    let help = worst
+        .map(|it| if cluster.is_cluster { Runbook::for_cluster(it) } else { Runbook::FullDisk });
     html! {
         section class={ "why " (class) } id="health" data-live {
             p.why-say {

@@ -30,7 +30,11 @@ pub(super) struct Node {
 }
 
 impl Node {
-    pub(super) async fn start(database: u16, flags: &[String], log: PathBuf) -> Result<Self, Error> {
+    pub(super) async fn start(
+        database: u16,
+        flags: &[String],
+        log: PathBuf,
+    ) -> Result<Self, Error> {
         let wire = async |port| Wire::to(port).await.map_err(Error::io("open a port"));
         let ports = [(); 3].map(|()| free_port());
         let from_peers = wire(ports[2]).await?;
@@ -145,8 +149,10 @@ impl Cluster {
              JOIN steadfast.nodes ON id = node WHERE workflow_id = '{workflow_id}'"
         );
         let has = |name: &str, node: &Node| name.ends_with(&format!(":{})", node.from_peers.port));
-        until(&self.database, "an owner", &query, |name| self.nodes.iter().position(|node| has(name, node)))
-            .await
+        until(&self.database, "an owner", &query, |name| {
+            self.nodes.iter().position(|node| has(name, node))
+        })
+        .await
     }
 
     /// Starts a standby, and waits until each commit waits for it.
@@ -158,7 +164,8 @@ impl Cluster {
             standby
         });
         let state = "SELECT sync_state FROM pg_stat_replication WHERE state = 'streaming'";
-        until(&self.database, "the standby", state, |found| (found == "sync").then_some(())).await?;
+        until(&self.database, "the standby", state, |found| (found == "sync").then_some(()))
+            .await?;
         // Commits wait once the checkpointer has read the setting. After one of them, the standby has all earlier ones, too.
         block_in_place(|| {
             self.database.sql("CHECKPOINT");

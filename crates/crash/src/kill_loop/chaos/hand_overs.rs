@@ -30,7 +30,10 @@ pub struct Gap {
 impl fmt::Display for Gap {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { to, time, promotion } = self;
-        write!(formatter, "hand-over to {to}: a gap of {time:.2?}, with {promotion:.2?} for the promotion")
+        write!(
+            formatter,
+            "hand-over to {to}: a gap of {time:.2?}, with {promotion:.2?} for the promotion"
+        )
     }
 }
 
@@ -60,11 +63,7 @@ impl Site {
 }
 
 /// Hands the work over and back in each of the `rounds`. `tell` gets each gap. The runtime must have several threads.
-pub async fn run(
-    options: &Options,
-    rounds: u64,
-    tell: impl Fn(Gap),
-) -> Result<Report, Error> {
+pub async fn run(options: &Options, rounds: u64, tell: impl Fn(Gap)) -> Result<Report, Error> {
     let context = Context::new(options.seed, options.rest);
     let [mut active, mut standby] = start(&options.folder).await?;
     let nodes = active.nodes.iter().chain(&standby.nodes);

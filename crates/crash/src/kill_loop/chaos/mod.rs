@@ -155,7 +155,9 @@ impl Chaos {
             Fault::NoDatabase => node.cut_from_database(true),
             Fault::Restart => block_in_place(|| cluster.database.crash()),
             Fault::Failover => standby.into_iter().for_each(|standby| cluster.fail_over(standby)),
-            Fault::SilentPrimary => standby.into_iter().for_each(|it| cluster.fail_over_in_silence(it)),
+            Fault::SilentPrimary => {
+                standby.into_iter().for_each(|it| cluster.fail_over_in_silence(it))
+            }
         }
         let mut watch = witness.watch(others, all.clone());
         match fault {

@@ -113,7 +113,8 @@ impl Watch {
 
     async fn progress_after(&mut self, time: Option<Instant>) -> Result<Instant, Error> {
         let first = |times: &Vec<Instant>| times.iter().copied().find(|at| Some(*at) > time);
-        let waited = timeout(PATIENCE, self.progress.wait_for(|times| first(times).is_some())).await;
+        let waited =
+            timeout(PATIENCE, self.progress.wait_for(|times| first(times).is_some())).await;
         let at = waited.ok().and_then(|times| first(&*times.ok()?));
         at.ok_or_else(|| Error::Late(format!("a signal to {}", self.witness.id)))
     }

@@ -47,14 +47,19 @@ impl LossReader {
 
 /// What is lost with a row of an event bus.
 pub fn of_bus_row(key: &[u8], value: &Bytes) -> Option<Loss> {
-    let event = functions::Event::decode(value.clone()).ok().filter(|_| is_sent_event(key, value))?;
+    let event =
+        functions::Event::decode(value.clone()).ok().filter(|_| is_sent_event(key, value))?;
     // A step that has sent an event sends it again.
     let is_of_client = event.depth == 0;
     Some(Loss {
         must_repeat: is_of_client,
         time: Some(Timestamp(event.time)),
         id: event.id,
-        detail: if event.own_id.is_empty() { String::new() } else { format!("id {}", event.own_id) },
+        detail: if event.own_id.is_empty() {
+            String::new()
+        } else {
+            format!("id {}", event.own_id)
+        },
         input: Some(LostInput::Json(String::from_utf8_lossy(&event.json).into_owned())),
         ..Loss::work("event", event.name)
     })

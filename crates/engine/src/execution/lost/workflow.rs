@@ -64,7 +64,8 @@ impl WorkflowReader {
     }
 
     fn of_change(&mut self, change: Change) -> Option<Loss> {
-        let changed = |this: &Self, activity, how| this.activity(activity, Loss::request("change", ""), how);
+        let changed =
+            |this: &Self, activity, how| this.activity(activity, Loss::request("change", ""), how);
         match change {
             Change::Created(created) => {
                 let reset = created.reset?;
@@ -86,7 +87,9 @@ impl WorkflowReader {
             Change::ActivityPaused(it) => changed(self, it.scheduled_event_id, "paused"),
             Change::ActivityUnpaused(it) => changed(self, it.scheduled_event_id, "unpaused"),
             Change::ActivityReset(it) => changed(self, it.scheduled_event_id, "reset"),
-            Change::ActivityOptionsUpdated(it) => changed(self, it.scheduled_event_id, "has new options"),
+            Change::ActivityOptionsUpdated(it) => {
+                changed(self, it.scheduled_event_id, "has new options")
+            }
             _ => None,
         }
     }
@@ -108,10 +111,18 @@ impl WorkflowReader {
             A::WorkflowExecutionTerminatedEventAttributes(it) => {
                 Loss::request("terminate", "").saying(it.reason)
             }
-            A::WorkflowExecutionPausedEventAttributes(_) => Loss::request("change", "").saying("paused"),
-            A::WorkflowExecutionUnpausedEventAttributes(_) => Loss::request("change", "").saying("unpaused"),
-            A::ActivityTaskCompletedEventAttributes(it) => self.result(it.scheduled_event_id, "completed")?,
-            A::ActivityTaskFailedEventAttributes(it) => self.result(it.scheduled_event_id, "failed")?,
+            A::WorkflowExecutionPausedEventAttributes(_) => {
+                Loss::request("change", "").saying("paused")
+            }
+            A::WorkflowExecutionUnpausedEventAttributes(_) => {
+                Loss::request("change", "").saying("unpaused")
+            }
+            A::ActivityTaskCompletedEventAttributes(it) => {
+                self.result(it.scheduled_event_id, "completed")?
+            }
+            A::ActivityTaskFailedEventAttributes(it) => {
+                self.result(it.scheduled_event_id, "failed")?
+            }
             A::WorkflowExecutionCompletedEventAttributes(_) => ended("completed"),
             A::WorkflowExecutionFailedEventAttributes(_) => ended("failed"),
             A::WorkflowExecutionCanceledEventAttributes(_) => ended("canceled"),
@@ -153,6 +164,7 @@ fn start(event: &WorkflowExecutionStartedEventAttributes) -> Loss {
 }
 
 fn update(request: Request) -> Loss {
-    let (input, id) = (request.input.unwrap_or_default(), request.meta.unwrap_or_default().update_id);
+    let (input, id) =
+        (request.input.unwrap_or_default(), request.meta.unwrap_or_default().update_id);
     Loss::request("update", input.name).saying(format!("id {id}")).with_payloads(input.args)
 }

@@ -97,7 +97,8 @@ fn the_first_attempt_of_a_take_gets_no_job_once_its_repeat_has_come() {
         let tickets = attempts.map(|is_repeat| {
             let take = operation(r#"q take {"token": "t", "waitMs": 60000}"#);
             let operations = vec![Operation { number: 7, is_repeat, ..take }];
-            let ticket = world.submit(Batch { operations, session: "s".into(), ..Batch::default() });
+            let ticket =
+                world.submit(Batch { operations, session: "s".into(), ..Batch::default() });
             world.settle();
             ticket
         });

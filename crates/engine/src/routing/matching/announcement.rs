@@ -60,4 +60,3 @@ impl Announcement {
         self.has_new_rate |= earlier.has_new_rate;
     }
 }
-

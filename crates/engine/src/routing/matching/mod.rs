@@ -29,6 +29,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+pub use self::announcement::{Announcement, Rank};
 pub use self::audience::Peer;
 use self::backlog::{Backlog, KeyPace, Place};
 pub use self::connection_end::{ConnectionEnd, Departure};
@@ -40,7 +41,6 @@ use self::pollers::{Pollers, Waiters};
 pub use self::presence::{Presence, PresentWorker};
 pub use self::reserved::Reserved;
 use self::reserved::ReservedTasks;
-pub use self::announcement::{Announcement, Rank};
 pub use self::stealing::{Notice, Steal, Supply, WorkStealing};
 use self::workers::Workers;
 pub use self::workers::{Arrival, Poller, WorkerId};

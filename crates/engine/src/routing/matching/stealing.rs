@@ -163,7 +163,8 @@ impl WorkStealing {
             let told_ns = self.told_polled_ns.map(|told_ns| told_ns + span_ns);
             supply.polled_ns.is_some() && supply.polled_ns >= told_ns
         };
-        let is_for_all = is_polled_after(FIRST_POLL_AFTER_NS) || self.spent > 0 || self.has_new_rate;
+        let is_for_all =
+            is_polled_after(FIRST_POLL_AFTER_NS) || self.spent > 0 || self.has_new_rate;
         let is_for_older = is_for_all || has_new_tasks || is_polled_after(REPEAT_POLLED_NS);
         let waiting = supply.waiting.min(STEALS_MAX) as u32;
         let is_news = is_for_older || self.has_sent_poll || waiting != self.told_waiting;
@@ -205,7 +206,12 @@ impl WorkStealing {
     }
 
     /// Returns whether the others must hear of the ready tasks again, or that none is left.
-    fn tell_tasks(&mut self, ready: Option<(Rank, usize)>, polled_ns: Option<i64>, now_ns: i64) -> bool {
+    fn tell_tasks(
+        &mut self,
+        ready: Option<(Rank, usize)>,
+        polled_ns: Option<i64>,
+        now_ns: i64,
+    ) -> bool {
         // The invitation may have been lost.
         let has_lapsed = self.audience.give_up(now_ns);
         let has_given = std::mem::take(&mut self.has_given);
@@ -301,7 +307,10 @@ impl WorkStealing {
         let is_exact = self.remote.values().all(|remote| (remote.steals as usize) < STEALS_MAX / 2);
         let best_other = others.filter(|_| is_exact).chain(local).min();
         if !insists {
-            return Some(Steal { node, best_other: best_other.map(|rank| rank.later_by(i64::MAX)) });
+            return Some(Steal {
+                node,
+                best_other: best_other.map(|rank| rank.later_by(i64::MAX)),
+            });
         }
         self.audience.spend(best_other.iter().len(), now_ns);
         Some(Steal { node, best_other })

@@ -42,7 +42,12 @@ impl Queue {
     }
 
     /// Sends the polls that wait here to the tasks of another node. Returns whether that node expects a poll in vain.
-    pub(in crate::matching) fn receive(self: &Arc<Self>, node: Uuid, heard: &Announcement, now_ns: i64) -> bool {
+    pub(in crate::matching) fn receive(
+        self: &Arc<Self>,
+        node: Uuid,
+        heard: &Announcement,
+        now_ns: i64,
+    ) -> bool {
         let inner = &mut *lock(&self.inner);
         inner.matcher.spend(heard, now_ns);
         inner.stealing.receive(node, heard, now_ns);

@@ -97,7 +97,9 @@ fn connections(setup: &PostgresSetup, nodes: usize) -> Finding {
     let who = if nodes == 1 { "1 node".to_owned() } else { format!("{nodes} nodes") };
     if setup.is_pooled {
         return Finding::note(
-            format!("Nodes connect through a pooler, and {who} may open {needed} connections to it."),
+            format!(
+                "Nodes connect through a pooler, and {who} may open {needed} connections to it."
+            ),
             "Doctor cannot see its limits. Compare them with docs/operate/postgresql.md#poolers.",
         );
     }

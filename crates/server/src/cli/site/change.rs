@@ -59,10 +59,14 @@ pub(super) async fn guard(asked: &Guard) -> Result<(), String> {
     let active = before.site.as_ref().map_or("", |site| site.active.as_str());
     let entry = |detail: &str| audit_entry(action::SET_SITE_GUARD, active, detail.to_owned());
     let Some(span) = asked.span.0 else {
-        sites.guard_off(asked.force, entry(if asked.force { "off, by force" } else { "off" })).await?;
+        sites
+            .guard_off(asked.force, entry(if asked.force { "off, by force" } else { "off" }))
+            .await?;
         say("The guard is off. A take-over needs --other-site-is-stopped now.");
         if asked.force {
-            say("If the other site has not seen this, a take-over there still trusts the guard, and both sites would work.");
+            say(
+                "If the other site has not seen this, a take-over there still trusts the guard, and both sites would work.",
+            );
         }
         return Ok(());
     };
@@ -74,9 +78,13 @@ pub(super) async fn guard(asked: &Guard) -> Result<(), String> {
     }
     sites.guard(span, entry(&precise(span))).await?;
     let span = precise(span);
-    say(&format!("The guard is {span}: {active} stops when the other site has confirmed nothing for so long."));
+    say(&format!(
+        "The guard is {span}: {active} stops when the other site has confirmed nothing for so long."
+    ));
     if !asked.change.databases.sites.has_other() {
-        say("Without --other-site, this command has not checked that the standby follows; see `steadfast site status`.");
+        say(
+            "Without --other-site, this command has not checked that the standby follows; see `steadfast site status`.",
+        );
     }
     Ok(())
 }
@@ -87,12 +95,18 @@ pub(super) async fn hand_over(asked: &Named) -> Result<(), String> {
     let from = before.site.as_ref().map_or("", |site| site.active.as_str());
     let entry = audit_entry(action::HAND_OVER_SITE, to.as_str(), format!("from {from}"));
     if sites.hand_over(to, entry).await?.phase == Phase::Working {
-        say(&format!("{to} is the active site, and its nodes work on this database. Do not promote the standby."));
+        say(&format!(
+            "{to} is the active site, and its nodes work on this database. Do not promote the standby."
+        ));
         return Ok(());
     }
-    say(&format!("The work goes to {to}. Waiting until all nodes have left, and the standby shows that."));
+    say(&format!(
+        "The work goes to {to}. Waiting until all nodes have left, and the standby shows that."
+    ));
     draining.finish_hand_over().await?;
-    say(&format!("The standby has everything, so promote now. The nodes of {to} start by themselves."));
+    say(&format!(
+        "The standby has everything, so promote now. The nodes of {to} start by themselves."
+    ));
     Ok(())
 }
 
@@ -110,7 +124,9 @@ fn receiver<'n>(
     }
     if ![Some(to), Some(&site.active), site.previous.as_ref()].contains(&Some(own)) {
         let active = &site.active;
-        return Err(format!("--site {own}: the active site of this database is {active}; nothing has changed"));
+        return Err(format!(
+            "--site {own}: the active site of this database is {active}; nothing has changed"
+        ));
     }
     Ok(to)
 }
@@ -124,17 +140,27 @@ pub(super) async fn take_over(asked: &TakeOver) -> Result<(), String> {
     };
     let from = plan.from.clone();
     if let Some(age) = plan.last_commit_age.map(rounded) {
-        say(&format!("The last commit of {from} in this database is {age} old. What {from} did after it is lost."));
+        say(&format!(
+            "The last commit of {from} in this database is {age} old. What {from} did after it is lost."
+        ));
     }
     if !plan.wait.is_zero() {
         say(&format!("Waiting {} until the guard has stopped {from}.", rounded(plan.wait)));
     }
-    let how = if asked.other_site_is_stopped { "which the operator has stopped" } else { "after its guard" };
+    let how = if asked.other_site_is_stopped {
+        "which the operator has stopped"
+    } else {
+        "after its guard"
+    };
     let entry = audit_entry(action::TAKE_OVER_SITE, name.as_str(), format!("from {from}, {how}"));
     let entry = AuditEntry { time: wall_time().after(plan.wait).0, ..entry };
     let generation = sites.take_over(plan, entry).await?.generation;
-    say(&format!("{name} is the active site, with generation {generation}. Its nodes start by themselves."));
-    say(&format!("Before you rewind the database of {from}, `steadfast site lost --old URL` lists what only it has."));
+    say(&format!(
+        "{name} is the active site, with generation {generation}. Its nodes start by themselves."
+    ));
+    say(&format!(
+        "Before you rewind the database of {from}, `steadfast site lost --old URL` lists what only it has."
+    ));
     Ok(())
 }
 

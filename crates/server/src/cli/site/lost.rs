@@ -30,12 +30,19 @@ const NOT_EXACT: &str = "No take-over has marked where the databases have parted
     may also have work that it has finished and removed.";
 
 pub(super) async fn lost(asked: &site::Lost, look: Look) -> Result<ExitCode, String> {
-    let new = asked.store.address()?.ok_or("--store must name the database of the site that is active now")?;
+    let new = asked
+        .store
+        .address()?
+        .ok_or("--store must name the database of the site that is active now")?;
     let old = match &asked.old {
         Some(url) => postgres_address("--old", url.expose())?,
-        None => asked.sites.other()?.ok_or("--old must name the database of the site that was active before")?,
+        None => asked
+            .sites
+            .other()?
+            .ok_or("--old must name the database of the site that was active before")?,
     };
-    let report = transfer::lost::lost(&new, &old).await.map_err(|error| printable(&error.to_string()))?;
+    let report =
+        transfer::lost::lost(&new, &old).await.map_err(|error| printable(&error.to_string()))?;
     session::print(&match asked.output {
         TextOrJson::Json => document(&json(&report)?),
         TextOrJson::Text => text(&report, look),
@@ -44,22 +51,33 @@ pub(super) async fn lost(asked: &site::Lost, look: Look) -> Result<ExitCode, Str
 }
 
 fn text(report: &Report, look: Look) -> String {
-    let (requests, work): (Vec<_>, Vec<_>) = report.losses.iter().partition(|it| it.loss.must_repeat);
+    let (requests, work): (Vec<_>, Vec<_>) =
+        report.losses.iter().partition(|it| it.loss.must_repeat);
     if report.losses.is_empty() {
-        return format!("{} The new database has all work of the old one.\n", look.bold("Nothing is lost."));
+        return format!(
+            "{} The new database has all work of the old one.\n",
+            look.bold("Nothing is lost.")
+        );
     }
     let counts = [(requests.len(), "request", "clients"), (work.len(), "step", "work")];
     let counts = counts.iter().filter(|(count, ..)| *count > 0);
-    let counts = Vec::from_iter(counts.map(|(count, one, whose)| format!("{} of {whose}", counted(*count, one))));
+    let counts = Vec::from_iter(
+        counts.map(|(count, one, whose)| format!("{} of {whose}", counted(*count, one))),
+    );
     let answer = format!("Lost: {}.", counts.join(", and "));
-    let mut text = look.bold(&answer) + " With -o json, the list also has the inputs: keep it before a rewind.\n";
+    let mut text = look.bold(&answer)
+        + " With -o json, the list also has the inputs: keep it before a rewind.\n";
     let parts = [
         ("Clients must send these again", requests),
-        ("This work was done on the old site, and runs again here if its cause is there or is sent again", work),
+        (
+            "This work was done on the old site, and runs again here if its cause is there or is sent again",
+            work,
+        ),
     ];
     for (heading, losses) in parts.iter().filter(|(_, losses)| !losses.is_empty()) {
         let rows = Vec::from_iter(losses.iter().copied().map(row));
-        text += &format!("\n{}\n{}", look.bold(&format!("{heading}:")), table(COLUMNS, &rows, look));
+        text +=
+            &format!("\n{}\n{}", look.bold(&format!("{heading}:")), table(COLUMNS, &rows, look));
     }
     if !report.is_exact {
         text += &format!("\n{NOT_EXACT}\n");
@@ -69,7 +87,8 @@ fn text(report: &Report, look: Look) -> String {
 
 fn row(Lost { namespace, loss, .. }: &Lost) -> Vec<String> {
     let time = time(loss.time).unwrap_or_default();
-    let cells: [&str; 7] = [&time, namespace, loss.kind, &loss.id, &loss.name, &loss.detail, &loss.queue];
+    let cells: [&str; 7] =
+        [&time, namespace, loss.kind, &loss.id, &loss.name, &loss.detail, &loss.queue];
     cells.map(str::to_owned).into()
 }
 
@@ -79,7 +98,9 @@ fn time(time: Option<Timestamp>) -> Option<String> {
 
 fn json(report: &Report) -> Result<Json, String> {
     let lost = report.losses.iter().map(json_of_loss).collect::<Result<Vec<_>, _>>()?;
-    let entry = |entry: &AuditEntry| print::json(&telemetry::audit::shown(entry.clone())).map(|it| raw(&it));
+    let entry = |entry: &AuditEntry| {
+        print::json(&telemetry::audit::shown(entry.clone())).map(|it| raw(&it))
+    };
     let audit = report.audit.iter().map(entry).collect::<Result<Vec<_>, _>>()?;
     Ok(object! { "count": lost.len(), "isExact": report.is_exact, "lost": lost, "audit": audit })
 }

@@ -82,7 +82,8 @@ impl Both {
             standby.members.iter().any(|it| it.id == member.id && it.commits >= member.commits)
         };
         let revision = |database: &Database| database.site.as_ref().map(|site| site.revision);
-        let has_all = primary.members.iter().all(is_shown) && revision(standby) >= revision(primary);
+        let has_all =
+            primary.members.iter().all(is_shown) && revision(standby) >= revision(primary);
         if has_all { Some(Duration::ZERO) } else { standby.last_commit_age }
     }
 
@@ -92,7 +93,9 @@ impl Both {
         let mut problems = Vec::from_iter(unread);
         let Some((Site { active, phase, id, .. }, _)) = self.newest() else { return problems };
         if self.databases().any(|it| it.site.as_ref().is_some_and(|site| site.id != *id)) {
-            problems.push("The databases belong to different clusters; correct --other-site.".to_owned());
+            problems.push(
+                "The databases belong to different clusters; correct --other-site.".to_owned(),
+            );
         } else if self.databases().filter(|it| !it.is_standby).count() > 1 {
             problems.push(format!(
                 "Both databases accept writes, so {active} has no standby; see `steadfast runbook lost-site`."
@@ -147,7 +150,9 @@ fn guard(site: &Site) -> String {
     let Some(span) = site.guard.map(precise) else { return "off".to_owned() };
     match site.guard_state {
         GuardState::On => span,
-        GuardState::Paused => format!("{span}, but paused until the other site follows as a standby"),
+        GuardState::Paused => {
+            format!("{span}, but paused until the other site follows as a standby")
+        }
         GuardState::Ending => format!("{span}; `steadfast site guard off` has not ended"),
     }
 }

@@ -47,7 +47,9 @@ impl PostgresAddress {
             [NO_PASSWORD.to_owned()].into_iter().chain(pgpass).collect()
         } else if error.code() == Some(&SqlState::INVALID_PASSWORD) {
             [text].into_iter().chain(pgpass).collect()
-        } else if text.ends_with("unsupported authentication method") || text.ends_with("SASL mechanism") {
+        } else if text.ends_with("unsupported authentication method")
+            || text.ends_with("SASL mechanism")
+        {
             vec![text, OTHER_METHOD.to_owned()]
         } else if let Some(advice) = self.tls.explain(&error, &text) {
             vec![advice]

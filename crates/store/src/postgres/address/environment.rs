@@ -98,7 +98,10 @@ fn service(file: &Path, name: &str) -> Result<Option<Values>, String> {
     for (line, number) in section.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
         let pair = line.split_once('=').and_then(|(key, value)| Some((known(key)?, value)));
         let (key, value) = pair.filter(|(key, _)| *key != "service").ok_or_else(|| {
-            format!("{}:{number}: write a known parameter as key=value, without spaces", file.display())
+            format!(
+                "{}:{number}: write a known parameter as key=value, without spaces",
+                file.display()
+            )
         })?;
         values.entry(key).or_insert(inherited(value, format!("{key} of the service {name}")));
     }

@@ -23,12 +23,16 @@ const SEPARATE: &str = "a password or a URL is inside of another parameter; sepa
 /// There is at least one.
 pub(super) fn configs(given: &Parameters) -> Result<Vec<Config>, String> {
     check_printed(given)?;
-    let lists = ["host", "hostaddr", "port"].map(|name| (name, given.text(name).unwrap_or_default()));
+    let lists =
+        ["host", "hostaddr", "port"].map(|name| (name, given.text(name).unwrap_or_default()));
     let count = lists[0].1.split(',').count().max(lists[1].1.split(',').count());
     if let Some((name, _)) =
         lists.iter().find(|(_, list)| ![1, count].contains(&list.split(',').count()))
     {
-        return Err(format!("{} needs one value, or one for each of {count} hosts", given.origin(name)));
+        return Err(format!(
+            "{} needs one value, or one for each of {count} hosts",
+            given.origin(name)
+        ));
     }
     let common = common(given)?;
     let config = |index| {
@@ -56,7 +60,8 @@ fn with_host(
     [name, address, port]: [&str; 3],
 ) -> Result<Config, String> {
     let wrong = |name, words| format!("{} {words}", given.origin(name));
-    let port = if port.is_empty() { Some(PORT) } else { port.parse().ok().filter(|port| *port > 0) };
+    let port =
+        if port.is_empty() { Some(PORT) } else { port.parse().ok().filter(|port| *port > 0) };
     let port = port.ok_or_else(|| wrong("port", "is a number from 1 to 65535"))?;
     if !address.is_empty() {
         config.hostaddr(address.parse().map_err(|_| wrong("hostaddr", "is an IP address"))?);
@@ -65,13 +70,19 @@ fn with_host(
     let name = match name.trim_start_matches('[').trim_end_matches(']') {
         _ if name.starts_with('/') => name,
         _ if name.starts_with('@') => {
-            return Err(wrong("host", "is an abstract socket; name the folder of a socket instead"));
+            return Err(wrong(
+                "host",
+                "is an abstract socket; name the folder of a socket instead",
+            ));
         }
         "" if address.is_empty() => SOCKET_FOLDERS.into_iter().find(has_socket).ok_or(NO_HOST)?,
         // TLS needs a name.
         "" => address,
         name if name.contains(['@', ';', '=']) || name.matches(':').count() == 1 => {
-            return Err(wrong("host", "is only a name or an address; give the rest as port=, user= and so on"));
+            return Err(wrong(
+                "host",
+                "is only a name or an address; give the rest as port=, user= and so on",
+            ));
         }
         name => name,
     };
@@ -96,11 +107,13 @@ fn common(given: &Parameters) -> Result<Config, String> {
     }
     let name = given.text("application_name").or_else(|| given.text("fallback_application_name"));
     config.application_name(name.as_deref().unwrap_or("steadfast"));
-    config.channel_binding(match given.choice("channel_binding", &["disable", "prefer", "require"])? {
-        Some("disable") => ChannelBinding::Disable,
-        Some("require") => ChannelBinding::Require,
-        _ => ChannelBinding::Prefer,
-    });
+    config.channel_binding(
+        match given.choice("channel_binding", &["disable", "prefer", "require"])? {
+            Some("disable") => ChannelBinding::Disable,
+            Some("require") => ChannelBinding::Require,
+            _ => ChannelBinding::Prefer,
+        },
+    );
     if given.choice("load_balance_hosts", &["disable", "random"])? == Some("random") {
         config.load_balance_hosts(LoadBalanceHosts::Random);
     }
@@ -113,7 +126,8 @@ fn set_timeouts(config: &mut Config, given: &Parameters) -> Result<(), String> {
     let positive = |name| -> Result<Option<u64>, String> {
         Ok(given.number::<i64>(name)?.filter(|number| *number > 0).map(i64::unsigned_abs))
     };
-    config.connect_timeout(positive("connect_timeout")?.map_or(CONNECT_TIMEOUT, Duration::from_secs));
+    config
+        .connect_timeout(positive("connect_timeout")?.map_or(CONNECT_TIMEOUT, Duration::from_secs));
     match positive("tcp_user_timeout")? {
         Some(millis) => config.tcp_user_timeout(Duration::from_millis(millis)),
         None => config

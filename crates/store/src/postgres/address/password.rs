@@ -31,7 +31,8 @@ impl PasswordFiles {
     pub(super) fn apply(&self, host: &mut Config) -> Result<Option<String>, String> {
         if let Some(file) = &self.plain {
             let text = std::fs::read_to_string(file);
-            let text = text.map_err(|error| format!("password_file {}: {error}", file.display()))?;
+            let text =
+                text.map_err(|error| format!("password_file {}: {error}", file.display()))?;
             host.password(text.trim_end_matches(['\r', '\n']));
         }
         let Some(file) = self.pgpass.as_ref().filter(|_| host.get_password().is_none()) else {
@@ -39,7 +40,8 @@ impl PasswordFiles {
         };
         Ok(Some(match look_up(file, host) {
             Ok(password) => {
-                let hint = if password.ends_with(b" ") { ", where it ends with a space" } else { "" };
+                let hint =
+                    if password.ends_with(b" ") { ", where it ends with a space" } else { "" };
                 host.password(password);
                 format!("the password is from {}{hint}", file.display())
             }

@@ -8,7 +8,8 @@ use super::parameters::{Given, Parameters, known};
 
 const FORMS: &str = "give a URL such as postgres://USER@HOST/DATABASE, \
     or pairs such as 'host=HOST user=USER dbname=DATABASE'";
-const ESCAPE: &str = "write an @ in the password as %40, a ? as %3F and an & as %26, or use PGPASSWORD";
+const ESCAPE: &str =
+    "write an @ in the password as %40, a ? as %3F and an & as %26, or use PGPASSWORD";
 const QUOTE: &str = "write each parameter as key=value, and a value with spaces as key='a b'";
 const TWICE: &str = "the URL has a host before the database and another one in host=, so the \
     server tries both; for only the second, write postgres://USER@/DATABASE?host=HOST";
@@ -42,11 +43,14 @@ fn unwrapped(text: &str) -> &str {
 fn named(pairs: Vec<Pair>, escape: &str) -> Result<Vec<(&'static str, Given)>, String> {
     let mut all: Vec<(&'static str, Given)> = Vec::new();
     for (origin, value) in pairs {
-        let is_word = origin.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
+        let is_word =
+            origin.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
         match (known(&origin), all.last()) {
             (Some(name), _) => all.push((name, Given { value, origin, is_inherited: false })),
             (None, Some((last, _))) if last.ends_with("password") => {
-                return Err(format!("the parameter after {last} is unknown; remove it, or {escape}"));
+                return Err(format!(
+                    "the parameter after {last} is unknown; remove it, or {escape}"
+                ));
             }
             (None, _) if !is_word || value.windows(3).any(|bytes| bytes == b"://") => {
                 return Err(format!("{FORMS}, with nothing around it"));

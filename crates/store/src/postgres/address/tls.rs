@@ -66,7 +66,9 @@ impl TlsSettings {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         let mut config = match self.identity.as_ref().map(|identity| (identity, identity.read())) {
-            Some((_, Ok(key))) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
+            Some((_, Ok(key))) => {
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key)))
+            }
             Some((identity, Err(error))) if !identity.is_optional => return Err(error),
             _ => config.with_no_client_auth(),
         };
@@ -85,8 +87,12 @@ impl TlsSettings {
     /// The cause and what to do, if a connection has failed because of TLS. `text` describes the error.
     pub(super) fn explain(&self, error: &tokio_postgres::Error, text: &str) -> Option<String> {
         let advice = match cause(error) {
-            Some(rustls::Error::General(refusal)) if self.is_optional() => return Some(refusal.clone()),
-            Some(rustls::Error::General(refusal)) => return Some(format!("{refusal}; {}", self.roots)),
+            Some(rustls::Error::General(refusal)) if self.is_optional() => {
+                return Some(refusal.clone());
+            }
+            Some(rustls::Error::General(refusal)) => {
+                return Some(format!("{refusal}; {}", self.roots));
+            }
             Some(rustls::Error::AlertReceived(
                 AlertDescription::HandshakeFailure
                 | AlertDescription::InsufficientSecurity
@@ -98,9 +104,7 @@ impl TlsSettings {
             _ if text.ends_with("does not support TLS") => {
                 format!("{} asks for TLS, so set ssl = on in the database", self.origin)
             }
-            _ if text.ends_with("did not use channel binding") => {
-                NO_BINDING.to_owned()
-            }
+            _ if text.ends_with("did not use channel binding") => NO_BINDING.to_owned(),
             _ if self.is_direct && text.contains("TLS handshake") => {
                 "sslnegotiation=direct needs PostgreSQL 17 or newer with ssl = on".to_owned()
             }

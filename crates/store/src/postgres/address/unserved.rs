@@ -7,17 +7,27 @@ use super::hosts;
 use super::parameters::Parameters;
 
 const SEARCH_PATH: &str = "the server sets its own search path; name the schema with ?schema=NAME";
-const PASSWORD: &str = "sign in with a password or a client certificate; password_file takes a token";
+const PASSWORD: &str =
+    "sign in with a password or a client certificate; password_file takes a token";
 const METHODS: [&str; 4] = ["password", "md5", "scram-sha-256", "none"];
-const TARGETS: &[&str] = &["any", "read-write", "primary", "read-only", "standby", "prefer-standby"];
+const TARGETS: &[&str] =
+    &["any", "read-write", "primary", "read-only", "standby", "prefer-standby"];
 
 /// A parameter, the values that ask for nothing, and the advice for all others.
 const REFUSED: &[(&str, &[&str], &str)] = &[
-    ("gssencmode", &["disable", "prefer"], "use gssencmode=disable, and encrypt with sslmode=verify-full"),
+    (
+        "gssencmode",
+        &["disable", "prefer"],
+        "use gssencmode=disable, and encrypt with sslmode=verify-full",
+    ),
     ("min_protocol_version", &["3.0"], "the server speaks version 3.0, so remove it"),
     ("oauth_client_id", &[], PASSWORD),
     ("oauth_issuer", &[], PASSWORD),
-    ("replication", &["0", "false", "off", "no"], "the server needs a normal connection, so remove it"),
+    (
+        "replication",
+        &["0", "false", "off", "no"],
+        "the server needs a normal connection, so remove it",
+    ),
     ("scram_client_key", &[], PASSWORD),
     ("scram_server_key", &[], PASSWORD),
     ("sslcertmode", &["disable", "allow"], "use sslcertmode=allow, and clientcert in pg_hba.conf"),
@@ -45,10 +55,16 @@ pub(super) fn check(given: &mut Parameters, hosts: &[Config]) -> Result<(), Stri
     // It has no effect on TCP.
     let has_socket = hosts.iter().any(|host| hosts::name(host).starts_with('/'));
     if has_socket && given.text("requirepeer").is_some() {
-        return refuse("requirepeer", "remove it, and let only the database write to the socket's folder");
+        return refuse(
+            "requirepeer",
+            "remove it, and let only the database write to the socket's folder",
+        );
     }
     if given.text("require_auth").is_some_and(|wanted| !is_certain(&wanted, hosts)) {
-        return refuse("require_auth", "add channel_binding=require, which allows only scram-sha-256 over TLS");
+        return refuse(
+            "require_auth",
+            "add channel_binding=require, which allows only scram-sha-256 over TLS",
+        );
     }
     if let Some("read-only" | "standby" | "prefer-standby") =
         given.choice("target_session_attrs", TARGETS)?

@@ -9,7 +9,8 @@ use crate::postgres::connection::{Connection, Purpose, within};
 use crate::postgres::failure::Failure;
 
 /// The timeline of a primary. That of its last checkpoint is still the old one for minutes after a promotion.
-const OWN_TIMELINE: &str = "('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::bigint";
+const OWN_TIMELINE: &str =
+    "('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::bigint";
 /// A standby has reached at least this timeline. Only a role with `pg_monitor` sees the last of the three.
 const REPLAYED_TIMELINE: &str = "greatest((pg_control_checkpoint()).timeline_id, \
     (pg_control_recovery()).min_recovery_end_timeline, (SELECT received_tli FROM pg_stat_wal_receiver))";

@@ -14,13 +14,19 @@ pub(super) enum Refusal {
     /// This process has used a later timeline, which it does not reach now.
     Outdated(usize),
     /// The host accepts writes, but one that does not is ahead of it.
-    Behind { host: usize, ahead: usize },
+    Behind {
+        host: usize,
+        ahead: usize,
+    },
     /// Both accept writes on the same timeline.
     Twins(usize, usize),
     /// Both accept writes, and neither is a copy of the other.
     Unrelated(usize, usize),
     /// The promoted host lacks much work of the old primary.
-    Diverged { old: usize, new: usize },
+    Diverged {
+        old: usize,
+        new: usize,
+    },
 }
 
 impl Refusal {
@@ -135,7 +141,8 @@ mod tests {
     use super::*;
 
     fn host(host: usize, role: Role, timeline: i64) -> Answer {
-        let (server, asked) = (Server { system: 7, timeline, started: host as i64 }, Instant::now());
+        let (server, asked) =
+            (Server { system: 7, timeline, started: host as i64 }, Instant::now());
         let answered = asked + Duration::from_secs(60);
         Answer { host, server, role, position: 0, has_tables: true, asked, answered, usage: None }
     }
@@ -190,7 +197,8 @@ mod tests {
             usage: Some(Usage { last_commit, now: 9000, work: Some(work) }),
             ..answer
         };
-        let (new, diverged) = (used(writable(1, 2), Some(1000), 1), Refusal::Diverged { old: 0, new: 1 });
+        let (new, diverged) =
+            (used(writable(1, 2), Some(1000), 1), Refusal::Diverged { old: 0, new: 1 });
         for (last_commit, work, choice) in [
             (Some(1005), 2, Ok(1)),
             (Some(5000), 1, Ok(1)),

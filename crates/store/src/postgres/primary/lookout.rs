@@ -58,7 +58,11 @@ struct Heard {
 }
 
 /// Never returns. `is_busy` says whether the node writes, and keeps the sender of the heartbeats alive.
-pub(in crate::postgres) async fn run(address: PostgresAddress, mut heartbeats: watch::Receiver<Arc<View>>, is_busy: Box<dyn Fn() -> bool + Send>) {
+pub(in crate::postgres) async fn run(
+    address: PostgresAddress,
+    mut heartbeats: watch::Receiver<Arc<View>>,
+    is_busy: Box<dyn Fn() -> bool + Send>,
+) {
     let primary = Primary::of(&address);
     let mut hanging = primary.hanging.subscribe();
     let host = |_| Host { kept: None, last: None, asked: Instant::now(), pending: 0 };
@@ -100,7 +104,8 @@ impl Lookout {
         let (is_busy, suspects_loss) = ((self.is_busy)(), self.suspects_loss());
         for (index, host) in self.hosts.iter_mut().enumerate() {
             let (is_own, since) = (in_use == Some(index), now - host.asked);
-            let is_old = |(_, opened): &mut (_, Instant)| !hangs || now - *opened >= OWN_CONNECTION_LASTS;
+            let is_old =
+                |(_, opened): &mut (_, Instant)| !hangs || now - *opened >= OWN_CONNECTION_LASTS;
             if let Some((connection, _)) = host.kept.take_if(|kept| is_own && is_old(kept)) {
                 connection.close();
             }
@@ -110,7 +115,8 @@ impl Lookout {
             };
             if is_due {
                 (host.asked, host.pending) = (now, host.pending + 1);
-                let asked = ask(self.address.clone(), index, host.kept.take(), is_own && suspects_loss);
+                let asked =
+                    ask(self.address.clone(), index, host.kept.take(), is_own && suspects_loss);
                 self.asking.spawn(async move { (index, asked.await) });
             }
         }
@@ -125,7 +131,9 @@ impl Lookout {
         let host = &mut self.hosts[index];
         (host.pending, host.last) = (host.pending - 1, heard.as_ref().map(|heard| heard.answer));
         let known = self.primary.chosen().answer;
-        let (Some(Heard { kept, answer, is_at_rest }), Some(known)) = (heard, known) else { return };
+        let (Some(Heard { kept, answer, is_at_rest }), Some(known)) = (heard, known) else {
+            return;
+        };
         let spare = match index != known.host || self.hangs_since.is_some() {
             true => host.kept.replace(kept),
             false => Some(kept),
@@ -136,7 +144,9 @@ impl Lookout {
         if self.contradicts(&known) {
             self.survey();
         } else if is_at_rest && answer.server == known.server && self.suspects_loss() {
-            tracing::warn!("the database answers only new connections, so the open ones are given up");
+            tracing::warn!(
+                "the database answers only new connections, so the open ones are given up"
+            );
             self.lost_at = Some(Instant::now());
             self.primary.give_connections_up();
         } else if answer.role == Role::Writable

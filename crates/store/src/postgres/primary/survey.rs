@@ -116,7 +116,8 @@ impl Survey {
         let mut causes = Vec::from_iter(unfit.chain(failed));
         causes.sort();
         let is_one = causes.windows(2).all(|pair| pair[0].1 == pair[1].1);
-        let named = |(host, cause): &(usize, String)| format!("{}: {cause}", address.host_name(*host));
+        let named =
+            |(host, cause): &(usize, String)| format!("{}: {cause}", address.host_name(*host));
         let text = match causes.first() {
             None => refusal.explain(address),
             Some((_, cause)) if is_one => cause.clone(),

@@ -21,8 +21,10 @@ use crate::site::{Database, GUARD_MIN, GuardState, Phase, Site, SiteName, Wait};
 const PAUSE: Duration = Duration::from_millis(50);
 const GUARD_MAX: Duration = Duration::from_secs(24 * 3600);
 
-pub(super) const NO_SITES: &str = "this cluster has no sites; run `steadfast site init` at the site that works";
-pub(super) const CHANGED: &str = "another command has changed the sites meanwhile; see `steadfast site status`";
+pub(super) const NO_SITES: &str =
+    "this cluster has no sites; run `steadfast site init` at the site that works";
+pub(super) const CHANGED: &str =
+    "another command has changed the sites meanwhile; see `steadfast site status`";
 const NO_OTHER: &str = "this needs --other-site, with the URL of the other site's database";
 const UNCHANGED: &str = "nothing was changed";
 
@@ -49,7 +51,11 @@ impl From<Failure> for String {
 
 impl Sites {
     /// `patience` is how long a command waits for the standby, and for nodes to leave.
-    pub fn new(address: &PostgresAddress, other: Option<&PostgresAddress>, patience: Duration) -> Self {
+    pub fn new(
+        address: &PostgresAddress,
+        other: Option<&PostgresAddress>,
+        patience: Duration,
+    ) -> Self {
         let (own, other) = (SiteReader::new(address), other.map(SiteReader::new));
         Self { address: address.clone(), own, other, patience }
     }
@@ -65,7 +71,9 @@ impl Sites {
         audit: AuditEntry,
     ) -> Result<Site, String> {
         let mut connection = self.connect().await?;
-        open::prepare(&mut connection, &self.address.schema).await.map_err(|error| error.to_string())?;
+        open::prepare(&mut connection, &self.address.schema)
+            .await
+            .map_err(|error| error.to_string())?;
         row::begin(&mut connection).await?;
         // No node commits or joins meanwhile.
         connection.execute("LOCK nodes IN EXCLUSIVE MODE").await?;
@@ -92,7 +100,8 @@ impl Sites {
         }
         // The next commit of each node fails. The node then connects again, and finds the table.
         connection.execute("UPDATE nodes SET commits = commits + 2").await?;
-        let site = row::write(&mut connection, None, Site::new(Uuid::new_v4(), name.clone())).await?;
+        let site =
+            row::write(&mut connection, None, Site::new(Uuid::new_v4(), name.clone())).await?;
         row::audit(&mut connection, &audit).await?;
         connection.commit().await?;
         Ok(site)
@@ -109,13 +118,18 @@ impl Sites {
         let (mut connection, site) = self.working().await?;
         if self.other.is_some() {
             let proven = self.prove_replication(&mut connection, &site, Hosts::All).await;
-            proven.map_err(|cause| format!("{cause}; a guard would stop this site, so {UNCHANGED}"))?;
+            proven.map_err(|cause| {
+                format!("{cause}; a guard would stop this site, so {UNCHANGED}")
+            })?;
         }
-        let on = |site: &Site| Site { guard: Some(span), guard_state: GuardState::On, ..site.clone() };
+        let on =
+            |site: &Site| Site { guard: Some(span), guard_state: GuardState::On, ..site.clone() };
         let site = change(&mut connection, &site, Some(&audit), on).await?;
         if self.other.is_some() {
             let shown = self.await_shown(&site, Hosts::All).await;
-            shown.map_err(|cause| format!("the guard is on, but the other site does not know that yet: {cause}"))?;
+            shown.map_err(|cause| {
+                format!("the guard is on, but the other site does not know that yet: {cause}")
+            })?;
         }
         Ok(site)
     }
@@ -132,7 +146,8 @@ impl Sites {
         let with = |guard_state| move |site: &Site| Site { guard_state, ..site.clone() };
         let off = |site: &Site| Site { guard: None, guard_state: GuardState::On, ..site.clone() };
         // No take-over relies on a paused guard. But a node may switch it on at any moment.
-        let if_paused = |it: &Site| (force || it.guard_state == GuardState::Paused).then(|| off(it));
+        let if_paused =
+            |it: &Site| (force || it.guard_state == GuardState::Paused).then(|| off(it));
         if let Some(site) = row::change(&mut connection, Some(&audit), if_paused).await? {
             return Ok(site);
         }
@@ -174,7 +189,9 @@ impl Sites {
             let withdraw = |site: &Site| Site { phase: Phase::Withdrawn, ..site.clone() };
             let site = change(&mut connection, &site, None, withdraw).await?;
             let shown = self.await_shown(&site, Hosts::Reachable).await;
-            shown.map(|()| site).map_err(|cause| format!("{cause}; no site works, so run this command again"))?
+            shown
+                .map(|()| site)
+                .map_err(|cause| format!("{cause}; no site works, so run this command again"))?
         };
         change(&mut connection, &site, Some(&audit), |site| site.handed_over(to)).await
     }
@@ -189,9 +206,14 @@ impl Sites {
         if site.phase != Phase::HandingOver {
             return Err(CHANGED.to_owned());
         }
-        self.await_departure(&mut connection).await.map_err(|cause| format!("{cause}; {ADVICE}"))?;
-        let other = self.other.as_mut().ok_or(NO_OTHER)?.read().await.ok().and_then(|other| other.site);
-        if other.is_some_and(|it| (it.id, it.generation, it.phase) == (site.id, site.generation, Phase::Working)) {
+        self.await_departure(&mut connection)
+            .await
+            .map_err(|cause| format!("{cause}; {ADVICE}"))?;
+        let other =
+            self.other.as_mut().ok_or(NO_OTHER)?.read().await.ok().and_then(|other| other.site);
+        if other.is_some_and(|it| {
+            (it.id, it.generation, it.phase) == (site.id, site.generation, Phase::Working)
+        }) {
             // It was promoted already, and works.
             return Ok(());
         }
@@ -209,8 +231,12 @@ impl Sites {
                 return Ok(());
             }
             if Instant::now() >= deadline {
-                let names = Vec::from_iter(members.into_iter().map(|member| member.name)).join(", ");
-                return Err(format!("these nodes have not left within {:?}: {names}", self.patience));
+                let names =
+                    Vec::from_iter(members.into_iter().map(|member| member.name)).join(", ");
+                return Err(format!(
+                    "these nodes have not left within {:?}: {names}",
+                    self.patience
+                ));
             }
             for late in members.iter().filter(|member| !member.holds_lease()) {
                 fence(connection, late).await?;
@@ -220,7 +246,10 @@ impl Sites {
     }
 
     pub(super) async fn connect(&self) -> Result<Connection, String> {
-        Ok(open::connect(&self.address).await.map_err(|error| format!("{}: {error}", self.address))?.0)
+        Ok(open::connect(&self.address)
+            .await
+            .map_err(|error| format!("{}: {error}", self.address))?
+            .0)
     }
 
     /// Connects to the database of the site that works, or has worked last.
@@ -231,7 +260,9 @@ impl Sites {
                 "--store is a standby, and the site \"{active}\" is active; run this command with the database that accepts \
                  writes as --store"
             )),
-            Site { active, phase: Phase::Superseded, .. } => Err(Wait::Superseded(active).to_string()),
+            Site { active, phase: Phase::Superseded, .. } => {
+                Err(Wait::Superseded(active).to_string())
+            }
             _ => {
                 let mut connection = self.connect().await?;
                 let site = row::read(&mut connection).await?.ok_or(NO_SITES)?;
@@ -261,7 +292,10 @@ impl Sites {
                 return Err("--other-site is the database of another cluster".to_owned());
             }
             if !database.is_standby {
-                return Err("the database of --other-site accepts writes, so it is no standby of this one".to_owned());
+                return Err(
+                    "the database of --other-site accepts writes, so it is no standby of this one"
+                        .to_owned(),
+                );
             }
             standbys.push(database);
         }
@@ -284,7 +318,12 @@ impl Sites {
     }
 
     /// Writes the row as it is, and waits until the other site has that.
-    async fn prove_replication(&mut self, connection: &mut Connection, site: &Site, hosts: Hosts) -> Result<(), String> {
+    async fn prove_replication(
+        &mut self,
+        connection: &mut Connection,
+        site: &Site,
+        hosts: Hosts,
+    ) -> Result<(), String> {
         let written = change(connection, site, None, Site::clone).await?;
         self.await_shown(&written, hosts).await
     }
@@ -292,8 +331,7 @@ impl Sites {
 
 /// Removes a member, unless it has committed since.
 async fn fence(connection: &mut Connection, member: &Member) -> Result<(), Failure> {
-    const FENCE: &str =
-        "DELETE FROM nodes WHERE id = (SELECT id FROM nodes WHERE id = $1 AND commits = $2 FOR UPDATE SKIP LOCKED)";
+    const FENCE: &str = "DELETE FROM nodes WHERE id = (SELECT id FROM nodes WHERE id = $1 AND commits = $2 FOR UPDATE SKIP LOCKED)";
     let commits = bigint(member.commits);
     connection.query(FENCE, &[(&member.id, Type::UUID), (&commits, Type::INT8)]).await.map(drop)
 }
@@ -306,7 +344,8 @@ async fn change(
     change: impl FnOnce(&Site) -> Site,
 ) -> Result<Site, String> {
     let is_same = |site: &Site| (site.generation, site.phase) == (read.generation, read.phase);
-    let changed = row::change(connection, audit, |site| is_same(site).then(|| change(site))).await?;
+    let changed =
+        row::change(connection, audit, |site| is_same(site).then(|| change(site))).await?;
     Ok(changed.ok_or(CHANGED)?)
 }
 

@@ -6,16 +6,16 @@ use tokio::time::{Instant, sleep};
 
 use super::reader::{SiteReader, foremost};
 use super::{row, watch};
+use crate::Store as _;
 use crate::membership::Membership as _;
+use crate::postgres::PostgresStore;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::Connection;
 use crate::postgres::failure::Failure;
 use crate::postgres::open::PostgresError;
 use crate::postgres::status::{Joining, NO_ADDRESS, Stopped};
 use crate::postgres::view::Views;
-use crate::postgres::PostgresStore;
 use crate::site::{self, Database, GUARD_MIN, Phase, SiteName, Wait};
-use crate::Store as _;
 
 /// How long a silent host holds a node up. If it answers later, the node's watch hears it.
 const READ_TIME: Duration = Duration::from_secs(2);

@@ -35,7 +35,9 @@ pub enum CompareError {
     Database { flag: &'static str, address: String, cause: PostgresError },
     #[error("{flag} {address} has no tables of Steadfast; correct the database or ?schema=NAME")]
     NoTables { flag: &'static str, address: String },
-    #[error("--store and --old name the same database; --old needs that of the site which was active before")]
+    #[error(
+        "--store and --old name the same database; --old needs that of the site which was active before"
+    )]
     Same,
     #[error("--store and --old belong to different clusters, so neither is a copy of the other")]
     Unrelated,
@@ -120,7 +122,8 @@ impl Comparison<'_> {
     /// These columns of the rows in the old database that were written after the fork. No index has them, so this reads the
     /// whole table, a part with each statement.
     async fn late_rows(&mut self, table: &str, columns: &str) -> Result<Vec<Row>, CompareError> {
-        let size = format!("SELECT pg_relation_size('{table}') / current_setting('block_size')::bigint");
+        let size =
+            format!("SELECT pg_relation_size('{table}') / current_setting('block_size')::bigint");
         let blocks: i64 = self.old.one(&size).await?;
         let mut rows = Vec::new();
         for first in (0..blocks).step_by(BLOCKS_AT_ONCE as usize) {
@@ -134,8 +137,10 @@ impl Comparison<'_> {
     }
 
     async fn audit(&mut self) -> Result<(), CompareError> {
-        let columns =
-            format!("time, namespace, refusal, principal, action, subject, rest, {}", self.old.writer());
+        let columns = format!(
+            "time, namespace, refusal, principal, action, subject, rest, {}",
+            self.old.writer()
+        );
         let late = self.late_rows("audit", &columns).await?;
         for rows in late.chunks(IDS_AT_ONCE) {
             let times: Vec<i64> = self.old.read(rows, |row| row.try_get(0))?;
@@ -159,7 +164,8 @@ impl Comparison<'_> {
         let new = self.new.query("SELECT key, value FROM registry", &[], entry).await?;
         let new = BTreeMap::from_iter(new);
         let (writer, is_late) = (self.old.writer(), self.fork.is_late(&self.old));
-        let query = format!("SELECT key, value, CASE WHEN {is_late} THEN {writer} END FROM registry");
+        let query =
+            format!("SELECT key, value, CASE WHEN {is_late} THEN {writer} END FROM registry");
         let read = |row: &Row| Ok((entry(row)?, row.try_get::<_, Option<i64>>(2)?));
         for ((key, value), transaction) in self.old.query(&query, &[], read).await? {
             let new = new.get(&key).cloned().flatten();
@@ -209,7 +215,8 @@ impl Comparison<'_> {
                 if let Some(first) = lost.filter_map(|seq| seq.parse().ok()).min() {
                     self.journal(run, first).await?;
                 }
-                for keys in owned.get(&run).into_iter().flat_map(|keys| keys.chunks(VALUES_AT_ONCE)) {
+                for keys in owned.get(&run).into_iter().flat_map(|keys| keys.chunks(VALUES_AT_ONCE))
+                {
                     self.owned_rows(run, keys).await?;
                 }
             }
@@ -224,7 +231,8 @@ impl Comparison<'_> {
         let mut last = 0_i64;
         loop {
             let read = |row: &Row| Ok((unsigned(row, 0)?, bytes(row, 1)?));
-            let page = self.old.query(&query, &[(&run, Type::UUID), (&last, Type::INT8)], read).await?;
+            let page =
+                self.old.query(&query, &[(&run, Type::UUID), (&last, Type::INT8)], read).await?;
             let is_last = page.len() < VALUES_AT_ONCE;
             for (seq, bytes) in page {
                 last = seq.cast_signed();
@@ -237,7 +245,8 @@ impl Comparison<'_> {
     }
 
     async fn owned_rows(&mut self, run: Uuid, keys: &[String]) -> Result<(), CompareError> {
-        const ROWS: &str = "SELECT key, value FROM owned_rows WHERE run_id = $1 AND key = ANY($2::bytea[])";
+        const ROWS: &str =
+            "SELECT key, value FROM owned_rows WHERE run_id = $1 AND key = ANY($2::bytea[])";
         let bound = [(&run as _, Type::UUID), (&keys as _, Type::TEXT_ARRAY)];
         let read = |row: &Row| Ok((bytes(row, 0)?, bytes(row, 1)?));
         let mut new = BTreeMap::from_iter(self.new.query(ROWS, &bound, read).await?);
@@ -252,7 +261,9 @@ impl Comparison<'_> {
     async fn deletions(&mut self) -> Result<(), CompareError> {
         const LACKING: &str = "SELECT run FROM unnest($1) AS run \
             WHERE NOT EXISTS (SELECT FROM executions WHERE run_id = run OFFSET 0)";
-        let ids = format!("SELECT run_id FROM executions WHERE run_id > $1 ORDER BY 1 LIMIT {IDS_AT_ONCE}");
+        let ids = format!(
+            "SELECT run_id FROM executions WHERE run_id > $1 ORDER BY 1 LIMIT {IDS_AT_ONCE}"
+        );
         let early = format!(
             "SELECT {COLUMNS} FROM executions AS e WHERE run_id = ANY($1) \
              AND (close_time = {} OR coalesce(wake_at > extract(epoch FROM now()) * 1e9, true)) \
@@ -267,7 +278,9 @@ impl Comparison<'_> {
             let Some(end) = page.last() else { return Ok(()) };
             last = *end;
             let lacking = self.old.query(LACKING, &[(&page, Type::UUID_ARRAY)], id).await?;
-            for (key, row, _) in self.new.query(&early, &[(&lacking, Type::UUID_ARRAY)], row::read).await? {
+            for (key, row, _) in
+                self.new.query(&early, &[(&lacking, Type::UUID_ARRAY)], row::read).await?
+            {
                 (self.sink)(Found::Deleted(key, Box::new(row)));
             }
         }

@@ -64,7 +64,10 @@ impl SiteReader {
     }
 
     /// Reads all hosts at once. Without a `limit`, each has its time to connect.
-    pub(super) async fn read_all(&mut self, limit: Option<Duration>) -> Vec<Result<Database, String>> {
+    pub(super) async fn read_all(
+        &mut self,
+        limit: Option<Duration>,
+    ) -> Vec<Result<Database, String>> {
         let (mut reading, mut all) = (JoinSet::new(), Vec::new());
         for (index, kept) in self.hosts.iter_mut().enumerate() {
             let (address, kept) = (self.address.clone(), kept.take());
@@ -124,9 +127,16 @@ async fn read_host(
 }
 
 impl Host {
-    async fn read(&mut self, schema: &str, comment: &str, waiting: &str) -> Result<Database, Failure> {
+    async fn read(
+        &mut self,
+        schema: &str,
+        comment: &str,
+        waiting: &str,
+    ) -> Result<Database, Failure> {
         let mut has_tables = self.has_sites;
-        if !has_tables && let Found::Ours(version) = schema::inspect(&mut self.connection, schema).await? {
+        if !has_tables
+            && let Found::Ours(version) = schema::inspect(&mut self.connection, schema).await?
+        {
             (has_tables, self.has_sites) = (true, version >= SITES_VERSION);
         }
         let site = if self.has_sites { row::SITE } else { "NULL::text[]" };
@@ -144,7 +154,8 @@ impl Host {
                 let names: Vec<&str> = found.try_get(view::END + 2)?;
                 database.members = Views::default().read(&found)?.members;
                 database.site = row::parse(&found, view::END)?;
-                database.last_commit_age = age.map(|age| Duration::from_millis(age.max(0).cast_unsigned()));
+                database.last_commit_age =
+                    age.map(|age| Duration::from_millis(age.max(0).cast_unsigned()));
                 database.waiting = names.into_iter().flat_map(str::parse).collect();
             }
         }

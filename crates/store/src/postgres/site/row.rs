@@ -82,7 +82,8 @@ pub(super) async fn write(
     old: Option<&Site>,
     new: Site,
 ) -> Result<Site, Failure> {
-    let changed_at = if old == Some(&new) { new.changed_at } else { open::time(connection).await? };
+    let changed_at =
+        if old == Some(&new) { new.changed_at } else { open::time(connection).await? };
     let new = Site { revision: old.map_or(1, |old| old.revision + 1), changed_at, ..new };
     let phase = PHASES.iter().find(|(it, _)| *it == new.phase).map(|(_, word)| escape_owned(word));
     let state = GUARD_STATES.iter().find(|(it, _)| *it == new.guard_state);

@@ -61,13 +61,16 @@ impl Sites {
                  --store, or use `steadfast site hand-over`"
             ));
         }
-        let Some(wait) = site.guard_for_take_over(name).or(other_site_is_stopped.then_some(Duration::ZERO)) else {
+        let Some(wait) =
+            site.guard_for_take_over(name).or(other_site_is_stopped.then_some(Duration::ZERO))
+        else {
             return Err(format!(
                 "no guard is in force, so the site \"{from}\" may still work, and both would run the same tasks; stop its nodes \
                  or its database, and then add --other-site-is-stopped"
             ));
         };
-        let (by, last_commit_age, ready_at) = (name.clone(), own.last_commit_age, promoted_by + wait);
+        let (by, last_commit_age, ready_at) =
+            (name.clone(), own.last_commit_age, promoted_by + wait);
         Ok(Some(TakeOver { from, wait, last_commit_age, by, site, generation, ready_at }))
     }
 
@@ -75,7 +78,9 @@ impl Sites {
     async fn highest_generation(&mut self, name: &SiteName, own: &Site) -> Result<u64, String> {
         let Some(reader) = &mut self.other else { return Ok(own.generation) };
         let other = reader.read().await.ok().and_then(|other| other.site);
-        let Some(other) = other.filter(|other| other.id == own.id) else { return Ok(own.generation) };
+        let Some(other) = other.filter(|other| other.id == own.id) else {
+            return Ok(own.generation);
+        };
         let is_later = other.generation > own.generation
             || other.generation == own.generation && own.was_given_up_by(name);
         if is_later && other.phase == Phase::Working && other.active != *name {
@@ -101,7 +106,11 @@ impl Sites {
         }
         connection.execute(lost::MARK).await?;
         let taken_over_at = Some(open::time(&mut connection).await?);
-        let new = Site { generation: plan.generation + 1, taken_over_at, ..plan.site.taken_over(&plan.by) };
+        let new = Site {
+            generation: plan.generation + 1,
+            taken_over_at,
+            ..plan.site.taken_over(&plan.by)
+        };
         let site = row::write(&mut connection, old.as_ref(), new).await?;
         connection.execute("DELETE FROM nodes").await?;
         row::audit(&mut connection, &audit).await?;

@@ -36,7 +36,11 @@ pub(in crate::postgres) async fn keep_guard(status: Arc<Status>) {
 }
 
 /// Reads the other site after each heartbeat, and until it has all commits of this node.
-pub(in crate::postgres) async fn follow(own: PostgresAddress, other: PostgresAddress, status: Arc<Status>) {
+pub(in crate::postgres) async fn follow(
+    own: PostgresAddress,
+    other: PostgresAddress,
+    status: Arc<Status>,
+) {
     let (mut reader, mut heartbeats) = (SiteReader::of_node(&other, None), status.view.subscribe());
     loop {
         heartbeats.mark_unchanged();
@@ -53,7 +57,11 @@ pub(in crate::postgres) async fn follow(own: PostgresAddress, other: PostgresAdd
         }
         let follows = status.note_other(&site, &all, foremost(&all));
         let has_node = |other: &Database| other.members.iter().any(|member| member.id == status.id);
-        if follows && is_paused(&site) && all.iter().flatten().all(has_node) && status.standing.lag() < FOLLOWS_WITHIN {
+        if follows
+            && is_paused(&site)
+            && all.iter().flatten().all(has_node)
+            && status.standing.lag() < FOLLOWS_WITHIN
+        {
             resume_guard(&own).await;
         }
         sleep(if follows { PAUSE } else { LONG_PAUSE }).await;
@@ -68,9 +76,12 @@ fn is_paused(site: &Site) -> bool {
 }
 
 async fn resume_guard(own: &PostgresAddress) {
-    let resume = |site: &Site| is_paused(site).then(|| Site { guard_state: GuardState::On, ..site.clone() });
+    let resume =
+        |site: &Site| is_paused(site).then(|| Site { guard_state: GuardState::On, ..site.clone() });
     match within(RESUME_TIME, change(own, resume)).await {
-        Ok(Some(_)) => tracing::warn!("the other site follows as a standby, so the guard is on again"),
+        Ok(Some(_)) => {
+            tracing::warn!("the other site follows as a standby, so the guard is on again")
+        }
         Ok(None) => {}
         Err(failure) => tracing::warn!("the guard cannot be switched on again yet: {failure}"),
     }

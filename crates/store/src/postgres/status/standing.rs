@@ -35,7 +35,11 @@ struct Known {
 }
 
 impl Standing {
-    pub(in crate::postgres) fn new(name: Option<SiteName>, has_other: bool, joining: &Joining) -> Self {
+    pub(in crate::postgres) fn new(
+        name: Option<SiteName>,
+        has_other: bool,
+        joining: &Joining,
+    ) -> Self {
         let guard = Guard::new(Instant::now());
         let obstacle = (!has_other).then(|| NO_ADDRESS.to_owned());
         Self {
@@ -44,7 +48,13 @@ impl Standing {
             is_serving: AtomicBool::new(name.is_none()),
             name,
             handed_over: watch::Sender::new(None),
-            known: Mutex::new(Known { site: None, guard, other: None, unread_since: None, obstacle }),
+            known: Mutex::new(Known {
+                site: None,
+                guard,
+                other: None,
+                unread_since: None,
+                obstacle,
+            }),
         }
     }
 
@@ -88,7 +98,12 @@ impl Standing {
 
 impl Status {
     /// Called for each commit to a database with sites, before its lease counts.
-    pub(in crate::postgres) fn note_commit(&self, number: u64, sent: Instant, guard: Option<Duration>) {
+    pub(in crate::postgres) fn note_commit(
+        &self,
+        number: u64,
+        sent: Instant,
+        guard: Option<Duration>,
+    ) {
         let mut known = lock(&self.standing.known);
         known.guard.committed(number, sent, guard.filter(|_| !self.standing.is_tool));
         self.lease().limit_to(known.guard.until());
@@ -117,10 +132,16 @@ impl Status {
     }
 
     /// Called with what the hosts of the other site have shown, and the one that speaks for it. Returns whether all of them follow.
-    pub(in crate::postgres) fn note_other(&self, own: &Site, all: &[Result<Database, String>], other: Result<Database, String>) -> bool {
+    pub(in crate::postgres) fn note_other(
+        &self,
+        own: &Site,
+        all: &[Result<Database, String>],
+        other: Result<Database, String>,
+    ) -> bool {
         let shown = confirmation(own, self.id, all);
         let mut known = lock(&self.standing.known);
-        known.unread_since = other.is_err().then(|| known.unread_since.unwrap_or_else(Instant::now));
+        known.unread_since =
+            other.is_err().then(|| known.unread_since.unwrap_or_else(Instant::now));
         known.other = Some(other);
         if let Ok((number, site)) = &shown {
             known.guard.seen(*number, site);

@@ -15,11 +15,11 @@ use serde_json::json;
 
 use crate::api::Failure;
 use crate::component::payload;
-use prose::csv;
 use crate::listing::list::List;
 use crate::values::Values;
 use crate::view::View;
 use crate::words::time;
+use prose::csv;
 
 /// The most rows of a file. The page says so.
 pub(super) const ROWS_MAX: usize = 100_000;

@@ -48,11 +48,7 @@ fn pollers_go_to_the_best_task_once() {
     );
     assert_eq!(stealing.steal(None, NOW), None);
     assert_eq!(hearing(&[local]).steal(Some(old), NOW), None);
-    assert_eq!(
-        hearing(&[old]).steal(None, NOW + 3 * REPEAT_NS),
-        None,
-        "the node may have died"
-    );
+    assert_eq!(hearing(&[old]).steal(None, NOW + 3 * REPEAT_NS), None, "the node may have died");
 }
 
 #[test]
@@ -68,7 +64,10 @@ fn a_busy_queue_prefers_its_own_tasks_but_starves_no_other() {
 #[test]
 fn a_busy_queue_keeps_a_task_while_its_own_pollers_get_nearer() {
     let is_told = |age_ms| {
-        busy(WorkStealing::default()).announce(supply(rank(3, age_ms)), &[], NOW).announcement.is_some()
+        busy(WorkStealing::default())
+            .announce(supply(rank(3, age_ms)), &[], NOW)
+            .announcement
+            .is_some()
     };
     assert_eq!([100, 300].map(is_told), [false, true]);
 }
@@ -133,12 +132,16 @@ fn a_task_is_worth_one_call_and_the_nodes_with_idle_workers_take_turns() {
     let mut node = OneOfTwelve::with(&[(2, 5), (4, 0), (7, 5)]);
     assert_eq!([0, 1, 2].map(|turn| node.calls_for_a_task(NOW + turn)), [[2], [7], [2]]);
     let mut node = OneOfTwelve::with(&[(2, 2), (7, 2), (9, 2)]);
-    assert_eq!(node.calls(Supply { ready: Some((rank(3, 0), 3)), ..Supply::default() }, NOW), [2, 7]);
+    assert_eq!(
+        node.calls(Supply { ready: Some((rank(3, 0), 3)), ..Supply::default() }, NOW),
+        [2, 7]
+    );
 }
 
 #[test]
 fn the_next_node_is_invited_if_one_has_no_poll_left_or_sends_none() {
-    let (mut node, task) = (OneOfTwelve::with(&[(1, 1), (2, 1), (3, 1), (4, 1)]), supply(rank(3, 0)));
+    let (mut node, task) =
+        (OneOfTwelve::with(&[(1, 1), (2, 1), (3, 1), (4, 1)]), supply(rank(3, 0)));
     node.peers[2].is_silent = true;
     assert_eq!(node.calls(task, NOW), [1]);
     node.hear(1, 0);

@@ -80,7 +80,8 @@ impl<'a> Certificate<'a> {
     /// Whether a server may use it now, or have it in its chain.
     fn check_use(&self, now: UnixTime) -> Result<(), Refusal> {
         let validity = self.fields().validity;
-        let [from, to] = [validity.not_before, validity.not_after].map(|at| at.to_unix_duration().as_secs());
+        let [from, to] =
+            [validity.not_before, validity.not_after].map(|at| at.to_unix_duration().as_secs());
         if !(from..=to).contains(&now.as_secs()) {
             return Err(Refusal::OutOfDate);
         }
@@ -88,7 +89,9 @@ impl<'a> Certificate<'a> {
         if self.has_name_constraints()
             || extensions.any(|one| one.critical && !UNDERSTOOD.contains(&one.extn_id))
         {
-            return Err(Refusal::unusable("its chain has name constraints or an unknown extension"));
+            return Err(Refusal::unusable(
+                "its chain has name constraints or an unknown extension",
+            ));
         }
         match self.fields().get::<ExtendedKeyUsage>()? {
             Some((_, uses)) if !uses.0.contains(&ID_KP_SERVER_AUTH) => {
@@ -117,7 +120,8 @@ impl<'a> Certificate<'a> {
     }
 
     fn is_signed_by(&self, issuer: &Certificate<'_>) -> bool {
-        let parts = (public_key(issuer.der), signed_part(self.der), self.parsed.signature.as_bytes());
+        let parts =
+            (public_key(issuer.der), signed_part(self.der), self.parsed.signature.as_bytes());
         let (Ok(key), Ok(signed), Some(signature)) = parts else { return false };
         self.fields().issuer == issuer.fields().subject
             && is_signed(&key, self.algorithms().into_iter(), signed, signature)
@@ -152,7 +156,9 @@ impl<'a> Certificate<'a> {
         if (if is_address { &addresses } else { &names }).is_empty() {
             let mut subject = self.fields().subject.0.iter().flat_map(|part| part.0.iter());
             let common = subject.find(|attribute| attribute.oid == CN);
-            names.extend(common.map(|name| String::from_utf8_lossy(name.value.value()).into_owned()));
+            names.extend(
+                common.map(|name| String::from_utf8_lossy(name.value.value()).into_owned()),
+            );
         }
         Ok([names, addresses].concat())
     }

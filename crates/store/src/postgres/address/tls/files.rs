@@ -15,7 +15,8 @@ const NO_SYSTEM_ROOTS: &str = "this system has no trusted CAs; install them (the
     ca-certificates), or name the database's CA with sslrootcert=FILE";
 const ENCRYPTED: &str = "the server cannot use sslpassword; decrypt the key with \
     `openssl pkey -in KEY -out PLAIN`";
-const KEY_TYPES: &str = "use a key with RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519";
+const KEY_TYPES: &str =
+    "use a key with RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519";
 
 /// The trusted CAs.
 pub(super) struct Roots {
@@ -54,7 +55,8 @@ pub(super) struct Identity {
 
 impl Identity {
     pub(super) fn read(&self) -> Result<CertifiedKey, String> {
-        let chain: Vec<CertificateDer<'static>> = sections("sslcert", &self.certificate, "certificate")?;
+        let chain: Vec<CertificateDer<'static>> =
+            sections("sslcert", &self.certificate, "certificate")?;
         let wrong = |words: &str| format!("sslkey: {}: {words}", self.key.display());
         let bytes = contents("sslkey", &self.key)?;
         if String::from_utf8_lossy(&bytes).contains("ENCRYPTED") {
@@ -62,11 +64,16 @@ impl Identity {
         }
         let key = PrivateKeyDer::from_pem_slice(&bytes).ok();
         let key = key.or_else(|| PrivateKeyDer::try_from(bytes).ok());
-        let key = key.ok_or_else(|| wrong("it has no private key in PEM or DER that is not encrypted"))?;
+        let key =
+            key.ok_or_else(|| wrong("it has no private key in PEM or DER that is not encrypted"))?;
         let key = any_supported_type(&key).map_err(|_| wrong(KEY_TYPES))?;
         // `rustls` would compare them too, but it cannot read a certificate of version 1.
         let certified = chain.first().and_then(|own| public_key(own).ok());
-        if key.public_key().zip(certified).is_some_and(|(own, other)| own.as_ref() != other.as_ref()) {
+        if key
+            .public_key()
+            .zip(certified)
+            .is_some_and(|(own, other)| own.as_ref() != other.as_ref())
+        {
             return Err(wrong("it is not the key of the certificate in sslcert"));
         }
         Ok(CertifiedKey::new(chain, key))
@@ -78,7 +85,9 @@ pub(super) fn revocation_lists(file: &Path) -> Result<Vec<CertRevocationList<'st
     let mut all: Vec<CertRevocationList<'static>> = Vec::new();
     for der in sections::<CertificateRevocationListDer<'static>>("sslcrl", file, "CRL")? {
         let list = OwnedCertRevocationList::from_der(&der).map_err(|error| {
-            wrong(format!("{error}; make a list of version 2, as `openssl ca -gencrl` does with crlnumber"))
+            wrong(format!(
+                "{error}; make a list of version 2, as `openssl ca -gencrl` does with crlnumber"
+            ))
         })?;
         let list = CertRevocationList::from(list);
         // Only the first one would count.

@@ -1,6 +1,7 @@
 //! Why the certificate of a database is refused, and what to do.
 
-pub(super) const ODD_SIGNATURE: &str = "the server cannot check its CA's signature, as with SHA-1, or SHA-512 on P-256";
+pub(super) const ODD_SIGNATURE: &str =
+    "the server cannot check its CA's signature, as with SHA-1, or SHA-512 on P-256";
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Refusal {
@@ -22,7 +23,9 @@ pub(super) enum Refusal {
     OtherHost { host: String, names: Vec<String> },
     #[error("sslcrl says that the database's certificate is revoked; give the database a new one")]
     Revoked,
-    #[error("sslcrl needs a current list from each CA of the database's certificate; renew the file")]
+    #[error(
+        "sslcrl needs a current list from each CA of the database's certificate; renew the file"
+    )]
     NoRevocationList,
     #[error(
         "the database's certificate cannot be used ({0}); make one of version 3 with a key of RSA \
@@ -51,7 +54,9 @@ impl From<webpki::Error> for Refusal {
             | Error::CrlExpired { .. }
             | Error::InvalidCrlSignatureForPublicKey => Self::NoRevocationList,
             Error::UnsupportedSignatureAlgorithmContext(_)
-            | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => Self::unusable(ODD_SIGNATURE),
+            | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
+                Self::unusable(ODD_SIGNATURE)
+            }
             // The name of the error is followed by long lists of bytes.
             other => Self::unusable(other.to_string().split('(').next().unwrap_or_default()),
         }

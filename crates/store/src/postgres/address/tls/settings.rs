@@ -26,11 +26,17 @@ enum Mode {
 
 impl TlsSettings {
     /// Also sets the mode of each host.
-    pub(in crate::postgres::address) fn new(given: &mut Parameters, hosts: &mut [Config]) -> Result<Self, String> {
+    pub(in crate::postgres::address) fn new(
+        given: &mut Parameters,
+        hosts: &mut [Config],
+    ) -> Result<Self, String> {
         let (mut mode, origin) = mode(given)?;
         let is_direct = given.choice("sslnegotiation", &["postgres", "direct"])? == Some("direct");
         if is_direct && mode == Mode::Prefer {
-            return Err(format!("{}=direct needs sslmode=require or more", given.origin("sslnegotiation")));
+            return Err(format!(
+                "{}=direct needs sslmode=require or more",
+                given.origin("sslnegotiation")
+            ));
         }
         if mode >= Mode::Require && hosts.iter().any(is_socket) {
             given.warn(format!("{origin} has no effect on a Unix socket, which never has TLS"));
@@ -45,7 +51,9 @@ impl TlsSettings {
         let verify = match (mode, &roots.file) {
             (Mode::VerifyFull, _) => Verify::IssuerAndHost,
             (Mode::VerifyCa, None) => {
-                return Err(format!("{origin}=verify-ca needs sslrootcert, or ~/.postgresql/root.crt"));
+                return Err(format!(
+                    "{origin}=verify-ca needs sslrootcert, or ~/.postgresql/root.crt"
+                ));
             }
             (Mode::Disable, _) | (_, None) => Verify::Nothing,
             (_, Some(_)) => Verify::Issuer,
@@ -53,7 +61,8 @@ impl TlsSettings {
         if verify == Verify::Nothing && mode != Mode::Disable && given.text("sslcrl").is_some() {
             given.warn(format!("{} has no effect without sslrootcert", given.origin("sslcrl")));
         }
-        let revoked = given.path("sslcrl").or_else(|| roots.file.as_ref().and(default(given, "root.crl")));
+        let revoked =
+            given.path("sslcrl").or_else(|| roots.file.as_ref().and(default(given, "root.crl")));
         let identity = if mode == Mode::Disable { None } else { identity(given)? };
         let (versions, sends_name) = (versions(given)?, given.switch("sslsni")? != Some(false));
         Ok(Self { verify, roots, revoked, identity, versions, sends_name, is_direct, origin })
@@ -118,7 +127,9 @@ fn default(given: &Parameters, name: &str) -> Option<PathBuf> {
 fn roots(given: &Parameters, mode: Mode) -> Roots {
     let origin = given.origin("sslrootcert").to_owned();
     match given.path("sslrootcert") {
-        Some(file) if file.as_os_str() == "system" => Roots { file: None, has_system: true, origin },
+        Some(file) if file.as_os_str() == "system" => {
+            Roots { file: None, has_system: true, origin }
+        }
         Some(file) => Roots { file: Some(file), has_system: false, origin },
         // With `prefer`, a check by the default file would protect nothing: `psql` goes on without TLS if it fails.
         None => {
@@ -139,7 +150,8 @@ fn identity(given: &Parameters) -> Result<Option<Identity>, String> {
             Ok(Some(Identity { certificate, key, is_optional: !is_named("sslcert") }))
         }
         _ if is_named("sslcert") || is_named("sslkey") => {
-            Err("sslcert and sslkey need each other; name the database's CA with sslrootcert".into())
+            Err("sslcert and sslkey need each other; name the database's CA with sslrootcert"
+                .into())
         }
         _ => Ok(None),
     }

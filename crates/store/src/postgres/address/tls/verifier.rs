@@ -49,7 +49,9 @@ impl Verifier {
         if !is_unusual || !self.revoked.is_empty() {
             return Err(error.into());
         }
-        Certificate::parse(certificate)?.check_chain(intermediates, &self.roots, now).map(|()| false)
+        Certificate::parse(certificate)?
+            .check_chain(intermediates, &self.roots, now)
+            .map(|()| false)
     }
 
     fn check_with_webpki(
@@ -58,16 +60,21 @@ impl Verifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<bool, webpki::Error> {
-        let roots = self.roots.iter().filter_map(|root| webpki::anchor_from_trusted_cert(root).ok());
+        let roots =
+            self.roots.iter().filter_map(|root| webpki::anchor_from_trusted_cert(root).ok());
         let (roots, lists) = (Vec::from_iter(roots), Vec::from_iter(&self.revoked));
         let revocation = RevocationOptionsBuilder::new(&lists).ok();
-        let revocation = revocation.map(|all| all.with_expiration_policy(ExpirationPolicy::Enforce).build());
-        let (own, all, usage) = (EndEntityCert::try_from(certificate)?, algorithms().all, KeyUsage::server_auth());
-        let path = own.verify_for_usage(all, &roots, intermediates, now, usage, revocation, None)?;
+        let revocation =
+            revocation.map(|all| all.with_expiration_policy(ExpirationPolicy::Enforce).build());
+        let (own, all, usage) =
+            (EndEntityCert::try_from(certificate)?, algorithms().all, KeyUsage::server_auth());
+        let path =
+            own.verify_for_usage(all, &roots, intermediates, now, usage, revocation, None)?;
         let is_free = |ca: &webpki::Cert<'_>| {
             Certificate::parse(&ca.der()).is_ok_and(|ca| !ca.has_name_constraints())
         };
-        Ok(path.anchor().name_constraints.is_some() || !path.intermediate_certificates().all(is_free))
+        Ok(path.anchor().name_constraints.is_some()
+            || !path.intermediate_certificates().all(is_free))
     }
 }
 
@@ -91,7 +98,9 @@ fn check_host(
     };
     match (names.iter().any(is_right), is_constrained) {
         (true, false) => Ok(()),
-        (true, true) => Err(Refusal::unusable("its CA has name constraints, which need a subjectAltName")),
+        (true, true) => {
+            Err(Refusal::unusable("its CA has name constraints, which need a subjectAltName"))
+        }
         (false, _) => {
             let names = names.iter().map(|name| name.escape_debug().to_string()).collect();
             Err(Refusal::OtherHost { host, names })
@@ -164,7 +173,8 @@ mod tests {
     use super::*;
 
     fn self_signed() -> Vec<u8> {
-        let line = "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=db -keyout -";
+        let line =
+            "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=db -keyout -";
         Command::new("openssl").args(line.split(' ')).output().unwrap().stdout
     }
 
@@ -190,7 +200,8 @@ mod tests {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         for (version, key) in [(&TLS12, &own), (&TLS13, &own), (&TLS12, &other), (&TLS13, &other)] {
             let signer = any_supported_type(&PrivateKeyDer::from_pem_slice(key).unwrap()).unwrap();
-            let shown = CertifiedKey::new(vec![CertificateDer::from_pem_slice(&own).unwrap()], signer);
+            let shown =
+                CertifiedKey::new(vec![CertificateDer::from_pem_slice(&own).unwrap()], signer);
             let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
                 .with_protocol_versions(&[version])
                 .unwrap()
@@ -203,7 +214,8 @@ mod tests {
                 .dangerous()
                 .with_custom_certificate_verifier(Arc::new(verifier))
                 .with_no_client_auth();
-            let expected = if key == &own { Ok(()) } else { Err(Refusal::unusable(NO_PROOF).into()) };
+            let expected =
+                if key == &own { Ok(()) } else { Err(Refusal::unusable(NO_PROOF).into()) };
             assert_eq!(handshake(client, server), expected, "{version:?}");
         }
     }

@@ -17,7 +17,8 @@ pub(in crate::postgres::site) const MARK: &str = "INSERT INTO meta \
         (SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint) AS ids (next) \
     HAVING count(*) > 0 ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 
-const MARKED: &str = "SELECT (SELECT convert_from(value, 'UTF8')::bigint FROM meta WHERE key = 'site/fork')";
+const MARKED: &str =
+    "SELECT (SELECT convert_from(value, 'UTF8')::bigint FROM meta WHERE key = 'site/fork')";
 
 /// Transactions do not commit in the order of their ids. No commit of a node is overtaken by more than so many.
 const OVERTAKEN_MAX: i64 = 100_000;
@@ -37,7 +38,12 @@ impl Fork {
     pub(super) async fn find(new: &mut Side, old: &mut Side) -> Result<Self, CompareError> {
         let (in_new, in_old) = (small_rows(new).await?, small_rows(old).await?);
         let Some((shared, _)) = in_new.intersection(&in_old).last() else {
-            return Ok(Self { last: 0, unfinished: Vec::new(), last_of_old_nodes: 0, is_marked: false });
+            return Ok(Self {
+                last: 0,
+                unfinished: Vec::new(),
+                last_of_old_nodes: 0,
+                is_marked: false,
+            });
         };
         // A mark that both have is that of an earlier take-over.
         let marks = [new.one::<Option<i64>>(MARKED).await?, old.one(MARKED).await?];
@@ -48,7 +54,8 @@ impl Fork {
              WHERE pg_xact_status(id::text::xid8) <> 'committed')",
             (last - OVERTAKEN_MAX).max(3)
         );
-        let (unfinished, last_of_old_nodes) = (new.one(&unfinished).await?, last_of_nodes(new, old).await?.max(last));
+        let (unfinished, last_of_old_nodes) =
+            (new.one(&unfinished).await?, last_of_nodes(new, old).await?.max(last));
         Ok(Self { last, unfinished, last_of_old_nodes, is_marked: mark.is_some() })
     }
 
@@ -64,14 +71,18 @@ impl Fork {
 async fn last_of_nodes(new: &mut Side, old: &mut Side) -> Result<i64, CompareError> {
     let ids: Vec<Uuid> = old.one("SELECT ARRAY(SELECT id FROM nodes)").await?;
     let query = format!("SELECT {} FROM nodes WHERE id = ANY($1)", new.writer());
-    let writers = new.query(&query, &[(&ids, Type::UUID_ARRAY)], |row| row.try_get::<_, i64>(0)).await?;
+    let writers =
+        new.query(&query, &[(&ids, Type::UUID_ARRAY)], |row| row.try_get::<_, i64>(0)).await?;
     Ok(writers.into_iter().max().unwrap_or(0))
 }
 
 /// The transaction and a digest of each note and each entry of the registry.
 async fn small_rows(side: &mut Side) -> Result<BTreeSet<(i64, Vec<u8>)>, CompareError> {
     let rows = |table| {
-        format!("SELECT {}, sha256(convert_to(key, 'UTF8') || coalesce(value, '')) FROM {table}", side.writer())
+        format!(
+            "SELECT {}, sha256(convert_to(key, 'UTF8') || coalesce(value, '')) FROM {table}",
+            side.writer()
+        )
     };
     let query = ["meta", "registry"].map(rows).join(" UNION ALL ");
     let read = |row: &Row| Ok((row.try_get(0)?, row.try_get(1)?));

@@ -36,7 +36,10 @@ struct Facts {
 }
 
 impl Side {
-    pub(super) async fn open(flag: &'static str, address: &PostgresAddress) -> Result<Self, CompareError> {
+    pub(super) async fn open(
+        flag: &'static str,
+        address: &PostgresAddress,
+    ) -> Result<Self, CompareError> {
         let failed = |cause| CompareError::Database { flag, address: address.to_string(), cause };
         let mut connection = connect(address).await.map_err(failed)?;
         let found = schema::inspect(&mut connection, &address.schema).await;
@@ -46,8 +49,13 @@ impl Side {
             1 => return Err(failed(PostgresError::Older(1))),
             _ => {}
         }
-        let mut side =
-            Self { connection, flag, address: address.to_string(), facts: Facts::default(), next: 0 };
+        let mut side = Self {
+            connection,
+            flag,
+            address: address.to_string(),
+            facts: Facts::default(),
+            next: 0,
+        };
         side.facts = side.facts().await?;
         // Its site goes on while the comparison runs.
         side.next = side.one::<i64>(NEXT_TRANSACTION).await? + (1 << 30);
@@ -58,18 +66,24 @@ impl Side {
         const PLACE: &str = "SELECT concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), \
             current_database(), current_schema())";
         const TIMELINE: &str = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)";
-        const GENERATION: &str = "SELECT coalesce(max(generation - (phase = 'superseded')::integer), 0) FROM site";
+        const GENERATION: &str =
+            "SELECT coalesce(max(generation - (phase = 'superseded')::integer), 0) FROM site";
         let has_sites: bool = self.one("SELECT to_regclass('site') IS NOT NULL").await?;
         Ok(Facts {
             place: self.one(PLACE).await?,
-            cluster_id: self.one("SELECT (SELECT value FROM registry WHERE key = 'cluster/id')").await?,
+            cluster_id: self
+                .one("SELECT (SELECT value FROM registry WHERE key = 'cluster/id')")
+                .await?,
             generation: match has_sites {
                 true => self.one(GENERATION).await?,
                 false => 0,
             },
             // A standby refuses the first, and a managed database may refuse both.
             timeline: self.one(TIMELINE).await.ok(),
-            follows: self.one("SELECT EXISTS (SELECT FROM pg_stat_wal_receiver)").await.unwrap_or(false),
+            follows: self
+                .one("SELECT EXISTS (SELECT FROM pg_stat_wal_receiver)")
+                .await
+                .unwrap_or(false),
         })
     }
 
@@ -82,7 +96,11 @@ impl Side {
         format!("({0} - (({0} - xmin::text::bigint) & 4294967295))", self.next)
     }
 
-    pub(super) async fn rows(&mut self, text: &str, bound: &[Bound<'_>]) -> Result<Vec<Row>, CompareError> {
+    pub(super) async fn rows(
+        &mut self,
+        text: &str,
+        bound: &[Bound<'_>],
+    ) -> Result<Vec<Row>, CompareError> {
         self.connection.query(text, bound).await.map_err(|failure| self.failed(failure))
     }
 
@@ -111,7 +129,11 @@ impl Side {
     }
 
     fn failed(&self, failure: Failure) -> CompareError {
-        CompareError::Database { flag: self.flag, address: self.address.clone(), cause: failure.into() }
+        CompareError::Database {
+            flag: self.flag,
+            address: self.address.clone(),
+            cause: failure.into(),
+        }
     }
 }
 
@@ -121,7 +143,8 @@ async fn connect(address: &PostgresAddress) -> Result<Connection, PostgresError>
     for index in Vec::from_iter(address.hosts().map(|(index, _)| index)) {
         match Connection::open_host(address, index, Purpose::List).await {
             Ok(mut connection) => {
-                if !connection.query("SELECT WHERE NOT pg_is_in_recovery()", &[]).await?.is_empty() {
+                if !connection.query("SELECT WHERE NOT pg_is_in_recovery()", &[]).await?.is_empty()
+                {
                     return Ok(connection);
                 }
                 standby.get_or_insert(connection);
