@@ -157,3 +157,28 @@ def test_a_node_that_cannot_start_again_answers_until_it_can(cluster):
     cluster.sql("UPDATE steadfast.steadfast SET cluster = 'steadfast'")
     node.await_readiness()
     assert node.log().count("cannot start again yet") == 1
+
+
+def test_a_node_with_the_database_of_the_other_site_makes_no_second_cluster(sites):
+    east, west = sites.east, sites.west
+    east.add().await_readiness()
+    assert "another --site" in failure(east, "init", "eats", site=None)
+    east.run("init")
+    sites.catch_up()
+    right, misnamed = west.add(), west.add({"--site": "east"})
+    swapped = west.add({"--store": east.url, "--other-site": west.url})
+    misnamed.await_reason("correct --site")
+    for node in (right, swapped):
+        node.await_reason("east")
+    eventually(lambda: len(status(east)["problems"]) == 2)
+    assert "wait on this database" in failure(east, "hand-over", "west")
+
+    swapped.child.kill()
+    swapped.child.wait()
+    eventually(lambda: east.run("hand-over", "west", check=False).returncode == 0, PATIENCE)
+    swapped.start()
+    swapped.await_reason("exchange --store")
+    west.promote()
+    right.await_readiness()
+    assert "exchange --store" in swapped.readiness()
+    assert east.sql("SELECT count(*) FROM steadfast.nodes") == "0"

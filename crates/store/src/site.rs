@@ -1,6 +1,7 @@
 //! Which of two sites may work (docs/internals/sites.md). These are the rules alone: they read no clock and no database.
 
 mod guard;
+mod placement;
 
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 pub use self::guard::{GUARD_MIN, Guard};
+pub use self::placement::Placement;
 use crate::lease::Member;
 
 /// The name of a site. It may be part of the text of a statement.
@@ -229,6 +231,14 @@ pub enum Wait {
     Unconfirmed(String),
     #[error("the database of this site cannot be read: {0}")]
     Unreachable(String),
+    #[error(
+        "this node has --site {0}, but that site works on the database of --other-site; correct --site, or exchange --store and --other-site, and restart the node"
+    )]
+    NamedAsOtherSite(SiteName),
+    #[error(
+        "the site \"{0}\" is active, but --store seems to be the database that has handed over; exchange --store and --other-site, and restart the node; only if --store is the promoted database, run `steadfast site take-over` with the flags of this node"
+    )]
+    OnOldDatabase(SiteName),
 }
 
 fn on_standby(active: Option<&SiteName>) -> String {
@@ -279,7 +289,12 @@ pub fn outranks(other: &Database, own: &Site) -> bool {
         // A standby may show a hand-over, or its withdrawal, before the node has read it in its own database.
         let is_own_change =
             other.is_standby && (site.phase != Phase::Working || site.active == own.active);
-        site.id == own.id && site.generation > own.generation && !is_own_change
+        // Both sites have taken over without reading each other. The clocks need not agree: both come to the same result.
+        let wins_tie = site.generation == own.generation
+            && (site.phase, own.phase) == (Phase::Working, Phase::Working)
+            && site.active != own.active
+            && (site.taken_over_at, &site.active) > (own.taken_over_at, &own.active);
+        site.id == own.id && (wins_tie || (site.generation > own.generation && !is_own_change))
     })
 }
 
@@ -343,6 +358,17 @@ mod tests {
         for name in [&east, &west] {
             assert_eq!(may_join(name, &noted, None), Err(Wait::Superseded(west.clone())));
         }
+    }
+
+    #[test]
+    fn of_two_take_overs_with_the_same_generation_the_later_one_counts() {
+        let [east, west] = names();
+        let handed = guarded(&east).handed_over(&west);
+        let taken =
+            |by: &SiteName, at: i64| Site { taken_over_at: Some(at), ..handed.taken_over(by) };
+        let (first, second) = (taken(&west, 1), taken(&east, 2));
+        assert!(outranks(&primary(&second), &first) && !outranks(&primary(&first), &second));
+        assert!(!outranks(&primary(&first.superseded_by(&second)), &second));
     }
 
     #[test]

@@ -315,7 +315,13 @@ impl Process {
 }
 
 fn reason_of(wait: &Wait) -> Reason {
-    let is_regular = !matches!(wait, Wait::Unconfirmed(_) | Wait::Unreachable(_));
+    let is_regular = !matches!(
+        wait,
+        Wait::Unconfirmed(_)
+            | Wait::Unreachable(_)
+            | Wait::NamedAsOtherSite(_)
+            | Wait::OnOldDatabase(_)
+    );
     Reason { text: wait.to_string(), is_regular }
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use base::clock::wall_time;
+use base::digest::Digest;
 use node::peers::{Contact, SITES_LEVEL};
 use prose::duration::{precise, rounded};
 use store::site::{Database, Phase, SiteName};
@@ -39,9 +40,18 @@ impl Target {
 pub(super) async fn init(asked: &Named) -> Result<(), String> {
     let name = asked.own_name()?;
     let Target { mut sites, before, .. } = Target::open(&asked.change).await?;
-    let accept = |members: &[Member]| match running(members, |it| it.is_below(SITES_LEVEL)) {
+    let are_upgraded = |members: &[Member]| match running(members, |it| it.is_below(SITES_LEVEL)) {
         Some(old) => Err(format!("upgrade all nodes first; these do not know of sites: {old}")),
         None => Ok(()),
+    };
+    let text = name.to_string();
+    let digest = Digest::of(&text).as_str().to_owned();
+    let is_elsewhere = |it: &Contact| it.settings.get("--site").is_some_and(|site| *site != digest);
+    let accept = |members: &[Member]| match running(members, is_elsewhere) {
+        Some(nodes) => Err(format!(
+            "these nodes have another --site than {name}, and would stop; correct the name, or theirs: {nodes}"
+        )),
+        None => are_upgraded(members),
     };
     let entry = audit_entry(action::INIT_SITES, name.as_str(), String::new());
     let site = sites.init(name, accept, entry).await?;

@@ -96,10 +96,39 @@ impl Both {
             problems.push(
                 "The databases belong to different clusters; correct --other-site.".to_owned(),
             );
+        } else if self.databases().any(|it| it.site.is_none()) {
+            problems.push("Only one of the databases has sites; check both URLs with their schemas, and the replication.".to_owned());
+        } else if self.other.as_ref().is_some_and(|other| {
+            other.address == self.own.address && other.is_standby() == self.own.is_standby()
+        }) {
+            problems.push(
+                "--store and --other-site name the same database; correct one of them.".to_owned(),
+            );
         } else if self.databases().filter(|it| !it.is_standby).count() > 1 {
             problems.push(format!(
                 "Both databases accept writes, so {active} has no standby; see `steadfast runbook lost-site`."
             ));
+        }
+        let is_held = |it: &Database| {
+            let guard = it.site.as_ref().and_then(Site::guard_in_force);
+            !it.is_standby
+                && it.waiting.contains(active)
+                && guard.zip(self.lag()).is_some_and(|(guard, lag)| lag > guard / 2)
+        };
+        if self.databases().any(is_held) {
+            problems.push(format!("The guard stops {active}, because the standby is behind; see `steadfast runbook lost-site`."));
+        }
+        if *phase == Phase::Working
+            && self.databases().filter(|it| it.is_standby).count() == 1
+            && self.databases().count() == 2
+        {
+            // The nodes of the active site belong to the primary, and all others to the standby.
+            let misplaced = self.databases().flat_map(|it| {
+                it.waiting.iter().filter(move |name| (*name == active) == it.is_standby)
+            });
+            problems.extend(misplaced.map(|name| {
+                format!("Nodes with --site {name} wait on the database of another site; correct their --site or --store.")
+            }));
         }
         if matches!(phase, Phase::HandingOver | Phase::Withdrawn) {
             problems.push("A hand-over has not ended; run `steadfast site hand-over` again, and do what it says.".to_owned());

@@ -84,7 +84,7 @@ impl Sites {
             Some(site) if site.active == *name => return Ok(site),
             Some(Site { active, .. }) => {
                 return Err(format!(
-                    "this cluster has sites already, and \"{active}\" is active; `steadfast site hand-over` changes that"
+                    "this cluster has sites already, and \"{active}\" is active; `steadfast site hand-over` moves the work, and `steadfast site take-over --other-site-is-stopped` corrects a wrong name"
                 ));
             }
             None => {}
@@ -181,6 +181,12 @@ impl Sites {
             ),
         })?;
         check_name(to, &site, &Vec::from_iter(standbys.into_iter().flat_map(|it| it.waiting)))?;
+        if site.phase == Phase::Working && self.own.read().await?.waiting.contains(to) {
+            return Err(format!(
+                "nodes of the site \"{to}\" wait on this database, and not on its standby; correct their --store or --site, or \
+                 run `steadfast site take-over --other-site-is-stopped` if `site init` has got a wrong name; {UNCHANGED}"
+            ));
+        }
         let site = if site.phase == Phase::Working {
             let proven = self.prove_replication(&mut connection, &site, Hosts::Reachable).await;
             proven.map(|()| site).map_err(|cause| format!("{cause}; {UNCHANGED}"))?
@@ -209,13 +215,11 @@ impl Sites {
         self.await_departure(&mut connection)
             .await
             .map_err(|cause| format!("{cause}; {ADVICE}"))?;
-        let other =
-            self.other.as_mut().ok_or(NO_OTHER)?.read().await.ok().and_then(|other| other.site);
-        if other.is_some_and(|it| {
-            (it.id, it.generation, it.phase) == (site.id, site.generation, Phase::Working)
-        }) {
-            // It was promoted already, and works.
-            return Ok(());
+        if let Ok(other) = self.other.as_mut().ok_or(NO_OTHER)?.read().await
+            && let Some(row) =
+                other.site.as_ref().filter(|row| row.id == site.id && !other.is_standby)
+        {
+            return after_promotion(&site, row, &other);
         }
         // A standby that has this revision has all that the nodes have written.
         let proven = self.prove_replication(&mut connection, &site, Hosts::Reachable).await;
@@ -308,7 +312,7 @@ impl Sites {
         while !self.standbys(site, hosts).await?.iter().all(shows) {
             if Instant::now() >= deadline {
                 return Err(format!(
-                    "the standby of the other site has not replayed a commit within {:?}; check its replication",
+                    "the standby of the other site has not replayed a commit within {:?}; check its replication, and the database and schema in --other-site",
                     self.patience
                 ));
             }
@@ -326,6 +330,26 @@ impl Sites {
     ) -> Result<(), String> {
         let written = change(connection, site, None, Site::clone).await?;
         self.await_shown(&written, hosts).await
+    }
+}
+
+/// How a hand-over ends whose standby accepts writes already. `row` is the one that `other` has.
+fn after_promotion(site: &Site, row: &Site, other: &Database) -> Result<(), String> {
+    let is_same = row.generation == site.generation;
+    match row.phase {
+        _ if row.generation > site.generation => Err(Wait::Superseded(row.active.clone()).to_string()),
+        Phase::Working if is_same => Ok(()),
+        // A wrong URL may name this very database, so nothing is proven.
+        Phase::HandingOver if is_same && other.members.is_empty() => Err(
+            "the database of --other-site accepts writes; if it is the promoted standby, it has everything, so start its nodes"
+                .to_owned(),
+        ),
+        _ => Err(
+            "the standby was promoted too early, so no site works; to lose nothing, make sure that nobody takes over there, run \
+             `steadfast site take-over --other-site-is-stopped` here, and make the other database a standby again; a take-over \
+             there loses what it lacks"
+                .to_owned(),
+        ),
     }
 }
 

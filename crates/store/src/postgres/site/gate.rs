@@ -15,7 +15,7 @@ use crate::postgres::failure::Failure;
 use crate::postgres::open::PostgresError;
 use crate::postgres::status::{Joining, NO_ADDRESS, Stopped};
 use crate::postgres::view::Views;
-use crate::site::{self, Database, GUARD_MIN, Phase, SiteName, Wait};
+use crate::site::{self, Database, GUARD_MIN, Phase, Placement, SiteName, Wait};
 
 /// How long a silent host holds a node up. If it answers later, the node's watch hears it.
 const READ_TIME: Duration = Duration::from_secs(2);
@@ -50,6 +50,7 @@ pub struct SiteGate {
     other: Option<(PostgresAddress, SiteReader)>,
     /// When the last check has passed, and what the other site showed then.
     passed: Option<(Instant, Option<Database>)>,
+    placement: Placement,
 }
 
 impl SiteGate {
@@ -60,10 +61,11 @@ impl SiteGate {
             other: other.map(|other| (other.clone(), SiteReader::of_node(other, None))),
             name,
             passed: None,
+            placement: Placement::default(),
         }
     }
 
-    /// Whether the node may join now. It reads the other site only if its own database has no objection.
+    /// Whether the node may join now. It reads the other site only if its own database names the site of this node.
     ///
     /// # Errors
     /// Why the node waits.
@@ -74,17 +76,24 @@ impl SiteGate {
             // It may only be slow.
             Err(_) => self.own.read().await.map_err(Wait::Unreachable)?,
         };
-        match site::may_join(&self.name, &own, None) {
+        self.placement.note(&own);
+        let is_handed_over = own.site.as_ref().is_some_and(|site| site.phase == Phase::HandingOver);
+        let alone = site::may_join(&self.name, &own, None);
+        match &alone {
             Ok(()) | Err(Wait::Unconfirmed(_)) => {}
-            Err(wait) => return Err(wait),
+            Err(Wait::Standby(Some(_))) if !is_handed_over => {}
+            Err(wait) => return Err(wait.clone()),
         }
         let is_guarded = own.site.as_ref().is_some_and(|site| site.guard_in_force().is_some());
-        let is_handed_over = own.site.as_ref().is_some_and(|site| site.phase == Phase::HandingOver);
-        let limit = (!is_guarded || is_handed_over).then_some(READ_TIME);
+        let limit = (!is_guarded || is_handed_over || own.is_standby).then_some(READ_TIME);
         let other = match &mut self.other {
             Some((_, reader)) => foremost(&reader.read_all(limit).await),
             None => Err(NO_ADDRESS.to_owned()),
         };
+        self.placement.check(&own, other.as_ref().ok())?;
+        if own.is_standby {
+            return alone;
+        }
         match (site::may_join(&self.name, &own, other.as_ref().ok()), other) {
             (Ok(()), other) => self.passed = Some((Instant::now(), other.ok())),
             (Err(Wait::Unconfirmed(_)), Err(cause)) => return Err(Wait::Unconfirmed(cause)),

@@ -48,7 +48,9 @@ impl Sites {
             return Err("the database is still a standby; promote it first, with `pg_ctl promote` or at your provider".to_owned());
         }
         let generation = self.highest_generation(name, &site).await?;
-        let is_handed_over = site.phase == Phase::HandingOver && own.members.is_empty();
+        let is_handed_over = site.phase == Phase::HandingOver
+            && own.members.is_empty()
+            && !self.is_followed(&site).await;
         if site.active == *name && (site.phase == Phase::Working || is_handed_over) {
             return Ok(None);
         }
@@ -72,6 +74,12 @@ impl Sites {
         let (by, last_commit_age, ready_at) =
             (name.clone(), own.last_commit_age, promoted_by + wait);
         Ok(Some(TakeOver { from, wait, last_commit_age, by, site, generation, ready_at }))
+    }
+
+    /// Whether the other site is a standby. Then a new node cannot tell a promoted database from the one that has handed over.
+    async fn is_followed(&mut self, own: &Site) -> bool {
+        let Some(reader) = &mut self.other else { return false };
+        reader.read().await.is_ok_and(|other| other.as_standby_of(own).is_some())
     }
 
     /// The other site is usually lost. If it can be read, it must not have become active after this database was left behind.
