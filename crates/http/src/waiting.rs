@@ -88,8 +88,10 @@ async fn page(State(reason): State<Reason>) -> Response {
     let page = format!(
         "<!doctype html><html lang=\"en\"><head><meta charset=\"utf-8\"><meta name=\"color-scheme\" content=\"light dark\">\
          <meta name=\"viewport\" content=\"width=device-width\"><meta http-equiv=\"refresh\" content=\"5\">\
-         <title>This node waits · Steadfast</title></head><body><main><h1>This node waits</h1><p>{reason}</p>\
-         <p>It starts by itself when it may. This page loads again every 5 seconds.</p></main></body></html>"
+         <title>This node waits · Steadfast</title></head><body><main><h1>This node waits</h1><p>The reason: {reason}.</p>\
+         <p>It starts by itself when it may. This page loads again every 5 seconds.</p>\
+         <p>With a second site, <code>steadfast site status</code> shows both sites, and \
+         <code>steadfast runbook lost-site</code> says how to switch.</p></main></body></html>"
     );
     let mut response = (UNAVAILABLE, Html(page)).into_response();
     ui::add_security_headers(response.headers_mut());

@@ -78,7 +78,7 @@ fn of_other(other: &OtherSite, lag: Duration) -> Option<ClusterProblem> {
     let (reason, what, advice) = if !other.error.is_empty() {
         (UNREACHABLE, "cannot be read".to_owned(), cause.as_str())
     } else if !other.is_standby {
-        let advice = "It gets no commits, so it cannot take over. List what it has with `steadfast site lost`, and then rewind it.";
+        let advice = "It gets no commits, so it cannot take over. List what only it has (steadfast site lost), and then rewind it.";
         (NOT_FOLLOWING, "is not a standby".to_owned(), advice)
     } else if lag > LAG_MAX {
         let advice = "A take-over would lose the work of that time. Check the replication, its network and the standby's disk.";

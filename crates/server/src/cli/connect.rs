@@ -123,6 +123,10 @@ pub(super) fn failure(remote: &Remote, status: &Status) -> String {
             )
         }
         _ if !client::is_answer(status) => tls_failure(remote, status).unwrap_or_else(|| {
+            // Without a source, the status is not about the connection. A node that waits sends one, with its reason.
+            if status.code() == Code::Unavailable && status.source().is_none() {
+                return format!("the server at {address} is unavailable: {}", status.message());
+            }
             let question = match (remote.uses_tls(), remote.security.has_identity()) {
                 (false, _) => "is this its gRPC port, and does it need --tls?",
                 (true, false) => "is this its gRPC port, and does it need --tls-cert-path?",

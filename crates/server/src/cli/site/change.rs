@@ -113,11 +113,26 @@ pub(super) async fn hand_over(asked: &Named) -> Result<(), String> {
     say(&format!(
         "The work goes to {to}. Waiting until all nodes have left, and the standby shows that."
     ));
+    if !is_known(to, &before, &asked.change).await {
+        say(&format!(
+            "Check the name {to} before you promote: no node with it is seen to wait, though a pooler may hide them. If it is wrong, run this command again with the right one."
+        ));
+    }
     draining.finish_hand_over().await?;
     say(&format!(
         "The standby has everything, so promote now. The nodes of {to} start by themselves."
     ));
     Ok(())
+}
+
+/// Whether a site has worked before, or its nodes are seen to wait. Otherwise nothing could check its name.
+async fn is_known(name: &SiteName, before: &Database, change: &Change) -> bool {
+    if before.site.as_ref().is_some_and(|site| site.previous.as_ref() == Some(name)) {
+        return true;
+    }
+    let Ok(Some(other)) = change.databases.sites.other() else { return false };
+    let mut reader = SiteReader::new(&other);
+    reader.read().await.is_ok_and(|standby| standby.waiting.contains(name))
 }
 
 /// The site that a hand-over is for. `own` is `--site`.

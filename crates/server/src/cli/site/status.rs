@@ -89,9 +89,20 @@ impl Both {
 
     fn problems(&self) -> Vec<String> {
         let unread = self.sides().filter(|(_, side)| side.read.is_err());
-        let unread = unread.map(|(_, side)| format!("{} cannot be read.", side.address));
+        let unread = unread.map(|(_, side)| {
+            format!("{} cannot be read; see `steadfast runbook lost-site`.", side.address)
+        });
         let mut problems = Vec::from_iter(unread);
         let Some((Site { active, phase, id, .. }, _)) = self.newest() else { return problems };
+        let is_unread = !problems.is_empty();
+        if let Some(span) =
+            self.newest().and_then(|(site, _)| site.guard_in_force()).filter(|_| is_unread)
+        {
+            problems.push(format!(
+                "Without its standby, the guard stops {active} after {}.",
+                precise(span)
+            ));
+        }
         if self.databases().any(|it| it.site.as_ref().is_some_and(|site| site.id != *id)) {
             problems.push(
                 "The databases belong to different clusters; correct --other-site.".to_owned(),
@@ -131,7 +142,7 @@ impl Both {
             }));
         }
         if matches!(phase, Phase::HandingOver | Phase::Withdrawn) {
-            problems.push("A hand-over has not ended; run `steadfast site hand-over` again, and do what it says.".to_owned());
+            problems.push("A hand-over has not ended. If its last run has said \"promote now\", promote the standby, and start its nodes. Otherwise run `steadfast site hand-over` again.".to_owned());
         }
         problems
     }
@@ -186,14 +197,16 @@ fn guard(site: &Site) -> String {
     }
 }
 
-/// Such as "standby; names east with generation 1; 3 members; last commit 0.4 s ago".
+/// Such as "standby; has east as active (generation 1); lists 3 nodes; last commit 0.4 s ago".
 fn state(database: &Database) -> String {
     let role = if database.is_standby { "standby" } else { "primary" };
     let row = database.site.as_ref();
-    let row = row.map(|site| format!("names {} with generation {}", site.active, site.generation));
+    let row =
+        row.map(|site| format!("has {} as active (generation {})", site.active, site.generation));
     let age = database.last_commit_age.map(|age| format!("last commit {} ago", rounded(age)));
     let waiting = database.waiting.iter().map(|name| format!("nodes of {name} wait"));
-    let parts = [Some(role.to_owned()), row, Some(counted(database.members.len(), "member")), age];
+    let nodes = format!("lists {}", counted(database.members.len(), "node"));
+    let parts = [Some(role.to_owned()), row, Some(nodes), age];
     Vec::from_iter(parts.into_iter().flatten().chain(waiting)).join("; ")
 }
 
