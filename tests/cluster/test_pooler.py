@@ -172,3 +172,12 @@ def test_a_commit_waits_for_its_standby_and_survives_a_crash(alone):
     postgres.crash()
     postgres.start()
     assert sorted([before, run_workflow(node)]) == completed(node)
+
+
+def test_a_role_that_the_pooler_sets_stays_if_the_schema_needs_it(cluster, pooled):
+    owner = f"owner_{cluster.database}"
+    roles = f"CREATE ROLE {owner}; CREATE ROLE {owner}_login LOGIN NOINHERIT IN ROLE {owner}"
+    cluster.postgres.sql(f"{roles}; CREATE SCHEMA theirs AUTHORIZATION {owner}", cluster.database)
+    pooled(target=f"user={owner}_login connect_query='SET ROLE {owner}'")
+    code, output = steadfast("migrate", "--store", f"{cluster.url}?schema=theirs")
+    assert code == 0, output

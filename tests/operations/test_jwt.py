@@ -260,6 +260,17 @@ def test_a_key_counts_only_for_its_issuer(tmp_path):
     assert b"without --jwt-issuer" in server.log.read()
 
 
+def test_the_key_of_a_named_issuer_counts_for_the_other_named_ones(tmp_path):
+    keys = tmp_path / "keys.json"
+    listed = [{**public("ES256"), "issuer": "us"}, {**public("ES384"), "issuer": "them"}]
+    keys.write_text(json.dumps({"keys": listed}))
+    server = Secured("--in-memory", "--jwt-keys", str(keys), "--jwt-issuer", "us", "--jwt-issuer", "partner")
+    tokens = [token(iss="partner"), token(iss="them"), token("ES384", iss="us")]
+    statuses = [ask(server, secret).status for secret in tokens]
+    server.kill()
+    assert statuses == [200, 403, 403]
+
+
 def test_the_client_counts_only_in_a_token_without_an_audience(server):
     claims = [(None, "steadfast"), (None, "other"), ("other", "steadfast")]
     statuses = [ask(server, token(aud=aud, client_id=client)).status for aud, client in claims]

@@ -30,13 +30,13 @@ def program():
 
 class PgBouncer:
     """Serves all databases of the server on `postgres_port` to the user `postgres`. It runs in transaction mode, and has its
-    defaults but for `settings`."""
+    defaults but for `settings`. `target` has more parameters of its connections to the server."""
 
-    def __init__(self, postgres_port, **settings):
+    def __init__(self, postgres_port, target="", **settings):
         self.port, self._folder = free_port(), Path(tempfile.mkdtemp(prefix="steadfast-pgbouncer-"))
         own = {"listen_addr": "127.0.0.1", "listen_port": self.port, "unix_socket_dir": "", "logfile": "log"}
         own |= {"auth_type": "trust", "auth_file": "users", "pool_mode": "transaction", **settings}
-        lines = ["[databases]", f"* = host=127.0.0.1 port={postgres_port}", "[pgbouncer]"]
+        lines = ["[databases]", f"* = host=127.0.0.1 port={postgres_port} {target}", "[pgbouncer]"]
         lines += [f"{name} = {value}" for name, value in own.items()]
         (self._folder / "pgbouncer.ini").write_text("\n".join(lines) + "\n")
         (self._folder / "users").write_text('"postgres" ""\n')

@@ -120,7 +120,7 @@ pub(crate) async fn verify(
                 return Err(Unknown::TokenIssuer);
             }
             // Another source may list the same key for this issuer.
-            Ok(decoded) if !signer.signs_for(&decoded.claims) => {
+            Ok(decoded) if !signer.signs_for(&decoded.claims, issuers) => {
                 refusal = Unknown::TokenIssuer;
                 continue;
             }

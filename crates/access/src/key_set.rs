@@ -61,12 +61,15 @@ impl Signer {
         DecodingKey::from_jwk(&self.listed.jwk).ok()
     }
 
-    /// Whether the key may sign for the issuer in these claims.
-    pub(crate) fn signs_for(&self, claims: &Value) -> bool {
+    /// Whether the key may sign for the issuer in these claims. The key of a `named` issuer may sign for the other named ones,
+    /// because their provider may list it for each. The caller checks that the issuer in the claims is among them.
+    pub(crate) fn signs_for(&self, claims: &Value, named: &[String]) -> bool {
         let Some(limit) = self.listed.issuer.as_str().filter(|limit| !limit.is_empty()) else {
             return true;
         };
-        claims["iss"].as_str().is_some_and(|issuer| allows(limit, issuer, claims["tid"].as_str()))
+        let tenant = claims["tid"].as_str();
+        claims["iss"].as_str().is_some_and(|issuer| allows(limit, issuer, tenant))
+            || named.iter().any(|issuer| allows(limit, issuer, issuer.split('/').nth(3)))
     }
 
     /// The field `algorithm` holds the key itself. A provider may change the others, such as the certificate.

@@ -113,10 +113,16 @@ impl Connection {
     }
 
     async fn set_up(&mut self, address: &PostgresAddress) -> Result<(), Failure> {
-        let Backend { is_own, is_standby } = Backend::of(&self.client).await?;
+        let Backend { is_own, is_standby, needed_role } =
+            Backend::of(&self.client, &address.schema).await?;
         self.was_standby = is_standby;
         if address.is_pooled.unwrap_or(!is_own) {
-            self.beginnings = Beginnings::pooled(self.purpose, &address.schema, is_standby);
+            self.beginnings = Beginnings::pooled(
+                self.purpose,
+                &address.schema,
+                needed_role.as_deref(),
+                is_standby,
+            );
             return Ok(());
         }
         Ok(self.client.batch_execute(&self.purpose.session(&address.schema)).await?)

@@ -152,6 +152,15 @@ impl Parameters {
         number.map_err(|_| format!("{} is a whole number without a unit", self.origin(name)))
     }
 
+    /// Drops a value with a warning, unless the text itself has it.
+    pub(super) fn ignore_inherited(&mut self, name: &str, cause: &str) {
+        if self.is_inherited(name) {
+            let warning = format!("{} has no effect: {cause}", self.origin(name));
+            self.warn(warning);
+            self.values.remove(name);
+        }
+    }
+
     pub(super) fn warn(&mut self, warning: String) {
         self.warnings.push(warning);
     }

@@ -138,6 +138,21 @@ fn variables_never_lead_a_url_with_a_host_to_another_database() {
 }
 
 #[test]
+fn a_variable_for_tls_that_cannot_apply_gets_a_warning() {
+    for (query, variables, warnings, is_usable) in [
+        ("", "PGSSLROOTCERT=/none", 1, true),
+        ("sslmode=require", "PGSSLROOTCERT=/none PGSSLCRL=/none", 2, true),
+        ("sslmode=disable", "PGSSLROOTCERT=system", 1, true),
+        ("sslmode=verify-full", "PGSSLROOTCERT=/none", 0, false),
+        ("sslrootcert=/none", "", 0, false),
+    ] {
+        let address = read(&format!("postgres://db/app?{query}"), variables).unwrap();
+        let found = (address.warnings().len(), address.tls.connector().is_ok());
+        assert_eq!(found, (warnings, is_usable), "{query} {variables}");
+    }
+}
+
+#[test]
 fn the_pool_takes_the_words_of_other_drivers() {
     for (query, pool) in [
         ("", (9, 5, None)),

@@ -22,7 +22,7 @@ const NOTHING_IN_COMMON: &str = "the database needs TLS 1.2 or 1.3 within ssl_mi
     and ssl_max_protocol_version, a key with RSA, ECDSA or Ed25519 (not RSA-PSS), and its default \
     cipher and curve settings; a key on P-521 needs TLS 1.3";
 const NO_BINDING: &str = "channel_binding=require needs scram-sha-256 in pg_hba.conf, and TLS with \
-    a certificate that is signed with SHA-256 or SHA-384";
+    a certificate that is signed with SHA-256 or SHA-384; a pooler such as PgBouncer may not offer it";
 
 pub(super) struct TlsSettings {
     verify: Verify,

@@ -21,14 +21,22 @@ pub(super) struct Backend {
     /// Whether it is the one that was announced at the login.
     pub(super) is_own: bool,
     pub(super) is_standby: bool,
+    /// Its current role, quoted, if that may use the schema and the role of the login may not. A pooler may set one on each
+    /// backend, as PgBouncer does with `connect_query`.
+    pub(super) needed_role: Option<String>,
 }
 
 impl Backend {
     /// This leaves nothing behind on the backend.
-    pub(super) async fn of(client: &Client) -> Result<Self, Failure> {
-        const ASK: &str = "SELECT pg_catalog.pg_backend_pid(), pg_catalog.pg_is_in_recovery()";
+    pub(super) async fn of(client: &Client, schema: &str) -> Result<Self, Failure> {
+        let ask = format!(
+            "SELECT pg_catalog.pg_backend_pid(), pg_catalog.pg_is_in_recovery(), \
+             (SELECT pg_catalog.quote_ident(current_user) FROM pg_catalog.pg_namespace \
+             WHERE nspname = '{schema}' AND pg_catalog.has_schema_privilege(oid, 'USAGE') \
+             AND NOT pg_catalog.has_schema_privilege(session_user, oid, 'USAGE'))"
+        );
         let announced = announced_id(client).await?.map(|id| id.to_string());
-        let messages = client.simple_query(ASK).await?;
+        let messages = client.simple_query(&ask).await?;
         let column = |index: usize| {
             messages.iter().find_map(|message| match message {
                 SimpleQueryMessage::Row(row) => row.try_get(index).ok()?,
@@ -36,7 +44,8 @@ impl Backend {
             })
         };
         let is_own = announced.is_some_and(|id| column(0) == Some(&*id));
-        Ok(Self { is_own, is_standby: column(1) == Some("t") })
+        let needed_role = column(2).map(str::to_owned);
+        Ok(Self { is_own, is_standby: column(1) == Some("t"), needed_role })
     }
 }
 

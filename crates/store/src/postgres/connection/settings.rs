@@ -88,9 +88,15 @@ impl Beginnings {
     }
 
     /// `BEGIN` has no options: if one failed, no transaction would be open, and the next statement would run by itself.
-    pub(super) fn pooled(purpose: Purpose, schema: &str, is_standby: bool) -> Self {
+    pub(super) fn pooled(
+        purpose: Purpose,
+        schema: &str,
+        role: Option<&str>,
+        is_standby: bool,
+    ) -> Self {
         let settings = purpose.settings(schema).join("; SET LOCAL ");
-        let begin = format!("BEGIN; SET LOCAL {settings}; SET LOCAL role TO DEFAULT");
+        let role = role.unwrap_or("DEFAULT");
+        let begin = format!("BEGIN; SET LOCAL {settings}; SET LOCAL role TO {role}");
         let access = if is_standby { "" } else { AS_WRITABLE_AS_THE_DATABASE };
         let idle_for = |limit: &str| {
             format!(

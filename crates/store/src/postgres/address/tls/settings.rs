@@ -30,6 +30,7 @@ impl TlsSettings {
         given: &mut Parameters,
         hosts: &mut [Config],
     ) -> Result<Self, String> {
+        ignore_overruled_roots(given)?;
         let (mut mode, origin) = mode(given)?;
         let is_direct = given.choice("sslnegotiation", &["postgres", "direct"])? == Some("direct");
         if is_direct && mode == Mode::Prefer {
@@ -47,6 +48,7 @@ impl TlsSettings {
         for host in hosts.iter_mut() {
             set_mode(host, mode, is_direct);
         }
+        ignore_missing_files(given, mode);
         let roots = roots(given, mode);
         let verify = match (mode, &roots.file) {
             (Mode::VerifyFull, _) => Verify::IssuerAndHost,
@@ -66,6 +68,30 @@ impl TlsSettings {
         let identity = if mode == Mode::Disable { None } else { identity(given)? };
         let (versions, sends_name) = (versions(given)?, given.switch("sslsni")? != Some(false));
         Ok(Self { verify, roots, revoked, identity, versions, sends_name, is_direct, origin })
+    }
+}
+
+/// `PGSSLROOTCERT=system` implies a mode. As with `PGSSLMODE`, that of the text counts more.
+fn ignore_overruled_roots(given: &mut Parameters) -> Result<(), String> {
+    let own_mode = named_mode(given, "sslmode")?.filter(|_| !given.is_inherited("sslmode"));
+    let is_system = given.text("sslrootcert").is_some_and(|roots| roots == "system");
+    if is_system && own_mode.is_some_and(|mode| mode != Mode::VerifyFull) {
+        given.ignore_inherited("sslrootcert", "system needs sslmode=verify-full");
+    }
+    Ok(())
+}
+
+/// A variable may be meant for another machine. `psql` goes on without its file, unless the mode needs a CA.
+fn ignore_missing_files(given: &mut Parameters, mode: Mode) {
+    let names: &[&str] = match mode {
+        Mode::Disable => &[],
+        Mode::Prefer | Mode::Require => &["sslrootcert", "sslcrl"],
+        Mode::VerifyCa | Mode::VerifyFull => &["sslcrl"],
+    };
+    for name in names {
+        if given.path(name).is_some_and(|file| matches!(file.try_exists(), Ok(false))) {
+            given.ignore_inherited(name, "its file does not exist");
+        }
     }
 }
 
