@@ -86,6 +86,17 @@ def test_a_broken_chain_is_refused(ca, database, check):
         check("require")
 
 
+def test_a_trusted_certificate_counts_only_for_what_it_says(database, check, tmp_path):
+    for extension in ("basicConstraints=critical,CA:FALSE", "keyUsage=digitalSignature"):
+        server = authority(tmp_path, "localhost", "-addext", extension)
+        database.show(server)
+        check("verify-full", server)
+        database.show(server.issue("db", "DNS:localhost"))
+        check("verify-full", server, UNKNOWN)
+    database.show(signer := authority(tmp_path, "localhost", "-addext", "keyUsage=keyCertSign"))
+    check("verify-full", signer, "keyUsage")
+
+
 def test_the_common_name_counts_only_without_an_alternative_name(ca, database, check):
     for name, alternative, right, wrong in (
         ("localhost", "DNS:other", "other", "localhost"),

@@ -60,6 +60,11 @@ impl<'a> Certificate<'a> {
         now: UnixTime,
     ) -> Result<(), Refusal> {
         self.check_use(now)?;
+        if let Some((_, usage)) = self.fields().get::<KeyUsage>()?
+            && !(usage.digital_signature() || usage.key_encipherment() || usage.key_agreement())
+        {
+            return Err(Refusal::unusable("its keyUsage lacks digitalSignature"));
+        }
         if roots.iter().any(|root| root.as_ref() == self.der) {
             return Ok(());
         }
@@ -103,6 +108,14 @@ impl<'a> Certificate<'a> {
 
     pub(super) fn has_name_constraints(&self) -> bool {
         self.fields().extensions.iter().flatten().any(|one| one.extn_id == NameConstraints::OID)
+    }
+
+    /// Whether it says that it signs no certificates. `webpki` does not ask a root for that.
+    pub(super) fn denies_signing(&self) -> bool {
+        let basic = self.fields().get::<BasicConstraints>().ok().flatten();
+        let usage = self.fields().get::<KeyUsage>().ok().flatten();
+        basic.is_some_and(|(_, basic)| !basic.ca)
+            || usage.is_some_and(|(_, usage)| !usage.key_cert_sign())
     }
 
     /// Whether it may sign certificates, with so many other CAs below it.

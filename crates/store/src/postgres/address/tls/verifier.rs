@@ -60,8 +60,11 @@ impl Verifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<bool, webpki::Error> {
-        let roots =
-            self.roots.iter().filter_map(|root| webpki::anchor_from_trusted_cert(root).ok());
+        let roots = self
+            .roots
+            .iter()
+            .filter(|root| may_sign(root))
+            .filter_map(|root| webpki::anchor_from_trusted_cert(root).ok());
         let (roots, lists) = (Vec::from_iter(roots), Vec::from_iter(&self.revoked));
         let revocation = RevocationOptionsBuilder::new(&lists).ok();
         let revocation =
@@ -76,6 +79,11 @@ impl Verifier {
         Ok(path.anchor().name_constraints.is_some()
             || !path.intermediate_certificates().all(is_free))
     }
+}
+
+/// A trusted certificate of one server must not vouch for another server.
+fn may_sign(root: &CertificateDer<'_>) -> bool {
+    !Certificate::parse(root).is_ok_and(|root| root.denies_signing())
 }
 
 /// Under name constraints, only the names that `webpki` has compared with them count.
