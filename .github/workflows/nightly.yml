@@ -28,6 +28,6 @@ jobs:
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
           sudo apt-get update
-          sudo apt-get install -y --no-install-recommends postgresql prometheus redis-server strace
+          sudo apt-get install -y --no-install-recommends haproxy pgbouncer postgresql prometheus redis-server strace
           cargo install --locked cargo-deny
       - run: cargo xtask test all

@@ -1,9 +1,7 @@
 """A real HAProxy on loopback, with the configuration of docs/operate/load-balancer.md."""
 
 import csv
-import os
 import re
-import shutil
 import socket
 import subprocess
 import tempfile
@@ -11,25 +9,13 @@ from pathlib import Path
 
 from client import PATIENCE, eventually
 from own_server import free_port
+from system_programs import installed
 
 _MANUAL = Path(__file__).parents[2] / "docs/operate/load-balancer.md"
 # The ports of the manual, and the attributes that have their addresses here and in a node.
 _ADDRESSES = {"7233": "address", "7243": "http_address", "8233": "ui_address"}
 # Only faults of the configuration are printed, and not each change of a node's state.
 _GUARD = '"$0" -c -f "$1/haproxy.cfg" >/dev/null; "$0" -db -f "$1/haproxy.cfg" 2>/dev/null & read line; kill $!; wait; rm -rf "$1"'
-
-
-def program():
-    """Installs HAProxy if it is missing, and if this user may."""
-
-    def find():
-        return shutil.which("haproxy", path=f"{os.environ['PATH']}:/usr/sbin")
-
-    if not find() and os.getuid() == 0 and shutil.which("apt-get"):
-        for command in (["update"], ["install", "-y", "--no-install-recommends", "haproxy"]):
-            subprocess.run(["apt-get", "-o", "DPkg::Lock::Timeout=300", *command], stdout=subprocess.DEVNULL, check=False)
-    assert find(), "HAProxy is needed: apt-get install haproxy, or brew install haproxy"
-    return find()
 
 
 def _configuration(balancer, nodes):
@@ -56,7 +42,7 @@ class HAProxy:
         self._socket = f"{folder}/stats"
         own = f"global\n    maxconn 1000\n    nbthread 1\n    stats socket {self._socket}\n\n"
         Path(folder, "haproxy.cfg").write_text(own + _configuration(self, self.nodes).replace(" check\n", f" {check}\n"))
-        self._guard = subprocess.Popen(["sh", "-c", _GUARD, program(), folder], stdin=subprocess.PIPE, start_new_session=True)
+        self._guard = subprocess.Popen(["sh", "-c", _GUARD, installed("haproxy"), folder], stdin=subprocess.PIPE, start_new_session=True)
         # Until its first check, each node counts as ready.
         eventually(lambda: "INI" not in "".join(self._column("http", "check_status")) or None, PATIENCE, despite=(OSError,))
 

@@ -9,23 +9,11 @@ from pathlib import Path
 
 from client import PATIENCE, eventually
 from own_server import free_port
+from system_programs import installed
 
 # PgBouncer refuses to run as root.
 _OWNER = {"user": "nobody"} if os.getuid() == 0 else {}
 _GUARD = '"$0" -q pgbouncer.ini & read line; kill $!; wait; rm -rf "$1"'
-
-
-def program():
-    """Installs PgBouncer if it is missing, and if this user may."""
-
-    def find():
-        return shutil.which("pgbouncer", path=f"{os.environ['PATH']}:/usr/sbin")
-
-    if not find() and os.getuid() == 0 and shutil.which("apt-get"):
-        for command in (["update"], ["install", "-y", "--no-install-recommends", "pgbouncer"]):
-            subprocess.run(["apt-get", "-o", "DPkg::Lock::Timeout=300", *command], stdout=subprocess.DEVNULL, check=False)
-    assert find(), "PgBouncer is needed: apt-get install pgbouncer, or brew install pgbouncer"
-    return find()
 
 
 class PgBouncer:
@@ -42,7 +30,7 @@ class PgBouncer:
         (self._folder / "users").write_text('"postgres" ""\n')
         if _OWNER:
             shutil.chown(self._folder, _OWNER["user"])
-        command = ["sh", "-c", _GUARD, program(), self._folder]
+        command = ["sh", "-c", _GUARD, installed("pgbouncer"), self._folder]
         self._guard = subprocess.Popen(command, stdin=subprocess.PIPE, start_new_session=True, cwd=self._folder, **_OWNER)
         eventually(self._listens, PATIENCE, despite=(OSError,))
 

@@ -12,7 +12,7 @@
 //! - [`service`]: connects HTTP requests and methods. [`receive`]: reads messages. [`reply`]: writes answers.
 //! - [`operation`]: the name of a call in the metrics.
 //! - [`is_open`]: asks the owner of an execution whether it is open.
-//! - [`listener`]: the gRPC port.
+//! - [`listener`]: the gRPC port. [`waiting`]: the same while the node may not work.
 //! - [`diagnosis`]: finds out what is stuck. [`batch_driver`]: runs batch operations through this API.
 //! - [`validate`]: checks that several RPCs share.
 

@@ -23,7 +23,7 @@ const STREAMS_MAX: u32 = 100_000;
 const CONNECTION_WINDOW: u32 = 2 * WAITING_MAX * STREAM_WINDOW + (8 << 20);
 /// The size limit of a request's headers in bytes, with 32 more for each header: many small headers cost more than a
 /// long one. A token that lists many groups has about 100 KB.
-const HEADERS_MAX: u32 = 512 << 10;
+pub(super) const HEADERS_MAX: u32 = 512 << 10;
 
 /// Serves until `stopping` is true, and then closes all connections gracefully.
 pub async fn serve(

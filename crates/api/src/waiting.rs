@@ -18,12 +18,11 @@ use proto::grpc::health::v1::health_check_response::ServingStatus;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use super::listener::HEADERS_MAX;
 use super::reply::{ReplyBody, failure, success};
 
 /// After this time, a client must connect again. Its balancer or its DNS may lead it to a node that works.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(1);
-/// In bytes, as for a node that works: a client with a large token must get the reason, too.
-const HEADERS_MAX: u32 = 512 << 10;
 
 /// Why a node does not work.
 #[derive(Debug, Clone)]
@@ -66,6 +65,7 @@ async fn connection(
         std::future::ready(Ok::<_, Infallible>(answer(request.uri().path(), &reason.borrow().text)))
     });
     let mut builder = hyper::server::conn::http2::Builder::new(executor);
+    // A client with a large token must get the reason, too.
     builder.max_header_list_size(HEADERS_MAX);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     let stops = async { drop(stopping.wait_for(|stopping| *stopping).await) };

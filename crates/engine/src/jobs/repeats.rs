@@ -26,7 +26,7 @@ impl Repeats {
     }
 
     /// Whether this is the first attempt of one of them.
-    pub(super) fn replace(&self, session: &str, operation: &Operation) -> bool {
+    pub(super) fn has_repeat_of(&self, session: &str, operation: &Operation) -> bool {
         !operation.is_repeat
             && takes_jobs(operation)
             && self.0.iter().any(|(_, number, of)| *number == operation.number && of == session)

@@ -257,7 +257,7 @@ impl State {
         while let Some(operation) = batch.operations.get(outcomes.len()) {
             let session = session.as_mut().filter(|_| uses_session(operation));
             let now = round.now.time.millis();
-            let is_replaced = self.repeats.replace(&batch.session, operation);
+            let is_replaced = self.repeats.has_repeat_of(&batch.session, operation);
             let mut turn = Turn {
                 is_answer_full: is_replaced || task.outcome_bytes >= ANSWER_BYTES,
                 only_looks: task.locks_until.is_some_and(|end| end < now),

@@ -1,5 +1,7 @@
 //! The hash slot and the shard of an execution. The number of hash slots never changes: stored keys depend on it.
 
+use std::ops::Range;
+
 use uuid::Uuid;
 
 pub(crate) const SLOT_COUNT: u16 = 16_384;
@@ -21,10 +23,16 @@ pub fn slot_of(namespace: Uuid, id: &str) -> u16 {
 /// The number of shards never changes: epochs and task ids are counted by shard, and must only grow for a run.
 pub const SHARD_COUNT: u32 = 64;
 
-const SLOTS_OF_SHARD: u16 = 256;
+const SLOTS_OF_SHARD: u16 = SLOT_COUNT / SHARD_COUNT as u16;
 
 pub fn shard_of(slot: u16) -> u32 {
     u32::from(slot / SLOTS_OF_SHARD)
+}
+
+pub(super) fn slots_of(shard: u32) -> Range<u16> {
+    // There are fewer shards than slots, so the number fits.
+    let first = shard as u16 * SLOTS_OF_SHARD;
+    first..first + SLOTS_OF_SHARD
 }
 
 #[cfg(test)]

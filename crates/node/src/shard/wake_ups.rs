@@ -17,7 +17,7 @@ use tokio::sync::{Semaphore, mpsc};
 use uuid::Uuid;
 
 use super::call::{Recovering, WakeUp, WakeUpPermit};
-use super::hash_slot::{SHARD_COUNT, SLOT_COUNT, shard_of};
+use super::hash_slot::{SHARD_COUNT, shard_of, slots_of};
 use super::inboxes::Inboxes;
 use super::wake_times::{Reading, WakeTimes, expires};
 
@@ -270,12 +270,6 @@ impl Task {
     }
 }
 
-fn slots_of(shard: u32) -> Range<u16> {
-    // There are fewer shards than slots, so both numbers fit.
-    let (shard, count) = (shard as u16, SLOT_COUNT / SHARD_COUNT as u16);
-    shard * count..(shard + 1) * count
-}
-
 /// The cursor before everything of a time.
 fn before(at: Timestamp) -> WakeCursor {
     WakeCursor { wake_at: at.0.saturating_sub(1), run_id: Uuid::max() }
@@ -293,6 +287,7 @@ mod tests {
 
     use super::*;
     use crate::shard::call::InboxEntry;
+    use crate::shard::hash_slot::SLOT_COUNT;
 
     fn key(shard: u32, run: u128) -> ExecutionKey {
         ExecutionKey {

@@ -224,8 +224,8 @@ impl OutsideCalls {
     /// Makes a call, and tells the breaker whether the destination is down.
     ///
     /// # Errors
-    /// The failure of a call that panicked. This is a failed attempt like any other: the execution asks for the call
-    /// again after a pause, as long as it wants an answer.
+    /// The call has panicked, or the node stops without a lease. This is a failed attempt like any other: the execution asks
+    /// for the call again after a pause, as long as it wants an answer.
     async fn make<A>(
         &self,
         destination: &Destination,
@@ -234,7 +234,10 @@ impl OutsideCalls {
     ) -> Result<A, Failure> {
         // Another node, or another site, may have taken the execution while the call has waited.
         let shards = &self.executions.shards;
-        while shards.confirm().await.is_err() && !shards.is_stopping() {
+        while shards.confirm().await.is_err() {
+            if shards.is_stopping() {
+                return Err(call_failure("the server has stopped before the call"));
+            }
             sleep(AGAIN_AFTER).await;
         }
         let call = async {
