@@ -19,7 +19,8 @@ pub(super) enum Failure {
 }
 
 /// PgBouncer has one code for all its errors, and passes those of the database's logins on as texts.
-const CROWDED: [&str; 4] = [
+const CROWDED: [&str; 5] = [
+    "query_wait_timeout",
     "no more connections allowed",
     "too many clients",
     "too many connections",

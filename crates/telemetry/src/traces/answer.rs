@@ -2,9 +2,11 @@
 
 use std::time::{Duration, SystemTime};
 
+use base::clock::wall_time;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::Bytes;
+use engine::values::time::Timestamp;
 use http::HeaderMap;
 use http::header::RETRY_AFTER;
 use http::response::Parts;
@@ -36,13 +38,13 @@ pub(super) fn check_http(head: &Parts) -> Result<(), Failure> {
     Err(Failure {
         cause: format!("the answer is {}", head.status),
         may_retry: matches!(head.status.as_u16(), 429 | 502..=504),
-        retry_after: retry_after.and_then(seconds_or_date),
+        retry_after: retry_after.and_then(|text| seconds_or_date(text, wall_time())),
     })
 }
 
-fn seconds_or_date(text: &str) -> Option<Duration> {
-    let until_date =
-        || httpdate::parse_http_date(text).ok()?.duration_since(SystemTime::now()).ok();
+fn seconds_or_date(text: &str, now: Timestamp) -> Option<Duration> {
+    let now = SystemTime::UNIX_EPOCH + now.since(Timestamp(0));
+    let until_date = || httpdate::parse_http_date(text).ok()?.duration_since(now).ok();
     text.parse().ok().map(Duration::from_secs).or_else(until_date)
 }
 
@@ -85,11 +87,9 @@ mod tests {
 
     #[test]
     fn a_pause_is_a_number_of_seconds_or_a_date() {
-        let minute = Duration::from_secs(60);
-        assert_eq!(seconds_or_date("60"), Some(minute));
-        let date = httpdate::fmt_http_date(SystemTime::now() + 2 * minute);
-        assert!(seconds_or_date(&date).is_some_and(|it| minute < it && it <= 2 * minute));
-        assert_eq!(seconds_or_date("soon"), None);
+        let pauses = ["60", "Thu, 01 Jan 1970 00:01:00 GMT", "soon"];
+        let minute = Some(Duration::from_secs(60));
+        assert_eq!(pauses.map(|text| seconds_or_date(text, Timestamp(0))), [minute, minute, None]);
     }
 
     #[test]

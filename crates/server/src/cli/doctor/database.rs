@@ -34,7 +34,8 @@ fn of_usable(address: &str, Usable { examined, setup, sites }: &Usable) -> Vec<F
         Tables::InUse(nodes) => nodes.len(),
         Tables::Missing | Tables::Read(_) => 1,
     };
-    found.push(connections(setup, nodes));
+    let is_known = setup.pool_size > 0;
+    found.extend(is_known.then(|| connections(setup, nodes)));
     if setup.has_standby_feedback {
         found.push(Finding::note(
             "A standby runs with hot_standby_feedback = on.",

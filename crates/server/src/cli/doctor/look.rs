@@ -150,8 +150,10 @@ async fn usable(
     other: Option<&PostgresAddress>,
 ) -> Result<Usable, PostgresError> {
     let examined = PostgresStore::examine(address, dev.cluster.name()).await?;
-    let setup = PostgresStore::setup(address).await?;
     let own = SiteReader::new(address).read().await.map_err(PostgresError::Refused)?;
+    // A hosted database may withhold the catalogs that this reads. Nodes do not need them.
+    let unknown = PostgresSetup { is_standby: own.is_standby, ..PostgresSetup::default() };
+    let setup = PostgresStore::setup(address).await.unwrap_or(unknown);
     let other = match other {
         Some(other) => Some(SiteReader::new(other).read().await),
         None => None,

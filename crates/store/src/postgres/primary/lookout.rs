@@ -115,8 +115,7 @@ impl Lookout {
             };
             if is_due {
                 (host.asked, host.pending) = (now, host.pending + 1);
-                let asked =
-                    ask(self.address.clone(), index, host.kept.take(), is_own && suspects_loss);
+                let asked = ask(self.address.clone(), index, host.kept.take(), suspects_loss);
                 self.asking.spawn(async move { (index, asked.await) });
             }
         }
@@ -196,7 +195,10 @@ async fn ask(
         None => (Connection::open_host(&address, host, Purpose::Point).await?, Instant::now()),
     };
     let answer = answer::ask(&mut connection, &address, host).await?;
-    let is_at_rest =
-        suspects_loss && !within(URGENT_ROUND, answer::has_slow_statement(&mut connection)).await?;
+    // The role may not be allowed to see the statements. The answer counts without that.
+    let is_at_rest = suspects_loss
+        && within(URGENT_ROUND, answer::has_slow_statement(&mut connection))
+            .await
+            .is_ok_and(|is_slow| !is_slow);
     Ok(Heard { kept: (connection, opened), answer, is_at_rest })
 }

@@ -79,6 +79,7 @@ fn type_name(url: &str) -> &str {
 }
 
 /// What a worker says about an update.
+#[expect(clippy::large_enum_variant, reason = "one at a time, on the stack")]
 enum Said {
     Acceptance(Acceptance),
     Rejection(Rejected),
