@@ -32,7 +32,8 @@ impl Queue {
         }
     }
 
-    /// See [`WorkStealing::announce`]. With a time, it does nothing if that has happened since it became due at this time.
+    /// See [`engine::routing::matching::WorkStealing::announce`]. With a time, it does nothing if that has happened since it
+    /// became due at this time.
     pub(in crate::matching) fn announce(&self, due_ns: Option<i64>, peers: &[Peer]) -> Notice {
         let (now_ns, inner) = (self.now_ns(), &mut *lock(&self.inner));
         if inner.unloaded || due_ns.is_some_and(|due_ns| !inner.stealing.is_due(due_ns)) {
