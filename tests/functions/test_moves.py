@@ -2,7 +2,7 @@
 
 import signal
 import subprocess
-from contextlib import closing
+from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 
 import pytest
@@ -11,6 +11,7 @@ from members import Relay
 from postgres import program
 from shop import PATIENCE, App, Shop
 from test_connect import greeted, receive, reply_to, send, take_call, wire
+from websockets.exceptions import ConnectionClosed
 
 YOUNG = {"--dynamic-config-value": "frontend.keepAliveMaxConnectionAge=1"}
 
@@ -40,8 +41,14 @@ def test_a_worker_is_asked_to_move_only_when_it_has_no_call(cluster, tmp_path):
     with greeted(node, worker_manual_readiness_ack=True) as socket:
         receive(socket)
     event = shop.send("f")
-    with greeted(node) as busy:
-        call = take_call(busy)
+    with ExitStack() as stack:
+
+        def connect_and_take():
+            socket = stack.enter_context(greeted(node))
+            return socket, take_call(socket)
+
+        # A worker whose call comes late is asked to move first.
+        busy, call = eventually(connect_and_take, PATIENCE, despite=(ConnectionClosed,))
         # These connections are younger, and two in a row outlast any age.
         for _ in range(2):
             with greeted(node) as idle:

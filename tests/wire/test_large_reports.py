@@ -90,10 +90,10 @@ def test_a_query_with_too_large_an_answer_fails_at_once(w):
 
 @pytest.mark.ours
 def test_a_query_with_a_large_failure_returns_its_text(w):
-    """The details of the failure do not fit into the headers of the answer."""
+    """The whole failure does not fit into the headers of the answer."""
     w.begin()
     waiting = w.query_future()
     failure = {"message": "no", "stack_trace": "x" * 50_000}
     w.fail_task(w.poll(), "NON_DETERMINISTIC_ERROR", failure=failure)
-    with refused("INVALID_ARGUMENT", "no"):
+    with refused("INVALID_ARGUMENT", "no", "QueryFailedFailure"):
         waiting.result()
