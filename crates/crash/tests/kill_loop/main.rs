@@ -8,6 +8,10 @@ use std::time::Duration;
 use steadfast_crash::Error;
 use steadfast_crash::kill_loop::{self, Options, Report, chaos};
 use steadfast_crash::power::Syncs;
+use tokio::sync::RwLock;
+
+/// The run with two sites has four nodes and two databases. It runs alone, because the others would starve beside it on two cores.
+static MACHINE: RwLock<()> = RwLock::const_new(());
 
 /// A run proves something only if the server did enough work.
 const COUNTS_MIN: &[(&str, u64)] = &[
@@ -92,7 +96,8 @@ async fn no_acknowledged_work_is_lost_in_a_hand_over_there_and_back() {
         assert_eq!(report.counts.get("hand-overs"), Some(&2));
         Ok(report)
     };
-    run(0, 800, None, hand_over).await;
+    let _alone = MACHINE.write().await;
+    run_now(0, 800, None, hand_over).await;
 }
 
 fn options(kills: u64, life_max: u64, folder: &Evidence) -> Options {
@@ -115,6 +120,16 @@ fn options(kills: u64, life_max: u64, folder: &Evidence) -> Options {
 }
 
 async fn run(
+    kills: u64,
+    life_max: u64,
+    postgres: Option<String>,
+    disturb: impl AsyncFnOnce(&Options) -> Result<Report, Error>,
+) {
+    let _shared = MACHINE.read().await;
+    run_now(kills, life_max, postgres, disturb).await;
+}
+
+async fn run_now(
     kills: u64,
     life_max: u64,
     postgres: Option<String>,
