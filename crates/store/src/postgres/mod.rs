@@ -175,6 +175,21 @@ impl PostgresStore {
         self.ask(|reply| Request::Write(item(reply)))
     }
 
+    /// As [`Self::queue`]. The runtime of a node that has ended drops its tasks in any order, and a closed store would look like a bug to
+    /// a shard. So the error says why the node has ended.
+    fn queue_for_shard<T: Send + 'static>(
+        &self,
+        item: impl FnOnce(Reply<T>) -> Item,
+    ) -> StoreFuture<T> {
+        let (result, status) = (self.queue(item), Arc::clone(&self.status));
+        Box::pin(async move {
+            result.await.map_err(|error| match (error, status.check()) {
+                (StoreError::Closed, Err(why)) => StoreError::unavailable(why),
+                (error, _) => error,
+            })
+        })
+    }
+
     fn ask<T: Send + 'static>(&self, request: impl FnOnce(Reply<T>) -> Request) -> StoreFuture<T> {
         let (reply, answer) = reply();
         // If the writer is gone, the request is dropped and with it the reply.
@@ -215,18 +230,11 @@ impl Membership for PostgresStore {
 
 impl Store for PostgresStore {
     fn open_epoch(&self, shard: u32, last: Option<u64>) -> StoreFuture<u64> {
-        let opened = self.queue(|reply| Item::OpenEpoch { shard, last, reply });
-        let status = Arc::clone(&self.status);
-        Box::pin(async move {
-            // The runtime of a node that has ended drops its tasks in any order. A closed store would look like a bug to a shard.
-            opened
-                .await
-                .map_err(|error| status.check().err().map_or(error, StoreError::unavailable))
-        })
+        self.queue_for_shard(|reply| Item::OpenEpoch { shard, last, reply })
     }
 
     fn commit(&self, batch: Batch) -> StoreFuture<()> {
-        self.queue(|reply| Item::Commit { batch, reply })
+        self.queue_for_shard(|reply| Item::Commit { batch, reply })
     }
 
     fn current(
