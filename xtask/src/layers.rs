@@ -6,16 +6,18 @@ use std::path::Path;
 const CRATES: &[(&str, &[&str])] = &[
     ("server", &["http-port", "transfer"]),
     ("http-port", &["api", "ui"]),
-    ("api", &["access"]),
+    ("api", &["access", "cold"]),
     ("access", &["node"]),
-    ("transfer", &["node", "client"]),
+    ("transfer", &["node", "cold", "client"]),
+    ("cold", &["net"]),
     ("node", &["telemetry"]),
     ("telemetry", &["net"]),
     ("net", &["base"]),
     ("base", &["engine", "store"]),
     ("engine", &["sdks", "filter"]),
     ("store", &["filter"]),
-    ("ui", &["sdks", "runbooks"]),
+    ("ui", &["ui-kit"]),
+    ("ui-kit", &["sdks", "runbooks"]),
     ("runbooks", &["proto"]),
     ("sdks", &["proto", "prose"]),
     ("client", &["proto"]),
@@ -113,6 +115,7 @@ mod tests {
         assert_eq!(faults("http", manifest, &[]), [""; 0]);
         assert_eq!(faults("transfer", manifest, &[]), ["transfer: transfer may not use access"]);
         assert_eq!(faults("ui", manifest, &[]).len(), 2);
+        assert!(!reaches("node", "cold") && !reaches("cold", "node") && !reaches("ui-kit", "ui"));
     }
 
     #[test]

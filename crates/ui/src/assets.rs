@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, get};
+use maud::{Markup, PreEscaped};
 
 pub(crate) struct Asset {
     path: &'static str,
@@ -40,6 +41,11 @@ static BUILD: LazyLock<String> = LazyLock::new(|| {
     ALL.iter().for_each(|asset| asset.text.hash(&mut hasher));
     format!("{:016x}", hasher.finish())
 });
+
+/// The icons that all pages share.
+pub(crate) fn icons() -> Markup {
+    PreEscaped(include_str!("assets/icons.svg").to_owned())
+}
 
 impl Asset {
     /// The address for pages.

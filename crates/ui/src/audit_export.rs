@@ -1,10 +1,9 @@
 //! The audit log as a file. The page and the command line write the same bytes (docs/operate/audit-log.md#export).
 
+use prose::csv;
 use proto::steadfast::api::v1::{AuditEntry, AuditOutcome};
 use serde_json::json;
-
-use crate::words::time;
-use prose::csv;
+use ui_kit::words::time;
 
 /// How an export of the audit log is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

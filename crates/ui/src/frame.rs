@@ -6,15 +6,16 @@ use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
 use proto::steadfast::api::v1::{ListProblemsResponse, Problem, Reason};
 
-use crate::account::{READ, WRITE};
-use crate::assets::{ICON, SCRIPT, STYLE};
-use crate::component::failed_call::full_stop;
-use crate::component::problem::needs_attention;
-use crate::component::{icon, icons};
+use ui_kit::account::{READ, WRITE};
+use crate::assets::{ICON, SCRIPT, STYLE, icons};
+use ui_kit::component::failed_call::full_stop;
+use ui_kit::component::problem::needs_attention;
+use ui_kit::component::icon;
 use crate::routes::Declared;
-use crate::view::{Decoding, View};
-use crate::words::{counted, number};
-use crate::{forgery, offers};
+use ui_kit::view::{Decoding, View};
+use ui_kit::words::{counted, number};
+use crate::offers;
+use ui_kit::forgery;
 
 /// A place in the navigation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

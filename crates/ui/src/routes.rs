@@ -8,10 +8,9 @@ use axum::http::{Method, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get, post};
-
-use crate::account::{Account, Need};
-use crate::api::Server;
-use crate::view::namespace_of;
+use ui_kit::account::{Account, Need};
+use ui_kit::api::Server;
+use ui_kit::view::namespace_of;
 
 /// An address with a method, and what it needs.
 #[derive(Debug, Clone)]

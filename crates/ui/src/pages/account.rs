@@ -3,18 +3,18 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::{EndSessionsRequest, SetPasswordRequest};
+use ui_kit::account::{Account, EVERYWHERE, Need, ROLES};
+use ui_kit::api::Failure;
+use ui_kit::api::sign_in::Proof;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::none;
+use ui_kit::component::role::scope;
+use ui_kit::values::Values;
+use ui_kit::view::{View, segment};
 
 use super::sign_in::{self, go_on};
-use crate::account::{Account, EVERYWHERE, Need, ROLES};
-use crate::api::Failure;
-use crate::api::sign_in::Proof;
-use crate::component::form::{Typed, buttons};
-use crate::component::none;
-use crate::component::role::scope;
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::values::Values;
-use crate::view::{View, segment};
 
 const PATH: &str = "/account";
 

@@ -9,9 +9,8 @@ use proto::temporal::api::workflowservice::v1::{
     TerminateActivityExecutionRequest, TerminateWorkflowExecutionRequest,
     UnpauseActivityExecutionRequest, UnpauseWorkflowExecutionRequest,
 };
-
-use crate::api::Failure;
-use crate::view::View;
+use ui_kit::api::Failure;
+use ui_kit::view::View;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {

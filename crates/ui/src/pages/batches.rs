@@ -10,19 +10,19 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeBatchOperationRequest, DescribeBatchOperationResponse, ListBatchOperationsRequest,
     StopBatchOperationRequest,
 };
+use ui_kit::account::{READ, WRITE};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::{condition, look, name, none, st, workflow_address};
+use ui_kit::listing::list::List;
+use ui_kit::listing::{from_hex, to_hex};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, span_between, span_text, time};
 
-use crate::account::{READ, WRITE};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::{condition, look, name, none, st, workflow_address};
 use crate::frame::{Page, Place};
-use crate::listing::list::List;
-use crate::listing::{from_hex, to_hex};
 use crate::pages::bulk_action::words as bulk_words;
 use crate::routes::Routes;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, span_between, span_text, time};
 
 const ROWS: i32 = 25;
 /// A page shows so many of the executions that an operation names.
@@ -75,7 +75,7 @@ impl Described {
             }) => bulk_words::title(action, is_counted.then_some(total + skipped_count)),
             _ => {
                 let (verb, what) = words(self.batch.operation_type());
-                format!("{verb} {}", crate::words::counted(total, what))
+                format!("{verb} {}", ui_kit::words::counted(total, what))
             }
         }
     }

@@ -10,14 +10,14 @@ use proto::steadfast::api::v1::{DescribeServerRequest, DescribeServerResponse};
 use proto::temporal::api::workflowservice::v1::{DescribeNamespaceRequest, ListNamespacesRequest};
 
 use super::{refusal, sign_in};
-use crate::account::{Need, SERVER_READ};
-use crate::api::{FailedCalls, Failure, Server};
-use crate::component::failed_call::{Kind, is_harmless, kind, names_the_store};
-use crate::component::{coloured_icon, icon, runbook};
+use ui_kit::account::{Need, SERVER_READ};
+use ui_kit::api::{FailedCalls, Failure, Server};
+use ui_kit::component::failed_call::{Kind, is_harmless, kind, names_the_store};
+use ui_kit::component::{coloured_icon, icon, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Lacks;
-use crate::view::{View, segment};
-use crate::words::{size, time};
+use ui_kit::view::{View, segment};
+use ui_kit::words::{size, time};
 use prose::mistyped::similar;
 use runbooks::Runbook;
 

@@ -6,13 +6,13 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use proto::steadfast::api::v1::DescribeCallerRequest;
+use ui_kit::account::Account;
+use ui_kit::api::sign_in::SignedIn;
+use ui_kit::api::{Failure, Server};
+use ui_kit::forgery::{has_token, is_same_origin};
+use ui_kit::view::View;
 
-use crate::account::Account;
-use crate::api::sign_in::SignedIn;
-use crate::api::{Failure, Server};
-use crate::forgery::{has_token, is_same_origin};
 use crate::routes::Guarded;
-use crate::view::View;
 
 /// Adds the visitor's [`Account`] to the request. Each request asks for the roles, so a change applies at once.
 pub(super) async fn identify(

@@ -6,16 +6,16 @@ use proto::steadfast::api::v1::limit_rule::Subject;
 use proto::steadfast::api::v1::{
     DeleteLimitRuleRequest, LimitRule, ListLimitRulesRequest, SetLimitRuleRequest,
 };
+use ui_kit::account::{READ, WRITE};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::{name, none};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, span, span_text};
 
-use crate::account::{READ, WRITE};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::{name, none};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, span, span_text};
 
 pub(crate) fn routes() -> Routes {
     Routes::new()

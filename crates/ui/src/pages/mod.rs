@@ -37,11 +37,11 @@ use axum::middleware::from_fn_with_state;
 use axum::response::Redirect;
 use axum::{Extension, Router};
 
-use crate::account::{Need, READ};
-use crate::api::Server;
+use ui_kit::account::{Need, READ};
+use ui_kit::api::Server;
 use crate::assets;
 use crate::routes::Routes;
-use crate::view::View;
+use ui_kit::view::View;
 
 pub(crate) fn routes(server: Server) -> Router {
     let (pages, declared) = Routes::new()

@@ -10,16 +10,16 @@ use proto::temporal::api::operatorservice::v1::{
     CreateNexusEndpointRequest, DeleteNexusEndpointRequest, GetNexusEndpointRequest,
     ListNexusEndpointsRequest, UpdateNexusEndpointRequest,
 };
+use ui_kit::account::SERVER_ADMIN;
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::{name, none, payload};
+use ui_kit::listing::{from_hex, next_page};
+use ui_kit::view::{View, segment};
+use ui_kit::words::time;
 
-use crate::account::SERVER_ADMIN;
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::{name, none, payload};
 use crate::frame::{Page, Place};
-use crate::listing::{from_hex, next_page};
 use crate::routes::Routes;
-use crate::view::{View, segment};
-use crate::words::time;
 
 const LIST: &str = "/nexus-endpoints";
 const PAGE_SIZE: i32 = 100;

@@ -10,15 +10,15 @@ use proto::steadfast::api::v1::{
     ClusterEvent, ClusterEventKind as Kind, ClusterNode, ClusterProblem, DescribeClusterRequest,
     DescribeClusterResponse, Level, Replication,
 };
+use runbooks::Runbook;
+use ui_kit::account::SERVER_READ;
+use ui_kit::api::Failure;
+use ui_kit::component::{icon, level_icon, runbook};
+use ui_kit::view::View;
+use ui_kit::words::{counted, size, span, span_text, time};
 
-use crate::account::SERVER_READ;
-use crate::api::Failure;
-use crate::component::{icon, level_icon, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::view::View;
-use crate::words::{counted, size, span, span_text, time};
-use runbooks::Runbook;
 
 const EVENTS_MAX: usize = 30;
 /// Shards move a few at a time. Steps within so many seconds are one event.

@@ -17,20 +17,20 @@ use proto::temporal::api::workflowservice::v1::{
 };
 
 use self::other_kinds::OtherKinds;
-use crate::account::READ;
-use crate::api::Failure;
-use crate::component::chart::{Event, Line, axis, bars, line};
-use crate::component::first_steps::{FirstSteps, Template};
-use crate::component::workflows_address;
-use crate::component::{name, problem};
+use ui_kit::account::READ;
+use ui_kit::api::Failure;
+use ui_kit::component::chart::{Event, Line, axis, bars, line};
+use ui_kit::component::first_steps::{FirstSteps, Template};
+use ui_kit::component::workflows_address;
+use ui_kit::component::{name, problem};
 use crate::frame::{Page, Place};
-use crate::listing::filter::quoted;
+use ui_kit::listing::filter::quoted;
 use crate::pages::nodes::sites;
 use crate::pages::task_queues::oldest;
 use crate::pages::task_queues::queue::{Queue, queues, rate};
 use crate::routes::Routes;
-use crate::view::View;
-use crate::words::{counted, number, span, span_text, time};
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, span, span_text, time};
 
 const NO_WORK: &str = "No work yet";
 /// How long the charts go back.

@@ -3,17 +3,17 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ListQuotasRequest, Quota, QuotaStatus, SetQuotaRequest};
+use runbooks::Runbook;
+use ui_kit::account::{EVERYWHERE, READ, SERVER_ADMIN, SERVER_READ};
+use ui_kit::api::Failure;
+use ui_kit::component::chart::{bar, warning};
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::{none, runbook};
+use ui_kit::view::{View, encoded};
+use ui_kit::words::{number, time};
 
-use crate::account::{EVERYWHERE, READ, SERVER_ADMIN, SERVER_READ};
-use crate::api::Failure;
-use crate::component::chart::{bar, warning};
-use crate::component::form::{Typed, buttons};
-use crate::component::{none, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::view::{View, encoded};
-use crate::words::{number, time};
-use runbooks::Runbook;
 
 /// A refusal needs attention for this many seconds.
 const RECENT: i64 = 300;

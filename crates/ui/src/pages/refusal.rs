@@ -3,15 +3,15 @@
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
+use ui_kit::account::{Account, Need};
+use ui_kit::api::Failure;
+use ui_kit::component::failed_call::full_stop;
+use ui_kit::component::role::grants;
+use ui_kit::component::{coloured_icon, icon};
+use ui_kit::view::{View, namespace_of};
 
 use super::sign_in;
-use crate::account::{Account, Need};
-use crate::api::Failure;
-use crate::component::failed_call::full_stop;
-use crate::component::role::grants;
-use crate::component::{coloured_icon, icon};
 use crate::frame::{Page, Place};
-use crate::view::{View, namespace_of};
 
 /// The answer to a visitor who lacks what a page needs. `reads`: the address can be opened again.
 pub(super) async fn lacks(view: &View, need: Need, reads: bool, place: Place) -> Response {

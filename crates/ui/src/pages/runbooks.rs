@@ -3,14 +3,14 @@
 use axum::response::Response;
 use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::{Alignment, Event, Options, Parser, Tag, TagEnd};
+use runbooks::{Runbook, WHY_IS_IT_STUCK, title};
+use ui_kit::account::Need;
+use ui_kit::component::code_block;
+use ui_kit::view::View;
 
 use super::failed_call::unknown;
-use crate::account::Need;
-use crate::component::code_block;
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::view::View;
-use runbooks::{Runbook, WHY_IS_IT_STUCK, title};
 
 const INDEX_PATH: &str = "/runbooks";
 /// The runbooks build on this page, so it is served with them.

@@ -7,14 +7,14 @@ use maud::html;
 use proto::steadfast::api::v1::{DescribeServerRequest, DescribeServerResponse};
 use proto::temporal::api::workflowservice::v1::GetClusterInfoRequest;
 
-use crate::account::SERVER_READ;
-use crate::api::Failure;
-use crate::component::chart::bar;
-use crate::component::{icon, runbook};
+use ui_kit::account::SERVER_READ;
+use ui_kit::api::Failure;
+use ui_kit::component::chart::bar;
+use ui_kit::component::{icon, runbook};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::view::View;
-use crate::words::{size, span, span_text, time};
+use ui_kit::view::View;
+use ui_kit::words::{size, span, span_text, time};
 use runbooks::Runbook;
 
 /// With a smaller part of the disk free, somebody should look.

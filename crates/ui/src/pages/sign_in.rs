@@ -4,15 +4,15 @@ use axum::http::StatusCode;
 use axum::http::header::{SET_COOKIE, WWW_AUTHENTICATE};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use maud::html;
+use ui_kit::account::Need;
+use ui_kit::api::Failure;
+use ui_kit::api::sign_in::{Onward, Proof, SSO_CALLBACK, SsoAnswer, has_bearer_token};
+use ui_kit::component::form::Typed;
+use ui_kit::values::Values;
+use ui_kit::view::{View, decoded};
 
-use crate::account::Need;
-use crate::api::Failure;
-use crate::api::sign_in::{Onward, Proof, SSO_CALLBACK, SsoAnswer, has_bearer_token};
-use crate::component::form::Typed;
 use crate::frame::plain;
 use crate::routes::Routes;
-use crate::values::Values;
-use crate::view::{View, decoded};
 
 pub(super) const PATH: &str = "/sign-in";
 const SSO: &str = "/sign-in/sso";

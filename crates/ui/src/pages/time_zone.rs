@@ -4,12 +4,12 @@ use axum::http::header::SET_COOKIE;
 use axum::response::{IntoResponse, Redirect, Response};
 use jiff::tz::{TimeZone, db};
 use maud::html;
+use ui_kit::account::Need;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::view::{View, encoded};
 
-use crate::account::Need;
-use crate::component::form::{Typed, buttons};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::view::{View, encoded};
 
 const YEAR: u32 = 365 * 24 * 3600;
 

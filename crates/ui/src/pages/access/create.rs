@@ -3,15 +3,15 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::{CreateApiKeyRequest, CreateApiKeyResponse, CreateUserRequest};
+use ui_kit::api::Failure;
+use ui_kit::component::copy;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::role::grants;
+use ui_kit::view::View;
 
 use super::lists::expiry;
 use super::{KEYS, USERS, address, grant_fields, typed_grant};
-use crate::api::Failure;
-use crate::component::copy;
-use crate::component::form::{Typed, buttons};
-use crate::component::role::grants;
 use crate::frame::{Page, Place};
-use crate::view::View;
 
 fn refused(typed: &mut Typed, failure: &Failure) {
     match failure.code {

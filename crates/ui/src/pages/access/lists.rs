@@ -6,14 +6,14 @@ use axum::Extension;
 use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Principal;
+use ui_kit::api::Failure;
+use ui_kit::component::role::grants;
+use ui_kit::component::{icon, none};
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 use super::{address, principals, tab};
-use crate::api::Failure;
-use crate::component::role::grants;
-use crate::component::{icon, none};
 use crate::routes::{Declared, Route};
-use crate::view::View;
-use crate::words::time;
 
 /// The principals whose names begin with `kind`.
 async fn of_kind(view: &View, kind: &str) -> Result<Vec<Principal>, Failure> {

@@ -8,13 +8,13 @@ mod roles;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Grant, ListPrincipalsRequest, Principal, Role};
+use ui_kit::account::{ANY_ADMIN, EVERYWHERE, Need, ROLES, SERVER_ADMIN};
+use ui_kit::api::Failure;
+use ui_kit::component::form::Typed;
+use ui_kit::view::{View, segment};
 
-use crate::account::{ANY_ADMIN, EVERYWHERE, Need, ROLES, SERVER_ADMIN};
-use crate::api::Failure;
-use crate::component::form::Typed;
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::view::{View, segment};
 
 const USERS: &str = "/access/users";
 const KEYS: &str = "/access/keys";

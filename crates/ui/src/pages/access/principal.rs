@@ -5,16 +5,16 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     DeletePrincipalRequest, EndSessionsRequest, Principal, SetPasswordRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::role;
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 use super::lists::{created, expiry, last_use};
 use super::roles::revoke_button;
 use super::{address, audit_log, list_of, principals};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::role;
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
 
 async fn read(view: &View) -> Result<Principal, Failure> {
     let name = view.part(2);

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Grant, GrantRoleRequest, RevokeRoleRequest};
+use ui_kit::account::role_name;
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::{none, role};
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 use super::{ROLE_LIST, address, grant_fields, principals, tab, typed_grant};
-use crate::account::role_name;
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::{none, role};
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
 
 const KINDS: [(&str, &str); 6] = [
     ("user:alice", "signs in with a password"),

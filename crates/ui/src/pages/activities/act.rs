@@ -7,13 +7,13 @@ use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
 use proto::temporal::api::enums::v1::ActivityExecutionStatus;
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::StartActivityExecutionRequest;
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::view::View;
 use uuid::Uuid;
 
 use super::activity;
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
 use crate::pages::action::Action;
-use crate::view::View;
 
 pub(super) fn is_possible(action: Action, status: ActivityExecutionStatus) -> bool {
     let is_paused = status == ActivityExecutionStatus::Paused;

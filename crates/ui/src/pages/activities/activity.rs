@@ -11,23 +11,23 @@ use proto::temporal::api::failure::v1::Failure as ActivityFailure;
 use proto::temporal::api::workflowservice::v1::{
     DescribeActivityExecutionRequest, DescribeActivityExecutionResponse,
 };
+use runbooks::Runbook;
+use ui_kit::account::WRITE;
+use ui_kit::api::Failure;
+use ui_kit::component::execution_failure::{causes, message};
+use ui_kit::component::form::Typed;
+use ui_kit::component::payload::{self, Room, empty_figure, figures};
+use ui_kit::component::{copy, name, st, why};
+use ui_kit::payloads::AnyMessage;
+use ui_kit::view::View;
+use ui_kit::words::{span, span_text, time};
 
 use super::act::{confirmation, is_possible};
 use super::state::{State, attempt};
-use crate::account::WRITE;
-use crate::api::Failure;
-use crate::component::execution_failure::{causes, message};
-use crate::component::form::Typed;
-use crate::component::payload::{self, Room, empty_figure, figures};
-use crate::component::{copy, name, st, why};
 use crate::frame::{Page, Place};
 use crate::pages::action::Action;
 use crate::pages::workflow::attempts;
 use crate::pages::workflow::detail::retries;
-use crate::payloads::AnyMessage;
-use crate::view::View;
-use crate::words::{span, span_text, time};
-use runbooks::Runbook;
 
 /// Bytes that the page shows of each kind of data.
 const ROOM: usize = 20_000;

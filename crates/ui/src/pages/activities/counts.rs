@@ -1,11 +1,10 @@
 //! How many activities there are by status.
 
 use proto::temporal::api::workflowservice::v1::CountActivityExecutionsRequest;
-
-use crate::component::payload;
-use crate::listing::filter::Filter;
-use crate::listing::list::List;
-use crate::view::View;
+use ui_kit::component::payload;
+use ui_kit::listing::filter::Filter;
+use ui_kit::listing::list::List;
+use ui_kit::view::View;
 
 /// Counts the activities by status, whatever status the list shows.
 pub(super) async fn counts(view: &View, list: &List) -> Option<Vec<(String, i64)>> {

@@ -14,21 +14,21 @@ use proto::temporal::api::workflowservice::v1::{
 use super::counts::counts;
 use super::queues;
 use super::state::{State, detail, when};
-use crate::account::WRITE;
-use crate::api::Failure;
-use crate::component::{condition, look, name, none, st};
+use ui_kit::account::WRITE;
+use ui_kit::api::Failure;
+use ui_kit::component::{condition, look, name, none, st};
 use crate::frame::{Page, Place};
-use crate::listing::filter::{Filter, looks_like_filter, quoted};
-use crate::listing::list::List;
-use crate::listing::typed::Reader;
-use crate::listing::{count_of, from_hex, pager, range, status_tab, to_hex};
+use ui_kit::listing::filter::{Filter, looks_like_filter, quoted};
+use ui_kit::listing::list::List;
+use ui_kit::listing::typed::Reader;
+use ui_kit::listing::{count_of, from_hex, pager, range, status_tab, to_hex};
 use crate::pages::action::Action;
 use crate::pages::bulk;
 use crate::pages::namespaces::attributes;
-use crate::payloads::AnyMessage;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::number;
+use ui_kit::payloads::AnyMessage;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 const ROWS: usize = 50;
 

@@ -8,7 +8,8 @@ mod queues;
 mod start;
 mod state;
 
-use crate::account::{READ, WRITE};
+use ui_kit::account::{READ, WRITE};
+
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {

@@ -4,14 +4,14 @@ use futures_util::future::join_all;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ListTaskQueuesRequest, TaskQueue};
 use proto::temporal::api::enums::v1::TaskQueueType;
+use ui_kit::component::{icon, name};
+use ui_kit::listing::count_of;
+use ui_kit::listing::filter::quoted;
+use ui_kit::listing::list::List;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, time};
 
 use super::counts::counts;
-use crate::component::{icon, name};
-use crate::listing::count_of;
-use crate::listing::filter::quoted;
-use crate::listing::list::List;
-use crate::view::View;
-use crate::words::{counted, number, time};
 
 /// So many queues are shown, those that wait longest first.
 const QUEUES_MAX: usize = 20;

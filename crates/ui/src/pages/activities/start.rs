@@ -5,11 +5,11 @@ use maud::html;
 use proto::temporal::api::common::v1::{ActivityType, RetryPolicy};
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::StartActivityExecutionRequest;
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons, once, request_id};
+use ui_kit::view::View;
 
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons, once, request_id};
 use crate::frame::{Page, Place};
-use crate::view::View;
 
 /// The activity may take so long if nothing else is chosen.
 const MINUTES: &str = "10";

@@ -6,11 +6,10 @@ use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::activity::v1::activity_execution_outcome::Value;
 use proto::temporal::api::activity::v1::{ActivityExecutionInfo, ActivityExecutionOutcome};
 use proto::temporal::api::enums::v1::{ActivityExecutionStatus, PendingActivityState};
-
-use crate::component::execution_failure::message;
-use crate::component::{Look, condition, look, name};
-use crate::view::View;
-use crate::words::{number, span_between, time};
+use ui_kit::component::execution_failure::message;
+use ui_kit::component::{Look, condition, look, name};
+use ui_kit::view::View;
+use ui_kit::words::{number, span_between, time};
 
 /// So many failures in a row are more than bad luck, as for workflows.
 const STUCK_FAILURES: i32 = 5;

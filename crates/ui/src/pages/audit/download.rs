@@ -5,13 +5,13 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::{StreamExt, iter, try_unfold};
 use proto::steadfast::api::v1::ListAuditEntriesRequest;
+use ui_kit::api::Failure;
+use ui_kit::component::form::Typed;
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 use super::filter;
-use crate::api::Failure;
 use crate::audit_export::AuditFormat;
-use crate::component::form::Typed;
-use crate::values::Values;
-use crate::view::View;
 
 pub(super) async fn csv(view: View, values: Values) -> Result<Response, Failure> {
     file(view, values, AuditFormat::Csv).await

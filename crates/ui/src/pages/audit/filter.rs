@@ -2,10 +2,9 @@
 
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{AuditOutcome, ListAuditEntriesRequest};
-
-use crate::component::form::Typed;
-use crate::view::View;
-use crate::words::wire_time;
+use ui_kit::component::form::Typed;
+use ui_kit::view::View;
+use ui_kit::words::wire_time;
 
 /// The names of the form's fields.
 pub(super) const FIELDS: [&str; 6] = ["principal", "action", "subject", "outcome", "from", "until"];

@@ -8,18 +8,18 @@ use proto::steadfast::api::v1::{
     AuditEntry, AuditOutcome, Condition, ListAuditEntriesRequest, ListAuditEntriesResponse, Role,
 };
 use tokio::time::Instant;
+use ui_kit::account::SERVER_ADMIN;
+use ui_kit::api::Failure;
+use ui_kit::component::form::Typed;
+use ui_kit::component::{look, name, none, st};
+use ui_kit::listing::{from_hex, to_hex};
+use ui_kit::values::Values;
+use ui_kit::view::{View, segment};
+use ui_kit::words::{number, time};
 
 use super::filter::{self, FIELDS};
-use crate::account::SERVER_ADMIN;
-use crate::api::Failure;
-use crate::component::form::Typed;
-use crate::component::{look, name, none, st};
 use crate::frame::{Page, Place};
-use crate::listing::{from_hex, to_hex};
 use crate::pages::access;
-use crate::values::Values;
-use crate::view::{View, segment};
-use crate::words::{number, time};
 
 const ROWS: usize = 50;
 /// How long a page searches for entries that match. The visitor can go on from there.

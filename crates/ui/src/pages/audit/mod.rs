@@ -4,7 +4,8 @@ mod download;
 mod filter;
 mod list;
 
-use crate::account::{ADMIN, SERVER_ADMIN};
+use ui_kit::account::{ADMIN, SERVER_ADMIN};
+
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {

@@ -6,12 +6,12 @@ mod pause;
 pub(crate) mod selection;
 
 use maud::{Markup, html};
+use ui_kit::account::WRITE;
+use ui_kit::words::number;
 
 use self::operation::is_for;
-use crate::account::WRITE;
 use crate::pages::action::Action;
 use crate::routes::Routes;
-use crate::words::number;
 
 pub(crate) fn routes() -> Routes {
     Routes::new().form(

@@ -6,24 +6,24 @@ use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::{
     ListActivityExecutionsRequest, ListWorkflowExecutionsRequest, StartBatchOperationRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::condition::Conditions;
+use ui_kit::component::form::{Typed, buttons, hidden};
+use ui_kit::component::{condition, name, workflow_address};
+use ui_kit::listing::filter::Filter;
+use ui_kit::listing::in_words;
+use ui_kit::listing::list::{List, NO_CHILDREN};
+use ui_kit::payloads::AnyMessage as _;
+use ui_kit::values::Values;
+use ui_kit::view::{View, encoded};
+use ui_kit::words::{number, span_text, time};
 use uuid::Uuid;
 
 use super::operation::{effect, is_for, is_for_open, operation};
 use super::pause;
 use super::selection::{ACTIVITIES, Group, Selection, WORKFLOWS, count};
-use crate::api::Failure;
-use crate::component::condition::Conditions;
-use crate::component::form::{Typed, buttons, hidden};
-use crate::component::{condition, name, workflow_address};
 use crate::frame::{Page, Place};
-use crate::listing::filter::Filter;
-use crate::listing::in_words;
-use crate::listing::list::{List, NO_CHILDREN};
 use crate::pages::action::Action;
-use crate::payloads::AnyMessage as _;
-use crate::values::Values;
-use crate::view::{View, encoded};
-use crate::words::{number, span_text, time};
 
 const EXAMPLES: i32 = 5;
 /// The server makes no more calls per second.

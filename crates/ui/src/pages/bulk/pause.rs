@@ -4,17 +4,17 @@ use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::stream::{StreamExt, iter};
 use maud::html;
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
+use ui_kit::api::Failure;
+use ui_kit::component::failed_call::sentence;
+use ui_kit::component::{name, workflow_address};
+use ui_kit::listing::list::List;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number};
 use uuid::Uuid;
 
 use super::selection::Selection;
-use crate::api::Failure;
-use crate::component::failed_call::sentence;
-use crate::component::{name, workflow_address};
 use crate::frame::{Page, Place};
-use crate::listing::list::List;
 use crate::pages::action::Action;
-use crate::view::View;
-use crate::words::{counted, number};
 
 /// The visitor waits for the calls, so there cannot be many.
 const WORKFLOWS_MAX: i32 = 1000;

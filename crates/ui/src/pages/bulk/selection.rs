@@ -6,14 +6,13 @@ use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::{
     CountActivityExecutionsRequest, CountWorkflowExecutionsRequest,
 };
-
-use crate::api::Failure;
-use crate::component::{condition, payload};
-use crate::listing::STUCK;
-use crate::listing::filter::{Filter, quoted};
-use crate::values::{Values, as_submitted};
-use crate::view::View;
-use crate::words::{counted, number};
+use ui_kit::api::Failure;
+use ui_kit::component::{condition, payload};
+use ui_kit::listing::STUCK;
+use ui_kit::listing::filter::{Filter, quoted};
+use ui_kit::values::{Values, as_submitted};
+use ui_kit::view::View;
+use ui_kit::words::{counted, number};
 
 /// The names of the kinds of executions, as the address has them.
 pub(crate) const WORKFLOWS: &str = "workflows";

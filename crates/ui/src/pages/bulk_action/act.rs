@@ -3,11 +3,10 @@
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkAction, FunctionRunStatus};
 use proto::steadfast::jobs::v1::JobState;
-
-use crate::api::Failure;
-use crate::component::work_filter;
-use crate::values::Values;
-use crate::view::View;
+use ui_kit::api::Failure;
+use ui_kit::component::work_filter;
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Act {

@@ -9,13 +9,13 @@ use axum::response::Response;
 
 pub(super) use self::act::Asked;
 pub(super) use self::page::{form, start};
-use crate::account::WRITE;
-use crate::api::Failure;
-pub(crate) use crate::component::bulk_link::{for_jobs, for_runs};
+use ui_kit::account::WRITE;
+use ui_kit::api::Failure;
+pub(crate) use ui_kit::component::bulk_link::{for_jobs, for_runs};
 use crate::pages::action::Action;
 use crate::routes::Routes;
-use crate::values::Values;
-use crate::view::View;
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 /// The actions on jobs are among those of their queue's `/change`.
 pub(crate) fn routes() -> Routes {

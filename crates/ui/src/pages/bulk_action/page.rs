@@ -10,17 +10,17 @@ use proto::steadfast::api::v1::{
 use proto::temporal::api::enums::v1::BatchOperationState;
 use proto::temporal::api::workflowservice::v1::DescribeBatchOperationRequest;
 use tokio::time::{sleep, timeout};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons, hidden, once, request_id};
+use ui_kit::component::{none, work_filter};
+use ui_kit::listing::{from_hex, to_hex};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number};
 
 use super::act::{Act, Asked};
 use super::words::{effect, is_final, list_address, noun, selection, source_address, table, title};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons, hidden, once, request_id};
-use crate::component::{none, work_filter};
 use crate::frame::{Page, Place};
-use crate::listing::{from_hex, to_hex};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, number};
 
 /// The page counts no further when it has had this [`View::cost`]. With one more call, it still comes within 200 ms.
 const COST_MAX: f64 = 120.0;

@@ -4,11 +4,10 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::bulk_action::Verb;
 use proto::steadfast::api::v1::{BulkAction, BulkTarget, FunctionRunStatus};
 use proto::steadfast::jobs::v1::JobState;
-
-use crate::component::{name, work_filter};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, time};
+use ui_kit::component::{name, work_filter};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, time};
 
 fn is_about_jobs(action: &BulkAction) -> bool {
     !action.job_queue.is_empty()

@@ -7,15 +7,14 @@ use proto::temporal::api::deployment::v1::worker_deployment_info::WorkerDeployme
 use proto::temporal::api::deployment::v1::{RoutingConfig, WorkerDeploymentVersion};
 use proto::temporal::api::enums::v1::WorkerDeploymentVersionStatus as Status;
 use proto::temporal::api::workflowservice::v1::DescribeWorkerDeploymentResponse;
-
-use crate::component::chart::{bar, fine};
-use crate::component::name;
-use crate::component::workflows_address;
-use crate::listing::count;
-use crate::listing::filter::quoted;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, time};
+use ui_kit::component::chart::{bar, fine};
+use ui_kit::component::name;
+use ui_kit::component::workflows_address;
+use ui_kit::listing::count;
+use ui_kit::listing::filter::quoted;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, time};
 
 /// How many old builds of a deployment a list shows.
 const OLD_MAX: usize = 3;

@@ -7,14 +7,14 @@ use proto::temporal::api::workflowservice::v1::{
     DeleteWorkerDeploymentRequest, DeleteWorkerDeploymentVersionRequest,
     SetWorkerDeploymentCurrentVersionRequest, SetWorkerDeploymentRampingVersionRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::listing::{from_hex, to_hex};
+use ui_kit::view::View;
 
 use super::builds::{Actions, Build, percent, table};
 use super::describe;
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
 use crate::frame::{Page, Place};
-use crate::listing::{from_hex, to_hex};
-use crate::view::View;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Action {

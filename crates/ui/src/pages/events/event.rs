@@ -6,16 +6,16 @@ use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{DescribeEventRequest, Event};
 use serde_json::value::RawValue;
+use ui_kit::api::Failure;
+use ui_kit::component::payload::{self, Room};
+use ui_kit::component::{coloured_icon, copy, name};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 use super::outcome;
-use crate::api::Failure;
-use crate::component::payload::{self, Room};
-use crate::component::{coloured_icon, copy, name};
 use crate::frame::{Page, Place};
 use crate::pages::functions::mentioned;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::time;
 
 const DATA_BYTES: usize = 16_000;
 

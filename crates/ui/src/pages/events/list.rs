@@ -4,16 +4,16 @@ use axum::response::Response;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Event, ListEventsRequest, ListEventsResponse, WorkFilter};
+use ui_kit::api::Failure;
+use ui_kit::component::first_steps::{FirstSteps, Template};
+use ui_kit::component::form::Typed;
+use ui_kit::component::{coloured_icon, name, none, work_filter};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{time, wire_time};
 
 use super::{event, outcome};
-use crate::api::Failure;
-use crate::component::first_steps::{FirstSteps, Template};
-use crate::component::form::Typed;
-use crate::component::{coloured_icon, name, none, work_filter};
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{time, wire_time};
 
 const ROWS: i32 = 50;
 /// One call searches a limited number of events. The page makes so many calls at most, as far as it has the time.

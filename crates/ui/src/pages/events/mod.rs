@@ -6,7 +6,8 @@ mod outcome;
 mod rules;
 mod send;
 
-use crate::account::{READ, WRITE};
+use ui_kit::account::{READ, WRITE};
+
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {

@@ -3,10 +3,10 @@
 use maud::{Markup, html};
 use proto::steadfast::api::v1::event_outcome::Kind;
 use proto::steadfast::api::v1::{Condition, Event, EventOutcome};
+use ui_kit::component::{Look, coloured_icon, look, name, workflow_address};
+use ui_kit::view::View;
 
-use crate::component::{Look, coloured_icon, look, name, workflow_address};
 use crate::pages::functions::look_of;
-use crate::view::View;
 
 /// A row of a list has room for so many.
 const IN_A_ROW: usize = 3;

@@ -5,13 +5,13 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     DeleteEventRuleRequest, EventRule, ListEventRulesRequest, SetEventRuleRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::{name, none};
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::{name, none};
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
 
 async fn all(view: &View) -> Result<Vec<EventRule>, Failure> {
     Ok(view.call(ListEventRulesRequest { namespace: view.namespace.clone() }).await?.rules)

@@ -4,14 +4,14 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::SendEventsRequest;
 use serde_json::json;
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons, once, request_id};
+use ui_kit::component::name;
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 use super::event;
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons, once, request_id};
-use crate::component::name;
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
 
 pub(super) async fn form(view: View, values: Values) -> Result<Response, Failure> {
     let mut typed = Typed::from(values);

@@ -3,10 +3,10 @@
 use futures_util::future::join_all;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FoundWork, WorkKind};
+use ui_kit::component::name;
+use ui_kit::view::View;
 
 use super::results::{self, address, is_counter, noun};
-use crate::component::name;
-use crate::view::View;
 
 const KINDS: [WorkKind; 4] =
     [WorkKind::Workflow, WorkKind::Job, WorkKind::FunctionRun, WorkKind::Event];

@@ -4,7 +4,8 @@ mod links;
 mod page;
 mod results;
 
-use crate::account::READ;
+use ui_kit::account::READ;
+
 use crate::routes::Routes;
 
 pub(crate) use self::links::{linked, linked_by_keys};

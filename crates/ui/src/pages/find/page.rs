@@ -3,15 +3,15 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{FindWorkRequest, FindWorkResponse, SearchProgress};
+use ui_kit::api::Failure;
+use ui_kit::component::{name, none, work_filter, workflows_address};
+use ui_kit::listing::filter::looks_like_filter;
+use ui_kit::listing::{from_hex, to_hex};
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 use super::results::{self, address, is_counter};
-use crate::api::Failure;
-use crate::component::{name, none, work_filter, workflows_address};
 use crate::frame::{Page, Place};
-use crate::listing::filter::looks_like_filter;
-use crate::listing::{from_hex, to_hex};
-use crate::values::Values;
-use crate::view::View;
 
 /// For so many job queues, the page offers a search in the data.
 const QUEUES_MAX: usize = 12;

@@ -3,12 +3,11 @@
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, FoundWork, WorkKind};
 use proto::temporal::api::common::v1::WorkflowExecution;
-
-use crate::component::condition::{self, Conditions};
-use crate::component::{look, name, st, workflow_address};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::time;
+use ui_kit::component::condition::{self, Conditions};
+use ui_kit::component::{look, name, st, workflow_address};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 /// Each kind with its heading and with what one of it is called. Those of which there are few come first.
 const KINDS: [(WorkKind, &str, &str); 11] = [

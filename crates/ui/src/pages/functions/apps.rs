@@ -3,11 +3,11 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::api::v1::{DeleteAppRequest, SyncAppRequest};
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::name;
+use ui_kit::view::View;
 
-use crate::component::form::{Typed, buttons};
-use crate::component::name;
 use crate::frame::{Page, Place};
-use crate::view::View;
 
 pub(super) async fn form(view: View, typed: Typed) -> Response {
     let main = html! {

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, DeferredFunction, FunctionRun, FunctionSpan};
-
-use crate::component::{Look, look, name, st};
-use crate::view::View;
-use crate::words::{span_between, time};
+use ui_kit::component::{Look, look, name, st};
+use ui_kit::view::View;
+use ui_kit::words::{span_between, time};
 
 /// Each table shows the first so many rows. The API has all.
 const ROWS_MAX: usize = 50;

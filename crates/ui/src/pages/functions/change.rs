@@ -8,13 +8,13 @@ use proto::steadfast::api::v1::{
     CancelFunctionRunRequest, Cancellation, CreateCancellationRequest, Function, FunctionStep,
     PauseFunctionRequest, RerunFunctionRequest, ResumeFunctionRequest,
 };
+use ui_kit::component::form::{Typed, buttons, once, request_id};
+use ui_kit::component::name;
+use ui_kit::view::View;
+use ui_kit::words::counted;
 
 use super::{list, run, step};
-use crate::component::form::{Typed, buttons, once, request_id};
-use crate::component::name;
 use crate::frame::{Page, Place};
-use crate::view::View;
-use crate::words::counted;
 
 /// A form about the run or the function in the address, which it is also sent to.
 async fn confirmation(

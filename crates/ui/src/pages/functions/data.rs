@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use serde_json::Value;
 use serde_json::value::RawValue;
+use ui_kit::component::payload::{self, Room};
+use ui_kit::component::{coloured_icon, name};
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
-use crate::component::payload::{self, Room};
-use crate::component::{coloured_icon, name};
 use crate::pages::find;
-use crate::values::Values;
-use crate::view::View;
 
 /// What a page shows of all results together, and of one result or stack trace, until somebody asks for the whole of it.
 const PAGE_BYTES: usize = 40_000;

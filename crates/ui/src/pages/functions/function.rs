@@ -6,17 +6,17 @@ use proto::steadfast::api::v1::{
     Condition, ExplainExecutionRequest, Function, FunctionRunStatus as Status,
     ListFunctionRunsRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::{condition, name, work_filter};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 use super::list;
 use super::run::answer;
 use super::runs::Runs;
-use crate::api::Failure;
-use crate::component::{condition, name, work_filter};
 use crate::frame::{Page, Place};
 use crate::pages::bulk_action::for_runs;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::time;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let id = view.part(3);

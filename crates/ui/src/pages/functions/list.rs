@@ -5,15 +5,15 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::{
     App, Condition, Function, HeldBack, ListFunctionsRequest, ListFunctionsResponse,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::count::ago;
+use ui_kit::component::first_steps::{FirstSteps, Template};
+use ui_kit::component::{condition, name};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, time};
 
-use crate::api::Failure;
-use crate::component::count::ago;
-use crate::component::first_steps::{FirstSteps, Template};
-use crate::component::{condition, name};
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, number, time};
 
 pub(super) async fn read(view: &View) -> Result<ListFunctionsResponse, Failure> {
     view.call(ListFunctionsRequest { namespace: view.namespace.clone(), includes_counts: true })

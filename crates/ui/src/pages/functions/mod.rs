@@ -13,7 +13,8 @@ mod timeline;
 
 pub(super) use self::data::mentioned;
 pub(super) use self::runs::look_of;
-use crate::account::{READ, WRITE};
+use ui_kit::account::{READ, WRITE};
+
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {

@@ -7,19 +7,19 @@ use proto::steadfast::api::v1::{
     DescribeFunctionRunRequest, ExplainExecutionRequest, Explanation, FunctionRun,
     FunctionRunStatus,
 };
+use runbooks::Runbook;
+use ui_kit::api::Failure;
+use ui_kit::component::problem::action_button;
+use ui_kit::component::{copy, look, name, payload, st, why};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, time};
 
 use super::attached;
 use super::data::{Data, mentioned, unwrapped};
 use super::runs::look_of;
 use super::timeline::Timeline;
-use crate::api::Failure;
-use crate::component::problem::action_button;
-use crate::component::{copy, look, name, payload, st, why};
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, time};
-use runbooks::Runbook;
 
 /// The page links to the first events, and looks for ids in the results of the last steps.
 const EVENTS_MAX: usize = 10;

@@ -6,17 +6,17 @@ use proto::steadfast::api::v1::{
     Condition, Function, FunctionRun, FunctionRunStatus as Status, ListFunctionRunsRequest,
     ListFunctionRunsResponse, WorkFilter,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::condition::of_status;
+use ui_kit::component::count::since;
+use ui_kit::component::{Look, icon, look, name, none, st, work_filter};
+use ui_kit::listing::{from_hex, to_hex};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, span_between, time};
 
 use super::list;
-use crate::api::Failure;
-use crate::component::condition::of_status;
-use crate::component::count::since;
-use crate::component::{Look, icon, look, name, none, st, work_filter};
 use crate::frame::{Page, Place};
-use crate::listing::{from_hex, to_hex};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, span_between, time};
 
 const ROWS: i32 = 50;
 /// The status of each tab, and whether it has only the runs that are stuck.

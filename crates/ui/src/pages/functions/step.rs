@@ -4,13 +4,13 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{Condition, FunctionAttempt, FunctionRun, FunctionStep};
+use ui_kit::component::count::until;
+use ui_kit::component::{icon, name};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{span_between, time};
 
 use super::data::{Data, unwrapped};
-use crate::component::count::until;
-use crate::component::{icon, name};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{span_between, time};
 
 /// From so many failed attempts on, a step is stuck.
 const STUCK_AFTER: u32 = 5;

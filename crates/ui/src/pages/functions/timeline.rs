@@ -4,17 +4,17 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{Condition, FunctionRun, FunctionStep};
+use ui_kit::component::chart::percent;
+use ui_kit::component::count::{since, until};
+use ui_kit::component::{icon, look};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, span_between, time};
 
 use super::data::{Data, unwrapped};
 use super::step::{self, anchor, condition, next_attempt};
-use crate::component::chart::percent;
-use crate::component::count::{since, until};
-use crate::component::{icon, look};
 use crate::pages::workflow::axis::{Axis, LabelKind};
 use crate::pages::workflow::timeline::{CROSS, HOURGLASS, bar, key_mark, mark};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, number, span_between, time};
 
 /// A page shows so many steps: the last ones, or those up to the parameter `until`.
 const STEPS_MAX: usize = 50;

@@ -4,13 +4,13 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::html;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Json, NewJob, outcome};
+use ui_kit::component::form::{Typed, buttons, once, request_id};
+use ui_kit::component::name;
+use ui_kit::view::View;
+use ui_kit::words::span;
 
 use super::calls::{self, job_address, queue_address, queue_name};
-use crate::component::form::{Typed, buttons, once, request_id};
-use crate::component::name;
 use crate::frame::{Page, Place};
-use crate::view::View;
-use crate::words::span;
 
 pub(super) async fn form(view: View) -> Response {
     show(&view, &Typed::new([("data", "{}".to_owned())])).await

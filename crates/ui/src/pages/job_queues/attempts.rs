@@ -3,12 +3,12 @@
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{FailedAttempt, Job, JobState};
+use ui_kit::component::count::since;
+use ui_kit::component::{look, name, st};
+use ui_kit::view::View;
+use ui_kit::words::span_between;
 
 use super::state::moment;
-use crate::component::count::since;
-use crate::component::{look, name, st};
-use crate::view::View;
-use crate::words::span_between;
 
 const TRACE_CHARS: usize = 4000;
 /// How many stack traces of attempts are shown about which nothing else is known.

@@ -5,9 +5,8 @@ use proto::steadfast::api::v1::{
 };
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Batch, Clients, Nothing, Operation, Queue, outcome};
-
-use crate::api::Failure;
-use crate::view::View;
+use ui_kit::api::Failure;
+use ui_kit::view::View;
 
 /// The parts of a page's path.
 const QUEUE: usize = 3;

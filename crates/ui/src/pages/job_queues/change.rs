@@ -11,17 +11,17 @@ use proto::steadfast::jobs::v1::{
     SchedulerId, outcome,
 };
 use tokio::time::{Instant, sleep};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::name;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::counted;
 
 use super::calls::{self, queue_address, queue_name, read};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::name;
 use crate::frame::{Page, Place};
 use crate::pages::action::Action;
 use crate::pages::bulk_action::{self, Asked};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::counted;
 
 /// How long the page waits for the removal of a large flow.
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -7,14 +7,14 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Child, ChildState, Get, Job, JobState, ListChildren};
+use ui_kit::api::Failure;
+use ui_kit::component::{look, name, st};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 use super::calls::{job_address, queue_name, read};
 use super::state::{look_of_job, signed};
-use crate::api::Failure;
-use crate::component::{look, name, st};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::number;
 
 const ANCESTORS_MAX: usize = 8;
 /// For how many parents the children are read.

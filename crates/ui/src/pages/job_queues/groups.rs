@@ -8,17 +8,17 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Group, Groups, ListGroups, Queue};
+use ui_kit::api::Failure;
+use ui_kit::component::{look, name, none, st};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, span_text};
 
 use super::calls::{describe, queue_address, queue_name, read};
 use super::change::Change;
 use super::head::head;
 use super::state::{rate, signed};
-use crate::api::Failure;
-use crate::component::{look, name, none, st};
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, span_text};
 
 /// Of the groups in one answer, the page shows so many: those in which the most jobs wait.
 const ROWS: usize = 200;

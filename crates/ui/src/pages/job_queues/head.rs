@@ -3,15 +3,15 @@
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, Explanation};
 use proto::steadfast::jobs::v1::Queue;
+use runbooks::Runbook;
+use ui_kit::component::problem::action_button;
+use ui_kit::component::{name, why};
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 use super::calls::{queue_address, queue_name};
 use super::change::Change;
 use super::state::signed;
-use crate::component::problem::action_button;
-use crate::component::{name, why};
-use crate::view::View;
-use crate::words::number;
-use runbooks::Runbook;
 
 /// `current` is the last part of the page's path, and empty for the jobs.
 pub(super) fn head(view: &View, queue: &Queue, workers: usize, current: &str) -> Markup {

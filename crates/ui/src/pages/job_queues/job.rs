@@ -9,6 +9,12 @@ use proto::steadfast::api::v1::{Condition, Explanation};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Get, Job, JobState, ListLogs, Logs};
 use serde_json::Value;
+use ui_kit::api::Failure;
+use ui_kit::component::payload::{self, Room};
+use ui_kit::component::{condition, copy, name, st, workflow_address};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, span_text};
 
 use super::attempts::attempts;
 use super::calls::{JOB_ID, explain, job_address, queue_address, queue_name, read};
@@ -16,14 +22,8 @@ use super::change::Change;
 use super::flow::Tree;
 use super::head::answer;
 use super::state::{look_of_job, moment, signed};
-use crate::api::Failure;
-use crate::component::payload::{self, Room};
-use crate::component::{condition, copy, name, st, workflow_address};
 use crate::frame::{Page, Place};
 use crate::pages::find;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, number, span_text};
 
 const LINES: u32 = 100;
 const DATA_BYTES: usize = 16_000;

@@ -8,15 +8,15 @@ use proto::steadfast::api::v1::{SearchProgress, WorkFilter};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Job, JobState, Jobs, List, Search};
 use tokio::time::Instant;
+use ui_kit::api::Failure;
+use ui_kit::component::{name, st};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::wire_time;
 
 use super::calls::{job_address, queue_address, queue_name, read};
 use super::change::Change;
 use super::state::{detail, look_of_job, moment, signed, when};
-use crate::api::Failure;
-use crate::component::{name, st};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::wire_time;
 
 const ROWS: u32 = 50;
 /// After this time, a search answers with what it has.

@@ -17,7 +17,8 @@ mod workers;
 
 pub(crate) use self::queues::all_queues;
 pub(crate) use self::schedulers::{recurrence, schedulers_of};
-use crate::account::{READ, WRITE};
+use ui_kit::account::{READ, WRITE};
+
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {

@@ -6,19 +6,19 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::{Reason, WorkFilter};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Errors, JobState, ListErrors, Queue};
+use ui_kit::api::Failure;
+use ui_kit::component::count::ago;
+use ui_kit::component::{icon, name, none, work_filter};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number};
 
 use super::calls::{describe, explain, queue_address, queue_name, read};
 use super::head::{answer, head};
 use super::listed::{Listed, list, table};
 use super::state::{STATES, count_of, look_of, moment, signed};
-use crate::api::Failure;
-use crate::component::count::ago;
-use crate::component::{icon, name, none, work_filter};
 use crate::frame::{Page, Place};
 use crate::pages::bulk_action::for_jobs;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, number};
 
 const ERRORS_SHOWN: usize = 10;
 

@@ -7,16 +7,16 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::{Level, Problem, Reason};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{JobState, ListPage, Queue, Queues};
+use ui_kit::api::Failure;
+use ui_kit::component::first_steps::{FirstSteps, Template};
+use ui_kit::component::name;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 use super::calls::read;
 use super::state::count_of;
-use crate::api::Failure;
-use crate::component::first_steps::{FirstSteps, Template};
-use crate::component::name;
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::number;
 
 pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure> {
     let cursor = values.has("cursor").then(|| values.raw("cursor").to_owned());

@@ -7,17 +7,17 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{ListSchedulers, Outlook, Scheduler, Schedulers};
+use ui_kit::api::Failure;
+use ui_kit::component::{look, name, none, st};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, span_text};
 
 use super::calls::{describe, job_address, queue_address, queue_name, read};
 use super::change::Change;
 use super::head::head;
 use super::state::{moment, signed};
-use crate::api::Failure;
-use crate::component::{look, name, none, st};
 use crate::frame::{Page, Place};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, span_text};
 
 const ROWS: u32 = 50;
 

@@ -6,11 +6,10 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::steadfast::jobs::v1::{Counts, Job, JobState, Queue, RateLimit};
-
-use crate::component::count::{ago, since, until};
-use crate::component::{Look, look, name};
-use crate::view::View;
-use crate::words::{counted, number, span_text};
+use ui_kit::component::count::{ago, since, until};
+use ui_kit::component::{Look, look, name};
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, span_text};
 
 pub(super) const STATES: [JobState; 7] = [
     JobState::Waiting,

@@ -5,17 +5,17 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::Reason;
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Client, Clients, Job, JobState, Nothing, Queue, Search};
+use ui_kit::api::Failure;
+use ui_kit::component::count::{since, until};
+use ui_kit::component::{name, none};
+use ui_kit::view::View;
+use ui_kit::words::{counted, number};
 
 use super::calls::{explain, queue_address, queue_name, read, workers_among};
 use super::head::{answer, head};
 use super::listed::job_link;
 use super::state::{count_of, moment, rate, signed};
-use crate::api::Failure;
-use crate::component::count::{since, until};
-use crate::component::{name, none};
 use crate::frame::{Page, Place};
-use crate::view::View;
-use crate::words::{counted, number};
 
 const ROWS: u32 = 100;
 

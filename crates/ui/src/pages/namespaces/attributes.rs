@@ -8,14 +8,14 @@ use proto::temporal::api::enums::v1::IndexedValueType as Type;
 use proto::temporal::api::operatorservice::v1::{
     AddSearchAttributesRequest, ListSearchAttributesRequest, RemoveSearchAttributesRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::listing::count;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::counted;
 
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
 use crate::frame::{Page, Place};
-use crate::listing::count;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::counted;
 
 /// The types with their names in the API, and what they are for.
 const TYPES: [(Type, &str, &str); 7] = [

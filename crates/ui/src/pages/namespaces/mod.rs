@@ -10,15 +10,15 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeNamespaceResponse, ListNamespacesRequest, RegisterNamespaceRequest,
 };
 
-use crate::account::{ADMIN, Need, READ, SERVER_ADMIN};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::name;
+use ui_kit::account::{ADMIN, Need, READ, SERVER_ADMIN};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::name;
 use crate::frame::{Page, Place};
-use crate::listing::{from_hex, next_page};
+use ui_kit::listing::{from_hex, next_page};
 use crate::routes::Routes;
-use crate::view::{View, segment};
-use crate::words::{span, span_text};
+use ui_kit::view::{View, segment};
+use ui_kit::words::{span, span_text};
 
 const PAGE_SIZE: i32 = 100;
 const RETENTION: &str = "Closed workflows are deleted after this time. Running ones are kept.";

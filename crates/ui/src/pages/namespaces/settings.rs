@@ -12,12 +12,12 @@ use proto::temporal::api::workflowservice::v1::{
 };
 
 use super::{RETENTION, attributes};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons, span_field};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons, span_field};
 use crate::frame::{Page, Place};
-use crate::listing::count;
-use crate::view::View;
-use crate::words::{counted, number, span};
+use ui_kit::listing::count;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, span};
 
 /// How long the namespace keeps closed workflows.
 pub(crate) async fn retention(view: &View) -> Result<Duration, Failure> {

@@ -3,13 +3,13 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{GetEndpointCallersRequest, SetEndpointCallersRequest};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::component::role::scope;
+use ui_kit::view::View;
 
 use super::{LIST, read};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
-use crate::component::role::scope;
 use crate::frame::{Page, Place};
-use crate::view::View;
 
 async fn callers(view: &View, endpoint: &str) -> Result<Vec<String>, Failure> {
     let request = GetEndpointCallersRequest { endpoint: endpoint.to_owned() };

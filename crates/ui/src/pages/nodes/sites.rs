@@ -5,10 +5,10 @@ use proto::steadfast::api::v1::{ClusterProblem, DescribeClusterRequest, Level, O
 use runbooks::Runbook;
 
 use super::{short, state};
-use crate::account::SERVER_READ;
-use crate::component::level_icon;
-use crate::view::View;
-use crate::words::{span, span_text, time};
+use ui_kit::account::SERVER_READ;
+use ui_kit::component::level_icon;
+use ui_kit::view::View;
+use ui_kit::words::{span, span_text, time};
 
 pub(super) fn shown(view: &View, sites: &Sites) -> Markup {
     let guard = span_text(span(sites.guard.as_ref()));

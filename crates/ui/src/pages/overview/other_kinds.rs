@@ -9,15 +9,15 @@ use proto::steadfast::api::v1::{
     Function, ListFunctionsRequest, ListProblemsResponse, StatisticsPoint,
 };
 use proto::steadfast::jobs::v1::{Counts, Queue};
+use ui_kit::component::chart::{axis, bars};
+use ui_kit::component::name;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 use super::{Series, begin_of_charts};
-use crate::component::chart::{axis, bars};
-use crate::component::name;
 use crate::pages::job_queues;
 use crate::pages::task_queues::of_jobs::{self, signed, waiting};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::number;
 
 /// How many job queues and functions the page shows.
 const ROWS_MAX: usize = 10;

@@ -10,17 +10,17 @@ use proto::temporal::api::schedule::v1::{
 use proto::temporal::api::workflowservice::v1::{
     DeleteScheduleRequest, DescribeScheduleResponse, PatchScheduleRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::failed_call::sentence;
+use ui_kit::component::form::{Typed, buttons, time_field};
+use ui_kit::component::{icon, name};
+use ui_kit::view::View;
+use ui_kit::words::{counted, wire_time};
 
 use super::page::OVERLAPS;
 use super::runs::due_times;
 use super::{describe, next_run, started, when};
-use crate::api::Failure;
-use crate::component::failed_call::sentence;
-use crate::component::form::{Typed, buttons, time_field};
-use crate::component::{icon, name};
 use crate::frame::{Page, Place};
-use crate::view::View;
-use crate::words::{counted, wire_time};
 
 /// How many schedules can be changed at once.
 const SCHEDULES_MAX: usize = 200;

@@ -9,16 +9,16 @@ use proto::temporal::api::schedule::v1::{Schedule, ScheduleAction, ScheduleSpec}
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{CreateScheduleRequest, UpdateScheduleRequest};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons, span_field, time_field};
+use ui_kit::listing::{from_hex, to_hex};
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 use super::page::OVERLAPS;
 use super::spec::lines;
 use super::{describe, rules, started};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons, span_field, time_field};
 use crate::frame::{Page, Place};
-use crate::listing::{from_hex, to_hex};
-use crate::view::View;
-use crate::words::time;
 
 pub(super) async fn new(view: View) -> Response {
     let zone = view.zone.iana_name().unwrap_or("UTC").to_owned();

@@ -18,13 +18,13 @@ use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{
     DescribeScheduleRequest, DescribeScheduleResponse,
 };
+use ui_kit::account::{READ, WRITE};
+use ui_kit::api::Failure;
+use ui_kit::component::{count, icon, name};
+use ui_kit::view::View;
+use ui_kit::words::time;
 
-use crate::account::{READ, WRITE};
-use crate::api::Failure;
-use crate::component::{count, icon, name};
 use crate::routes::Routes;
-use crate::view::View;
-use crate::words::time;
 
 pub(crate) fn routes() -> Routes {
     Routes::new()

@@ -7,17 +7,17 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan, Zoned};
 use maud::{Markup, html};
 use proto::temporal::api::workflowservice::v1::DescribeScheduleResponse;
+use ui_kit::api::Failure;
+use ui_kit::component::chart::warning;
+use ui_kit::component::icon;
+use ui_kit::component::workflows_address;
+use ui_kit::listing::filter::quoted;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, span_text, time};
 
 use super::may_start;
 use super::runs::{Runs, due_times, known_since, missed, retention};
-use crate::api::Failure;
-use crate::component::chart::warning;
-use crate::component::icon;
-use crate::component::workflows_address;
-use crate::listing::filter::quoted;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, span_text, time};
 
 /// With more runs in a month, the days have no numbers.
 const RUNS_MAX: usize = 5000;
@@ -130,7 +130,7 @@ impl Month {
     }
 
     fn count(&mut self, runs: &Runs, upcoming: &[Timestamp], zone: &TimeZone) {
-        use crate::component::chart::Mark;
+        use ui_kit::component::chart::Mark;
         let date = |at: Timestamp| Zoned::new(at, zone.clone()).date();
         for run in &runs.all {
             let day = self.days.entry(date(run.due)).or_default();

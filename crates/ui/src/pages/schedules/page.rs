@@ -3,6 +3,7 @@
 use axum::response::Response;
 use jiff::Timestamp;
 use maud::{Markup, html};
+use prose::mistyped::similar;
 use proto::steadfast::api::v1::{
     ActionKind, Condition, ExplainExecutionRequest, Explanation, Reason,
 };
@@ -11,27 +12,26 @@ use proto::temporal::api::enums::v1::ScheduleOverlapPolicy as Overlap;
 use proto::temporal::api::schedule::v1::{Schedule, ScheduleInfo};
 use proto::temporal::api::workflow::v1::NewWorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{DescribeScheduleResponse, ListSchedulesRequest};
+use runbooks::Runbook;
+use ui_kit::api::Failure;
+use ui_kit::component::chart::Mark;
+use ui_kit::component::condition::Conditions;
+use ui_kit::component::form::Typed;
+use ui_kit::component::workflows_address;
+use ui_kit::component::{
+    condition, copy, count, icon, payload, task_queue_address, text, why, workflow_address,
+};
+use ui_kit::listing::filter::quoted;
+use ui_kit::payloads::AnyMessage;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, span, span_text, time};
 
 use super::month::{Month, first_day};
 use super::runs::{Run, Runs, job_queue_of};
 use super::{State, describe, spec, started};
-use crate::api::Failure;
-use crate::component::chart::Mark;
-use crate::component::condition::Conditions;
-use crate::component::form::Typed;
-use crate::component::workflows_address;
-use crate::component::{
-    condition, copy, count, icon, payload, task_queue_address, text, why, workflow_address,
-};
 use crate::frame::{Page, Place};
-use crate::listing::filter::quoted;
 use crate::pages::failed_call::not_found;
-use crate::payloads::AnyMessage;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, number, span, span_text, time};
-use prose::mistyped::similar;
-use runbooks::Runbook;
 
 /// How many of the last runs are shown.
 const LAST_RUNS: usize = 10;
@@ -187,7 +187,7 @@ fn answer(view: &View, id: &str, explanation: &Explanation, month: &Month) -> Ma
 }
 
 fn backfill(view: &View, id: &str, [first, last]: [Timestamp; 2]) -> String {
-    let field = |time| crate::component::form::time_field(view, Some(time));
+    let field = |time| ui_kit::component::form::time_field(view, Some(time));
     let (from, until) = (field(first), field(last));
     let pairs = [("do", "backfill"), ("id", id), ("from", &from[..]), ("until", &until[..])];
     Values::of(pairs).after(&view.link(["change-schedules"]))

@@ -5,13 +5,13 @@ use maud::{Markup, html};
 use proto::temporal::api::schedule::v1::{
     Schedule, ScheduleInfo, ScheduleListEntry, ScheduleListInfo,
 };
+use ui_kit::component::chart::{Mark, strip};
+use ui_kit::component::name;
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 use super::runs::{Runs, due_times, known_since, missed};
 use super::{State, describe, may_start, next_run, spec, when};
-use crate::component::chart::{Mark, strip};
-use crate::component::name;
-use crate::view::View;
-use crate::words::time;
 
 /// How many runs of each schedule a strip shows.
 const RUNS_MAX: usize = 200;

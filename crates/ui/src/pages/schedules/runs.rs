@@ -10,14 +10,14 @@ use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{
     ListScheduleMatchingTimesRequest, ListWorkflowExecutionsRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::chart::Mark;
+use ui_kit::listing::filter::quoted;
+use ui_kit::view::View;
+use ui_kit::words::{span, time, wire_time};
 
 use super::started;
-use crate::api::Failure;
-use crate::component::chart::Mark;
-use crate::listing::filter::quoted;
 use crate::pages::namespaces::settings;
-use crate::view::View;
-use crate::words::{span, time, wire_time};
 
 /// The server lists so many times at once.
 const TIMES_PAGE: usize = 1000;

@@ -10,19 +10,19 @@ use axum::response::Response;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ListTaskQueuesRequest, Reason, TaskQueue};
 use proto::temporal::api::enums::v1::TaskQueueType;
+use ui_kit::account::{READ, WRITE};
+use ui_kit::api::Failure;
+use ui_kit::component::workflows_address;
+use ui_kit::component::{copy, name, none, problem};
+use ui_kit::listing::filter::quoted;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, span, span_text};
 
 use self::queue::{Queue, queues, rate, tasks};
-use crate::account::{READ, WRITE};
-use crate::api::Failure;
-use crate::component::workflows_address;
-use crate::component::{copy, name, none, problem};
 use crate::frame::{Page, Place};
-use crate::listing::filter::quoted;
 use crate::pages::{deployments, job_queues};
 use crate::routes::Routes;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, span, span_text};
 
 /// How many queues a page shows.
 const QUEUES_MAX: usize = 100;

@@ -5,12 +5,11 @@ use std::cmp::Reverse;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Problem, Reason};
 use proto::steadfast::jobs::v1::{Counts, Queue};
-
-use crate::component::problem::needs_attention;
-use crate::component::{level_icon, name};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::number;
+use ui_kit::component::problem::needs_attention;
+use ui_kit::component::{level_icon, name};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 pub(crate) fn signed(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)

@@ -8,8 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use proto::steadfast::api::v1::{TaskQueue, TaskQueueWorker};
 use proto::temporal::api::enums::v1::TaskQueueType;
-
-use crate::words::{number, span, time};
+use ui_kit::words::{number, span, time};
 
 /// Queues that grow by less than this in a minute are not called growing.
 const GROWTH_MIN: f32 = 1.0;

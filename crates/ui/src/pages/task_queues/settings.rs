@@ -8,13 +8,13 @@ use proto::temporal::api::workflowservice::v1::update_task_queue_config_request:
 use proto::temporal::api::workflowservice::v1::{
     DescribeTaskQueueRequest, DescribeTaskQueueResponse, UpdateTaskQueueConfigRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 use super::queue::tasks;
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
 use crate::frame::{Page, Place};
-use crate::view::View;
-use crate::words::time;
 
 /// The part of a queue in addresses.
 pub(super) fn name(kind: TaskQueueType) -> &'static str {

@@ -8,12 +8,11 @@ use proto::steadfast::api::v1::TaskQueue;
 use proto::temporal::api::enums::v1::WorkerStatus as Status;
 use proto::temporal::api::worker::v1::{WorkerHeartbeat, WorkerSlotsInfo};
 use proto::temporal::api::workflowservice::v1::ListWorkersRequest;
-
-use crate::component::chart::bar;
-use crate::component::{icon, name, none};
-use crate::listing::filter::quoted;
-use crate::view::View;
-use crate::words::{number, time};
+use ui_kit::component::chart::bar;
+use ui_kit::component::{icon, name, none};
+use ui_kit::listing::filter::quoted;
+use ui_kit::view::View;
+use ui_kit::words::{number, time};
 
 /// How many workers a page shows.
 const WORKERS_MAX: usize = 100;

@@ -1,14 +1,14 @@
 //! What is wrong with task queues: tasks wait, and no worker is there for them.
 
 use maud::{Markup, html};
+use prose::mistyped::similar;
 use proto::steadfast::api::v1::{Reason, TaskQueue};
+use runbooks::Runbook;
+use ui_kit::component::{coloured_icon, icon, name, problem, runbook};
+use ui_kit::view::View;
+use ui_kit::words::{number, span, span_text, time};
 
 use super::queue::{Queue, left, tasks};
-use crate::component::{coloured_icon, icon, name, problem, runbook};
-use crate::view::View;
-use crate::words::{number, span, span_text, time};
-use prose::mistyped::similar;
-use runbooks::Runbook;
 
 /// How many queues without a worker are named before the list of all queues.
 const QUEUES_MAX: usize = 20;

@@ -7,14 +7,14 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition, ListActivityAttemptsRequest};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::failure::v1::Failure;
+use ui_kit::component::execution_failure::{stack_trace, title};
+use ui_kit::component::{condition, count, icon};
+use ui_kit::payloads::AnyMessage;
+use ui_kit::view::View;
+use ui_kit::words::{number, span_text, time};
 
 use super::steps::{Kind, Row};
 use super::target::Target;
-use crate::component::execution_failure::{stack_trace, title};
-use crate::component::{condition, count, icon};
-use crate::payloads::AnyMessage;
-use crate::view::View;
-use crate::words::{number, span_text, time};
 
 /// So many activities of a page are asked for their attempts. The others show their last one.
 const ACTIVITIES_MAX: usize = 20;

@@ -2,8 +2,7 @@
 
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-
-use crate::words::span_text;
+use ui_kit::words::span_text;
 
 /// Room before the first moment and after the last one, in percent of the width.
 const MARGINS: (f64, f64) = (1.7, 4.0);

@@ -6,13 +6,13 @@ use std::collections::HashSet;
 use proto::steadfast::api::v1::Explanation;
 use proto::temporal::api::enums::v1::EventType;
 use proto::temporal::api::history::v1::HistoryEvent;
+use ui_kit::payloads::AnyMessage;
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 use super::Workflow;
 use super::history::History;
 use super::steps::{Row, steps};
-use crate::payloads::AnyMessage;
-use crate::values::Values;
-use crate::view::View;
 
 /// Local activities have their names in payloads, and timers their summaries. These decide which rows there are.
 fn has_name(event: &HistoryEvent) -> bool {

@@ -5,13 +5,13 @@ use std::time::Duration;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition};
 use proto::temporal::api::common::v1::{Payload, RetryPolicy};
+use ui_kit::component::payload::{self, figures};
+use ui_kit::component::{count, execution_failure, look, workflow_address};
+use ui_kit::words::{span, span_text, time};
 
 use super::attempts;
 use super::steps::{Kind, Step};
 use super::timeline::{NAME_MAX, Timeline, span_of};
-use crate::component::payload::{self, figures};
-use crate::component::{count, execution_failure, look, workflow_address};
-use crate::words::{span, span_text, time};
 
 /// What a step shows of its data once the page has much already.
 const SHORT_BYTES: usize = 200;

@@ -7,17 +7,17 @@ use bytes::Bytes;
 use futures_util::stream;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::history::v1::HistoryEvent;
+use ui_kit::account::READ;
+use ui_kit::api::Failure;
+use ui_kit::component::payload::{attachment, download};
+use ui_kit::payloads::AnyMessage;
+use ui_kit::values::Values;
+use ui_kit::view::View;
 
 use super::fields::{Value, fields, json};
 use super::load;
 use super::target::Target;
-use crate::account::READ;
-use crate::api::Failure;
-use crate::component::payload::{attachment, download};
-use crate::payloads::AnyMessage;
 use crate::routes::Routes;
-use crate::values::Values;
-use crate::view::View;
 
 /// Pages of Temporal's web UI, and where the same is here.
 const SECTIONS: [(&str, &str); 8] = [

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use prose::cut;
 use prost::Message;
 use prost_reflect::{
     DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage as _, Value as Wire,
@@ -10,10 +11,8 @@ use prost_reflect::{
 use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::HistoryEvent;
-
-use crate::payloads::AnyMessage;
-use crate::words;
-use prose::cut;
+use ui_kit::payloads::AnyMessage;
+use ui_kit::words;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Value {

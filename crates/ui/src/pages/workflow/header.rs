@@ -2,14 +2,14 @@
 
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Explanation};
+use ui_kit::component::{copy, count, icon, payload, workflows_address};
+use ui_kit::listing::filter::quoted;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{span_text, time};
 
 use super::Workflow;
 use super::target::Target;
-use crate::component::{copy, count, icon, payload, workflows_address};
-use crate::listing::filter::quoted;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{span_text, time};
 
 const VALUE_MAX: usize = 200;
 /// Workers without a version report a long checksum of their code.
@@ -229,7 +229,7 @@ fn button(view: &View, target: &Target, action: &Action, class: &str) -> Markup 
         | ActionKind::RetryFailedJobs
         | ActionKind::ResumeFunction
         | ActionKind::RerunFunction
-        | ActionKind::CancelFunctionRun => crate::component::problem::action_button(view, action),
+        | ActionKind::CancelFunctionRun => ui_kit::component::problem::action_button(view, action),
         ActionKind::Unspecified => html! {},
     }
 }

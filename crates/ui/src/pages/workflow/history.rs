@@ -9,17 +9,17 @@ use proto::steadfast::api::v1::{Explanation, link::Target as LinkTarget};
 use proto::temporal::api::enums::v1::{EventType, WorkflowTaskFailedCause};
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
+use ui_kit::component::form::hidden;
+use ui_kit::component::payload::{Room, figures};
+use ui_kit::component::{execution_failure, icon};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, size, span_text, time};
 
 use super::fields::{Value, fields};
 use super::steps::{Kind, Step};
 use super::target::Target;
 use super::timeline::{NAME_MAX, span_of};
-use crate::component::form::hidden;
-use crate::component::payload::{Room, figures};
-use crate::component::{execution_failure, icon};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, number, size, span_text, time};
 
 /// Events on one page.
 const PAGE: usize = 40;

@@ -9,10 +9,10 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeWorkflowExecutionRequest, DescribeWorkflowExecutionResponse,
     GetWorkflowExecutionHistoryRequest, GetWorkflowExecutionHistoryReverseRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::view::View;
 
 use super::target::Target;
-use crate::api::Failure;
-use crate::view::View;
 
 /// A page reads at most so many events. Those before them are on other pages.
 const EVENTS_MAX: i64 = 5_000;

@@ -28,21 +28,21 @@ use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEventAttributes};
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
+use runbooks::Runbook;
+use ui_kit::account::READ;
+use ui_kit::api::Failure;
+use ui_kit::component::payload::Room;
+use ui_kit::component::{condition, look, none, why};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{number, time};
 
 use self::history::History;
 use self::steps::{Row, Steps};
 use self::target::Target;
 use self::timeline::Timeline;
-use crate::account::READ;
-use crate::api::Failure;
-use crate::component::payload::Room;
-use crate::component::{condition, look, none, why};
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{number, time};
-use runbooks::Runbook;
 
 /// Rows on the time axis. Their HTML takes half of the page.
 const ROWS_MAX: usize = 90;
@@ -282,7 +282,7 @@ async fn timeline_section(
                 @if !name.is_empty() {
                     a.tag href=(options.changed(&[("name", ""), ("rows", "")], "steps")) title="Show all steps" {
                         "Only " b { (prose::cut(name, timeline::NAME_MAX)) }
-                        (crate::component::icon("i-x"))
+                        (ui_kit::component::icon("i-x"))
                     }
                 }
                 fieldset.seg.end {

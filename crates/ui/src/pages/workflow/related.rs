@@ -4,11 +4,11 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::DescribeEventRequest;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use serde_json::Value;
+use ui_kit::component::{name, payload};
+use ui_kit::view::View;
 
 use super::Workflow;
-use crate::component::{name, payload};
 use crate::pages::find;
-use crate::view::View;
 
 /// So many values of the data may be ids.
 const VALUES_MAX: usize = 50;

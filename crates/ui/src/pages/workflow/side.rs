@@ -6,16 +6,16 @@ use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
+use ui_kit::component::payload::{Room, empty_figure, figures};
+use ui_kit::component::{
+    coloured_icon, execution_failure, icon, look, workflow_address, workflows_address,
+};
+use ui_kit::listing::filter::quoted;
+use ui_kit::view::View;
+use ui_kit::words::counted;
 
 use super::Workflow;
 use super::steps::{Kind, Step, Steps};
-use crate::component::payload::{Room, empty_figure, figures};
-use crate::component::{
-    coloured_icon, execution_failure, icon, look, workflow_address, workflows_address,
-};
-use crate::listing::filter::quoted;
-use crate::view::View;
-use crate::words::counted;
 
 const ROOM: usize = 16_000;
 const CHILDREN_MAX: usize = 10;

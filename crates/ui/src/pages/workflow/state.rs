@@ -3,10 +3,9 @@
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, Explanation};
-
-use crate::component::{count, look, st};
-use crate::view::View;
-use crate::words::time;
+use ui_kit::component::{count, look, st};
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 /// The state in words: "Running, but stuck for 41 min", "Failed at 01:46:54".
 pub(crate) fn state(

@@ -14,9 +14,8 @@ use proto::temporal::api::update::v1::outcome;
 use proto::temporal::api::workflow::v1::PendingActivityInfo;
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
 use sdks::marker::LocalActivity;
-
-use crate::component::payload::string;
-use crate::words::{span, time};
+use ui_kit::component::payload::string;
+use ui_kit::words::{span, time};
 
 /// So many failures in a row mean that somebody should look, as for Temporal's `TemporalReportedProblems`.
 const STUCK_ATTEMPTS: i32 = 5;

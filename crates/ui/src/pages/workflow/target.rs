@@ -5,10 +5,9 @@ use std::convert::Infallible;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use proto::temporal::api::common::v1::WorkflowExecution;
-
-use crate::component::workflow_address;
-use crate::values::Values;
-use crate::view::{View, decoded};
+use ui_kit::component::workflow_address;
+use ui_kit::values::Values;
+use ui_kit::view::{View, decoded};
 
 /// The addresses are `/namespaces/NAMESPACE/workflows/ID/RUN/…`.
 const ID: usize = 4;
@@ -38,7 +37,7 @@ impl Target {
     /// A page below that of the run, such as the form for a signal.
     pub(crate) fn page<const N: usize>(&self, view: &View, parts: [&str; N]) -> String {
         let parts: String =
-            parts.into_iter().map(|part| format!("/{}", crate::view::segment(part))).collect();
+            parts.into_iter().map(|part| format!("/{}", ui_kit::view::segment(part))).collect();
         // The latest run has an empty part, or the next part would be read as the id of a run.
         let run = if self.run_id.is_empty() { "/;" } else { "" };
         self.address(view) + run + &parts
@@ -74,7 +73,7 @@ impl<S: Sync> FromRequestParts<S> for ActivityId {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::view::segment;
+    use ui_kit::view::segment;
 
     #[test]
     fn ids_may_be_anything() {

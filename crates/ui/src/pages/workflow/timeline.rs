@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition};
+use ui_kit::component::chart::percent;
+use ui_kit::component::payload::{Room, first_value, text};
+use ui_kit::component::{count, execution_failure, icon, look};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, span_text, time};
 
 use super::attempts::{Attempts, took};
 use super::axis::{Axis, LabelKind};
 use super::steps::{CodeRuns, Kind, Row, Step};
 use super::target::Target;
-use crate::component::chart::percent;
-use crate::component::payload::{Room, first_value, text};
-use crate::component::{count, execution_failure, icon, look};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::{counted, number, span_text, time};
 
 /// Names and ids may have any length.
 pub(super) const NAME_MAX: usize = 100;

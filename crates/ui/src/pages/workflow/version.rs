@@ -4,11 +4,11 @@
 use axum::response::IntoResponse;
 use maud::{Markup, html};
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
+use ui_kit::api::Failure;
+use ui_kit::view::View;
 
 use super::target::Target;
 use super::{Workflow, load};
-use crate::api::Failure;
-use crate::view::View;
 
 /// All that changes when something happens to a run. It costs one read of its state.
 fn version(description: &DescribeWorkflowExecutionResponse) -> String {

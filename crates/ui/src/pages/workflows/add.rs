@@ -2,16 +2,16 @@
 
 use maud::{Markup, html};
 use proto::temporal::api::enums::v1::IndexedValueType;
+use ui_kit::component::form::hidden;
+use ui_kit::component::{icon, name};
+use ui_kit::listing::filter::{Filter, name, quoted};
+use ui_kit::listing::list::List;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 use super::counts::groups;
-use crate::component::form::hidden;
-use crate::component::{icon, name};
-use crate::listing::filter::{Filter, name, quoted};
-use crate::listing::list::List;
 use crate::pages::namespaces::attributes::{self, Attributes};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::number;
 
 /// Attributes that every workflow has, and their names in the links.
 const SYSTEM: [(&str, &str); 9] = [

@@ -3,13 +3,12 @@
 use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::workflowservice::v1::CountWorkflowExecutionsRequest;
-
-use crate::component::{condition, payload};
-use crate::listing::filter::Filter;
-use crate::listing::list::List;
-use crate::listing::{self, STUCK, count_of, status_tab};
-use crate::view::View;
-use crate::words::number;
+use ui_kit::component::{condition, payload};
+use ui_kit::listing::filter::Filter;
+use ui_kit::listing::list::List;
+use ui_kit::listing::{self, STUCK, count_of, status_tab};
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 const STATUS: &str = "ExecutionStatus";
 /// The table of counts does not know about parents, so without children the server must read each row.

@@ -7,19 +7,18 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::{StreamExt, unfold};
 use jiff::Timestamp;
+use prose::csv;
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
 use serde::de::IgnoredAny;
 use serde_json::json;
-
-use crate::api::Failure;
-use crate::component::payload;
-use crate::listing::list::List;
-use crate::values::Values;
-use crate::view::View;
-use crate::words::time;
-use prose::csv;
+use ui_kit::api::Failure;
+use ui_kit::component::payload;
+use ui_kit::listing::list::List;
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::time;
 
 /// The most rows of a file. The page says so.
 pub(super) const ROWS_MAX: usize = 100_000;

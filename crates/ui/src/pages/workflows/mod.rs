@@ -10,7 +10,8 @@ mod saved_views;
 mod syntax;
 mod table;
 
-use crate::account::{READ, WRITE};
+use ui_kit::account::{READ, WRITE};
+
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {

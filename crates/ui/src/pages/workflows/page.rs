@@ -12,26 +12,26 @@ use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{
     ListWorkflowExecutionsRequest, ListWorkflowExecutionsResponse,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::first_steps::{FirstSteps, Template};
+use ui_kit::component::form::{Typed, hidden};
+use ui_kit::component::{icon, none, problem};
+use ui_kit::listing::filter::{Filter, quoted};
+use ui_kit::listing::list::List;
+use ui_kit::listing::typed::Reader;
+use ui_kit::listing::{STUCK, from_hex, in_words, pager, range, to_hex};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 use super::counts::{self, Counts};
 use super::refused_filter::{self, Refusal};
 use super::saved_views;
 use super::table::{Extra, table};
 use super::{add, download, syntax};
-use crate::api::Failure;
-use crate::component::first_steps::{FirstSteps, Template};
-use crate::component::form::{Typed, hidden};
-use crate::component::{icon, none, problem};
 use crate::frame::{Page, Place, lacks_worker};
-use crate::listing::filter::{Filter, quoted};
-use crate::listing::list::List;
-use crate::listing::typed::Reader;
-use crate::listing::{STUCK, from_hex, in_words, pager, range, to_hex};
 use crate::pages::namespaces::attributes::{self, Attributes};
 use crate::pages::{bulk, find};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::number;
 
 /// Conditions of the filter that can be removed one by one.
 const CONDITIONS_MAX: usize = 20;

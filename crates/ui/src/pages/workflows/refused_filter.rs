@@ -1,18 +1,18 @@
 //! A filter that the server refuses: what is wrong with it, and what was probably meant. Also why a filter finds nothing.
 
 use maud::{Markup, html};
+use prose::mistyped::similar;
 use proto::temporal::api::workflowservice::v1::ListWorkflowExecutionsRequest;
+use ui_kit::api::Failure;
+use ui_kit::listing::STUCK;
+use ui_kit::listing::filter::{Comparison, Filter, quoted};
+use ui_kit::listing::list::List;
+use ui_kit::view::View;
+use ui_kit::words::{number, span_text};
 
 use super::counts::{STATUSES, groups};
-use crate::api::Failure;
-use crate::listing::STUCK;
-use crate::listing::filter::{Comparison, Filter, quoted};
-use crate::listing::list::List;
 use crate::pages::namespaces::attributes::Attributes;
 use crate::pages::namespaces::settings;
-use crate::view::View;
-use crate::words::{number, span_text};
-use prose::mistyped::similar;
 
 /// Attributes that every workflow has.
 const SYSTEM: [&str; 12] = [

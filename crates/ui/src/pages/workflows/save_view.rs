@@ -2,12 +2,12 @@
 
 use axum::response::{IntoResponse, Redirect, Response};
 use proto::steadfast::api::v1::{DeleteSavedViewRequest, SaveViewRequest, SavedView};
+use ui_kit::api::Failure;
+use ui_kit::component::form::Typed;
+use ui_kit::listing::list::List;
+use ui_kit::view::View;
 
 use super::page;
-use crate::api::Failure;
-use crate::component::form::Typed;
-use crate::listing::list::List;
-use crate::view::View;
 
 pub(super) async fn save(view: View, mut typed: Typed) -> Result<Response, Failure> {
     let list = List::read(&typed);

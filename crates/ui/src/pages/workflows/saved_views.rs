@@ -2,13 +2,12 @@
 
 use maud::{Markup, html};
 use proto::steadfast::api::v1::SavedView;
-
-use crate::account::WRITE;
-use crate::component::form::{Typed, buttons, hidden};
-use crate::component::name;
-use crate::listing::list::{List, Sort};
-use crate::view::View;
-use crate::words::number;
+use ui_kit::account::WRITE;
+use ui_kit::component::form::{Typed, buttons, hidden};
+use ui_kit::component::name;
+use ui_kit::listing::list::{List, Sort};
+use ui_kit::view::View;
+use ui_kit::words::number;
 
 /// The list that a saved view shows.
 fn list(saved: &SavedView) -> List {

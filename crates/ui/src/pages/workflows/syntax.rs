@@ -1,8 +1,7 @@
 //! A short help for writing filters.
 
 use maud::{Markup, html};
-
-use crate::listing::list::List;
+use ui_kit::listing::list::List;
 
 /// Examples, and what each finds.
 const EXAMPLES: [(&str, &str); 15] = [

@@ -7,13 +7,13 @@ use proto::steadfast::api::v1::{Condition, WorkflowSummary};
 use proto::temporal::api::common::v1::{Payload, WorkflowExecution};
 use proto::temporal::api::enums::v1::IndexedValueType;
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
+use ui_kit::component::{condition, icon, look, name, payload, st, workflow_address};
+use ui_kit::listing::filter::{Comparison, Filter};
+use ui_kit::listing::list::List;
+use ui_kit::view::View;
+use ui_kit::words::{span_between, time};
 
-use crate::component::{condition, icon, look, name, payload, st, workflow_address};
-use crate::listing::filter::{Comparison, Filter};
-use crate::listing::list::List;
 use crate::pages::namespaces::attributes::Attributes;
-use crate::view::View;
-use crate::words::{span_between, time};
 
 /// The most characters that a cell shows of an id or a message.
 const SHOWN: usize = 300;
@@ -180,7 +180,7 @@ fn children_text(count: i64) -> String {
     if count == 1 {
         "1 child".to_owned()
     } else {
-        format!("{} children", crate::words::number(count))
+        format!("{} children", ui_kit::words::number(count))
     }
 }
 

@@ -11,12 +11,12 @@ use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{
     GetWorkflowExecutionHistoryRequest, ListWorkflowExecutionsRequest,
 };
+use ui_kit::component::{count, name, workflow_address};
+use ui_kit::listing::filter::quoted;
+use ui_kit::view::View;
+use ui_kit::words::time;
 
-use crate::component::{count, name, workflow_address};
-use crate::listing::filter::quoted;
 use crate::pages::job_queues;
-use crate::view::View;
-use crate::words::time;
 
 /// How many rows the page has, and how many workflows and job queues it reads for them.
 const ROWS_MAX: usize = 100;

@@ -11,9 +11,8 @@ mod tests;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 use prose::typed::{self, Mistake};
-
-use crate::component::form::Typed;
-use crate::view::View;
+use ui_kit::component::form::Typed;
+use ui_kit::view::View;
 
 const FORMS: &str =
     "Write a rule such as “every 15 minutes”, “Monday to Friday at 05:30” or “30 5 * * 1-5”.";

@@ -16,19 +16,19 @@ use proto::temporal::api::workflowservice::v1::{
     RespondActivityTaskCompletedByIdRequest, RespondActivityTaskFailedByIdRequest,
     UpdateActivityExecutionOptionsRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons, once, request_id, span_field};
+use ui_kit::component::{condition, count, execution_failure};
+use ui_kit::listing::{from_hex, to_hex};
+use ui_kit::values::Values;
+use ui_kit::view::{IDENTITY, View, encoded};
+use ui_kit::words::{counted, span, time};
 
 use super::{done, page};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons, once, request_id, span_field};
-use crate::component::{condition, count, execution_failure};
-use crate::listing::{from_hex, to_hex};
 use crate::pages::action::Action;
 use crate::pages::workflow::load;
 use crate::pages::workflow::steps;
 use crate::pages::workflow::target::{ActivityId, Target};
-use crate::values::Values;
-use crate::view::{IDENTITY, View, encoded};
-use crate::words::{counted, span, time};
 
 const NAME_MAX: usize = 100;
 

@@ -3,19 +3,19 @@
 use axum::http::Uri;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons, once, request_id};
+use ui_kit::component::{condition, icon, workflows_address};
+use ui_kit::listing::filter::quoted;
+use ui_kit::view::View;
+use ui_kit::words::counted;
 
 use super::{done, page};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons, once, request_id};
-use crate::component::{condition, icon, workflows_address};
-use crate::listing::filter::quoted;
 use crate::pages::action::Action;
 use crate::pages::workflow::steps::{Kind, Row, Step, rows, steps};
 use crate::pages::workflow::target::Target;
 use crate::pages::workflow::timeline::{hint, kind_icon};
 use crate::pages::workflow::{Workflow, state};
-use crate::view::View;
-use crate::words::counted;
 
 const ROWS_MAX: usize = 15;
 const NAME_MAX: usize = 100;

@@ -12,17 +12,17 @@ use proto::temporal::api::workflowservice::v1::{
     QueryWorkflowRequest, SignalWorkflowExecutionRequest, UpdateWorkflowExecutionRequest,
 };
 use serde_json::Value;
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons, once, request_id};
+use ui_kit::component::payload::{empty_figure, small_json, string, text};
+use ui_kit::component::{copy, execution_failure};
+use ui_kit::payloads::AnyMessage;
+use ui_kit::values::Values;
+use ui_kit::view::{View, encoded};
 
 use super::{done, page};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons, once, request_id};
-use crate::component::payload::{empty_figure, small_json, string, text};
-use crate::component::{copy, execution_failure};
 use crate::pages::workflow::load;
 use crate::pages::workflow::target::Target;
-use crate::payloads::AnyMessage;
-use crate::values::Values;
-use crate::view::{View, encoded};
 
 const DETAILS_MAX: usize = 4_000;
 const ANSWER_MAX: usize = 40_000;

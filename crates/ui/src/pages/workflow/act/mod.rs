@@ -9,13 +9,13 @@ mod start;
 
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
+use ui_kit::account::{READ, WRITE};
+use ui_kit::component::form::Typed;
+use ui_kit::view::View;
 
 use super::target::Target;
-use crate::account::{READ, WRITE};
-use crate::component::form::Typed;
 use crate::frame::{Page, Place};
 use crate::routes::Routes;
-use crate::view::View;
 
 /// Requests of the API may have 4 MB, and a form needs up to three bytes for each.
 const FORM_BYTES: usize = 12 << 20;

@@ -14,13 +14,13 @@ use proto::temporal::api::workflow::v1::{
 use proto::temporal::api::workflowservice::v1::{
     DescribeWorkerDeploymentRequest, UpdateWorkflowExecutionOptionsRequest,
 };
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, buttons};
+use ui_kit::view::View;
 
 use super::{done, page};
-use crate::api::Failure;
-use crate::component::form::{Typed, buttons};
 use crate::pages::workflow::load;
 use crate::pages::workflow::target::Target;
-use crate::view::View;
 
 /// The choice to leave everything as it is.
 const SAME: &str = "";

@@ -5,19 +5,19 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::Condition;
 use proto::temporal::api::enums::v1::{EventType, ResetReapplyExcludeType as Exclude};
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
+use ui_kit::api::Failure;
+use ui_kit::component::form::{Typed, once, request_id};
+use ui_kit::component::payload::{first_value, inline, text};
+use ui_kit::component::{execution_failure, icon, look, st};
+use ui_kit::values::Values;
+use ui_kit::view::View;
+use ui_kit::words::counted;
 
 use super::{done, page};
-use crate::api::Failure;
-use crate::component::form::{Typed, once, request_id};
-use crate::component::payload::{first_value, inline, text};
-use crate::component::{execution_failure, icon, look, st};
 use crate::pages::workflow::steps::{Kind, Step, steps};
 use crate::pages::workflow::target::Target;
 use crate::pages::workflow::timeline::hint;
 use crate::pages::workflow::{Workflow, decoding};
-use crate::values::Values;
-use crate::view::View;
-use crate::words::counted;
 
 /// The latest steps; before them is the beginning.
 const ROWS_MAX: usize = 60;

@@ -8,15 +8,15 @@ use proto::temporal::api::history::v1::WorkflowExecutionStartedEventAttributes;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::StartWorkflowExecutionRequest;
+use ui_kit::api::Failure;
+use ui_kit::component::coloured_icon;
+use ui_kit::component::form::{Typed, buttons, once, request_id, span_field};
+use ui_kit::view::View;
+use ui_kit::words::counted;
 
 use super::{done, page};
-use crate::api::Failure;
-use crate::component::coloured_icon;
-use crate::component::form::{Typed, buttons, once, request_id, span_field};
 use crate::pages::workflow::load;
 use crate::pages::workflow::target::Target;
-use crate::view::View;
-use crate::words::counted;
 
 const NAME_MAX: usize = 200;
 

@@ -2,15 +2,15 @@
 
 /// A filter that consists of conditions joined by AND, and what follows them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Filter {
+pub struct Filter {
     /// If there is an OR between them, the whole text is one condition.
-    pub(crate) conditions: Vec<String>,
+    pub conditions: Vec<String>,
     /// `ORDER BY …`, if the visitor has written one.
-    pub(crate) order: String,
+    pub order: String,
 }
 
 impl Filter {
-    pub(crate) fn read(text: &str) -> Self {
+    pub fn read(text: &str) -> Self {
         let text = &without_comments(text);
         let mut conditions = Vec::new();
         let (mut start, mut or, mut between) = (0, false, false);
@@ -44,7 +44,7 @@ impl Filter {
     }
 
     /// The conditions without the order.
-    pub(crate) fn conditions_text(&self) -> String {
+    pub fn conditions_text(&self) -> String {
         match &self.conditions[..] {
             [one] => one.clone(),
             several => {
@@ -53,21 +53,21 @@ impl Filter {
         }
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let text = format!("{} {}", self.conditions_text(), self.order);
         text.trim().to_owned()
     }
 
     /// Without the condition at `index`.
     #[must_use]
-    pub(crate) fn without(&self, index: usize) -> Self {
+    pub fn without(&self, index: usize) -> Self {
         let mut other = self.clone();
         other.conditions.remove(index);
         other
     }
 
     #[must_use]
-    pub(crate) fn and(&self, condition: impl Into<String>) -> Self {
+    pub fn and(&self, condition: impl Into<String>) -> Self {
         let mut other = self.clone();
         other.conditions.push(condition.into());
         other
@@ -75,7 +75,7 @@ impl Filter {
 
     /// Without all conditions that compare this attribute.
     #[must_use]
-    pub(crate) fn without_attribute(&self, name: &str) -> Self {
+    pub fn without_attribute(&self, name: &str) -> Self {
         let others = self
             .conditions
             .iter()
@@ -84,14 +84,14 @@ impl Filter {
     }
 
     /// The value to which a condition limits an attribute.
-    pub(crate) fn value_of(&self, name: &str) -> Option<String> {
+    pub fn value_of(&self, name: &str) -> Option<String> {
         let read = self.conditions.iter().filter_map(|condition| Comparison::read(condition));
         let mut equal = read.filter(|read| read.name == name && read.operator == "=");
         equal.next().map(|read| read.value)
     }
 
     /// Whether any condition names one of these attributes.
-    pub(crate) fn names_any(&self, names: &[&str]) -> bool {
+    pub fn names_any(&self, names: &[&str]) -> bool {
         let mut words = self.conditions.iter().flat_map(|part| {
             words(part).map(|word| part[word].trim_matches('`').to_owned()).collect::<Vec<_>>()
         });
@@ -191,18 +191,18 @@ pub(super) fn is_of_word(character: char) -> bool {
 
 /// A condition of the form `Name operator value`.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Comparison {
-    pub(crate) name: String,
-    pub(crate) operator: &'static str,
+pub struct Comparison {
+    pub name: String,
+    pub operator: &'static str,
     /// Without quotes.
-    pub(crate) value: String,
+    pub value: String,
 }
 
 const OPERATORS: [&str; 11] =
     ["!=", "<=", ">=", "=", "<", ">", "STARTS_WITH", "CONTAINS", "IS NOT NULL", "IS NULL", "IN"];
 
 impl Comparison {
-    pub(crate) fn read(condition: &str) -> Option<Self> {
+    pub fn read(condition: &str) -> Option<Self> {
         let condition = condition.trim();
         let (name, rest) = match condition.strip_prefix('`') {
             Some(name) => name.split_once('`')?,
@@ -217,7 +217,7 @@ impl Comparison {
     }
 
     /// What the operator says in a sentence.
-    pub(crate) fn verb(&self) -> &'static str {
+    pub fn verb(&self) -> &'static str {
         match (self.operator, self.name.ends_with("Time")) {
             (">" | ">=", true) => "after",
             ("<" | "<=", true) => "before",
@@ -257,19 +257,19 @@ pub(super) fn unquoted(text: &str) -> Option<String> {
 }
 
 /// A text as a value of a filter.
-pub(crate) fn quoted(text: &str) -> String {
+pub fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "\\'"))
 }
 
 /// The name of an attribute, with quotes if it needs them.
-pub(crate) fn name(name: &str) -> String {
+pub fn name(name: &str) -> String {
     let plain = |character: char| character.is_alphanumeric() || character == '_';
     let starts_plain = name.starts_with(|first: char| first.is_alphabetic() || first == '_');
     if starts_plain && name.chars().all(plain) { name.to_owned() } else { format!("`{name}`") }
 }
 
 /// Whether a text from the search box is meant as a filter and not as an id.
-pub(crate) fn looks_like_filter(text: &str) -> bool {
+pub fn looks_like_filter(text: &str) -> bool {
     let first = Filter::read(text).conditions.into_iter().next().unwrap_or_default();
     let first =
         first.trim_start_matches(|character: char| character == '(' || character.is_whitespace());

@@ -14,20 +14,20 @@ const HEIGHT: f64 = 40.0;
 const TOP: f64 = 2.0;
 
 /// A line of a chart, and its class.
-pub(crate) struct Line<'a> {
-    pub(crate) class: &'a str,
-    pub(crate) values: &'a [f64],
+pub struct Line<'a> {
+    pub class: &'a str,
+    pub values: &'a [f64],
 }
 
 /// Something that happened during the time of a chart.
-pub(crate) struct Event {
+pub struct Event {
     /// From 0, the begin, to 1, now.
-    pub(crate) place: f64,
-    pub(crate) text: String,
+    pub place: f64,
+    pub text: String,
 }
 
 /// Lines over time, on one scale. `label` says in words what they show.
-pub(crate) fn line(label: &str, lines: &[Line<'_>], event: Option<&Event>) -> Markup {
+pub fn line(label: &str, lines: &[Line<'_>], event: Option<&Event>) -> Markup {
     let most = most(lines.iter().flat_map(|line| line.values));
     html! {
         svg viewBox="0 0 100 40" preserveAspectRatio="none" role="img" aria-label=(label) {
@@ -41,7 +41,7 @@ pub(crate) fn line(label: &str, lines: &[Line<'_>], event: Option<&Event>) -> Ma
 }
 
 /// Counts over time, in the colour of a state.
-pub(crate) fn bars(label: &str, class: &str, values: &[f64], event: Option<&Event>) -> Markup {
+pub fn bars(label: &str, class: &str, values: &[f64], event: Option<&Event>) -> Markup {
     let most = most(values);
     let step = WIDTH / values.len().max(1) as f64;
     html! {
@@ -57,7 +57,7 @@ pub(crate) fn bars(label: &str, class: &str, values: &[f64], event: Option<&Even
 }
 
 /// The texts below a chart: the time at its begin, an event, and now.
-pub(crate) fn axis(begin: &str, event: Option<&Event>) -> Markup {
+pub fn axis(begin: &str, event: Option<&Event>) -> Markup {
     /// The texts at the ends need so much, in percent.
     const END: f64 = 10.0;
     html! {
@@ -82,7 +82,7 @@ fn mark(event: Option<&Event>) -> Markup {
 }
 
 /// A part of a whole, such as the busy slots of a worker.
-pub(crate) fn bar(part: f64, whole: f64) -> Markup {
+pub fn bar(part: f64, whole: f64) -> Markup {
     let percent = if whole > 0.0 { (part / whole * 100.0).clamp(0.0, 100.0) } else { 0.0 };
     html! {
         svg.bar role="img" aria-label={ (short(part)) " of " (short(whole)) } {
@@ -120,7 +120,7 @@ fn short(value: f64) -> String {
 
 /// What happened, or will happen, at one of a schedule's times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mark {
+pub enum Mark {
     Upcoming,
     Ran,
     Running,
@@ -129,7 +129,7 @@ pub(crate) enum Mark {
 }
 
 impl Mark {
-    pub(crate) const ALL: [Self; 5] =
+    pub const ALL: [Self; 5] =
         [Self::Ran, Self::Running, Self::Missed, Self::Failed, Self::Upcoming];
 
     /// Its word and its class.
@@ -143,7 +143,7 @@ impl Mark {
         }
     }
 
-    pub(crate) fn word(self) -> &'static str {
+    pub fn word(self) -> &'static str {
         self.look().0
     }
 }
@@ -156,7 +156,7 @@ const TICKS_WIDTH: f64 = 400.0;
 
 /// Past and upcoming runs on a line from `begin` to `end`, with a line at `now`. In the range `more`, there were more
 /// runs than `marks` has.
-pub(crate) fn strip(
+pub fn strip(
     label: &str,
     marks: &[(Timestamp, Mark)],
     [begin, now, end]: [Timestamp; 3],
@@ -235,7 +235,7 @@ fn ticks(kind: Mark, places: &[f64]) -> Markup {
 }
 
 /// What the marks of strips mean.
-pub(crate) fn strip_key() -> Markup {
+pub fn strip_key() -> Markup {
     html! {
         p.key {
             @for kind in Mark::ALL {
@@ -253,18 +253,18 @@ fn sample(kind: Mark) -> Markup {
 }
 
 /// A place or a length in a drawing.
-pub(crate) fn percent(value: f64) -> String {
+pub fn percent(value: f64) -> String {
     let text = format!("{value:.2}");
     format!("{}%", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
 /// A number of things that need attention, in a table.
-pub(crate) fn warning(title: &str, text: &str) -> Markup {
+pub fn warning(title: &str, text: &str) -> Markup {
     html! { b.c.is-warn.nw title=(title) { (icon("s-stuck")) (text) } }
 }
 
 /// A word after a green icon.
-pub(crate) fn fine(text: &str) -> Markup {
+pub fn fine(text: &str) -> Markup {
     html! { (coloured_icon("s-ok", "is-ok")) " " (text) }
 }
 

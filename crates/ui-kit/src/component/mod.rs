@@ -1,51 +1,51 @@
 //! The parts of pages. One function for each class of the style sheet, with the same name.
 
 mod arguments;
-pub(crate) mod bulk_link;
-pub(crate) mod chart;
-pub(crate) mod condition;
-pub(crate) mod count;
-pub(crate) mod execution_failure;
-pub(crate) mod failed_call;
-pub(crate) mod first_steps;
-pub(crate) mod form;
-pub(crate) mod name;
-pub(crate) mod payload;
-pub(crate) mod problem;
-pub(crate) mod role;
-pub(crate) mod work_filter;
+pub mod bulk_link;
+pub mod chart;
+pub mod condition;
+pub mod count;
+pub mod execution_failure;
+pub mod failed_call;
+pub mod first_steps;
+pub mod form;
+pub mod name;
+pub mod payload;
+pub mod problem;
+pub mod role;
+pub mod work_filter;
 
-use maud::{Markup, PreEscaped, Render, html};
+use maud::{Markup, Render, html};
 use proto::steadfast::api::v1::link::Target;
 use proto::steadfast::api::v1::span::Value;
 use proto::steadfast::api::v1::{Condition, Explanation, Level, Link, Span, Text};
 
-pub(crate) use self::condition::{Look, look, st};
+pub use self::condition::{Look, look, st};
 use crate::values::Values;
 use crate::view::{View, encoded};
 use crate::words;
 use proto::job_queue;
 use runbooks::Runbook;
 
-/// An icon of `assets/icons.svg`.
-pub(crate) fn icon(name: &str) -> Markup {
+/// An icon of `ui/assets/icons.svg`.
+pub fn icon(name: &str) -> Markup {
     html! { svg.i aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 
 /// An icon in the colour of a state.
-pub(crate) fn coloured_icon(name: &str, class: &str) -> Markup {
+pub fn coloured_icon(name: &str, class: &str) -> Markup {
     html! { svg class={ "i c " (class) } aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 
 /// A button that copies what `label` names.
-pub(crate) fn copy(text: &str, label: &str) -> Markup {
+pub fn copy(text: &str, label: &str) -> Markup {
     html! {
         button.copy type="button" title="Copy" aria-label={ "Copy " (label) } data-copy=(text) { (icon("i-copy")) }
     }
 }
 
 /// Lines of code, with a button that copies them.
-pub(crate) fn code_block(text: &str) -> Markup {
+pub fn code_block(text: &str) -> Markup {
     html! {
         figure {
             pre { (text) }
@@ -55,12 +55,12 @@ pub(crate) fn code_block(text: &str) -> Markup {
 }
 
 /// The link from a problem to its runbook.
-pub(crate) fn runbook(runbook: Runbook) -> Markup {
+pub fn runbook(runbook: Runbook) -> Markup {
     html! { p.runbook { a href=(runbook.path()) { "Runbook: " (runbook.title()) } } }
 }
 
 /// The answer: a sentence, how the server knows, and what to do. `help` is the runbook for it.
-pub(crate) fn why(
+pub fn why(
     view: &View,
     explanation: &Explanation,
     actions: &[Markup],
@@ -113,7 +113,7 @@ fn todo(view: &View, explanation: &Explanation, actions: &[Markup]) -> Markup {
     }
 }
 
-pub(crate) fn level_icon(level: Level) -> Markup {
+pub fn level_icon(level: Level) -> Markup {
     match level {
         Level::Unspecified | Level::Info => coloured_icon("i-info", "is-off"),
         Level::Ok => coloured_icon("s-ok", "is-ok"),
@@ -123,7 +123,7 @@ pub(crate) fn level_icon(level: Level) -> Markup {
 }
 
 /// A sentence of the server, with links.
-pub(crate) fn text(view: &View, text: Option<&Text>) -> Markup {
+pub fn text(view: &View, text: Option<&Text>) -> Markup {
     let mut spans = text.map(|text| text.spans.clone()).unwrap_or_default();
     for index in 1..spans.len() {
         if let [before, Span { value: Some(Value::Time(time)), .. }] = &mut spans[index - 1..=index]
@@ -167,7 +167,7 @@ fn linked(view: &View, span: &Span) -> Markup {
 }
 
 /// The page about something that a text refers to.
-pub(crate) fn address(view: &View, link: &Link) -> Option<String> {
+pub fn address(view: &View, link: &Link) -> Option<String> {
     Some(match link.target.as_ref()? {
         Target::Workflow(workflow) => {
             workflow_address(view, &workflow.workflow_id, &workflow.run_id)
@@ -198,7 +198,7 @@ pub(crate) fn address(view: &View, link: &Link) -> Option<String> {
 }
 
 /// The page of a workflow: of one run, or of the latest if `run_id` is empty. For the job of a schedule, `run_id` is its task queue.
-pub(crate) fn workflow_address(view: &View, workflow_id: &str, run_id: &str) -> String {
+pub fn workflow_address(view: &View, workflow_id: &str, run_id: &str) -> String {
     match (run_id, job_queue(run_id)) {
         (_, Some(queue)) => view.link(["job-queues", queue, "jobs", workflow_id]),
         ("", _) => view.link(["workflows", workflow_id]),
@@ -207,24 +207,19 @@ pub(crate) fn workflow_address(view: &View, workflow_id: &str, run_id: &str) -> 
 }
 
 /// The page of a task queue, or of the job queue that it stands for.
-pub(crate) fn task_queue_address(view: &View, name: &str) -> String {
+pub fn task_queue_address(view: &View, name: &str) -> String {
     job_queue(name)
         .map_or_else(|| view.link(["task-queues", name]), |queue| view.link(["job-queues", queue]))
 }
 
 /// The list of workflows that match a filter.
-pub(crate) fn workflows_address(view: &View, query: &str) -> String {
+pub fn workflows_address(view: &View, query: &str) -> String {
     Values::of([("query", query)]).after(&view.link(["workflows"]))
 }
 
 /// Nothing here: what that means, and what to do.
-pub(crate) fn none(title: &str, explanation: impl Render) -> Markup {
+pub fn none(title: &str, explanation: impl Render) -> Markup {
     html! { div.none { b { (title) } (explanation) } }
-}
-
-/// The icons that all pages share.
-pub(crate) fn icons() -> Markup {
-    PreEscaped(include_str!("../assets/icons.svg").to_owned())
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use crate::view::View;
 use crate::words::{counted, number, time};
 
 /// Its parameters in addresses.
-pub(crate) const NAMES: [&str; 6] = ["q", "name", "error", "id", "after", "before"];
+pub const NAMES: [&str; 6] = ["q", "name", "error", "id", "after", "before"];
 
 /// The usual spans: a label, `after` and `before`.
 const SPANS: [(&str, &str, &str); 6] = [
@@ -31,7 +31,7 @@ fn moment(view: &View, values: &Values, field: &str) -> Option<Result<Timestamp,
 }
 
 /// Its times are in RFC 3339, or as they were typed if they cannot be read.
-pub(crate) fn read(view: &View, values: &Values) -> WorkFilter {
+pub fn read(view: &View, values: &Values) -> WorkFilter {
     // A form changes the line breaks in its fields.
     let text = |field| values.get(field).replace("\r\n", "\n");
     let time = |field| match moment(view, values, field) {
@@ -49,7 +49,7 @@ pub(crate) fn read(view: &View, values: &Values) -> WorkFilter {
 }
 
 /// The parameters from which [`read`] makes this filter, at any time and in any zone.
-pub(crate) fn values_of(filter: &WorkFilter) -> Values {
+pub fn values_of(filter: &WorkFilter) -> Values {
     let WorkFilter { after, before, name, error, text, id } = filter;
     let fields = NAMES.into_iter().zip([text, name, error, id, after, before]);
     fields.fold(Values::default(), |values, (field, text)| values.with(field, text))
@@ -71,12 +71,12 @@ fn mistake(view: &View, values: &Values, field: &str) -> Option<String> {
 }
 
 /// Otherwise [`form`] shows the mistake.
-pub(crate) fn is_readable(view: &View, values: &Values) -> bool {
+pub fn is_readable(view: &View, values: &Values) -> bool {
     NAMES.into_iter().all(|field| mistake(view, values, field).is_none())
 }
 
 /// The form that loads `path` with another filter, and with the parameters in `keep` as they are.
-pub(crate) fn form(view: &View, path: &str, values: &Values, keep: &[&str]) -> Markup {
+pub fn form(view: &View, path: &str, values: &Values, keep: &[&str]) -> Markup {
     let only = |wanted: &dyn Fn(&str) -> bool| {
         Values::of(values.pairs().filter(|(name, value)| wanted(name) && !value.is_empty()))
     };
@@ -127,7 +127,7 @@ fn field(view: &View, values: &Values, name: &str, label: &str, example: &str) -
 }
 
 /// The conditions, each after a comma. `event` is what the times are about, such as "ended".
-pub(crate) fn in_words(view: &View, filter: &WorkFilter, event: &str) -> Markup {
+pub fn in_words(view: &View, filter: &WorkFilter, event: &str) -> Markup {
     let texts = [
         ("with the name", &filter.name),
         ("with the error", &filter.error),
@@ -151,7 +151,7 @@ pub(crate) fn in_words(view: &View, filter: &WorkFilter, event: &str) -> Markup 
 }
 
 /// "Looked at 4,000 of 25,001 jobs, back to yesterday 17:03." Nothing if the search does not say.
-pub(crate) fn looked_at(view: &View, progress: &SearchProgress, noun: &str) -> Markup {
+pub fn looked_at(view: &View, progress: &SearchProgress, noun: &str) -> Markup {
     let (examined, total) = (progress.examined, progress.total);
     html! {
         @if examined > 0 {
@@ -165,7 +165,7 @@ pub(crate) fn looked_at(view: &View, progress: &SearchProgress, noun: &str) -> M
 }
 
 /// How far a search has got, if it goes on at the address `more`.
-pub(crate) fn progress(
+pub fn progress(
     view: &View,
     progress: &SearchProgress,
     noun: &str,

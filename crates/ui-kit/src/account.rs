@@ -8,25 +8,25 @@ use proto::steadfast::api::v1::{Grant, Role};
 use crate::api::sign_in::SignIn;
 
 /// As the namespace of a role: all namespaces, and the server itself.
-pub(crate) const EVERYWHERE: &str = "*";
+pub const EVERYWHERE: &str = "*";
 /// The namespace of pages that belong to none, for visitors who may see it.
-pub(crate) const DEFAULT_NAMESPACE: &str = "default";
+pub const DEFAULT_NAMESPACE: &str = "default";
 
 /// The roles with their names, and what they allow.
-pub(crate) const ROLES: [(Role, &str, &str); 4] = [
+pub const ROLES: [(Role, &str, &str); 4] = [
     (Role::Read, "read", "sees executions and workers, changes nothing"),
     (Role::Worker, "worker", "takes tasks and reports on them"),
     (Role::Write, "write", "also starts, changes and ends executions"),
     (Role::Admin, "admin", "also changes settings and roles"),
 ];
 
-pub(crate) fn role_name(role: Role) -> &'static str {
+pub fn role_name(role: Role) -> &'static str {
     ROLES.iter().find(|(known, ..)| *known == role).map_or("none", |(_, name, _)| name)
 }
 
 /// What a page or an action needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Need {
+pub enum Need {
     /// Not even a sign-in.
     Nothing,
     SignedIn,
@@ -38,16 +38,16 @@ pub(crate) enum Need {
     Everywhere(Role),
 }
 
-pub(crate) const READ: Need = Need::Here(Role::Read);
-pub(crate) const WRITE: Need = Need::Here(Role::Write);
-pub(crate) const ADMIN: Need = Need::Here(Role::Admin);
-pub(crate) const ANY_ADMIN: Need = Need::Somewhere(Role::Admin);
-pub(crate) const SERVER_READ: Need = Need::Everywhere(Role::Read);
-pub(crate) const SERVER_ADMIN: Need = Need::Everywhere(Role::Admin);
+pub const READ: Need = Need::Here(Role::Read);
+pub const WRITE: Need = Need::Here(Role::Write);
+pub const ADMIN: Need = Need::Here(Role::Admin);
+pub const ANY_ADMIN: Need = Need::Somewhere(Role::Admin);
+pub const SERVER_READ: Need = Need::Everywhere(Role::Read);
+pub const SERVER_ADMIN: Need = Need::Everywhere(Role::Admin);
 
 impl Need {
     /// In words, such as "write in shop".
-    pub(crate) fn text(self, namespace: &str) -> String {
+    pub fn text(self, namespace: &str) -> String {
         match self {
             Self::Nothing => "nothing".to_owned(),
             Self::SignedIn => "a sign-in".to_owned(),
@@ -60,19 +60,19 @@ impl Need {
 
 /// A visitor who has signed in.
 #[derive(Debug, Clone)]
-pub(crate) struct Account {
+pub struct Account {
     /// The principal, such as `user:alice`.
-    pub(crate) name: String,
-    pub(crate) grants: Vec<Grant>,
+    pub name: String,
+    pub grants: Vec<Grant>,
     /// The grants, and each role that they include.
     held: Vec<Grant>,
     /// What each form must bring. Only visitors with a session have it.
-    pub(crate) form_token: Option<String>,
+    pub form_token: Option<String>,
 }
 
 impl Account {
     /// The server says which role includes which, so that the pages cannot disagree with it.
-    pub(crate) fn new(
+    pub fn new(
         name: String,
         grants: Vec<Grant>,
         form_token: Option<String>,
@@ -86,7 +86,7 @@ impl Account {
     }
 
     /// Whether the visitor has what a page of this namespace needs.
-    pub(crate) fn meets(&self, need: Need, namespace: &str) -> bool {
+    pub fn meets(&self, need: Need, namespace: &str) -> bool {
         let has = |role, namespace| {
             self.namespaces(role).any(|held| held == namespace || held == EVERYWHERE)
         };
@@ -99,13 +99,13 @@ impl Account {
     }
 
     /// The namespaces in which the visitor has a role. One of them may be `*`.
-    pub(crate) fn namespaces(&self, role: Role) -> impl Iterator<Item = &str> {
+    pub fn namespaces(&self, role: Role) -> impl Iterator<Item = &str> {
         let grants = self.held.iter().filter(move |grant| grant.role() == role);
         grants.map(|grant| &*grant.namespace)
     }
 
     /// A namespace that the visitor may see.
-    pub(crate) fn home(&self) -> Option<&str> {
+    pub fn home(&self) -> Option<&str> {
         if self.meets(READ, DEFAULT_NAMESPACE) {
             return Some(DEFAULT_NAMESPACE);
         }
@@ -113,7 +113,7 @@ impl Account {
     }
 
     /// The name with which a user signs in. Only users have a password.
-    pub(crate) fn user(&self) -> Option<&str> {
+    pub fn user(&self) -> Option<&str> {
         self.name.strip_prefix("user:")
     }
 }

@@ -20,7 +20,7 @@ use crate::view::View;
 use runbooks::Runbook;
 
 /// Makes a form work once, however often it is sent. [`once`] keeps it in the form.
-pub(crate) fn request_id(typed: &Values) -> String {
+pub fn request_id(typed: &Values) -> String {
     match typed.get("request") {
         "" => Uuid::new_v4().to_string(),
         id => id.to_owned(),
@@ -28,13 +28,13 @@ pub(crate) fn request_id(typed: &Values) -> String {
 }
 
 /// The hidden field with the request id.
-pub(crate) fn once(typed: &Values) -> Markup {
+pub fn once(typed: &Values) -> Markup {
     html! { input type="hidden" name="request" value=(request_id(typed)); }
 }
 
 /// What the visitor has typed into a form, and what is wrong with it.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Typed {
+pub struct Typed {
     values: Values,
     /// Errors in words, with the names of their fields. An empty name stands for the whole form.
     errors: Vec<(String, String)>,
@@ -78,46 +78,46 @@ impl Deref for Typed {
 
 impl Typed {
     /// A form that nobody has changed yet.
-    pub(crate) fn new<'a>(values: impl IntoIterator<Item = (&'a str, String)>) -> Self {
+    pub fn new<'a>(values: impl IntoIterator<Item = (&'a str, String)>) -> Self {
         let mut typed = Self::default();
         values.into_iter().for_each(|(name, value)| typed.add(name, value));
         typed
     }
 
     /// Adds one more value for a name.
-    pub(crate) fn add(&mut self, name: &str, value: impl Into<String>) {
+    pub fn add(&mut self, name: &str, value: impl Into<String>) {
         self.values.add(name, value);
     }
 
     /// The value of a field that the form has from the beginning, unless the visitor has typed another one.
-    pub(crate) fn preset(&mut self, name: &str, value: impl Into<String>) {
+    pub fn preset(&mut self, name: &str, value: impl Into<String>) {
         if !self.has(name) {
             self.add(name, value);
         }
     }
 
     /// A number, or `None` if the field is empty. Anything else is an error at the field.
-    pub(crate) fn number<T: FromStr>(&mut self, name: &str) -> Option<T> {
+    pub fn number<T: FromStr>(&mut self, name: &str) -> Option<T> {
         self.read(name, "This must be a number, such as 1500.", typed::number)
     }
 
     /// A span such as `10 min` or `72h`, or `None` if the field is empty.
-    pub(crate) fn span(&mut self, name: &str) -> Option<proto::Duration> {
+    pub fn span(&mut self, name: &str) -> Option<proto::Duration> {
         self.understood(name, span)
     }
 
     /// A time in the visitor's zone, or `None` if the field is empty.
-    pub(crate) fn time(&mut self, name: &str, view: &View) -> Option<Timestamp> {
+    pub fn time(&mut self, name: &str, view: &View) -> Option<Timestamp> {
         self.understood(name, |text| typed::moment(text, view.now, &view.zone))
     }
 
     /// Valid JSON as it was typed, so that large numbers keep their digits, or `None` if the field is empty.
-    pub(crate) fn json(&mut self, name: &str) -> Option<String> {
+    pub fn json(&mut self, name: &str) -> Option<String> {
         self.understood(name, |text| typed::json(text).map(String::from))
     }
 
     /// As [`Typed::read`], for a parser that says itself what is wrong.
-    pub(crate) fn understood<T>(
+    pub fn understood<T>(
         &mut self,
         name: &str,
         parse: impl Fn(&str) -> Result<T, Mistake>,
@@ -127,7 +127,7 @@ impl Typed {
     }
 
     /// The value of a field, or `None` if it is empty. If `parse` cannot read it, that is an error at the field.
-    pub(crate) fn read<T>(
+    pub fn read<T>(
         &mut self,
         name: &str,
         error: &str,
@@ -145,12 +145,12 @@ impl Typed {
     }
 
     /// The field must not be empty.
-    pub(crate) fn required(&mut self, name: &str) -> String {
+    pub fn required(&mut self, name: &str) -> String {
         self.needed(name, "This is needed.")
     }
 
     /// The field must not be empty. `error` says why.
-    pub(crate) fn needed(&mut self, name: &str, error: &str) -> String {
+    pub fn needed(&mut self, name: &str, error: &str) -> String {
         let value = self.get(name).to_owned();
         if value.is_empty() {
             self.wrong(name, error);
@@ -159,18 +159,18 @@ impl Typed {
     }
 
     /// Notes an error. An empty name stands for the whole form.
-    pub(crate) fn wrong(&mut self, name: &str, message: impl Into<String>) {
+    pub fn wrong(&mut self, name: &str, message: impl Into<String>) {
         self.errors.push((name.to_owned(), message.into()));
     }
 
     /// Notes that the server refused the whole form.
-    pub(crate) fn refused(&mut self, failure: &Failure) {
+    pub fn refused(&mut self, failure: &Failure) {
         self.wrong("", sentence(failure));
     }
 
     /// Makes a call with what was typed, unless something is wrong with it. `refused` notes why the server does not accept
     /// it; usually this is [`Typed::refused`].
-    pub(crate) async fn send<R: Request>(
+    pub async fn send<R: Request>(
         &mut self,
         view: &View,
         request: R,
@@ -182,7 +182,7 @@ impl Typed {
         view.call(request).await.inspect_err(|failure| refused(self, failure)).ok()
     }
 
-    pub(crate) fn is_fine(&self) -> bool {
+    pub fn is_fine(&self) -> bool {
         self.errors.is_empty()
     }
 
@@ -192,7 +192,7 @@ impl Typed {
     }
 
     /// What is wrong with the whole form. It stands above the fields.
-    pub(crate) fn problem(&self) -> Markup {
+    pub fn problem(&self) -> Markup {
         html! {
             @if let Some(error) = self.error("") {
                 p.note.is-bad role="alert" {
@@ -204,12 +204,12 @@ impl Typed {
     }
 
     /// A field of one line.
-    pub(crate) fn text(&self, name: &str, label: impl Render, help: impl Render) -> Markup {
+    pub fn text(&self, name: &str, label: impl Render, help: impl Render) -> Markup {
         self.line(name, label, help, None, false)
     }
 
     /// A field of one line with suggestions. `list` is the id of their list.
-    pub(crate) fn suggested(
+    pub fn suggested(
         &self,
         name: &str,
         label: impl Render,
@@ -220,7 +220,7 @@ impl Typed {
     }
 
     /// A short field for a number.
-    pub(crate) fn digits(&self, name: &str, label: impl Render, help: impl Render) -> Markup {
+    pub fn digits(&self, name: &str, label: impl Render, help: impl Render) -> Markup {
         self.line(name, label, help, None, true)
     }
 
@@ -242,7 +242,7 @@ impl Typed {
     }
 
     /// A field for a password or a key. It never shows again what was typed. `purpose` is for password managers.
-    pub(crate) fn secret(&self, name: &str, label: &str, purpose: &str, help: &str) -> Markup {
+    pub fn secret(&self, name: &str, label: &str, purpose: &str, help: &str) -> Markup {
         self.control(name, label, help, |invalid, described| {
             html! {
                 input id=(name) name=(name) type="password" autocomplete=(purpose)
@@ -252,7 +252,7 @@ impl Typed {
     }
 
     /// A new password, which the visitor types into `password` and `repeat`.
-    pub(crate) fn new_password(&mut self) -> String {
+    pub fn new_password(&mut self) -> String {
         let password = self.raw("password").to_owned();
         if password.is_empty() {
             self.wrong("password", "This is needed.");
@@ -263,7 +263,7 @@ impl Typed {
     }
 
     /// The fields of [`Typed::new_password`].
-    pub(crate) fn new_password_fields(&self) -> Markup {
+    pub fn new_password_fields(&self) -> Markup {
         html! {
             (self.secret("password", "New password", "new-password", "Several words make a good one."))
             (self.secret("repeat", "Repeat the new password", "new-password", ""))
@@ -271,7 +271,7 @@ impl Typed {
     }
 
     /// A field for a date and a time in the visitor's zone.
-    pub(crate) fn moment(&self, name: &str, label: &str, help: impl Render) -> Markup {
+    pub fn moment(&self, name: &str, label: &str, help: impl Render) -> Markup {
         self.control(name, label, help, |invalid, described| {
             html! {
                 input id=(name) name=(name) type="datetime-local" step="1" value=(self.raw(name))
@@ -281,7 +281,7 @@ impl Typed {
     }
 
     /// A field with several lines.
-    pub(crate) fn area(&self, name: &str, label: &str, rows: usize, help: impl Render) -> Markup {
+    pub fn area(&self, name: &str, label: &str, rows: usize, help: impl Render) -> Markup {
         self.lines(name, name, label, rows, self.raw(name), help)
     }
 
@@ -305,7 +305,7 @@ impl Typed {
     }
 
     /// A choice of values, with their names.
-    pub(crate) fn choice(
+    pub fn choice(
         &self,
         name: &str,
         label: &str,
@@ -325,7 +325,7 @@ impl Typed {
     }
 
     /// Something that is either chosen or not.
-    pub(crate) fn tick(&self, name: &str, label: &str, help: &str) -> Markup {
+    pub fn tick(&self, name: &str, label: &str, help: &str) -> Markup {
         html! {
             label.opt {
                 input type="checkbox" name=(name) value="on" checked[self.has(name)];
@@ -336,7 +336,7 @@ impl Typed {
     }
 
     /// Values that the form keeps without showing them.
-    pub(crate) fn hidden(&self, names: &[&str]) -> Markup {
+    pub fn hidden(&self, names: &[&str]) -> Markup {
         hidden(names.iter().flat_map(|name| self.all(name).map(move |value| (*name, value))))
     }
 
@@ -361,7 +361,7 @@ impl Typed {
     }
 }
 
-pub(crate) fn hidden<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Markup {
+pub fn hidden<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Markup {
     html! { @for (name, value) in pairs { input type="hidden" name=(name) value=(value); } }
 }
 
@@ -372,7 +372,7 @@ fn span(text: &str) -> Result<proto::Duration, Mistake> {
 }
 
 /// The text of a field for a span. [`Typed::span`] reads the same span from it.
-pub(crate) fn span_field(span: Option<&proto::Duration>) -> String {
+pub fn span_field(span: Option<&proto::Duration>) -> String {
     let Some(span) = span else { return String::new() };
     let seconds = span.seconds;
     if span.nanos != 0 {
@@ -388,13 +388,13 @@ pub(crate) fn span_field(span: Option<&proto::Duration>) -> String {
 }
 
 /// The text of a field for a time. [`Typed::time`] reads the same time from it.
-pub(crate) fn time_field(view: &View, time: Option<Timestamp>) -> String {
+pub fn time_field(view: &View, time: Option<Timestamp>) -> String {
     let time = time.map(|time| time.to_zoned(view.zone.clone()).datetime());
     time.map_or_else(String::new, |time| time.strftime("%Y-%m-%dT%H:%M:%S").to_string())
 }
 
 /// The buttons of a form: what it does, and a way back.
-pub(crate) fn buttons(class: &str, action: &str, back: &str) -> Markup {
+pub fn buttons(class: &str, action: &str, back: &str) -> Markup {
     html! {
         p.row {
             button class={ "btn go " (class) } { (action) }

@@ -15,7 +15,7 @@ const STACK_TRACE_MAX: usize = 4_000;
 const CAUSES_MAX: usize = 20;
 
 /// What kind of failure it is, in a word or two.
-pub(crate) fn kind(failure: &Failure) -> String {
+pub fn kind(failure: &Failure) -> String {
     match &failure.failure_info {
         Some(FailureInfo::ApplicationFailureInfo(info)) if !info.r#type.is_empty() => {
             info.r#type.clone()
@@ -42,12 +42,12 @@ pub(crate) fn kind(failure: &Failure) -> String {
 }
 
 /// The failure that started the others.
-pub(crate) fn root(failure: &Failure) -> &Failure {
+pub fn root(failure: &Failure) -> &Failure {
     sdks::failure::chain(failure).last().unwrap_or(failure)
 }
 
 /// The message of a failure, or of its cause if it has none.
-pub(crate) fn message(failure: &Failure) -> &str {
+pub fn message(failure: &Failure) -> &str {
     match &failure.cause {
         Some(cause) if failure.message.is_empty() => message(cause),
         _ => &failure.message,
@@ -55,11 +55,11 @@ pub(crate) fn message(failure: &Failure) -> &str {
 }
 
 /// Its type and its message.
-pub(crate) fn title(failure: &Failure) -> Markup {
+pub fn title(failure: &Failure) -> Markup {
     html! { b.c.is-bad { (shown(&kind(failure), MESSAGE_MAX)) } " " (shown(&failure.message, MESSAGE_MAX)) }
 }
 
-pub(crate) fn stack_trace(failure: &Failure) -> Markup {
+pub fn stack_trace(failure: &Failure) -> Markup {
     html! {
         @if !failure.stack_trace.is_empty() {
             details { summary.soft { "Stack trace" } pre { (cut(&failure.stack_trace, STACK_TRACE_MAX)) } }
@@ -80,7 +80,7 @@ fn note(failure: &Failure) -> Option<&'static str> {
 }
 
 /// Why there is no further attempt.
-pub(crate) fn retry_note(state: RetryState) -> Option<&'static str> {
+pub fn retry_note(state: RetryState) -> Option<&'static str> {
     Some(match state {
         RetryState::NonRetryableFailure => "not worth a retry",
         RetryState::MaximumAttemptsReached => "no attempts left",
@@ -91,7 +91,7 @@ pub(crate) fn retry_note(state: RetryState) -> Option<&'static str> {
 }
 
 /// A failure and its causes, each below what it caused.
-pub(crate) fn causes(failure: &Failure, depth: usize) -> Markup {
+pub fn causes(failure: &Failure, depth: usize) -> Markup {
     html! {
         li {
             (coloured_icon("s-bad", "is-bad")) " " (title(failure))

@@ -13,14 +13,14 @@ use crate::view::View;
 
 /// A kind of project that `steadfast init` writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Template {
+pub enum Template {
     Workflow,
     Job,
     Function,
 }
 
 /// Where clients reach this server.
-pub(crate) struct FirstSteps {
+pub struct FirstSteps {
     grpc: String,
     http: String,
     namespace: String,
@@ -31,7 +31,7 @@ const DEFAULT_GRPC: &str = "127.0.0.1:7233";
 const DEFAULT_HTTP: &str = "127.0.0.1:7243";
 
 impl FirstSteps {
-    pub(crate) async fn read(view: &View) -> Self {
+    pub async fn read(view: &View) -> Self {
         // The audit log would record a refusal.
         let server = match view.may(SERVER_READ) {
             true => view.call(DescribeServerRequest::default()).await.unwrap_or_default(),
@@ -54,7 +54,7 @@ impl FirstSteps {
     }
 
     /// The box of an empty page.
-    pub(crate) fn shown(&self, title: &str, template: Template) -> Markup {
+    pub fn shown(&self, title: &str, template: Template) -> Markup {
         let (grpc, http) = (&self.grpc, format!("http://{}", self.http));
         let how = html! {
             p {

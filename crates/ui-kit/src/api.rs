@@ -1,6 +1,6 @@
 //! Typed calls of the server's API.
 
-pub(crate) mod sign_in;
+pub mod sign_in;
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -88,32 +88,32 @@ pub struct Failure {
 }
 
 impl Failure {
-    pub(crate) const INVALID_ARGUMENT: i32 = 3;
-    pub(crate) const DEADLINE_EXCEEDED: i32 = 4;
-    pub(crate) const NOT_FOUND: i32 = 5;
-    pub(crate) const ALREADY_EXISTS: i32 = 6;
-    pub(crate) const PERMISSION_DENIED: i32 = 7;
-    pub(crate) const RESOURCE_EXHAUSTED: i32 = 8;
-    pub(crate) const FAILED_PRECONDITION: i32 = 9;
-    pub(crate) const UNIMPLEMENTED: i32 = 12;
-    pub(crate) const INTERNAL: i32 = 13;
-    pub(crate) const UNAVAILABLE: i32 = 14;
-    pub(crate) const UNAUTHENTICATED: i32 = 16;
+    pub const INVALID_ARGUMENT: i32 = 3;
+    pub const DEADLINE_EXCEEDED: i32 = 4;
+    pub const NOT_FOUND: i32 = 5;
+    pub const ALREADY_EXISTS: i32 = 6;
+    pub const PERMISSION_DENIED: i32 = 7;
+    pub const RESOURCE_EXHAUSTED: i32 = 8;
+    pub const FAILED_PRECONDITION: i32 = 9;
+    pub const UNIMPLEMENTED: i32 = 12;
+    pub const INTERNAL: i32 = 13;
+    pub const UNAVAILABLE: i32 = 14;
+    pub const UNAUTHENTICATED: i32 = 16;
 
-    pub(crate) fn new(code: i32, message: impl Into<String>) -> Self {
+    pub fn new(code: i32, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
 
-    pub(crate) fn is_not_found(&self) -> bool {
+    pub fn is_not_found(&self) -> bool {
         self.code == Self::NOT_FOUND
     }
 
     /// The request has been carried out before.
-    pub(crate) fn is_already_there(&self) -> bool {
+    pub fn is_already_there(&self) -> bool {
         self.code == Self::ALREADY_EXISTS
     }
 
-    pub(crate) fn status(&self) -> StatusCode {
+    pub fn status(&self) -> StatusCode {
         match self.code {
             Self::INVALID_ARGUMENT | Self::FAILED_PRECONDITION => StatusCode::BAD_REQUEST,
             Self::NOT_FOUND => StatusCode::NOT_FOUND,
@@ -127,7 +127,7 @@ impl Failure {
     }
 }
 
-/// A layer turns this into a page ([`crate::pages::failed_call::show_failures`]).
+/// A layer turns this into a page (`ui/pages/failed_call.rs`).
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let mut response = self.status().into_response();
@@ -138,7 +138,7 @@ impl IntoResponse for Failure {
 
 /// The calls of one page that failed, with their methods.
 #[derive(Clone, Default)]
-pub(crate) struct FailedCalls(Arc<Mutex<Vec<(&'static str, Failure)>>>);
+pub struct FailedCalls(Arc<Mutex<Vec<(&'static str, Failure)>>>);
 
 impl FailedCalls {
     fn add(&self, method: &'static str, failure: &Failure) {
@@ -147,7 +147,7 @@ impl FailedCalls {
     }
 
     /// The method that failed in this way.
-    pub(crate) fn method(&self, failure: &Failure) -> Option<&'static str> {
+    pub fn method(&self, failure: &Failure) -> Option<&'static str> {
         let calls = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         calls.iter().find(|(_, found)| found == failure).map(|(method, _)| *method)
     }
@@ -155,17 +155,17 @@ impl FailedCalls {
 
 /// The server that the pages are about.
 #[derive(Clone)]
-pub(crate) struct Server(pub(crate) Arc<dyn Api>);
+pub struct Server(pub Arc<dyn Api>);
 
 /// The API, called for one visitor.
 #[derive(Clone)]
-pub(crate) struct Client {
-    pub(crate) server: Server,
-    pub(crate) visitor: Visitor,
+pub struct Client {
+    pub server: Server,
+    pub visitor: Visitor,
 }
 
 impl Client {
-    pub(crate) async fn call<R: Request + Message>(
+    pub async fn call<R: Request + Message>(
         &self,
         request: &R,
     ) -> Result<R::Response, Failure> {

@@ -9,13 +9,13 @@ use proto::temporal::api::common::v1::WorkflowExecution;
 use super::icon;
 use crate::view::View;
 
-pub(crate) struct Look {
-    pub(crate) class: &'static str,
-    pub(crate) icon: &'static str,
-    pub(crate) word: &'static str,
+pub struct Look {
+    pub class: &'static str,
+    pub icon: &'static str,
+    pub word: &'static str,
 }
 
-pub(crate) fn look(condition: Condition) -> Look {
+pub fn look(condition: Condition) -> Look {
     let (class, icon, word) = match condition {
         Condition::Unspecified | Condition::Running => ("is-run", "s-run", "Running"),
         Condition::Waiting => ("is-off", "s-wait", "Waiting"),
@@ -33,19 +33,19 @@ pub(crate) fn look(condition: Condition) -> Look {
 }
 
 /// A state: a shape and a word.
-pub(crate) fn st(look: &Look, word: impl Render) -> Markup {
+pub fn st(look: &Look, word: impl Render) -> Markup {
     html! { span class={ "st " (look.class) } { (icon(look.icon)) (word) } }
 }
 
 /// A condition with its own word.
-pub(crate) fn shown(condition: Condition) -> Markup {
+pub fn shown(condition: Condition) -> Markup {
     let look = look(condition);
     st(&look, look.word)
 }
 
 /// What a status of the API says, if nothing more is known. Takes the name that the status has in filters, such as
 /// `TimedOut`, or in the API's definition, such as `WORKFLOW_EXECUTION_STATUS_TIMED_OUT`.
-pub(crate) fn of_status(name: &str) -> Condition {
+pub fn of_status(name: &str) -> Condition {
     const OTHERS: [Condition; 7] = [
         Condition::Paused,
         Condition::Completed,
@@ -62,10 +62,10 @@ pub(crate) fn of_status(name: &str) -> Condition {
 }
 
 /// How things stand with some workflows. Their status does not say whether they are stuck.
-pub(crate) struct Conditions(HashMap<String, Condition>);
+pub struct Conditions(HashMap<String, Condition>);
 
 impl Conditions {
-    pub(crate) async fn read(view: &View, executions: Vec<WorkflowExecution>) -> Self {
+    pub async fn read(view: &View, executions: Vec<WorkflowExecution>) -> Self {
         let run_ids: Vec<_> = executions.iter().map(|run| run.run_id.clone()).collect();
         let request = SummarizeWorkflowsRequest { namespace: view.namespace.clone(), executions };
         let found = view.call(request).await.unwrap_or_default().summaries;
@@ -73,7 +73,7 @@ impl Conditions {
     }
 
     /// The condition of a run, or what its status says if the server gave none.
-    pub(crate) fn of(&self, run_id: &str, status: &str) -> Condition {
+    pub fn of(&self, run_id: &str, status: &str) -> Condition {
         let known = self.0.get(run_id).filter(|known| **known != Condition::Unspecified);
         known.copied().unwrap_or_else(|| of_status(status))
     }

@@ -40,7 +40,7 @@ impl Typed {
 
     /// One field for each argument, and a button that asks for one more with the value `more`. Until somebody has typed
     /// something, the fields show the arguments of `source`, which are decoded.
-    pub(crate) fn arguments(&self, source: &[Payload]) -> Markup {
+    pub fn arguments(&self, source: &[Payload]) -> Markup {
         let is_typed = self.has(NAME);
         let mut texts =
             if is_typed { self.texts() } else { source.iter().enumerate().map(text).collect() };
@@ -75,7 +75,7 @@ impl Typed {
 
     /// The arguments that were typed, encoded as workers expect them. What is not changed is sent as it was in `stored`,
     /// byte for byte.
-    pub(crate) async fn payloads(&mut self, view: &View, stored: &[Payload]) -> Option<Payloads> {
+    pub async fn payloads(&mut self, view: &View, stored: &[Payload]) -> Option<Payloads> {
         let source = view.decoded(stored).await;
         let arguments = self.read_arguments(&source);
         let new = arguments.iter().filter_map(|argument| match argument {

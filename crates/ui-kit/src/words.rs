@@ -5,24 +5,24 @@ use std::time::Duration;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
-pub(crate) use prose::duration::rounded as span_text;
-pub(crate) use prose::{number, size};
+pub use prose::duration::rounded as span_text;
+pub use prose::{number, size};
 
 use crate::view::View;
 
 /// From the wire; `None` for a missing time, or one that cannot be shown.
-pub(crate) fn time(wire: Option<&proto::Timestamp>) -> Option<Timestamp> {
+pub fn time(wire: Option<&proto::Timestamp>) -> Option<Timestamp> {
     let wire = wire?;
     Timestamp::new(wire.seconds, wire.nanos).ok().filter(|time| *time != Timestamp::UNIX_EPOCH)
 }
 
 /// For the wire.
-pub(crate) fn wire_time(time: Timestamp) -> proto::Timestamp {
+pub fn wire_time(time: Timestamp) -> proto::Timestamp {
     proto::Timestamp { seconds: time.as_second(), nanos: time.subsec_nanosecond() }
 }
 
 /// From the wire; zero for a missing or negative span.
-pub(crate) fn span(wire: Option<&proto::Duration>) -> Duration {
+pub fn span(wire: Option<&proto::Duration>) -> Duration {
     let seconds = wire.and_then(|wire| u64::try_from(wire.seconds).ok()).unwrap_or(0);
     let nanos = wire.and_then(|wire| u32::try_from(wire.nanos).ok()).unwrap_or(0);
     Duration::from_secs(seconds).saturating_add(Duration::from_nanos(nanos.into()))
@@ -30,7 +30,7 @@ pub(crate) fn span(wire: Option<&proto::Duration>) -> Duration {
 
 impl View {
     /// A time with as much of its date as is needed today: "02:31:04", "yesterday 17:03", "16 March 16:20".
-    pub(crate) fn when(&self, time: Timestamp) -> String {
+    pub fn when(&self, time: Timestamp) -> String {
         let (time, today) = (time.to_zoned(self.zone.clone()), self.today());
         match time.date() {
             date if date == today => format!("{}", time.strftime("%H:%M:%S")),
@@ -43,7 +43,7 @@ impl View {
     }
 
     /// The zone as people say it: "Berlin, UTC+1".
-    pub(crate) fn zone_name(&self) -> String {
+    pub fn zone_name(&self) -> String {
         let offset = Zoned::new(self.now, self.zone.clone()).offset();
         let hours = f64::from(offset.seconds()) / 3600.0;
         let offset = if hours == 0.0 { "UTC".to_owned() } else { format!("UTC{hours:+}") };
@@ -71,11 +71,11 @@ fn day(date: Date, today: Date) -> String {
 }
 
 /// The span from one time to another: "41 min". Nothing if the second comes first.
-pub(crate) fn span_between(from: Timestamp, to: Timestamp) -> String {
+pub fn span_between(from: Timestamp, to: Timestamp) -> String {
     Duration::try_from(to.duration_since(from)).map_or_else(|_| String::new(), span_text)
 }
 
 /// A count with separators, and what it counts: "1,212 workflows".
-pub(crate) fn counted(count: i64, one: &str) -> String {
+pub fn counted(count: i64, one: &str) -> String {
     prose::counted(number(count), one)
 }

@@ -13,18 +13,18 @@ use crate::view::View;
 use crate::words::{counted, size};
 
 /// How many more bytes of data a part of a page may show, so that the page stays small.
-pub(crate) struct Room(Cell<usize>);
+pub struct Room(Cell<usize>);
 
 /// The least that a page shows of each payload.
 const PREVIEW_BYTES: usize = 80;
 
 impl Room {
-    pub(crate) fn new(bytes: usize) -> Self {
+    pub fn new(bytes: usize) -> Self {
         Self(Cell::new(bytes))
     }
 
     /// How many of `wanted` bytes of a payload may be shown.
-    pub(crate) fn take(&self, wanted: usize, payload: &Payload) -> usize {
+    pub fn take(&self, wanted: usize, payload: &Payload) -> usize {
         let given = wanted.min(self.0.get()).max(PREVIEW_BYTES);
         self.0.set(self.0.get().saturating_sub(given.min(payload.data.len())));
         given
@@ -41,7 +41,7 @@ fn metadata<'a>(payload: &'a Payload, key: &str) -> Cow<'a, str> {
 }
 
 /// The stored text, if it is text.
-pub(crate) fn text(payload: &Payload) -> Option<&str> {
+pub fn text(payload: &Payload) -> Option<&str> {
     let encoding = metadata(payload, "encoding");
     match &*encoding {
         "binary/null" => Some("null"),
@@ -54,31 +54,31 @@ pub(crate) fn text(payload: &Payload) -> Option<&str> {
 }
 
 /// A JSON text as a payload, exactly as it is written.
-pub(crate) fn json(text: impl Into<String>) -> Payload {
+pub fn json(text: impl Into<String>) -> Payload {
     let metadata = [("encoding".to_owned(), "json/plain".into())].into();
     Payload { metadata, data: text.into().into(), ..Payload::default() }
 }
 
 /// The JSON in a payload. `null` if it is large: a tree can take a hundred times the memory of its text.
-pub(crate) fn small_json(payload: Option<&Payload>) -> serde_json::Value {
+pub fn small_json(payload: Option<&Payload>) -> serde_json::Value {
     const BYTES_MAX: usize = 256 << 10;
     let text = payload.and_then(text).filter(|text| text.len() <= BYTES_MAX);
     text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
 }
 
 /// The string in a payload that holds one.
-pub(crate) fn string(payload: &Payload) -> Option<String> {
+pub fn string(payload: &Payload) -> Option<String> {
     serde_json::from_str(text(payload)?).ok()
 }
 
 /// Whether a search attribute is a number.
-pub(crate) fn is_number(payload: &Payload) -> bool {
+pub fn is_number(payload: &Payload) -> bool {
     matches!(&*metadata(payload, "type"), "Int" | "Double")
 }
 
 /// The value of a search attribute or a memo: texts without quotes, times in the visitor's zone, and numbers as they were
 /// stored.
-pub(crate) fn attribute(view: &View, payload: &Payload) -> String {
+pub fn attribute(view: &View, payload: &Payload) -> String {
     let Some(stored) = text(payload) else { return metadata(payload, "encoding").into_owned() };
     let is_time = metadata(payload, "type") == "Datetime";
     let one = |text: &str| match text.parse() {
@@ -93,14 +93,14 @@ pub(crate) fn attribute(view: &View, payload: &Payload) -> String {
 }
 
 /// The header for a file with this name, in characters that every file system takes.
-pub(crate) fn attachment(name: &str) -> String {
+pub fn attachment(name: &str) -> String {
     let name = name.chars().take(100);
     let name = name.map(|c| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '_' });
     format!("attachment; filename=\"{}\"", name.collect::<String>())
 }
 
 /// The stored bytes as a file. Browsers must not show it as a page: the data may be HTML.
-pub(crate) fn download(payload: Payload, name: &str) -> Response {
+pub fn download(payload: Payload, name: &str) -> Response {
     let (kind, ending) = match text(&payload) {
         Some(_) => ("text/plain; charset=utf-8", "json"),
         None => ("application/octet-stream", "bin"),
@@ -120,7 +120,7 @@ fn cut(text: &str, bytes: usize) -> (&str, bool) {
 }
 
 /// One payload in a line of text.
-pub(crate) fn inline(payload: &Payload, bytes: usize) -> Markup {
+pub fn inline(payload: &Payload, bytes: usize) -> Markup {
     match text(payload) {
         Some(text) => {
             let (shown, all) = cut(text, bytes);
@@ -133,7 +133,7 @@ pub(crate) fn inline(payload: &Payload, bytes: usize) -> Markup {
 }
 
 /// The first value in a JSON text that is neither an object nor a list, as it is written there. Tells steps apart.
-pub(crate) fn first_value(text: &str) -> Option<&str> {
+pub fn first_value(text: &str) -> Option<&str> {
     let bytes = text.as_bytes();
     let mut at = 0;
     while at < bytes.len() {
@@ -198,7 +198,7 @@ fn figure(title: &str, place: &str, payload: &Payload, download: &str, bytes: us
 }
 
 /// Values that belong together, with a figure for each. `download` is the address of their data without the index.
-pub(crate) fn figures(title: &str, payloads: &[Payload], download: &str, room: &Room) -> Markup {
+pub fn figures(title: &str, payloads: &[Payload], download: &str, room: &Room) -> Markup {
     let count = payloads.len();
     html! {
         @for (index, payload) in payloads.iter().enumerate().take(FIGURES_MAX) {
@@ -211,7 +211,7 @@ pub(crate) fn figures(title: &str, payloads: &[Payload], download: &str, room: &
 }
 
 /// Something that has no data yet, or never will.
-pub(crate) fn empty_figure(title: &str, note: &str, explanation: &str) -> Markup {
+pub fn empty_figure(title: &str, note: &str, explanation: &str) -> Markup {
     html! { figure { figcaption { b { (title) } " " (note) } pre { i { (explanation) } } } }
 }
 

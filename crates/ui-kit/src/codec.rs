@@ -15,7 +15,7 @@ use crate::api::{Codec, CodecCall, Visitor};
 use crate::payloads::{from_json, to_json};
 
 /// How much the codec server may have to do for one request of a visitor.
-pub(crate) struct Budget {
+pub struct Budget {
     /// Bytes of payloads. Those without room are left out.
     bytes: usize,
     /// Some calls may fail, and are repeated with fewer payloads.
@@ -24,9 +24,9 @@ pub(crate) struct Budget {
 }
 
 /// A page should appear soon, even without all payloads.
-pub(crate) const PAGE: Budget = Budget { bytes: 8 << 20, calls: 40, wait: Duration::from_secs(5) };
+pub const PAGE: Budget = Budget { bytes: 8 << 20, calls: 40, wait: Duration::from_secs(5) };
 /// A file or a form needs all its payloads.
-pub(crate) const WHOLE: Budget =
+pub const WHOLE: Budget =
     Budget { bytes: usize::MAX, calls: 1000, wait: Duration::from_secs(20) };
 
 /// Bytes of payloads in one call. As JSON, they are a third larger, and many servers accept at most 1 MB.
@@ -36,11 +36,11 @@ const CALLS_AT_ONCE: usize = 4;
 const TEXT_MAX: usize = 200;
 
 /// What the codec server made of some payloads.
-pub(crate) struct Converted {
+pub struct Converted {
     /// In the order of the payloads; `None` for those that it did not convert.
-    pub(crate) payloads: Vec<Option<Payload>>,
+    pub payloads: Vec<Option<Payload>>,
     /// Why it did not convert all of them.
-    pub(crate) problem: Option<String>,
+    pub problem: Option<String>,
 }
 
 /// Why a call failed.
@@ -52,7 +52,7 @@ struct Problem {
 
 /// Has the codec server convert payloads, in as few calls as possible. If it refuses some of them, the others are
 /// converted without them.
-pub(crate) async fn convert(
+pub async fn convert(
     codec: &dyn Codec,
     visitor: &Visitor,
     namespace: &str,

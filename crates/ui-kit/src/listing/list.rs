@@ -4,7 +4,7 @@ use super::filter::{self, Filter};
 use crate::values::Values;
 
 /// The filter that hides child workflows.
-pub(crate) const NO_CHILDREN: &str = "ParentWorkflowId IS NULL";
+pub const NO_CHILDREN: &str = "ParentWorkflowId IS NULL";
 /// Each heading has a link with all columns, so the page grows with the square of their number.
 const COLUMNS_MAX: usize = 50;
 /// The highest number of a page that an address may have.
@@ -14,31 +14,31 @@ const PAGES_MAX: usize = 8;
 
 /// The column by which a list is sorted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Sort {
-    pub(crate) column: String,
-    pub(crate) descending: bool,
+pub struct Sort {
+    pub column: String,
+    pub descending: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct List {
+pub struct List {
     /// The visitor's filter, as it was typed.
-    pub(crate) query: String,
+    pub query: String,
     /// `None` for the server's own order: open ones first, then the latest.
-    pub(crate) sort: Option<Sort>,
+    pub sort: Option<Sort>,
     /// Whether the visitor waits for this order, however long it takes.
-    pub(crate) is_patient: bool,
+    pub is_patient: bool,
     /// Names of search attributes.
-    pub(crate) columns: Vec<String>,
+    pub columns: Vec<String>,
     /// Whether child workflows are shown, too.
-    pub(crate) children: bool,
+    pub children: bool,
     /// The tokens of the latest pages up to this one. Empty for the first page.
-    pub(crate) tokens: Vec<String>,
+    pub tokens: Vec<String>,
     /// How many pages come before this one.
-    pub(crate) page: usize,
+    pub page: usize,
 }
 
 impl List {
-    pub(crate) fn read(values: &Values) -> Self {
+    pub fn read(values: &Values) -> Self {
         let sort = Some(values.get("sort")).filter(|sort| !sort.is_empty()).map(|sort| {
             let column = sort.strip_prefix('-');
             Sort { column: column.unwrap_or(sort).to_owned(), descending: column.is_some() }
@@ -64,7 +64,7 @@ impl List {
     }
 
     /// The values of the address, without the page.
-    pub(crate) fn values(&self) -> Values {
+    pub fn values(&self) -> Values {
         let sort = self.sort.as_ref().map_or_else(String::new, |sort| {
             let sign = if sort.descending { "-" } else { "" };
             format!("{sign}{}", sort.column)
@@ -76,7 +76,7 @@ impl List {
     }
 
     /// The address of this page of the list. `path` is that of the first page.
-    pub(crate) fn address(&self, path: &str) -> String {
+    pub fn address(&self, path: &str) -> String {
         let page = if self.page > 0 { self.page.to_string() } else { String::new() };
         let values =
             self.tokens.iter().fold(self.values(), |values, token| values.with("after", token));
@@ -85,18 +85,18 @@ impl List {
 
     /// The list with another filter, from its beginning.
     #[must_use]
-    pub(crate) fn filtered(&self, filter: &Filter) -> Self {
+    pub fn filtered(&self, filter: &Filter) -> Self {
         Self { query: filter.text(), ..self.first_page() }
     }
 
     #[must_use]
-    pub(crate) fn first_page(&self) -> Self {
+    pub fn first_page(&self) -> Self {
         Self { tokens: Vec::new(), page: 0, ..self.clone() }
     }
 
     /// Sorted by a column; by the same column again, the other way round.
     #[must_use]
-    pub(crate) fn sorted(&self, column: &str, descending: bool) -> Self {
+    pub fn sorted(&self, column: &str, descending: bool) -> Self {
         let descending = match &self.sort {
             Some(sort) if sort.column == column => !sort.descending,
             _ => descending,
@@ -110,7 +110,7 @@ impl List {
 
     /// With one column more, or less if it is there.
     #[must_use]
-    pub(crate) fn toggled(&self, column: &str) -> Self {
+    pub fn toggled(&self, column: &str) -> Self {
         let mut other = self.clone();
         match other.columns.iter().position(|name| name == column) {
             Some(index) => {
@@ -122,7 +122,7 @@ impl List {
     }
 
     #[must_use]
-    pub(crate) fn older(&self, token: String) -> Self {
+    pub fn older(&self, token: String) -> Self {
         let mut tokens = self.tokens.clone();
         tokens.push(token);
         tokens.drain(..tokens.len().saturating_sub(PAGES_MAX));
@@ -130,14 +130,14 @@ impl List {
     }
 
     /// The page before this one; the first page if the address has forgotten it.
-    pub(crate) fn newer(&self) -> Option<Self> {
+    pub fn newer(&self) -> Option<Self> {
         let (_, earlier) = self.tokens.split_last()?;
         let page = if earlier.is_empty() { 0 } else { self.page - 1 };
         Some(Self { tokens: earlier.to_vec(), page, ..self.clone() })
     }
 
     /// Whether the list leaves out child workflows. A filter that names a workflow or its relatives means them.
-    pub(crate) fn hides_children(&self) -> bool {
+    pub fn hides_children(&self) -> bool {
         const RELATIONS: [&str; 7] = [
             "WorkflowId",
             "RunId",
@@ -160,7 +160,7 @@ impl List {
     }
 
     /// The conditions for the server.
-    pub(crate) fn conditions(&self) -> String {
+    pub fn conditions(&self) -> String {
         let filter = Filter::read(&self.query);
         if !self.hides_children() {
             return filter.conditions_text();
@@ -169,7 +169,7 @@ impl List {
     }
 
     /// The conditions and the order for the server.
-    pub(crate) fn request(&self) -> String {
+    pub fn request(&self) -> String {
         let written = Filter::read(&self.query).order;
         let order = match &self.sort {
             _ if !written.is_empty() => written,

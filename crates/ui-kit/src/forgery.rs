@@ -5,11 +5,11 @@ use axum::http::HeaderMap;
 use maud::html;
 
 /// The name of the hidden field with the token.
-pub(crate) const FIELD: &str = "csrf";
+pub const FIELD: &str = "csrf";
 
 /// Adds the token to each form of a page that changes something, so that no page can forget it. The templates escape
 /// `<`, `>` and `"` in all texts and attributes, so data cannot look like a form.
-pub(crate) fn with_token(page: &str, token: &str) -> String {
+pub fn with_token(page: &str, token: &str) -> String {
     let field = html! { input type="hidden" name=(FIELD) value=(token); }.into_string();
     let mut changed = String::with_capacity(page.len() + field.len());
     for part in page.split_inclusive('>') {
@@ -23,7 +23,7 @@ pub(crate) fn with_token(page: &str, token: &str) -> String {
 }
 
 /// Whether an encoded form has this token. A token has only characters that need no encoding.
-pub(crate) fn has_token(form: &[u8], token: &str) -> bool {
+pub fn has_token(form: &[u8], token: &str) -> bool {
     let mut pairs = form.split(|byte| *byte == b'&');
     let sent = pairs.find_map(|pair| pair.strip_prefix(FIELD.as_bytes())?.strip_prefix(b"="));
     // The time of the comparison must not tell how much of a guess is right.

@@ -11,7 +11,7 @@ use crate::view::View;
 use runbooks::Runbook;
 
 /// An entry of a `ul.prob`.
-pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
+pub fn shown(view: &View, problem: &Problem) -> Markup {
     let class = match problem.level() {
         Level::Error => "is-bad",
         Level::Warning => "is-warn",
@@ -27,7 +27,7 @@ pub(crate) fn shown(view: &View, problem: &Problem) -> Markup {
 }
 
 /// Whether somebody should look. Limits and pauses that work as designed need no attention.
-pub(crate) fn needs_attention(problem: &Problem) -> bool {
+pub fn needs_attention(problem: &Problem) -> bool {
     problem.level() != Level::Info
 }
 
@@ -91,7 +91,7 @@ fn buttons(view: &View, problem: &Problem) -> Markup {
 }
 
 /// The button for an action on a job, a job queue, a function or a run of one. Nothing for other actions.
-pub(crate) fn action_button(view: &View, action: &Action) -> Markup {
+pub fn action_button(view: &View, action: &Action) -> Markup {
     let (job, name) = (action.job.clone().unwrap_or_default(), action.name.as_str());
     let change = |act: &str, id: &str| {
         Values::of([("act", act), ("id", id)]).after(&view.link([

@@ -28,7 +28,7 @@ use crate::payloads::{AnyMessage, Opened};
 /// All characters that have a meaning in an address, or that browsers show differently.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 /// Who makes the changes of visitors, as histories and batch operations name it.
-pub(crate) const IDENTITY: &str = "web UI";
+pub const IDENTITY: &str = "web UI";
 /// The cookie with the name of the visitor's time zone.
 const ZONE: &str = "zone";
 /// The header with which the script reads an open page again.
@@ -42,14 +42,14 @@ const SLOWNESS: u32 = if cfg!(debug_assertions) { 20 } else { 1 };
 
 /// A request for a page: who asks, for which namespace, and when.
 #[derive(Clone)]
-pub(crate) struct View {
+pub struct View {
     client: Client,
-    pub(crate) namespace: String,
+    pub namespace: String,
     /// All times on a page are in this zone.
-    pub(crate) zone: TimeZone,
-    pub(crate) now: Timestamp,
+    pub zone: TimeZone,
+    pub now: Timestamp,
     /// The path of the page, with the query.
-    pub(crate) address: String,
+    pub address: String,
     began: Instant,
     problems: Arc<OnceCell<ListProblemsResponse>>,
     decoding: Arc<Mutex<Decoding>>,
@@ -57,12 +57,12 @@ pub(crate) struct View {
 
 /// What the codec server did for a page.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Decoding {
+pub struct Decoding {
     /// How many milliseconds the page waited for it.
-    pub(crate) cost: f64,
+    pub cost: f64,
     /// How many payloads it did not decode, and why.
-    pub(crate) missing: usize,
-    pub(crate) problem: String,
+    pub missing: usize,
+    pub problem: String,
 }
 
 /// The encodings that the pages show. Everything else is for the codec server.
@@ -74,26 +74,26 @@ fn is_encoded(payload: &Payload) -> bool {
 
 impl View {
     /// Calls the server's API for the visitor.
-    pub(crate) async fn call<R: Request>(&self, request: R) -> Result<R::Response, Failure> {
+    pub async fn call<R: Request>(&self, request: R) -> Result<R::Response, Failure> {
         self.client.call(&request).await
     }
 
-    pub(crate) fn visitor(&self) -> &Visitor {
+    pub fn visitor(&self) -> &Visitor {
         &self.client.visitor
     }
 
     /// The way to sign in, if the server has access control.
-    pub(crate) fn sign_in(&self) -> Option<&dyn SignIn> {
+    pub fn sign_in(&self) -> Option<&dyn SignIn> {
         self.client.server.0.sign_in()
     }
 
     /// Who has signed in. Without access control, nobody has.
-    pub(crate) fn account(&self) -> Option<&Account> {
+    pub fn account(&self) -> Option<&Account> {
         self.visitor().extensions.get()
     }
 
     /// Whether the visitor has what a page or an action of this namespace needs.
-    pub(crate) fn may(&self, need: Need) -> bool {
+    pub fn may(&self, need: Need) -> bool {
         match self.account() {
             Some(account) => account.meets(need, &self.namespace),
             None => self.sign_in().is_none(),
@@ -101,31 +101,31 @@ impl View {
     }
 
     /// Who makes a change, as histories and batch operations name it.
-    pub(crate) fn identity(&self) -> String {
+    pub fn identity(&self) -> String {
         let named = |account: &Account| format!("{} ({IDENTITY})", account.name);
         self.account().map_or_else(|| IDENTITY.to_owned(), named)
     }
 
     /// Whether the script reads an open page again.
-    pub(crate) fn is_refresh(&self) -> bool {
+    pub fn is_refresh(&self) -> bool {
         self.visitor().headers.contains_key(REFRESH)
     }
 
     /// Why an execution does not progress, or how it ended. Pages are useful without the answer.
-    pub(crate) async fn explain(&self, about: ExplainExecutionRequest) -> Option<Explanation> {
+    pub async fn explain(&self, about: ExplainExecutionRequest) -> Option<Explanation> {
         let request = ExplainExecutionRequest { namespace: self.namespace.clone(), ..about };
         self.call(request).await.ok()?.explanation
     }
 
     /// What needs attention in the namespace. The page and its navigation share one call.
-    pub(crate) async fn problems(&self) -> Result<&ListProblemsResponse, Failure> {
+    pub async fn problems(&self) -> Result<&ListProblemsResponse, Failure> {
         let accept_old = self.is_refresh();
         let request = || ListProblemsRequest { namespace: self.namespace.clone(), accept_old };
         self.problems.get_or_try_init(|| self.call(request())).await
     }
 
     /// As [`View::problems`], for pages that are useful without them.
-    pub(crate) async fn known_problems(&self) -> Option<&ListProblemsResponse> {
+    pub async fn known_problems(&self) -> Option<&ListProblemsResponse> {
         if !self.may(READ) {
             return None;
         }
@@ -133,13 +133,13 @@ impl View {
     }
 
     /// Waits for a part that the page can do without. `None` if the page would be late.
-    pub(crate) async fn in_time<T>(&self, part: impl Future<Output = T>) -> Option<T> {
+    pub async fn in_time<T>(&self, part: impl Future<Output = T>) -> Option<T> {
         let end = (self.began + PATIENCE * SLOWNESS).max(Instant::now() + LAST_CHANCE * SLOWNESS);
         timeout_at(end, part).await.ok()
     }
 
     /// How many milliseconds of a core the page has needed at most. The store reads for a namespace on two cores.
-    pub(crate) fn cost(&self) -> f64 {
+    pub fn cost(&self) -> f64 {
         (2 * self.began.elapsed() / SLOWNESS).as_secs_f64() * 1000.0
     }
 
@@ -148,13 +148,13 @@ impl View {
     }
 
     /// Whether there is a codec server.
-    pub(crate) fn has_codec(&self) -> bool {
+    pub fn has_codec(&self) -> bool {
         self.codec().is_some()
     }
 
     /// Exchanges the payloads in messages that only the codec server can read for what it makes of them. What it does not
     /// decode stays as it is, and the page says so. The messages should be those that the page shows, and all of them.
-    pub(crate) async fn decode<'a>(
+    pub async fn decode<'a>(
         &self,
         messages: impl IntoIterator<Item = &'a mut dyn AnyMessage>,
     ) {
@@ -169,7 +169,7 @@ impl View {
     }
 
     /// Like [`View::decode`], for a file: all payloads or none.
-    pub(crate) async fn decode_all<'a>(
+    pub async fn decode_all<'a>(
         &self,
         messages: impl IntoIterator<Item = &'a mut dyn AnyMessage>,
     ) -> Result<(), Failure> {
@@ -205,14 +205,14 @@ impl View {
     }
 
     /// Payloads as the page shows them.
-    pub(crate) async fn decoded(&self, payloads: &[Payload]) -> Vec<Payload> {
+    pub async fn decoded(&self, payloads: &[Payload]) -> Vec<Payload> {
         let mut payloads = payloads.to_vec();
         self.decode(payloads.iter_mut().map(|payload| payload as &mut dyn AnyMessage)).await;
         payloads
     }
 
     /// What the codec server did for this page so far.
-    pub(crate) fn decoding(&self) -> Decoding {
+    pub fn decoding(&self) -> Decoding {
         self.decoding.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -220,7 +220,7 @@ impl View {
     ///
     /// # Errors
     /// In words, if the codec server did not encode all of them.
-    pub(crate) async fn encode(&self, payloads: Vec<Payload>) -> Result<Vec<Payload>, String> {
+    pub async fn encode(&self, payloads: Vec<Payload>) -> Result<Vec<Payload>, String> {
         let Some(codec) = self.codec().filter(|_| !payloads.is_empty()) else {
             return Ok(payloads);
         };
@@ -231,18 +231,18 @@ impl View {
     }
 
     /// The method of the API whose call failed in this way.
-    pub(crate) fn failed_method(&self, failure: &Failure) -> Option<&'static str> {
+    pub fn failed_method(&self, failure: &Failure) -> Option<&'static str> {
         self.client.visitor.extensions.get::<FailedCalls>()?.method(failure)
     }
 
     /// The address of a page of this namespace. `parts` may contain any characters.
-    pub(crate) fn link<const N: usize>(&self, parts: [&str; N]) -> String {
+    pub fn link<const N: usize>(&self, parts: [&str; N]) -> String {
         let parts = parts.into_iter().map(|part| format!("/{}", segment(part)));
         format!("/namespaces/{}", segment(&self.namespace)) + &parts.collect::<String>()
     }
 
     /// A part of the page's path. The first one has the number 0.
-    pub(crate) fn part(&self, number: usize) -> String {
+    pub fn part(&self, number: usize) -> String {
         let path = self.address.split('?').next().unwrap_or_default();
         decoded(path.split('/').nth(number + 1).unwrap_or_default())
     }
@@ -282,7 +282,7 @@ fn own_address(uri: &Uri) -> String {
 }
 
 /// The namespace that a path names.
-pub(crate) fn namespace_of(path: &str) -> Option<String> {
+pub fn namespace_of(path: &str) -> Option<String> {
     let name = path.strip_prefix("/namespaces/")?.split('/').next();
     name.filter(|name| !name.is_empty()).map(decoded)
 }
@@ -297,7 +297,7 @@ fn zone(parts: &Parts) -> TimeZone {
 }
 
 /// A part of a path or of a query, with all characters that have a meaning there escaped.
-pub(crate) fn encoded(text: &str) -> String {
+pub fn encoded(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
@@ -311,7 +311,7 @@ pub fn segment(text: &str) -> String {
 }
 
 /// The text of a part of a path.
-pub(crate) fn decoded(segment: &str) -> String {
+pub fn decoded(segment: &str) -> String {
     percent_decode_str(segment.trim_end_matches(';')).decode_utf8_lossy().into_owned()
 }
 

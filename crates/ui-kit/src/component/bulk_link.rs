@@ -6,12 +6,12 @@ use crate::view::View;
 
 /// The address of the confirmation for the jobs that a list shows. `act` is `retry-all`, `promote-all`, `clean` or `drain`, and
 /// `list` has the parameters of the list.
-pub(crate) fn for_jobs(view: &View, queue: &str, act: &str, list: &Values) -> String {
+pub fn for_jobs(view: &View, queue: &str, act: &str, list: &Values) -> String {
     parameters(act, "state", list).after(&view.link(["job-queues", queue, "change"]))
 }
 
 /// The same for runs, with `cancel` or `replay`. Without a function, it is for the runs of all.
-pub(crate) fn for_runs(view: &View, function_id: &str, act: &str, list: &Values) -> String {
+pub fn for_runs(view: &View, function_id: &str, act: &str, list: &Values) -> String {
     let parameters = parameters(act, "status", list).with("function", function_id);
     parameters.after(&view.link(["start-bulk-action"]))
 }

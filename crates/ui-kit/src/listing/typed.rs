@@ -30,7 +30,7 @@ const DOUBLE_QUOTES: [char; 5] = ['“', '”', '„', '«', '»'];
 const SINGLE_QUOTES: [char; 3] = ['‘', '’', '‚'];
 
 /// Who reads a filter, and when.
-pub(crate) struct Reader<'r> {
+pub struct Reader<'r> {
     now: Timestamp,
     zone: &'r TimeZone,
     /// The namespace's own attributes of the type Datetime.
@@ -41,7 +41,7 @@ pub(crate) struct Reader<'r> {
 
 impl<'r> Reader<'r> {
     /// `attributes` has the types of the namespace's own.
-    pub(crate) fn of(view: &'r View, attributes: &'r BTreeMap<String, i32>) -> Self {
+    pub fn of(view: &'r View, attributes: &'r BTreeMap<String, i32>) -> Self {
         let times =
             attributes.iter().filter(|(_, kind)| **kind == IndexedValueType::Datetime as i32);
         let times = times.map(|(name, _)| name.as_str()).collect();
@@ -49,12 +49,12 @@ impl<'r> Reader<'r> {
     }
 
     /// For an action, which must apply to what the list has shown, however much later it is confirmed.
-    pub(crate) fn with_fixed_times(self, query: &str) -> String {
+    pub fn with_fixed_times(self, query: &str) -> String {
         Self { fixes_times: true, ..self }.mended(query)
     }
 
     /// The filter with straight quotes, `=` for `==`, statuses as the server names them, and times in the visitor's zone.
-    pub(crate) fn mended(&self, query: &str) -> String {
+    pub fn mended(&self, query: &str) -> String {
         let (mut mended, mut rest, mut name) = (String::new(), query, "");
         let mut operator = String::new();
         while !rest.is_empty() {

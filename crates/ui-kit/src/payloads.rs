@@ -19,7 +19,7 @@ fn descriptor<M: prost::Name>() -> Option<MessageDescriptor> {
 }
 
 /// A message of the API, of any type.
-pub(crate) trait AnyMessage: Send {
+pub trait AnyMessage: Send {
     /// The message as names and values.
     fn reflected(&self) -> Option<DynamicMessage>;
     fn become_like(&mut self, other: &DynamicMessage);
@@ -56,15 +56,15 @@ fn each(message: &mut DynamicMessage, visit: &mut dyn FnMut(&mut DynamicMessage)
 }
 
 /// Messages whose payloads can be exchanged.
-pub(crate) struct Opened<'a> {
+pub struct Opened<'a> {
     messages: Vec<(&'a mut dyn AnyMessage, DynamicMessage)>,
     /// All payloads that were wanted, in order.
-    pub(crate) found: Vec<Payload>,
+    pub found: Vec<Payload>,
 }
 
 impl<'a> Opened<'a> {
     /// Finds the payloads that are `wanted`.
-    pub(crate) fn new(
+    pub fn new(
         messages: impl IntoIterator<Item = &'a mut dyn AnyMessage>,
         wanted: fn(&Payload) -> bool,
     ) -> Self {
@@ -82,7 +82,7 @@ impl<'a> Opened<'a> {
     }
 
     /// Puts others in the places of the payloads that were found.
-    pub(crate) fn replace(self, wanted: fn(&Payload) -> bool, others: Vec<Payload>) {
+    pub fn replace(self, wanted: fn(&Payload) -> bool, others: Vec<Payload>) {
         let mut others = others.into_iter();
         for (message, mut reflected) in self.messages {
             each(&mut reflected, &mut |part| {
@@ -124,12 +124,12 @@ fn reveal(message: &mut DynamicMessage) {
 }
 
 /// `{"payloads": [...]}`, with all bytes in base64: the canonical JSON form.
-pub(crate) fn to_json(payloads: Vec<Payload>) -> Option<String> {
+pub fn to_json(payloads: Vec<Payload>) -> Option<String> {
     serde_json::to_string(&Payloads { payloads }.reflected()?).ok()
 }
 
 /// Reads what [`to_json`] writes. Unknown fields are left out.
-pub(crate) fn from_json(json: &[u8]) -> Result<Vec<Payload>, String> {
+pub fn from_json(json: &[u8]) -> Result<Vec<Payload>, String> {
     let options = prost_reflect::DeserializeOptions::new().deny_unknown_fields(false);
     let descriptor = descriptor::<Payloads>().ok_or("the API's definition is missing")?;
     let mut json = serde_json::Deserializer::from_slice(json);

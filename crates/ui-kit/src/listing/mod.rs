@@ -4,9 +4,9 @@
 //! - [`list`]: what an address says about a list.
 //! - [`typed`]: a filter as people type it.
 
-pub(crate) mod filter;
-pub(crate) mod list;
-pub(crate) mod typed;
+pub mod filter;
+pub mod list;
+pub mod typed;
 
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -23,21 +23,21 @@ use crate::view::View;
 use crate::words::number;
 
 /// The filter for workflows that do not progress by themselves. The server knows the reasons.
-pub(crate) const STUCK: &str = "SteadfastStuck = true";
+pub const STUCK: &str = "SteadfastStuck = true";
 
 /// How many workflows match a filter.
-pub(crate) async fn count(view: &View, query: impl Into<String>) -> Result<i64, Failure> {
+pub async fn count(view: &View, query: impl Into<String>) -> Result<i64, Failure> {
     let (namespace, query) = (view.namespace.clone(), query.into());
     Ok(view.call(CountWorkflowExecutionsRequest { namespace, query }).await?.count)
 }
 
 /// How many have this status. `counts` has the names of statuses.
-pub(crate) fn count_of(counts: &[(String, i64)], status: &str) -> i64 {
+pub fn count_of(counts: &[(String, i64)], status: &str) -> i64 {
     counts.iter().find(|(name, _)| name == status).map_or(0, |(_, count)| *count)
 }
 
 /// A status in the tabs of a list.
-pub(crate) fn status_tab(
+pub fn status_tab(
     address: &str,
     condition: Condition,
     count: Option<i64>,
@@ -52,7 +52,7 @@ pub(crate) fn status_tab(
 }
 
 /// A condition as people say it: "Type is **OrderPayment**".
-pub(crate) fn in_words(view: &View, condition: &str) -> Markup {
+pub fn in_words(view: &View, condition: &str) -> Markup {
     if condition == NO_CHILDREN {
         return html! { "no child workflows" };
     }
@@ -84,7 +84,7 @@ pub(crate) fn in_words(view: &View, condition: &str) -> Markup {
 }
 
 /// "Newer" and "Older".
-pub(crate) fn pager(path: &str, list: &List, older: Option<List>) -> Markup {
+pub fn pager(path: &str, list: &List, older: Option<List>) -> Markup {
     let link = |name: &str, page: Option<List>| match page {
         Some(page) => html! { a.btn href=(page.address(path)) { (name) } },
         None => html! { button.btn type="button" disabled { (name) } },
@@ -93,13 +93,13 @@ pub(crate) fn pager(path: &str, list: &List, older: Option<List>) -> Markup {
 }
 
 /// The link to the next page of a list that is always read in the same order. Nothing on the last one.
-pub(crate) fn next_page(path: &str, token: &[u8], rows: i32) -> Markup {
+pub fn next_page(path: &str, token: &[u8], rows: i32) -> Markup {
     let address = Values::default().with("page", to_hex(token)).after(path);
     html! { @if !token.is_empty() { p { a.btn href=(address) { "Next " (rows) } } } }
 }
 
 /// How many rows there are, in words.
-pub(crate) fn range(first: usize, shown: usize, total: Option<i64>) -> String {
+pub fn range(first: usize, shown: usize, total: Option<i64>) -> String {
     let number = |count: usize| number(i64::try_from(count).unwrap_or(i64::MAX));
     let range = match shown {
         0 => return "none".to_owned(),
@@ -112,12 +112,12 @@ pub(crate) fn range(first: usize, shown: usize, total: Option<i64>) -> String {
 }
 
 /// A page token as an address has it.
-pub(crate) fn to_hex(token: &[u8]) -> String {
+pub fn to_hex(token: &[u8]) -> String {
     token.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Whatever is no token gives one that the server refuses.
-pub(crate) fn from_hex(text: &str) -> Bytes {
+pub fn from_hex(text: &str) -> Bytes {
     let pairs = text.as_bytes().chunks(2).map(|pair| {
         let pair = std::str::from_utf8(pair).unwrap_or_default();
         u8::from_str_radix(pair, 16).unwrap_or_default()

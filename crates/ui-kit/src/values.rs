@@ -16,7 +16,7 @@ use crate::view::encoded;
 const FIELDS_MAX: usize = 10_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Values(Vec<(String, String)>);
+pub struct Values(Vec<(String, String)>);
 
 /// Reads the query of a GET request, or the form of a POST request.
 impl<S: Send + Sync> FromRequest<S> for Values {
@@ -46,42 +46,42 @@ impl<S: Send + Sync> FromRequest<S> for Values {
 }
 
 impl Values {
-    pub(crate) fn of<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+    pub fn of<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let pairs = pairs.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
         Self(pairs.collect())
     }
 
     /// The first value, without spaces around it; empty if there is none.
-    pub(crate) fn get(&self, name: &str) -> &str {
+    pub fn get(&self, name: &str) -> &str {
         self.raw(name).trim()
     }
 
     /// The first value as it was typed.
-    pub(crate) fn raw(&self, name: &str) -> &str {
+    pub fn raw(&self, name: &str) -> &str {
         self.all(name).next().unwrap_or_default()
     }
 
     /// The first value, if it can be read.
-    pub(crate) fn parsed<T: FromStr>(&self, name: &str) -> Option<T> {
+    pub fn parsed<T: FromStr>(&self, name: &str) -> Option<T> {
         self.get(name).parse().ok()
     }
 
-    pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
+    pub fn all(&self, name: &str) -> impl Iterator<Item = &str> {
         let values = self.0.iter().filter(move |(key, _)| key == name);
         values.map(|(_, value)| value.as_str())
     }
 
-    pub(crate) fn has(&self, name: &str) -> bool {
+    pub fn has(&self, name: &str) -> bool {
         self.all(name).next().is_some()
     }
 
-    pub(crate) fn add(&mut self, name: &str, value: impl Into<String>) {
+    pub fn add(&mut self, name: &str, value: impl Into<String>) {
         self.0.push((name.to_owned(), value.into()));
     }
 
     /// Adds a value, unless it is empty.
     #[must_use]
-    pub(crate) fn with(mut self, name: &str, value: impl Into<String>) -> Self {
+    pub fn with(mut self, name: &str, value: impl Into<String>) -> Self {
         let value = value.into();
         if !value.is_empty() {
             self.add(name, value);
@@ -91,16 +91,16 @@ impl Values {
 
     /// Without all values of these names.
     #[must_use]
-    pub(crate) fn without(&self, names: &[&str]) -> Self {
+    pub fn without(&self, names: &[&str]) -> Self {
         Self::of(self.pairs().filter(|(name, _)| !names.contains(name)))
     }
 
-    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
     /// The address of a page with these values in its query.
-    pub(crate) fn after(&self, path: &str) -> String {
+    pub fn after(&self, path: &str) -> String {
         let pairs = self.pairs().map(|(name, value)| format!("{name}={}", encoded(value)));
         match pairs.collect::<Vec<_>>().join("&") {
             query if query.is_empty() => path.to_owned(),
@@ -109,7 +109,7 @@ impl Values {
     }
 
     /// The address of the same page with other values, at `fragment`. An empty value removes a name.
-    pub(crate) fn changed(&self, changes: &[(&str, &str)], fragment: &str) -> String {
+    pub fn changed(&self, changes: &[(&str, &str)], fragment: &str) -> String {
         let names: Vec<&str> = changes.iter().map(|(name, _)| *name).collect();
         let changed =
             changes.iter().fold(self.without(&names), |all, (name, value)| all.with(name, *value));
@@ -120,7 +120,7 @@ impl Values {
 }
 
 /// What a browser sends for a hidden field with this text (HTML standard: "preprocessing the input stream", "converting an entry list").
-pub(crate) fn as_submitted(text: &str) -> String {
+pub fn as_submitted(text: &str) -> String {
     text.replace("\r\n", "\n").replace(['\r', '\n'], "\r\n").replace('\0', "\u{fffd}")
 }
 

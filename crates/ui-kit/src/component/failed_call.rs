@@ -3,16 +3,16 @@
 use crate::api::Failure;
 
 /// A kind of failure in words.
-pub(crate) struct Kind {
+pub struct Kind {
     /// The name of the gRPC code.
-    pub(crate) code: &'static str,
-    pub(crate) sentence: &'static str,
-    pub(crate) next: &'static str,
+    pub code: &'static str,
+    pub sentence: &'static str,
+    pub next: &'static str,
     /// Whether the same call can succeed later.
-    pub(crate) may_repeat: bool,
+    pub may_repeat: bool,
 }
 
-pub(crate) fn kind(code: i32) -> Kind {
+pub fn kind(code: i32) -> Kind {
     let may_repeat = !matches!(
         code,
         Failure::INVALID_ARGUMENT
@@ -73,7 +73,7 @@ pub(crate) fn kind(code: i32) -> Kind {
 }
 
 /// Whether a call that failed in this way has certainly changed nothing. `method` is its method.
-pub(crate) fn is_harmless(failure: &Failure, method: Option<&str>) -> bool {
+pub fn is_harmless(failure: &Failure, method: Option<&str>) -> bool {
     const READS: [&str; 6] = ["Get", "List", "Describe", "Count", "Explain", "Summarize"];
     let reads = method.is_some_and(|method| READS.iter().any(|read| method.starts_with(read)));
     let refused = matches!(
@@ -91,7 +91,7 @@ pub(crate) fn is_harmless(failure: &Failure, method: Option<&str>) -> bool {
 }
 
 /// The failure in one sentence, and whether anything was changed.
-pub(crate) fn sentence(failure: &Failure) -> String {
+pub fn sentence(failure: &Failure) -> String {
     let changed = if is_harmless(failure, None) {
         "Nothing was changed."
     } else {
@@ -101,11 +101,11 @@ pub(crate) fn sentence(failure: &Failure) -> String {
 }
 
 /// Whether an error says that the server cannot write. Its code does not tell this from other causes.
-pub(crate) fn names_the_store(error: &str) -> bool {
+pub fn names_the_store(error: &str) -> bool {
     error.contains("the store is unavailable")
 }
 
-pub(crate) fn full_stop(text: &str) -> String {
+pub fn full_stop(text: &str) -> String {
     let end = if text.ends_with(['.', '!', '?']) { "" } else { "." };
     format!("{text}{end}")
 }
