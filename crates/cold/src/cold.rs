@@ -1,0 +1,139 @@
+//! The handle that a server holds (docs/internals/cold-store.md).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::background::restarting;
+use base::clock::Clock;
+use base::error::WireError;
+use base::sync::{Mutex, lock};
+use store::packs::PackTotal;
+use store::{Store, StoreError};
+use tokio::task::JoinHandle;
+
+use crate::catalogue::Catalogue;
+use crate::status::Health;
+use crate::{Buckets, ColdError, Host, Reader, Status, Tiered, keeper, lookout, mover};
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Settings {
+    /// How long a run has been closed when it moves.
+    pub after: Duration,
+    /// How long a retired pack stays, for backups.
+    pub keep: Duration,
+    /// Nothing is written to a bucket, or deleted in it.
+    pub is_read_only: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self { after: DAY, keep: 35 * DAY, is_read_only: false }
+    }
+}
+
+/// Moves closed runs to the buckets, and looks after the packs.
+pub struct Cold {
+    tiered: Arc<Tiered>,
+    pub(crate) settings: Settings,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) host: Arc<dyn Host>,
+    pub(crate) health: Mutex<Health>,
+}
+
+/// Why work on packs has broken off.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Bucket(#[from] ColdError),
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl From<Failure> for WireError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Store(error) => error.into(),
+            Failure::Bucket(error) => error.into(),
+            Failure::Refused(why) => Self::failed_precondition(why),
+        }
+    }
+}
+
+impl Cold {
+    pub fn new(
+        tiered: Arc<Tiered>,
+        settings: Settings,
+        clock: Arc<dyn Clock>,
+        host: Arc<dyn Host>,
+    ) -> Arc<Self> {
+        let urls = tiered.reader().buckets().each().iter().map(|bucket| bucket.url().to_owned());
+        let health = Mutex::new(Health::new(urls.collect()));
+        Arc::new(Self { tiered, settings, clock, host, health })
+    }
+
+    /// Starts the loops. They may be aborted at any time.
+    pub fn start(self: &Arc<Self>) -> Vec<JoinHandle<()>> {
+        let [moving, keeping, looking] = [(); 3].map(|()| Arc::clone(self));
+        vec![
+            restarting("move closed runs", move || mover::run(Arc::clone(&moving))),
+            restarting("keep packs", move || keeper::run(Arc::clone(&keeping))),
+            restarting("watch the buckets", move || lookout::run(Arc::clone(&looking))),
+        ]
+    }
+
+    pub fn settings(&self) -> Settings {
+        self.settings
+    }
+
+    pub fn tiered(&self) -> &Arc<Tiered> {
+        &self.tiered
+    }
+
+    pub fn reader(&self) -> &Reader {
+        self.tiered.reader()
+    }
+
+    pub fn buckets(&self) -> &Buckets {
+        self.reader().buckets()
+    }
+
+    /// What this node knows. It asks nobody.
+    pub fn status(&self) -> Status {
+        lock(&self.health).status(self.settings, self.host.is_recalling(), self.clock.now())
+    }
+
+    /// The sums of the catalogue.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub async fn totals(&self) -> Result<Vec<PackTotal>, StoreError> {
+        match self.tiered.packs() {
+            Some(packs) => packs.totals().await,
+            None => Ok(Vec::new()),
+        }
+    }
+
+    pub(crate) fn catalogue(&self) -> Result<Catalogue, Failure> {
+        let none = || Failure::Refused("this kind of store cannot have cold runs".to_owned());
+        self.tiered.packs().map(Catalogue).ok_or_else(none)
+    }
+
+    /// Asked before a bucket changes, and before a cut.
+    pub(crate) async fn may_write(&self) -> Result<(), Failure> {
+        if self.settings.is_read_only {
+            let why = "this server runs with --cold-read-only, so it changes nothing in a bucket";
+            return Err(Failure::Refused(why.to_owned()));
+        }
+        self.host.may_move().await.map_err(Failure::Refused)
+    }
+
+    /// A number that changes whenever a shard of this node may have written.
+    pub(crate) fn writes(&self) -> u64 {
+        let stats = self.tiered.stats();
+        stats.batches + stats.failed
+    }
+}

@@ -1,0 +1,236 @@
+//! The loop of each node that moves the closed runs of its shards, or recalls them.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::sync::lock;
+use bytes::Bytes;
+use engine::Namespace;
+use engine::execution::COLD_KINDS;
+use engine::values::time::Timestamp;
+use store::Store;
+use store::packs::{ClosedCursor, ClosedQuery};
+use tokio::time::sleep;
+use uuid::Uuid;
+
+use crate::catalogue::before_all_at;
+use crate::cold::Failure;
+use crate::lane::{Lane, Span};
+use crate::load::Load;
+use crate::status::Witness;
+use crate::{Cold, rules};
+
+/// Between two looks at what is in memory.
+pub(crate) const TICK: Duration = Duration::from_millis(250);
+/// With the number of a shard, the key of the note that has its cursor.
+const CURSOR: &str = "cold/cursor/";
+const STORED_EVERY: Duration = Duration::from_secs(60);
+/// Spans that are further apart get packs of their own, because a pack is found by its close times.
+const DISTANCE_MAX: Duration = Duration::from_secs(3600);
+
+/// The shards of this node, each with its slots.
+#[derive(Clone, Default, PartialEq)]
+pub(crate) struct OwnShards(pub(crate) Vec<(u32, Range<u16>)>);
+
+impl OwnShards {
+    pub(crate) fn with(&self, slot: u16) -> Option<u32> {
+        self.0.iter().find(|(_, slots)| slots.contains(&slot)).map(|(shard, _)| *shard)
+    }
+
+    pub(crate) fn slots(&self) -> Vec<Range<u16>> {
+        let neighbours = self.0.chunk_by(|(_, one), (_, next)| one.end == next.start);
+        neighbours.filter_map(|it| Some(it.first()?.1.start..it.last()?.1.end)).collect()
+    }
+
+    pub(crate) fn has_all_of(&self, other: &Self) -> bool {
+        other.0.iter().all(|shard| self.0.contains(shard))
+    }
+}
+
+/// The closed runs that one lane follows.
+pub(crate) struct Source<'a> {
+    pub(crate) namespace: &'a Namespace,
+    pub(crate) division: Option<&'static str>,
+    pub(crate) shards: &'a OwnShards,
+}
+
+impl Source<'_> {
+    pub(crate) fn query(&self, after: ClosedCursor, before: i64, limit: usize) -> ClosedQuery {
+        ClosedQuery {
+            namespace: self.namespace.id,
+            division: self.division.map(str::to_owned),
+            slots: self.shards.slots(),
+            closed_before: before,
+            after: Some(after),
+            limit,
+        }
+    }
+}
+
+pub(crate) async fn run(cold: Arc<Cold>) {
+    let mut mover = Mover::default();
+    loop {
+        if cold.host.is_recalling() {
+            mover = Mover::default();
+            lock(&cold.health).overdue_since = None;
+            cold.recall_own_runs().await;
+        }
+        let round = match cold.settings.is_read_only {
+            true => Ok(false),
+            false => mover.round(&cold).await,
+        };
+        match round {
+            Ok(true) => tokio::task::yield_now().await,
+            Ok(false) => sleep(TICK).await,
+            Err(failure) => sleep(cold.mover_fails(&failure)).await,
+        }
+    }
+}
+
+impl Cold {
+    /// Returns the pause before the next attempt.
+    pub(crate) fn mover_fails(&self, failure: &Failure) -> Duration {
+        let failing = lock(&self.health).fail(Witness::Mover, failure, self.clock.now());
+        rules::pause_after_failures(failing)
+    }
+}
+
+#[derive(Default)]
+struct Mover {
+    shards: OwnShards,
+    /// By namespace and division.
+    lanes: BTreeMap<(Uuid, Option<&'static str>), Lane>,
+    /// The earliest of the shards' cursors in the store.
+    stored: Timestamp,
+    stored_at: Timestamp,
+    writes: u64,
+}
+
+impl Mover {
+    /// Gives each lane a turn. Returns whether any had work.
+    async fn round(&mut self, cold: &Cold) -> Result<bool, Failure> {
+        self.follow_shards(cold).await?;
+        let namespaces = if self.shards.0.is_empty() { Vec::new() } else { cold.host.namespaces() };
+        self.follow_namespaces(cold, &namespaces);
+        let mut has_worked = false;
+        for namespace in &namespaces {
+            for division in COLD_KINDS.iter().map(|kind| kind.division()) {
+                let Some(lane) = self.lanes.get_mut(&(namespace.id, division)) else { continue };
+                let source = Source { namespace, division, shards: &self.shards };
+                has_worked |= turn(cold, &source, lane).await;
+            }
+        }
+        if !self.lanes.values().any(Lane::has_backlog) {
+            lock(&cold.health).overdue_since = None;
+        }
+        if !self.lanes.values().any(|lane| lane.is_failing) {
+            lock(&cold.health).recover(Witness::Mover);
+        }
+        self.store_cursors(cold).await?;
+        Ok(has_worked)
+    }
+
+    /// Begins anew when the node has got a shard.
+    async fn follow_shards(&mut self, cold: &Cold) -> Result<(), Failure> {
+        let shards = OwnShards(cold.host.shards());
+        if !self.shards.has_all_of(&shards) {
+            let notes = BTreeMap::from_iter(cold.tiered().meta_scan(CURSOR).await?);
+            let cursor = |(shard, _): &(u32, _)| {
+                let note = notes.get(&format!("{CURSOR}{shard}")).and_then(|it| it.first_chunk());
+                note.map_or(Timestamp::MIN, |note| Timestamp(i64::from_be_bytes(*note)))
+            };
+            self.stored = shards.0.iter().map(cursor).min().unwrap_or(Timestamp::MIN);
+            self.stored_at = cold.clock.now();
+            self.lanes.clear();
+        }
+        self.shards = shards;
+        Ok(())
+    }
+
+    fn follow_namespaces(&mut self, cold: &Cold, namespaces: &[Arc<Namespace>]) {
+        let writes = cold.writes();
+        let has_written = std::mem::replace(&mut self.writes, writes) != writes;
+        let (now, mut before) = (cold.clock.now(), std::mem::take(&mut self.lanes));
+        for namespace in namespaces {
+            let Some(delay) = rules::delay(namespace, cold.settings.after) else { continue };
+            for key in COLD_KINDS.iter().map(|kind| (namespace.id, kind.division())) {
+                let lane = before.remove(&key).filter(|lane| lane.delay == delay);
+                let mut lane = lane.unwrap_or_else(|| Lane::new(delay, self.stored, now));
+                if has_written {
+                    lane.note_close(now);
+                }
+                lane.advance(now);
+                self.lanes.insert(key, lane);
+            }
+        }
+    }
+
+    async fn store_cursors(&mut self, cold: &Cold) -> Result<(), Failure> {
+        let now = cold.clock.now();
+        let progress = self.lanes.values().map(Lane::progress).min().unwrap_or(self.stored);
+        if progress == self.stored || now.since(self.stored_at) < STORED_EVERY {
+            return Ok(());
+        }
+        let value = Bytes::copy_from_slice(&progress.0.to_be_bytes());
+        let note = |(shard, _): &(u32, _)| (format!("{CURSOR}{shard}"), Some(value.clone()));
+        self.stored_at = now;
+        cold.tiered().meta_put(self.shards.0.iter().map(note).collect()).await?;
+        self.stored = progress;
+        Ok(())
+    }
+}
+
+/// Moves one pack at most. Returns whether the lane had work. After a failure, the other lanes go on.
+async fn turn(cold: &Cold, source: &Source<'_>, lane: &mut Lane) -> bool {
+    let mut taken = Vec::new();
+    if let Err(failure) = fill_and_ship(cold, source, lane, &mut taken).await {
+        let due = cold.clock.now().after(cold.mover_fails(&failure));
+        taken.into_iter().for_each(|span| lane.add(Span { due, ..span }));
+        lane.is_failing = true;
+        return false;
+    }
+    lane.is_failing &= taken.is_empty();
+    if let Some(horizon) = lane.horizon_to_confirm() {
+        match close_beyond(cold, source, horizon).await {
+            Ok(None) => {}
+            Ok(Some(closed)) => lane.note_close(closed),
+            Err(_) => lane.note_close(cold.clock.now()),
+        }
+    }
+    !taken.is_empty()
+}
+
+async fn fill_and_ship(
+    cold: &Cold,
+    source: &Source<'_>,
+    lane: &mut Lane,
+    taken: &mut Vec<Span>,
+) -> Result<(), Failure> {
+    let now = cold.clock.now();
+    let Some(first) = lane.take(now, |_| true) else { return Ok(()) };
+    let (mut next, mut rest) = (Some(first), None);
+    let mut load = Load::new(cold, source, lane.delay);
+    while let Some(span) = next.take() {
+        taken.push(span);
+        rest = load.fill(span).await?;
+        if rest.is_none() {
+            next = lane.take(now, |span| span.distance(&first) <= DISTANCE_MAX);
+        }
+    }
+    let stayed = load.ship().await?;
+    let now = cold.clock.now();
+    stayed.into_iter().for_each(|closed| lane.stay(closed, now));
+    rest.into_iter().for_each(|rest| lane.add(Span { due: now, ..rest }));
+    Ok(())
+}
+
+async fn close_beyond(
+    cold: &Cold,
+    source: &Source<'_>,
+    horizon: Timestamp,
+) -> Result<Option<Timestamp>, Failure> {
+    let runs = cold.catalogue()?.0.closed(source.query(before_all_at(horizon.0), i64::MAX, 1)).await?;
+    Ok(runs.first().and_then(|run| run.row.close_time).map(Timestamp))
+}

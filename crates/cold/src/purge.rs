@@ -1,0 +1,212 @@
+//! `cold purge`: writes packs anew without the runs that the database no longer has (docs/internals/cold-store.md#purge).
+
+use std::collections::BTreeSet;
+
+use base::error::WireError;
+use store::ExecutionKey;
+use store::packs::{Pack, PackQuery, PackState};
+use uuid::Uuid;
+
+use crate::catalogue::{Catalogue, Note, entering};
+use crate::cold::Failure;
+use crate::steps::Walk;
+use crate::{Cold, ColdError, Fault, FindingKind, Object, PackName, Step, Summary};
+
+/// Which runs a purge drops, among those that the database no longer has.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Purge {
+    pub namespace: Option<Uuid>,
+    /// Only the runs of this id, also in archives.
+    pub workflow_id: Option<String>,
+    /// Also in archives, whose runs are meant to outlive their retention.
+    pub archives: bool,
+    /// Only counts.
+    pub is_dry_run: bool,
+}
+
+impl Purge {
+    fn concerns(&self, row: &Pack) -> bool {
+        match &self.workflow_id {
+            Some(id) => Summary::of(row).may_have_id(id),
+            None => self.archives || row.state != PackState::Archive,
+        }
+    }
+}
+
+/// What a purge has done to one pack.
+#[derive(Default)]
+pub(crate) struct Dropped {
+    /// Also if only an old generation was left.
+    is_changed: bool,
+    runs: u64,
+    bytes: u64,
+    /// Runs of the wanted id that the database still has.
+    kept: Vec<ExecutionKey>,
+}
+
+impl Cold {
+    /// One step of a purge.
+    ///
+    /// # Errors
+    /// The store or a bucket does not answer, the token is invalid, or this server may not write.
+    pub async fn purge(&self, what: &Purge, token: &[u8]) -> Result<Step, WireError> {
+        let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
+        self.may_write().await?;
+        let (namespace, after) = (what.namespace, walk.position.pack());
+        let mut rows = catalogue.rows(PackQuery { namespace, after, ..PackQuery::default() });
+        while !walk.is_over() {
+            let Some(row) = rows.next().await? else { return Ok(walk.end(true)) };
+            let id = row.id;
+            if what.concerns(&row) {
+                self.purge_pack(&catalogue, row, what, &mut walk).await?;
+            }
+            walk.position.pass_pack(id);
+        }
+        Ok(walk.end(false))
+    }
+
+    async fn purge_pack(
+        &self,
+        catalogue: &Catalogue,
+        mut row: Pack,
+        what: &Purge,
+        walk: &mut Walk,
+    ) -> Result<(), Failure> {
+        // Its object may still be on the way, with runs that are deleted by now. The mover deletes one that it may not cut.
+        while row.state == PackState::Uploading && !what.is_dry_run {
+            catalogue.retire(&row, self.clock.now()).await?;
+            let Some(present) = catalogue.0.get(row.id).await? else { return Ok(()) };
+            row = present;
+        }
+        if !what.concerns(&row) {
+            return Ok(());
+        }
+        let id = what.workflow_id.as_deref();
+        let dropped = match self.drop_gone_runs(catalogue, &row, id, what.is_dry_run).await {
+            // Then there is nothing to drop, and `cold check` tells if it is needed.
+            Err(Failure::Bucket(error)) if error.fault == Fault::Missing => return Ok(()),
+            Err(Failure::Bucket(error)) if error.fault == Fault::Damaged => {
+                self.purge_damaged(catalogue, &row, what, &error, walk).await?
+            }
+            dropped => dropped?,
+        };
+        walk.step.packs += u64::from(dropped.is_changed);
+        walk.step.runs += dropped.runs;
+        walk.step.bytes += dropped.bytes;
+        for key in dropped.kept {
+            walk.find(FindingKind::Kept, format!("{} still exists; delete it first", self.name_of(&key)));
+        }
+        Ok(())
+    }
+
+    /// A pack that cannot be written anew can still go as a whole.
+    async fn purge_damaged(
+        &self,
+        catalogue: &Catalogue,
+        row: &Pack,
+        what: &Purge,
+        error: &ColdError,
+        walk: &mut Walk,
+    ) -> Result<Dropped, Failure> {
+        if what.workflow_id.is_some() || !catalogue.naming(row, 1).await?.is_empty() {
+            walk.find(FindingKind::Damaged, format!("{error}; nothing is dropped from it"));
+            return Ok(Dropped::default());
+        }
+        if !what.is_dry_run {
+            self.retire_and_delete(catalogue, row).await?;
+        }
+        Ok(Dropped { is_changed: true, runs: row.runs, bytes: row.bytes, kept: Vec::new() })
+    }
+
+    /// Replaces a pack by a generation without the runs that the database no longer has, or without those of one id among them.
+    pub(crate) async fn drop_gone_runs(
+        &self,
+        catalogue: &Catalogue,
+        row: &Pack,
+        workflow_id: Option<&str>,
+        is_dry_run: bool,
+    ) -> Result<Dropped, Failure> {
+        let generations = self.buckets().generations(row.namespace, row.id).await?;
+        let name = PackName::of(row);
+        // Of two purges that begin with the same list, only one can write the next generation.
+        let newest = generations.last().copied().unwrap_or(name.generation);
+        let object = self.newest_intact(name, &generations).await?;
+        let keys = object.entries().iter().map(|entry| &entry.key);
+        let mut keys = Vec::from_iter(keys.filter(|key| workflow_id.is_none_or(|id| *key.id == *id)).cloned());
+        let gone = BTreeSet::from_iter(catalogue.gone_among(&keys).await?);
+        keys.retain(|key| workflow_id.is_some() && !gone.contains(&key.run_id));
+        let is_changed = !gone.is_empty() || generations.len() > 1;
+        let mut dropped = Dropped { is_changed, runs: gone.len() as u64, bytes: 0, kept: keys };
+        if is_dry_run {
+            return Ok(dropped);
+        }
+        let before = object.bytes().len() as u64;
+        if gone.len() == object.entries().len() {
+            self.retire_and_delete(catalogue, row).await?;
+            dropped.bytes = before;
+        } else if is_changed {
+            let next = object.without(gone, newest + 1).await?;
+            self.replace(&next, &generations).await?;
+            self.describe(catalogue, &next).await?;
+            dropped.bytes = before.saturating_sub(next.bytes().len() as u64);
+        } else if newest > name.generation {
+            self.describe(catalogue, &object).await?;
+        }
+        Ok(dropped)
+    }
+
+    async fn newest_intact(&self, name: PackName, generations: &[u32]) -> Result<Object, ColdError> {
+        let (oldest, newer) = generations.split_first().unwrap_or((&name.generation, &[]));
+        for &generation in newer.iter().rev() {
+            match self.buckets().get(PackName { generation, ..name }).await {
+                Err(error) if error.fault.is_loss() => {}
+                object => return object,
+            }
+        }
+        self.buckets().get(PackName { generation: *oldest, ..name }).await
+    }
+
+    /// The old generations go before the row changes. So if this breaks off, the row still leads the same purge to them.
+    async fn replace(&self, next: &Object, old: &[u32]) -> Result<(), Failure> {
+        match self.buckets().put(next.name(), next.bytes()).await {
+            Err(error) if error.fault.is_loss() => {
+                // A sound object is that of another purge, and may be the only generation by now.
+                for bucket in self.buckets().each() {
+                    if bucket.get(next.name()).await.is_err_and(|it| it.fault == Fault::Damaged) {
+                        bucket.delete(next.name()).await?;
+                    }
+                }
+                return Err(Failure::Refused(format!("{error}; another purge may be running, so try again")));
+            }
+            put => put?,
+        }
+        for &generation in old {
+            self.buckets().delete(PackName { generation, ..next.name() }).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes a pack's row describe a newer generation.
+    async fn describe(&self, catalogue: &Catalogue, object: &Object) -> Result<(), Failure> {
+        let name = object.name();
+        while let Some(row) = catalogue.0.get(name.id).await? {
+            let next = Pack { revision: row.revision + 1, ..object.row(row.state, row.since) };
+            if PackName::of(&row).generation >= name.generation
+                || catalogue.0.put(Note::of(&row).written_to(next)).await?
+            {
+                return Ok(());
+            }
+        }
+        // The keeper has deleted the pack meanwhile.
+        Ok(self.buckets().delete(name).await?)
+    }
+
+    async fn retire_and_delete(&self, catalogue: &Catalogue, row: &Pack) -> Result<(), Failure> {
+        let retired = entering(row, PackState::Retired, self.clock.now());
+        if !catalogue.0.put(retired.clone()).await? {
+            let changed = format!("the pack {} has changed during the purge; try again", row.id);
+            return Err(Failure::Refused(changed));
+        }
+        self.delete_pack(catalogue, &retired).await
+    }
+}
