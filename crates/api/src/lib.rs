@@ -55,6 +55,7 @@ mod audit;
 mod batch;
 mod bulk;
 mod cluster;
+mod cold_store;
 mod deployment;
 mod explain;
 mod find;
@@ -66,6 +67,7 @@ mod quota;
 mod saved_view;
 pub(crate) mod schedule;
 mod standalone;
+pub mod storage;
 mod task_queue;
 mod worker;
 mod workflow;
@@ -78,6 +80,7 @@ use access::AccessControl;
 use access::sign_in::SignIn;
 pub(crate) use base::error::WireError;
 use base::fair_semaphore::FairSemaphore;
+use cold::Cold;
 use engine::values::limits::Limits;
 use net::tls::Tls;
 use node::registry::namespaces::Namespaces;
@@ -93,9 +96,11 @@ use uuid::Uuid;
 
 pub use self::authorization::is_about_role;
 pub use self::cluster::describe_cluster::DescribeNode;
+pub use self::cold_store::RecallMode;
 use self::diagnosis::latest_problems::LatestProblems;
 pub use self::diagnosis::problem_search::{ProblemKind, unserved_problems};
 pub use self::function::apps::keep_in_sync;
+pub use self::namespace::archival::warn_of_lost_archives;
 pub use self::nexus::complete_operation::{Completion, NEXUS_SERVICE};
 pub use about::About;
 pub use admission::In;
@@ -136,6 +141,11 @@ pub struct Frontend {
     pub time_skipping: Option<Arc<TimeSkipping>>,
     /// `None` if the audit log is off.
     pub audit: Option<Arc<AuditLog>>,
+    /// `None` without a cold store.
+    pub cold: Option<Arc<Cold>>,
+    /// `None` without a cold store.
+    recall: Option<RecallMode>,
+    pub storage: storage::Storage,
     table: table::Table,
     /// One permit, for the scrape of the metrics that is being answered.
     pub scraping: Arc<Semaphore>,
@@ -179,6 +189,8 @@ pub struct FrontendParts {
     pub tracer: Option<Tracer>,
     pub time_skipping: Option<Arc<TimeSkipping>>,
     pub audit: Option<Arc<AuditLog>>,
+    pub cold: Option<Arc<Cold>>,
+    pub recall: Option<RecallMode>,
     pub stopping: watch::Receiver<bool>,
 }
 
@@ -229,6 +241,9 @@ impl Frontend {
             tracer: parts.tracer,
             time_skipping: parts.time_skipping,
             audit: parts.audit,
+            cold: parts.cold,
+            recall: parts.recall,
+            storage: storage::Storage::default(),
             stopping: parts.stopping,
             batch_starts: FairSemaphore::new(1, usize::MAX),
             latest_problems: LatestProblems::default(),

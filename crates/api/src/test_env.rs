@@ -54,6 +54,8 @@ pub async fn env_without_drivers(store: Arc<dyn Store>) -> (TestEnv, Handed) {
         tracer: None,
         time_skipping: None,
         audit: None,
+        cold: None,
+        recall: None,
         stopping,
     });
     (TestEnv { frontend: Arc::new(frontend), stop }, handed)

@@ -11,11 +11,13 @@ mod app_url;
 pub(crate) mod audit;
 pub(crate) mod calling;
 mod cluster;
+pub(crate) mod cold;
 #[cfg(test)]
 mod commands_page;
 pub(crate) mod event_command;
 mod file;
 pub(crate) mod function_command;
+mod growth;
 pub(crate) mod init;
 pub(crate) mod job_command;
 mod log_level;
@@ -61,7 +63,7 @@ pub(crate) use self::postgres::{PostgresFlag, postgres_address};
 pub(crate) use self::remote::{Remote, Security};
 pub(crate) use self::short_help::short_help;
 use self::tls::TlsFlags;
-pub(crate) use self::tools::{AlertsCommand, Doctor, Tool};
+pub(crate) use self::tools::{AlertsCommand, Doctor, Migrate, Tool};
 use self::traces::TraceFlags;
 use self::values::{
     parse_ip, parse_origin, parse_search_attribute, parse_setting, parse_truth_value,
@@ -406,6 +408,12 @@ pub(crate) struct Dev {
     pub output: OutputFormat,
 
     #[command(flatten)]
+    pub growth: growth::GrowthFlags,
+
+    #[command(flatten)]
+    pub cold: cold::ColdFlags,
+
+    #[command(flatten)]
     pub cluster: ClusterFlags,
 
     #[command(flatten)]
@@ -457,6 +465,8 @@ impl Dev {
             log_config: false,
             output: OutputFormat::Text,
             audit: audit::AuditFlags::default(),
+            growth: growth::GrowthFlags::default(),
+            cold: cold::ColdFlags::default(),
             cluster: ClusterFlags::default(),
             sites: site::SiteFlags::default(),
             access: AccessFlags::default(),

@@ -10,6 +10,7 @@
 mod alerts;
 pub mod cli;
 mod cluster;
+mod cold_store;
 mod config;
 mod drainage;
 pub mod dynamic_config;
@@ -26,6 +27,11 @@ pub use store;
 /// Where a server gets its time from.
 pub mod clock {
     pub use base::clock::{Clock, SystemClock, Waits};
+}
+
+/// The buckets and the settings of a cold store, for [`server::ColdOptions`].
+pub mod cold {
+    pub use ::cold::{BucketUrl, Buckets, Credentials, Settings, object_store};
 }
 
 /// A namespace, as the registry stores it.

@@ -39,6 +39,7 @@ use self::start::{Background, Stored};
 pub use crate::alerts::AlertOptions;
 use crate::cluster::Cluster;
 pub use crate::cluster::ClusterOptions;
+pub use crate::cold_store::ColdOptions;
 use crate::dynamic_config::Settings;
 
 /// How to run a server.
@@ -98,6 +99,14 @@ impl Default for Options {
             cluster: None,
         }
     }
+}
+
+/// What [`Options`] does not have, because a new field would break the programs that name all of them.
+#[derive(Default)]
+pub(crate) struct Extras {
+    pub app_transport: Option<Arc<dyn AppTransport>>,
+    pub cold: Option<ColdOptions>,
+    pub growth: api::storage::Settings,
 }
 
 /// A server that decodes and encodes payloads as workers do.
@@ -177,14 +186,34 @@ impl Server {
 
     /// As [`Self::start`]. With `app_transport`, the server calls apps through it, and not over the network.
     pub async fn start_with(
-        mut options: Options,
+        options: Options,
         store: Arc<dyn Store>,
         app_transport: Option<Arc<dyn AppTransport>>,
+    ) -> Result<Self, StartError> {
+        Self::start_with_extras(options, store, Extras { app_transport, ..Extras::default() }).await
+    }
+
+    /// As [`Self::start_with`], and the histories of closed runs move into buckets. A bucket that is away does not keep the server
+    /// from starting. Once runs have moved, the other functions refuse the store.
+    pub async fn start_with_cold_store(
+        options: Options,
+        store: Arc<dyn Store>,
+        app_transport: Option<Arc<dyn AppTransport>>,
+        cold: ColdOptions,
+    ) -> Result<Self, StartError> {
+        let extras = Extras { app_transport, cold: Some(cold), ..Extras::default() };
+        Self::start_with_extras(options, store, extras).await
+    }
+
+    pub(crate) async fn start_with_extras(
+        mut options: Options,
+        store: Arc<dyn Store>,
+        Extras { app_transport, cold, growth }: Extras,
     ) -> Result<Self, StartError> {
         let pages = start::page_options(&options)?;
         let tls = options.tls.take().map(Tls::open).transpose()?;
         let addresses = start::addresses(&options)?;
-        let stored = Stored::open(&mut options, store).await?;
+        let stored = Stored::open(&mut options, store, cold).await?;
         let clock = Arc::clone(&stored.clock);
         let (stopping, is_stopping) = watch::channel(false);
         let origin = tls::origin(tls.as_deref(), addresses.http);
@@ -195,6 +224,8 @@ impl Server {
             options.audit_retention.map(|retention| background.keep_audit_log(&node, retention));
         let (tracer, exporter) = options.traces.take().map(Tracer::start).unzip();
         let frontend = Arc::new(Frontend::new(FrontendParts {
+            recall: stored.cold.as_ref().map(|cold| cold.recall.clone()),
+            cold: stored.cold.map(|cold| cold.with_node(&node, &stored.namespaces)),
             node,
             namespaces: stored.namespaces,
             access: stored.access,
@@ -208,6 +239,8 @@ impl Server {
             audit,
             stopping: is_stopping,
         }));
+        frontend.storage.configure(growth);
+        api::warn_of_lost_archives(&frontend);
         frontend.diagnose_for_node();
         background.keep_fresh(&frontend, options.settings.drainage);
         background.call_apps(&frontend, handed.function_offers, mem::take(&mut options.app_urls));
@@ -217,6 +250,7 @@ impl Server {
             Some(peers) => Some(Cluster::join(&frontend, peers, alert_leader).await),
             None => None,
         };
+        background.keep_storage(&frontend);
 
         let mut server = Self {
             frontend,

@@ -16,7 +16,7 @@ use proto::steadfast::api::v1 as own;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::deployment::v1::WorkerDeploymentVersion;
 use proto::temporal::api::enums::v1::{
-    IndexedValueType, NamespaceState, WorkflowIdConflictPolicy, WorkflowIdReusePolicy,
+    ArchivalState, IndexedValueType, NamespaceState, WorkflowIdConflictPolicy, WorkflowIdReusePolicy,
 };
 use proto::temporal::api::nexus::v1::{EndpointSpec, endpoint_target};
 use proto::temporal::api::operatorservice::v1 as operator;
@@ -174,8 +174,8 @@ describers! { |r, to, frontend|
     own::SaveViewRequest => to.of("SavedView", name!(r.view)).text("query", r.view.as_ref().map_or("", |view| &view.query));
     own::DeleteSavedViewRequest => to.of("SavedView", &r.name);
 
-    api::RegisterNamespaceRequest => span(to.within(&r.namespace), "retention", &r.workflow_execution_retention_period)
-        .text("owner", &r.owner_email);
+    api::RegisterNamespaceRequest => archival(span(to.within(&r.namespace), "retention", &r.workflow_execution_retention_period)
+        .text("owner", &r.owner_email), [r.history_archival_state(), r.visibility_archival_state()]);
     api::UpdateNamespaceRequest => namespace(&mut to.detail, r);
     api::DeprecateNamespaceRequest => {};
     operator::DeleteNamespaceRequest => {};
@@ -192,6 +192,10 @@ describers! { |r, to, frontend|
     own::EndSessionsRequest => to.of(PRINCIPAL, normal_name(&r.principal));
     own::SetEndpointCallersRequest => to.callers(r);
     own::SetQuotaRequest => quota(to, r);
+
+    own::CheckColdStoreRequest => to.step(&r.next_page_token).flag("repair", r.repair);
+    own::RecallColdRunsRequest => to.step(&r.next_page_token).flag("stop", r.stop);
+    own::PurgeColdRunsRequest => purge(to, r);
 }
 
 const DEPLOYMENT: &str = "WorkerDeployment";
@@ -217,6 +221,12 @@ impl Description {
     fn of(&mut self, kind: &str, name: impl Display) -> &mut Detail {
         self.subject = Some(format!("{kind} {name}"));
         &mut self.detail
+    }
+
+    /// Each step has an entry: a caller may begin with any token.
+    fn step(&mut self, token: &[u8]) -> &mut Detail {
+        self.subject = Some("ColdStore".to_owned());
+        self.detail.flag("further step", !token.is_empty())
     }
 
     fn within(&mut self, namespace: &str) -> &mut Detail {
@@ -422,6 +432,7 @@ fn task_queue(detail: &mut Detail, request: &api::UpdateTaskQueueConfigRequest) 
 fn namespace(detail: &mut Detail, request: &api::UpdateNamespaceRequest) {
     if let Some(config) = &request.config {
         span(detail, "retention", &config.workflow_execution_retention_ttl);
+        archival(detail, [config.history_archival_state(), config.visibility_archival_state()]);
         detail.texts("bans binary", config.bad_binaries.iter().flat_map(|bad| bad.binaries.keys()));
     }
     detail.text("allows binary", &request.delete_bad_binary);
@@ -435,8 +446,28 @@ fn namespace(detail: &mut Detail, request: &api::UpdateNamespaceRequest) {
     }
 }
 
+fn archival(detail: &mut Detail, states: [ArchivalState; 2]) {
+    for (name, state) in ["history archival", "visibility archival"].into_iter().zip(states) {
+        if state != ArchivalState::Unspecified {
+            detail.text(name, &word(state.as_str_name()));
+        }
+    }
+}
+
 fn attribute((name, kind): (&String, &i32)) -> String {
     format!("{name}:{:?}", IndexedValueType::try_from(*kind).unwrap_or_default())
+}
+
+fn purge(to: &mut Description, request: &own::PurgeColdRunsRequest) {
+    to.step(&request.next_page_token)
+        .flag("archives", request.archives)
+        .flag("dry run", request.dry_run);
+    if !request.namespace.is_empty() {
+        to.within(&request.namespace);
+    }
+    if !request.workflow_id.is_empty() {
+        to.of("Workflow", &request.workflow_id);
+    }
 }
 
 fn quota(to: &mut Description, request: &own::SetQuotaRequest) {

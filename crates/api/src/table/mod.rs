@@ -29,10 +29,11 @@ use super::rule::Access::*;
 use super::rule::Scope::*;
 use super::saved_view::*;
 use super::schedule::*;
+use super::storage::describe_storage;
 use super::task_queue::*;
 use super::worker::*;
 use super::workflow::*;
-use super::{api, find, jobs, off};
+use super::{api, cold_store, find, jobs, off};
 
 /// The number of RPCs in the API's definition. With it, a new RPC without a row does not compile.
 const ALL: usize = proto::WORKFLOW_SERVICE_METHODS.len()
@@ -252,7 +253,13 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(list_quotas::handle,                              Namespace,  nothing,             Read).no_quota(),
         rpc(set_quota::handle,                                Cluster,    nothing,             Admin).runs_to_end().no_quota(),
 
+        // The cold store
+        rpc(cold_store::check,                                Cluster,    nothing,             Admin).waits().runs_to_end(),
+        rpc(cold_store::recall,                               Cluster,    nothing,             Admin).waits().runs_to_end(),
+        rpc(cold_store::purge,                                Cluster,    nothing,             Admin).waits().runs_to_end(),
+
         // The server
+        rpc(describe_storage::handle,                         Namespace,  nothing,             Read).no_quota(),
         rpc(get_system_info::handle,                          Public,     nothing,             Read),
         rpc(get_cluster_info::handle,                         Caller,     nothing,             Read),
         rpc(list_clusters::handle,                            Cluster,    nothing,             Admin),

@@ -31,7 +31,8 @@ use uuid::Uuid;
 
 use self::departures::Departures;
 pub use self::network::{
-    AUTH, BULK_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL, SITES_LEVEL,
+    AUTH, BULK_LEVEL, COLD_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
+    SITES_LEVEL,
 };
 pub use self::request::{Kind, Look, Looked, PeerRequest, Received, Status, id_of, refusal};
 pub(crate) use self::riders::Riders;

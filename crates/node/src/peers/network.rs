@@ -76,6 +76,8 @@ pub const ENDPOINTS_LEVEL: u32 = 3;
 pub const BULK_LEVEL: u32 = 4;
 /// The level of a node that also obeys the table `site`.
 pub const SITES_LEVEL: u32 = 5;
+/// The level of a node that also knows pointers and stubs.
+pub const COLD_LEVEL: u32 = 6;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -116,7 +118,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: SITES_LEVEL,
+            level: COLD_LEVEL,
         }
         .encode_to_vec()
         .into()

@@ -58,6 +58,10 @@ pub enum Kind {
     DescribeNode = 27,
     /// A call of a function, for a worker that is connected to the peer.
     ConnectCall = 28,
+    /// Which cold stores a node has, and whether it sees a file in them.
+    ColdStores = 29,
+    /// How a node's writes and its cold store are.
+    Storage = 30,
 }
 
 impl Kind {
@@ -84,6 +88,8 @@ impl Kind {
             Self::Statistics => "statistics",
             Self::DescribeNode => "describe_node",
             Self::ConnectCall => "connect_call",
+            Self::ColdStores => "cold_stores",
+            Self::Storage => "storage",
         }
     }
 }

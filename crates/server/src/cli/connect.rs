@@ -3,18 +3,21 @@
 use std::error::Error;
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use access::ALL;
 use api::is_about_role;
 use base::secret::Secret;
 use client::tls::{Identity, Tls, Trust};
-use client::{ApiKey, Client, ConnectOptions};
+use client::{ApiKey, Client, ConnectOptions, Method};
 use proto::temporal::api::errordetails::v1::PermissionDeniedFailure;
 use rustls::{AlertDescription, CertificateError};
 use tonic::{Code, Status};
 
 use super::page::printable;
 use crate::config::{Remote, Security};
+
+const PATIENCE: Duration = Duration::from_secs(600);
 
 /// A server that a command calls. Each error is one line for people.
 pub(super) struct Server<'a> {
@@ -38,7 +41,18 @@ impl<'a> Server<'a> {
         &self,
         request: R,
     ) -> Result<R::Response, String> {
-        let answer = self.client.call(request).await;
+        self.in_words(self.client.call(request).await)
+    }
+
+    /// For a call that moves much data. Pings still find a server that is gone.
+    pub(super) async fn call_patiently<R: proto::Request + 'static>(
+        &self,
+        request: R,
+    ) -> Result<R::Response, String> {
+        self.in_words(self.client.send(Method::of::<R>(), request, PATIENCE).await)
+    }
+
+    fn in_words<T>(&self, answer: Result<T, Status>) -> Result<T, String> {
         answer.map_err(|status| {
             printable(&match client::detail::<PermissionDeniedFailure>(&status) {
                 Some(PermissionDeniedFailure { reason })

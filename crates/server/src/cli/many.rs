@@ -253,7 +253,7 @@ fn shown(session: &Session<'_>, report: &Report, scope: &str) -> String {
 }
 
 /// `what` is such as "retry 3 jobs".
-fn ask(what: &str) -> Result<(), String> {
+pub(super) fn ask(what: &str) -> Result<(), String> {
     if !stdin().is_terminal() || !stderr().is_terminal() {
         return Err(format!("nothing has changed; without a terminal, pass --yes to {what}"));
     }

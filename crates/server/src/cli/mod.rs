@@ -9,6 +9,7 @@ mod alerts;
 mod any_id;
 mod audit;
 mod bar;
+mod cold;
 mod connect;
 mod data;
 mod doctor;
@@ -143,6 +144,7 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode), String> {
             Ok((text, ExitCode::from(u8::from(is_urgent))))
         }
         Tool::Migrate(flag) => Ok((wait_for(migrate::migrate(flag))??, ExitCode::SUCCESS)),
+        Tool::Cold(command) => Ok((String::new(), wait_for(cold::cold(command, look))??)),
         Tool::Site(command) => Ok((String::new(), wait_for(site::site(command, look))??)),
         Tool::Moving(command) => wait_for(moving::moving(command))?,
         Tool::Runbook { name } => Ok((runbook::text(name.as_deref())?, ExitCode::SUCCESS)),

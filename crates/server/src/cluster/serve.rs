@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use access::AskLastUses;
+use api::storage::AskStorage;
 use api::{DescribeNode, Frontend};
 use bytes::Bytes;
 use node::outbound::functions::connect::ForwardedCall;
@@ -12,6 +13,7 @@ use tokio::time::Instant;
 use super::follow;
 use super::sightings::Sightings;
 use crate::alerts::{AlertLeader, AskReport, AskWritten, Written};
+use crate::cold_store::Stores;
 
 pub(super) fn handler(
     frontend: &Arc<Frontend>,
@@ -93,6 +95,11 @@ async fn answer(
             };
             request.answer(make).await
         }
+        Kind::ColdStores => {
+            let stores = frontend.cold.as_ref().map(|cold| Stores::of(cold.buckets()));
+            request.answer(|asked| stores.unwrap_or_default().answer(asked)).await
+        }
+        Kind::Storage => request.answer(async |AskStorage {}| frontend.own_storage()).await,
         Kind::IsOpen => request.answer(|asked| frontend.answer_is_open(asked)).await,
         Kind::Statistics => request.answer(async |asked| node.statistics.answer(&asked)).await,
     }

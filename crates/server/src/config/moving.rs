@@ -5,11 +5,14 @@ use std::path::PathBuf;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
+use super::cold::BucketFlags;
 use super::{PostgresFlag, Remote, TextOrJson};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Moving {
     /// Write all data of a store into a file or a pipe, for `steadfast import`.
+    ///
+    /// If runs have moved to a cold store, it needs --cold-store, and writes their whole histories. It leaves out archives.
     #[command(after_help = "\
 Examples:
   steadfast export -f steadfast.db | steadfast import --store postgres://steadfast@db.internal/app
@@ -65,6 +68,9 @@ pub(crate) struct Export {
     /// How to print the summary.
     #[arg(short, long, value_enum, default_value = "text")]
     pub output: TextOrJson,
+
+    #[command(flatten)]
+    pub buckets: BucketFlags,
 }
 
 #[derive(Debug, Args)]

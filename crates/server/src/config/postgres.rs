@@ -32,6 +32,11 @@ impl PostgresFlag {
     pub(crate) fn address(&self) -> Result<Option<PostgresAddress>, String> {
         self.store.as_ref().map(|url| postgres_address("--store", url.expose())).transpose()
     }
+
+    /// For a caller that has reported the errors and warnings of [`Self::address`].
+    pub(crate) fn address_again(&self) -> Option<PostgresAddress> {
+        PostgresAddress::with_environment(self.store.as_ref()?.expose()).ok()
+    }
 }
 
 /// Reads the value of a flag as `psql` would, and warns of all that has no effect.

@@ -40,6 +40,7 @@ impl Dev {
             .chain(auth)
             .chain(site)
             .chain(other_site)
+            .chain(self.cold.shared())
             .chain(dynamic)
             .map(digest)
             .collect()

@@ -18,3 +18,8 @@ pub(super) fn parse_span(text: &str) -> Result<Duration, String> {
         _ => Err("give a span from 100ms to 36500d, such as 30s, 5m, 12h or 90d".to_owned()),
     }
 }
+
+pub(super) fn parse_span_or_zero(text: &str) -> Result<Duration, String> {
+    let is_zero = text.trim() == "0" || prose::typed::span(text).is_ok_and(|span| span.is_zero());
+    if is_zero { Ok(Duration::ZERO) } else { parse_span(text) }
+}

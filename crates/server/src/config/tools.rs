@@ -39,7 +39,7 @@ Examples:
     /// Check the data file, the settings and the clock, and say what to do. Changes nothing.
     ///
     /// Takes the flags and environment variables of `steadfast dev`, and checks what a start with them would use. If a
-    /// server runs there, doctor asks it. The exit code is 1 if something must be done.
+    /// server runs there, doctor asks it. In each bucket, it writes and deletes one empty pack. The exit code is 1 if something must be done.
     #[command(after_help = "\
 Examples:
   steadfast doctor                                ./steadfast.db and the default ports
@@ -48,11 +48,23 @@ Examples:
     Doctor(Box<Doctor>),
     /// Create the tables in a PostgreSQL database, or bring them to the version of this program.
     ///
-    /// A start creates the tables by itself if there are none. A SQLite file needs no migration.
+    /// A start creates the tables by itself if there are none. A SQLite file needs no migration. With --cold-store, it also
+    /// creates the catalogue of packs, for nodes whose role may not create tables. It asks no bucket.
     #[command(after_help = "\
 Examples:
   steadfast migrate --store postgres://steadfast@db.internal/app")]
-    Migrate(PostgresFlag),
+    Migrate(Migrate),
+    /// Check, recall, purge or find the closed runs that are in object storage.
+    #[command(
+        subcommand,
+        after_help = "\
+Examples:
+  steadfast cold check                            are all packs there, and sound?
+  steadfast cold recall                           bring all runs back into the database
+  steadfast cold purge -n billing -w order-1      erase a deleted workflow from the buckets
+  steadfast cold find order-1 --cold-store s3://histories --history > order-1.json"
+    )]
+    Cold(Box<super::cold::ColdCommand>),
     /// Show and change which of two sites works.
     #[command(
         subcommand,
@@ -104,6 +116,15 @@ Examples:
         /// The shell.
         shell: Shell,
     },
+}
+
+/// The database that `steadfast migrate` prepares.
+#[derive(Debug, Args)]
+pub(crate) struct Migrate {
+    #[command(flatten)]
+    pub postgres: PostgresFlag,
+    #[command(flatten)]
+    pub buckets: super::cold::BucketFlags,
 }
 
 /// What `steadfast doctor` checks, and how it calls a server that runs.

@@ -40,12 +40,14 @@ fn greeting(dev: &Dev, database: &str, addresses: &Addresses) -> String {
         },
     );
     let access = dev.access.summary();
+    let cold = dev.cold.summary().map_or_else(String::new, |cold| format!("Cold runs: {cold}\n"));
     format!(
         "Steadfast {version} (API of Temporal {SERVER_VERSION})\n\n\
          {ui}\
          gRPC:      {grpc}\n\
          HTTP:      {http} (jobs, events and functions; /healthz, /readyz, /metrics)\n\
          Database:  {database}\n\
+         {cold}\
          Access:    {access}\n"
     )
 }

@@ -16,7 +16,7 @@ use super::sockets::{Sockets, bind_for_peers};
 use super::waiting::Waiting;
 use crate::config::{Dev, TestServer};
 use crate::dynamic_config::Settings;
-use crate::server::{Options, Server};
+use crate::server::{Extras, Options, Server};
 use crate::stop;
 use crate::storage::{Endings, Obstacle, Storage};
 
@@ -236,6 +236,7 @@ impl Process {
 
     async fn start(&mut self) -> Result<(Server, Endings), Obstacle> {
         let options = self.options()?;
+        let (cold, growth) = (self.dev.cold.options()?, self.dev.growth.settings());
         // Open the ports first: a second server, started by mistake, must not touch the database of the first.
         if self.sockets.is_none() {
             self.sockets = Some(Sockets::open(&self.dev).await?);
@@ -245,10 +246,12 @@ impl Process {
         self.waiting = None;
         let started = async {
             let ports = self.sockets.as_ref().map(Sockets::ports).transpose()?;
-            let started = Server::start(Options { cluster, ports, ..options }, Arc::clone(&store));
-            started.await.map_err(Obstacle::from)
+            let options = Options { cluster, ports, ..options };
+            let extras = Extras { cold, growth, app_transport: None };
+            Ok(Server::start_with_extras(options, Arc::clone(&store), extras).await?)
         };
-        let server = match started.await {
+        let started: Result<_, Obstacle> = started.await;
+        let server = match started {
             Ok(server) => server,
             Err(obstacle) => {
                 // The node has joined its cluster. If it did not leave, the others would report it as fenced.

@@ -27,6 +27,7 @@ use transfer::notes::admit_server;
 
 use super::{Options, Ports, StartError};
 use crate::alerts::AlertOptions;
+use crate::cold_store::{self, ColdOptions, Wrapped};
 use crate::dynamic_config::Settings;
 use crate::{alerts, drainage};
 
@@ -53,6 +54,7 @@ pub(super) struct Stored {
     pub(super) access: Arc<AccessControl>,
     pub(super) sign_in: Option<SignIn>,
     pub(super) clock: Arc<SystemClock>,
+    pub(super) cold: Option<Wrapped>,
 }
 
 impl Stored {
@@ -60,11 +62,12 @@ impl Stored {
     pub(super) async fn open(
         options: &mut Options,
         store: Arc<dyn Store>,
+        cold: Option<ColdOptions>,
     ) -> Result<Self, StartError> {
         admit_server(store.as_ref()).await?.map_err(|why| StartError::Content(why.to_owned()))?;
         let peers =
             options.cluster.take().map(|cluster| Peers::new(cluster.membership, cluster.transport));
-        let registries = Registries::new(store.clone(), peers);
+        let (registries, cold) = cold_store::open(store.clone(), peers, cold).await?;
         let namespaces =
             Namespaces::open(&registries, &options.namespaces, &options.search_attributes).await?;
         let namespaces = Arc::new(namespaces);
@@ -77,7 +80,7 @@ impl Stored {
             false => None,
         };
         let clock = Arc::new(SystemClock::open(store.as_ref()).await?);
-        Ok(Self { registries, namespaces, access, sign_in, clock })
+        Ok(Self { registries, namespaces, access, sign_in, clock, cold })
     }
 
     /// Starts the node, and goes on with the deletion of namespaces. `origin` is that of the HTTP port.
@@ -161,6 +164,15 @@ impl Background {
             let shards = frontend.node.shards.clone();
             self.0.push(restarting("skip time", move || skipping.clone().run(shards.clone())));
         }
+    }
+
+    /// Measures how the database grows, and moves runs to the cold store. A member of a cluster must have joined.
+    pub(super) fn keep_storage(&mut self, frontend: &Arc<Frontend>) {
+        self.0.extend(frontend.cold.iter().flat_map(cold::Cold::start));
+        let frontend = frontend.clone();
+        self.0.push(restarting("measure the growth of the database", move || {
+            api::storage::follow_growth(frontend.clone())
+        }));
     }
 
     /// Makes the calls of function runs, and keeps the apps at `urls` registered.

@@ -1,0 +1,125 @@
+//! `steadfast cold`: checks, recalls and purges through a server, and finds runs without one.
+
+mod find;
+mod steps;
+
+use std::process::ExitCode;
+
+use proto::steadfast::api::v1::{
+    CheckColdStoreRequest, PurgeColdRunsRequest, RecallColdRunsRequest,
+};
+
+use self::steps::{Steps, Sum};
+use super::json::object;
+use super::many::ask;
+use super::page::{Look, printable};
+use super::session::remark;
+use super::words::counted;
+use crate::config::cold::{Check, ColdCommand, Purge, Recall};
+
+const RUNBOOK: &str = "`steadfast runbook cold-store` says what to do.";
+
+pub(super) async fn cold(command: &ColdCommand, look: Look) -> Result<ExitCode, String> {
+    match command {
+        ColdCommand::Check(asked) => check(asked).await,
+        ColdCommand::Recall(asked) => recall(asked).await,
+        ColdCommand::Purge(asked) => purge(asked).await,
+        ColdCommand::Find(asked) => find::find(asked, look).await.map_err(|why| printable(&why)),
+    }
+}
+
+async fn check(Check { repair, asking }: &Check) -> Result<ExitCode, String> {
+    let steps = Steps::connect(asking).await?;
+    let request = |next_page_token| CheckColdStoreRequest { repair: *repair, next_page_token };
+    let sum = steps.take("Checking packs", request, |answer| answer.step).await?;
+    let checked = format!(
+        "Checked {} ({}) and {}",
+        counted(sum.packs, "pack"),
+        sum.size(),
+        counted(sum.runs, "cold run")
+    );
+    let text = match (sum.faults(), sum.count_of("repaired")) {
+        (0, 0) => format!("{checked}: nothing is missing or damaged."),
+        (0, repaired) => format!("{checked}, and repaired {}.", counted(repaired, "object")),
+        (faults, _) => format!("{checked}, and found {}. {RUNBOOK}", counted(faults, "fault")),
+    };
+    steps.report(&sum, &object! { "repair": repair }, &text, sum.faults() > 0)
+}
+
+async fn recall(Recall { stop, asking }: &Recall) -> Result<ExitCode, String> {
+    let steps = Steps::connect(asking).await?;
+    let steps = match stop {
+        true => steps,
+        false => steps.if_long("The recall goes on in the server if you end this command.\n"),
+    };
+    let request = |next_page_token| RecallColdRunsRequest { stop: *stop, next_page_token };
+    let sum = steps.take("Recalling packs", request, |answer| answer.step).await?;
+    let recalled = format!("Recalled the runs of {} ({})", counted(sum.packs, "pack"), sum.size());
+    let (state, text) = match sum.faults() {
+        _ if *stop => ("stopped", "No recall runs now, so closed runs move again.".to_owned()),
+        0 => (
+            "done",
+            format!(
+                "{recalled}. No run is cold now, so the server starts without --cold-store.\n\
+                 Keep the buckets as long as older backups. `steadfast cold recall --stop` lets runs move again."
+            ),
+        ),
+        _ => ("incomplete", format!("{recalled}, but some runs are still cold. {RUNBOOK}")),
+    };
+    steps.report(&sum, &object! { "state": state }, &text, sum.faults() > 0)
+}
+
+async fn purge(asked: &Purge) -> Result<ExitCode, String> {
+    let steps = Steps::connect(&asked.asking).await?;
+    let usual = || std::env::var("TEMPORAL_NAMESPACE").ok().filter(|name| !name.is_empty());
+    let namespace = match asked.workflow_id {
+        Some(_) => asked.namespace.clone().or_else(usual).unwrap_or_else(|| "default".to_owned()),
+        None => asked.namespace.clone().unwrap_or_default(),
+    };
+    let what = PurgeColdRunsRequest {
+        namespace,
+        workflow_id: asked.workflow_id.clone().unwrap_or_default(),
+        archives: asked.archives,
+        ..PurgeColdRunsRequest::default()
+    };
+    let pass = async |doing: &str, dry_run: bool| {
+        let request =
+            |next_page_token| PurgeColdRunsRequest { dry_run, next_page_token, ..what.clone() };
+        steps.take(doing, request, |answer| answer.step).await
+    };
+    let report = |sum: &Sum, text: String| {
+        let is_kept = asked.workflow_id.is_some() && sum.count_of("kept") > 0;
+        let more = object! { "dryRun": asked.dry_run };
+        steps.report(sum, &more, &printable(&text), is_kept || sum.faults() > 0)
+    };
+    let nothing = || format!("The buckets have nothing to erase {}.", scope(&what));
+    if asked.dry_run || !asked.yes {
+        let sum = pass("Counting packs", true).await?;
+        let found = format!("A purge would erase {}.", erased(&sum, &what));
+        match (sum.packs, asked.dry_run) {
+            (0, _) => return report(&sum, nothing()),
+            (_, true) => return report(&sum, format!("{found} Nothing has changed.")),
+            (_, false) => remark(&format!("{}\n", printable(&found))),
+        }
+        ask("erase them for ever, also for older backups")?;
+    }
+    let sum = pass("Purging packs", false).await?;
+    let done = format!("Erased {}. That has freed {}.", erased(&sum, &what), sum.size());
+    report(&sum, if sum.packs == 0 { nothing() } else { done })
+}
+
+/// Such as "3 runs in all namespaces, from 1 pack".
+fn erased(sum: &Sum, what: &PurgeColdRunsRequest) -> String {
+    let (runs, packs) = (counted(sum.runs, "run"), counted(sum.packs, "pack"));
+    format!("{runs} {}, from {packs}", scope(what))
+}
+
+fn scope(what: &PurgeColdRunsRequest) -> String {
+    let archives = if what.archives { " and its archives" } else { "" };
+    match (what.workflow_id.as_str(), what.namespace.as_str()) {
+        ("", "") if what.archives => "in all namespaces and archives".to_owned(),
+        ("", "") => "in all namespaces".to_owned(),
+        ("", namespace) => format!("in the namespace {namespace}{archives}"),
+        (id, namespace) => format!("of the workflow {id} in the namespace {namespace}"),
+    }
+}

@@ -1,0 +1,113 @@
+//! A server without a cold store would take a pointer for a damaged record. So it must never have a shard with cold runs.
+//!
+//! In a cluster, it may join in the moment of the first cut. A mover commits the row of its pack, and then asks who the members
+//! are. This node joins, and then reads the rows. So either the mover sees the node and does not cut, or the node sees the row.
+
+use api::RecallMode;
+use node::peers::Contact;
+use node::registry::Registries;
+use store::packs::{Pack, PackQuery, PackState, Packs};
+use store::{Member, StoreError};
+
+use super::COLD_STORE;
+use crate::server::StartError;
+
+/// What to do about cold runs without a cold store.
+pub(crate) const REMEDY: &str = "give --cold-store with the URL that the server had before; to do without it, start with it once \
+    and run `steadfast cold recall`";
+
+/// Closes the store if the server must not start.
+///
+/// # Errors
+/// The store has cold runs, or cannot be read.
+pub(super) async fn admit_without_cold_store(registries: &Registries) -> Result<(), StartError> {
+    let (store, peers) = (registries.store(), registries.peers());
+    let Some(packs) = store.packs() else { return Ok(()) };
+    if peers.is_some() {
+        give_up_uploads(&*packs).await?;
+    }
+    if cold::packs_in_use(&*store).await? > 0 {
+        // A node that does not leave its cluster would be reported as fenced.
+        store.close().await?;
+        return Err(StartError::Content(format!(
+            "the histories of some closed runs are in a cold store, and this server has none: {REMEDY} \
+             (a program that embeds the server calls Server::start_with_cold_store)"
+        )));
+    }
+    // A recall must hold until the last node has lost its cold store. It must not hold for one that is added later.
+    let has_cold_store = |member: &Member| Contact::of(member).settings.contains_key(COLD_STORE);
+    if !peers.is_some_and(|peers| peers.others().iter().any(has_cold_store)) {
+        let mode = RecallMode::open(registries).await?;
+        if mode.is_on()
+            && let Err(error) = mode.end().await
+        {
+            tracing::debug!(%error, "the recall is not ended");
+        }
+    }
+    Ok(())
+}
+
+/// The store refuses the cut of a pack whose row has changed. If the cut was faster, the pack is in use now.
+async fn give_up_uploads(packs: &dyn Packs) -> Result<(), StoreError> {
+    let state = Some(PackState::Uploading);
+    let mut query = PackQuery { state, limit: 100, ..PackQuery::default() };
+    loop {
+        let page = packs.list(query.clone()).await?;
+        let Some(last) = page.last() else { return Ok(()) };
+        query.after = Some(last.id);
+        for pack in page {
+            let (revision, since) = (pack.revision + 1, base::clock::wall_time().0);
+            packs.put(Pack { revision, state: PackState::Retired, since, ..pack }).await?;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bytes::Bytes;
+    use store::{MemoryStore, Store};
+    use uuid::Uuid;
+
+    use super::*;
+    use crate::server::{Options, Server};
+
+    async fn store_with(state: PackState) -> (Arc<dyn Store>, Arc<dyn Packs>, Pack) {
+        let store = Arc::new(MemoryStore::new());
+        let packs = store.packs().unwrap();
+        let pack = Pack {
+            id: Uuid::now_v7(),
+            namespace: Uuid::nil(),
+            revision: 1,
+            state,
+            since: 0,
+            bytes: 1,
+            runs: 1,
+            closed: (0, 0),
+            body: Bytes::new(),
+        };
+        packs.prepare().await.unwrap();
+        assert!(packs.put(pack.clone()).await.unwrap());
+        (store, packs, pack)
+    }
+
+    #[tokio::test]
+    async fn a_cut_that_is_under_way_is_refused() {
+        let (_store, packs, pack) = store_with(PackState::Uploading).await;
+        give_up_uploads(&*packs).await.unwrap();
+        let used = Pack { revision: 2, state: PackState::Used, ..pack };
+        assert_eq!(packs.cut(used, Vec::new()).await, Ok(None));
+    }
+
+    #[tokio::test]
+    async fn only_packs_in_use_keep_an_embedded_server_from_starting() {
+        for state in [PackState::Uploading, PackState::Retired] {
+            let (store, ..) = store_with(state).await;
+            Server::start(Options::default(), store).await.unwrap().stop().await;
+        }
+        let (store, ..) = store_with(PackState::Used).await;
+        let refusal = Server::start(Options::default(), store).await.err().unwrap().to_string();
+        assert!(refusal.contains("--cold-store") && refusal.contains("start_with_cold_store"));
+    }
+}

@@ -1,0 +1,113 @@
+//! Puts the cold store and the node together (docs/operate/cold-store.md). The crate `cold` does the work, and knows no node.
+//!
+//! - [`admission`]: keeps a server without a cold store away from cold runs.
+//! - [`agreement`]: keeps runs in the database while a member of the cluster could not read them.
+//! - [`host`]: what the mover and the keeper ask of their node.
+//!
+//! May use `api`, `node` and `cold`.
+
+mod admission;
+mod agreement;
+mod host;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use api::RecallMode;
+use cold::{Bucket, BucketUrl, Buckets, Cold, Reader, Settings, Tiered};
+use node::Node;
+use node::peers::Peers;
+use node::registry::Registries;
+use node::registry::namespaces::{Entry, Namespaces, SYSTEM_ID};
+use prose::duration::rounded;
+use store::Store;
+
+pub(crate) use self::admission::REMEDY;
+use self::admission::admit_without_cold_store;
+pub(crate) use self::agreement::Stores;
+use self::host::NodeHost;
+use crate::server::StartError;
+
+/// One of the settings in a node's contact. Only a node with a cold store has it.
+pub(crate) const COLD_STORE: &str = "--cold-store";
+
+/// Moves the histories of closed runs into object storage. All nodes of a cluster need the same buckets.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ColdOptions {
+    pub buckets: Buckets,
+    pub settings: Settings,
+}
+
+impl ColdOptions {
+    /// With the defaults of the flags.
+    pub fn new(buckets: Buckets) -> Self {
+        Self { buckets, settings: Settings::default() }
+    }
+}
+
+/// A store with its buckets, before it has a node.
+pub(crate) struct Wrapped {
+    tiered: Arc<Tiered>,
+    settings: Settings,
+    pub(crate) recall: RecallMode,
+}
+
+/// The registries have the store that the node must use: with a cold store, one that also reads packs.
+///
+/// # Errors
+/// The store has cold runs and there are no options, or its kind can have none.
+pub(crate) async fn open(
+    store: Arc<dyn Store>,
+    peers: Option<Arc<Peers>>,
+    options: Option<ColdOptions>,
+) -> Result<(Registries, Option<Wrapped>), StartError> {
+    let Some(ColdOptions { buckets, settings }) = options else {
+        let registries = Registries::new(store, peers);
+        admit_without_cold_store(&registries).await?;
+        return Ok((registries, None));
+    };
+    if store.packs().is_none() {
+        let text = "this kind of store has no catalogue of packs, so it cannot have a cold store";
+        return Err(StartError::Content(text.to_owned()));
+    }
+    let tiered = Arc::new(Tiered::new(store, Reader::new(buckets)));
+    let registries = Registries::new(tiered.clone(), peers);
+    let recall = RecallMode::open(&registries).await?;
+    Ok((registries, Some(Wrapped { tiered, settings, recall })))
+}
+
+impl Wrapped {
+    /// Starts nothing yet.
+    pub(crate) fn with_node(self, node: &Arc<Node>, namespaces: &Arc<Namespaces>) -> Arc<Cold> {
+        if self.recall.is_on() {
+            tracing::warn!(
+                "a recall is on, so no run moves to the cold store; `steadfast cold recall --stop` ends it"
+            );
+        } else if let Some(warning) = why_nothing_moves(&namespaces.all(), self.settings) {
+            tracing::warn!("{warning}");
+        }
+        let stores = Stores::of(self.tiered.reader().buckets());
+        let host = NodeHost::new(Arc::clone(node), Arc::clone(namespaces), stores, self.recall);
+        Cold::new(self.tiered, self.settings, Arc::clone(&node.clock), Arc::new(host))
+    }
+}
+
+/// The folder of a `file://` bucket.
+pub(crate) fn folder_of(bucket: &Bucket) -> Option<PathBuf> {
+    bucket.url().parse::<BucketUrl>().ok()?.folder().map(ToOwned::to_owned)
+}
+
+fn why_nothing_moves(namespaces: &[Arc<Entry>], settings: Settings) -> Option<String> {
+    let own = namespaces.iter().filter(|it| it.namespace.id != SYSTEM_ID && !it.is_deleted());
+    let longest = own.clone().map(|entry| entry.namespace.retention).max()?;
+    let has_archival = own.clone().any(|entry| entry.namespace.is_archived);
+    (longest <= settings.after && !has_archival && !settings.is_read_only).then(|| {
+        format!(
+            "no run will move to the cold store: the longest retention is {}, and runs move after {}; lower --cold-after, \
+             raise a namespace's retention, or switch its archival on",
+            rounded(longest),
+            rounded(settings.after),
+        )
+    })
+}
