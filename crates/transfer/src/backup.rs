@@ -14,6 +14,7 @@ use base::clock::wall_time;
 use ring::digest::{Context, Digest, SHA256};
 use store::{Check, SqliteStore, StoreError};
 
+use super::cold_runs::InBuckets;
 use super::counts::Counts;
 use super::error::MoveError;
 use super::new_file::NewFile;
@@ -35,6 +36,7 @@ pub struct Copied {
     pub check: Check,
     /// `None` if this version cannot read it, as before an upgrade.
     pub counts: Option<Counts>,
+    pub in_buckets: InBuckets,
 }
 
 impl Copied {
@@ -82,7 +84,8 @@ fn copy(from: &Path, to: &Path, progress: &dyn Progress) -> Result<Option<Copied
         counts.add(&part);
         ControlFlow::Continue(())
     });
-    Ok(Some(Copied { check, counts: counted.is_ok().then_some(counts) }))
+    let in_buckets = InBuckets::of(&SqliteStore::pack_totals(to).unwrap_or_default());
+    Ok(Some(Copied { check, counts: counted.is_ok().then_some(counts), in_buckets }))
 }
 
 #[derive(Debug)]

@@ -31,6 +31,10 @@ pub enum MoveError {
         "{0} has data already, if only from a server's start; name a new file or schema, or remove this one first (docs/migrate/between-stores.md#between-stores)"
     )]
     HasData(String),
+    #[error(
+        "the histories of some closed runs of {0} are in a cold store; give --cold-store as for the server, or its --config"
+    )]
+    NoColdStore(String),
     #[error("{0} has an import that did not finish; repeat that one")]
     Unfinished(String),
     #[error("{} exists; choose another name, or pass --overwrite", .0.display())]

@@ -1,11 +1,15 @@
-//! Writes all that a store has into an export.
+//! Writes all that a store has into an export. A cold run gets its whole journal, so an export needs no bucket afterwards.
 
 use std::io::{Write, stdout};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use store::{ExecutionKey, Part};
+use cold::Buckets;
+use engine::execution::is_stub;
+use store::packs::Pointer;
+use store::{ExecutionKey, NewRecord, Part};
 
+use super::cold_runs::Journals;
 use super::counts::Counts;
 use super::error::MoveError;
 use super::format::Writer;
@@ -14,45 +18,55 @@ use super::notes::UNFINISHED;
 use super::place::Place;
 use super::progress::{Progress, Watched};
 
-/// Exports to a file, or to the standard output. With `is_live`, servers may use the store.
+/// How the keys of the notes and registry entries begin that only hold for one database: how far its runs have moved, and how it grows.
+const OF_ONE_DATABASE: [&str; 2] = ["cold/", "storage/"];
+
+/// What to export.
+pub struct Source<'a> {
+    pub place: &'a Place,
+    /// Where its cold runs are.
+    pub buckets: Option<Buckets>,
+    /// Whether servers may use the store.
+    pub is_live: bool,
+}
+
+/// Exports to a file, or to the standard output.
 ///
 /// # Errors
 /// Then there is no file, and readers refuse what the standard output has got.
 pub async fn export(
-    place: &Place,
+    source: Source<'_>,
     file: Option<&Path>,
-    is_live: bool,
     may_overwrite: bool,
     progress: &dyn Progress,
 ) -> Result<Counts, MoveError> {
-    let Some(file) = file else { return write(place, is_live, stdout().lock(), progress).await };
+    let Some(file) = file else { return write(source, stdout().lock(), progress).await };
     let new = NewFile::create(file, may_overwrite)?;
-    let counts = write(place, is_live, new.file(), progress).await?;
+    let counts = write(source, new.file(), progress).await?;
     new.finish()?;
     Ok(counts)
 }
 
 async fn write(
-    place: &Place,
-    is_live: bool,
+    Source { place, buckets, is_live }: Source<'_>,
     out: impl Write,
     progress: &dyn Progress,
 ) -> Result<Counts, MoveError> {
+    // The import at the other end of a pipe should not begin in vain.
+    if buckets.is_none() && place.in_buckets().await.is_ok_and(|found| found.used_packs > 0) {
+        return Err(MoveError::NoColdStore(place.to_string()));
+    }
     progress.begin("Exporting", place.size());
-    let out = Watched::new(out, |bytes| progress.reach(bytes));
-    let (mut writer, mut counts, mut journal) =
-        (Writer::new(out), Counts::default(), Journal::default());
-    let mut written = Ok(());
-    let mut take = |part: Part| {
-        if matches!(&part, Part::Note(key, _) if key == UNFINISHED) {
-            return Err(MoveError::Unfinished(place.to_string()));
-        }
-        journal.follow(&part)?;
-        counts.add(&part);
-        writer.add(part).map_err(MoveError::Output)
+    let mut export = Export {
+        place,
+        cold: buckets.map(Journals::start).transpose()?,
+        writer: Writer::new(Watched::new(out, |bytes| progress.reach(bytes))),
+        counts: Counts::default(),
+        journal: Journal::default(),
     };
+    let mut written = Ok(());
     let mut sink = |part| {
-        written = take(part);
+        written = export.take(part);
         if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     let dumped =
@@ -63,9 +77,56 @@ async fn write(
         Err(MoveError::InUse(place)) => return Err(MoveError::Live(place)),
         Err(error) => return Err(error),
     }
-    journal.check_begun()?;
-    writer.finish().map_err(MoveError::Output)?;
-    Ok(counts)
+    export.journal.check_begun()?;
+    export.writer.finish().map_err(MoveError::Output)?;
+    Ok(export.counts)
+}
+
+struct Export<'a, W> {
+    place: &'a Place,
+    cold: Option<Journals>,
+    writer: Writer<W>,
+    counts: Counts,
+    journal: Journal,
+}
+
+impl<W: Write> Export<'_, W> {
+    fn take(&mut self, mut part: Part) -> Result<(), MoveError> {
+        match &mut part {
+            Part::Note(key, _) if *key == UNFINISHED => {
+                return Err(MoveError::Unfinished(self.place.to_string()));
+            }
+            Part::Note(key, _) | Part::Entry(key, _)
+                if OF_ONE_DATABASE.iter().any(|prefix| key.starts_with(prefix)) =>
+            {
+                return Ok(());
+            }
+            Part::Execution(dumped) => drop(dumped.snapshot.take_if(|it| is_stub(&it.bytes))),
+            Part::Record(record) if self.journal.last == 0 => {
+                if let Some(pointer) = Pointer::decode(&record.bytes) {
+                    return self.take_cold(record.seq, pointer);
+                }
+            }
+            _ => {}
+        }
+        self.add(part)
+    }
+
+    fn take_cold(&mut self, last: u64, pointer: Pointer) -> Result<(), MoveError> {
+        let Some((cold, key)) = self.cold.as_ref().zip(self.journal.key.as_ref()) else {
+            return Err(MoveError::NoColdStore(self.place.to_string()));
+        };
+        for (seq, bytes) in (1..).zip(cold.read(key, last, pointer)?) {
+            self.add(Part::Record(NewRecord { seq, bytes }))?;
+        }
+        self.journal.check(self.journal.last == last)
+    }
+
+    fn add(&mut self, part: Part) -> Result<(), MoveError> {
+        self.journal.follow(&part)?;
+        self.counts.add(&part);
+        self.writer.add(part).map_err(MoveError::Output)
+    }
 }
 
 /// The journal that is being exported. No store would accept one with a gap, and the operator should know that before the move.

@@ -6,12 +6,13 @@
 //! - [`lost`] compares the databases of two sites.
 //! - [`place`]: where a store is. [`target`]: a store that an import writes. [`notes`]: keep servers off an unfinished import.
 //!
-//! May use `client`, `node` and all below it. It needs no running server.
+//! May use `client`, `cold`, `node` and all below it. It needs no running server.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
 
 pub mod backup;
+mod cold_runs;
 mod counts;
 mod error;
 pub mod export;
@@ -25,6 +26,7 @@ mod progress;
 mod target;
 pub mod temporal;
 
+pub use self::cold_runs::InBuckets;
 pub use self::counts::Counts;
 pub use self::error::MoveError;
 pub use self::place::Place;

@@ -13,6 +13,7 @@ use node::registry::{Entry as _, namespaces};
 use prost::Message as _;
 use proto::temporal::api::enums::v1::NamespaceState;
 use store::lost::{CompareError, Found, compare};
+use store::packs::Pointer;
 use store::{AuditEntry, ExecutionKey, PostgresAddress};
 use uuid::Uuid;
 
@@ -189,6 +190,13 @@ impl Reader {
 
 impl Execution {
     fn record(&mut self, bytes: Bytes, is_lost: bool) {
+        if Pointer::decode(&bytes).is_some() {
+            // Later records cannot be read without the earlier ones.
+            self.journal = None;
+            let detail = "the old site has moved this closed run to the cold store; `steadfast cold find` reads it";
+            self.losses.push(Loss { must_repeat: is_lost, ..Loss::work("cold", "").saying(detail) });
+            return;
+        }
         match self.journal.as_mut().map(|journal| journal.next_record(bytes)) {
             Some(Ok(losses)) if is_lost => self.losses.extend(losses),
             Some(Err(error)) => {

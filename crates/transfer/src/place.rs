@@ -5,9 +5,11 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use store::packs::{Pack, PackQuery};
 use store::{PostgresAddress, PostgresError, PostgresStore, Sink, SqliteStore, StoreError, View};
 use tokio::time::sleep;
 
+use super::cold_runs::InBuckets;
 use super::error::MoveError;
 use super::progress::Total;
 
@@ -75,6 +77,30 @@ impl Place {
     /// [`MoveError::InUse`] if a server uses the store.
     pub(crate) async fn check_unused(&self) -> Result<bool, MoveError> {
         self.dump(&mut |_| ControlFlow::Break(())).await
+    }
+
+    /// What its catalogue says. Servers may use the store.
+    ///
+    /// # Errors
+    /// The store cannot be read.
+    pub async fn in_buckets(&self) -> Result<InBuckets, MoveError> {
+        Ok(InBuckets::of(&match self {
+            Self::File(path) => SqliteStore::pack_totals(path)?,
+            Self::Postgres { address, .. } => {
+                PostgresStore::pack_totals(address).await.map_err(self.failed())?
+            }
+        }))
+    }
+
+    /// # Errors
+    /// As [`Self::in_buckets`].
+    pub async fn list_packs(&self, query: &PackQuery) -> Result<Vec<Pack>, MoveError> {
+        match self {
+            Self::File(path) => Ok(SqliteStore::list_packs(path, query)?),
+            Self::Postgres { address, .. } => {
+                PostgresStore::list_packs(address, query).await.map_err(self.failed())
+            }
+        }
     }
 
     /// Deletes all data, except one note.

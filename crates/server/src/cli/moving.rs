@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use transfer::temporal::{Report, Source};
-use transfer::{MoveError, Place, backup, temporal};
+use transfer::{MoveError, Place, backup, export, temporal};
 
 use super::bar::Bar;
 use super::connect::{connect_with_hint, failure};
@@ -46,11 +46,18 @@ async fn export(asked: &Export) -> Result<String, MoveError> {
     // An import at the other end of a pipe draws its own bar on the same line.
     let is_piped = file.is_none() && !Path::new("/dev/stdout").is_file();
     let bar = if is_piped { Bar::hidden() } else { Bar::new() };
-    let counts = transfer::export::export(&place, file, asked.live, asked.overwrite, &bar).await?;
+    let buckets = asked.buckets.open().map_err(MoveError::Refused)?;
+    let source = export::Source { place: &place, buckets, is_live: asked.live };
+    let counts = export::export(source, file, asked.overwrite, &bar).await?;
+    bar.end();
+    let archived = place.in_buckets().await.unwrap_or_default().archived_runs;
+    remark(&summary::of_archives(archived));
     // That import may still fail, and a report from here would read like its success.
     let Some(file) = file.map(|file| file.display().to_string()) else { return Ok(String::new()) };
-    let json =
-        object! { "store": place.to_string(), "file": file, "counts": summary::json(&counts) };
+    let json = object! {
+        "store": place.to_string(), "file": file, "counts": summary::json(&counts),
+        "archivedRuns": archived,
+    };
     Ok(chosen(asked.output, &json, format!("Exported {place} to {file}:\n{counts}")))
 }
 
@@ -121,9 +128,10 @@ fn back_up(asked: &Backup) -> Result<String, MoveError> {
     let copy = backup::back_up(&database, &asked.file, asked.overwrite, &Bar::new())?;
     let (store, file) = (database.display().to_string(), asked.file.display().to_string());
     let text = format!("Backed up {store} to {file}: {}", summary::of_copy(&copy));
+    let text = text + &summary::of_cold_backup(copy.in_buckets);
     let json = object! {
         "store": store, "file": file, "isDamaged": copy.is_damaged(),
-        "counts": copy.counts.as_ref().map(summary::json),
+        "counts": copy.counts.as_ref().map(summary::json), "coldPacks": copy.in_buckets.packs(),
     };
     Ok(chosen(asked.output, &json, text))
 }
@@ -135,10 +143,12 @@ fn restore(asked: &Restore) -> Result<String, MoveError> {
     let (store, file) = (database.display().to_string(), asked.file.display().to_string());
     let kept = Vec::from_iter(kept.iter().map(|file| file.display().to_string()));
     let mut text = format!("Restored {store} from {file}: {}", summary::of_copy(&copy));
+    text += &summary::of_cold_restore(copy.in_buckets);
     text.extend(kept.iter().map(|file| format!("What was there before is in {file}.\n")));
     let json = object! {
         "store": store, "file": file, "isDamaged": copy.is_damaged(),
         "counts": copy.counts.as_ref().map(summary::json), "kept": kept,
+        "coldPacks": copy.in_buckets.packs(),
     };
     Ok(chosen(asked.output, &json, text))
 }

@@ -2,9 +2,9 @@
 
 use engine::execution::Kind;
 use prose::counted;
-use transfer::Counts;
 use transfer::backup::Copied;
 use transfer::temporal::Report;
+use transfer::{Counts, InBuckets};
 
 use super::json::{Json, object};
 use super::page::printable;
@@ -32,6 +32,43 @@ pub(super) fn of_copy(copy: &Copied) -> String {
         text += "warning: the copy is exact, but some executions in it are damaged; `steadfast doctor` says more.\n";
     }
     text
+}
+
+/// Empty if the database has all its runs itself.
+pub(super) fn of_cold_backup(in_buckets: InBuckets) -> String {
+    match in_buckets.packs() {
+        0 => String::new(),
+        packs => format!(
+            "note: this backup alone is not complete: it needs {} in the cold store. Protect the buckets, too.\n\
+             The server's --cold-keep must be longer than you keep this backup.\n",
+            counted(packs, "pack")
+        ),
+    }
+}
+
+/// As [`of_cold_backup`].
+pub(super) fn of_cold_restore(in_buckets: InBuckets) -> String {
+    match in_buckets.packs() {
+        0 => String::new(),
+        packs => format!(
+            "note: this database alone is not complete: it needs {} in the cold store. Start the server with its\n\
+             --cold-store, and run `steadfast cold check`: packs may be gone if the backup is older than --cold-keep.\n\
+             If the original database is still in use, start this copy only with --cold-read-only.\n",
+            counted(packs, "pack")
+        ),
+    }
+}
+
+/// What an export leaves out. Empty without archives.
+pub(super) fn of_archives(runs: u64) -> String {
+    match runs {
+        0 => String::new(),
+        runs => format!(
+            "note: archives ({}) are not in the export, except for the runs that the database still has. They stay in the\n\
+             cold store, where `steadfast cold find` reads them.\n",
+            counted(runs, "run")
+        ),
+    }
 }
 
 /// What an import has taken from one of Temporal's namespaces, in one line.

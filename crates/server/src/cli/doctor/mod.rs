@@ -1,8 +1,10 @@
 //! `steadfast doctor`: would a server start here, and is the one that runs well? It changes nothing.
 //!
-//! `look` and `ask` collect the facts, and `rules` decides what they mean. `database` has the rules for PostgreSQL.
+//! `look` and `ask` collect the facts, and `rules` decides what they mean. `database` has the rules for PostgreSQL,
+//! and `cold` checks the buckets.
 
 mod ask;
+mod cold;
 mod database;
 mod look;
 mod rules;
@@ -58,7 +60,8 @@ impl Finding {
 
 /// Examines what a server with these settings would use.
 pub(super) async fn examine(flags: &Doctor) -> Vec<Finding> {
-    rules::findings(&look::look(flags).await)
+    let facts = look::look(flags).await;
+    [rules::findings(&facts), cold::findings(&flags.dev, &facts).await].concat()
 }
 
 pub(super) fn json(findings: &[Finding]) -> String {

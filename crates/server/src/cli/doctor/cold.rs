@@ -1,0 +1,162 @@
+//! Whether the buckets work, and whether they have the packs that the database names.
+
+use std::time::Duration;
+
+use cold::{Bucket, Builder, ColdError, PackName, Settings};
+use prose::counted;
+use prose::duration::rounded;
+use store::packs::{Pack, PackQuery, PackState};
+use tokio::time::timeout;
+use transfer::{InBuckets, MoveError, Place};
+use ui::Runbook;
+use uuid::Uuid;
+
+use super::Finding;
+use super::ask::Answers;
+use super::look::Facts;
+use crate::cold_store::{REMEDY, folder_of};
+use crate::config::Dev;
+
+/// How long a bucket may take for each question.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// So many of the oldest and of the newest packs of each state are read.
+const SAMPLED: usize = 2;
+
+/// What the database says about its packs.
+#[derive(Default)]
+struct Catalogue {
+    in_buckets: InBuckets,
+    sample: Vec<Pack>,
+}
+
+pub(super) async fn findings(dev: &Dev, facts: &Facts) -> Vec<Finding> {
+    let options = match dev.cold.options() {
+        Ok(options) => options,
+        Err(why) => return vec![Finding::urgent(sentence(why), "No server starts with this.")],
+    };
+    // Other findings say why a database cannot be read.
+    let catalogue = match place(dev, facts) {
+        Some(place) => catalogue(&place).await.unwrap_or_default(),
+        None => Catalogue::default(),
+    };
+    let Some(options) = options else {
+        return Vec::from_iter(without_cold_store(&catalogue, &facts.server));
+    };
+    let mut found = Vec::new();
+    for bucket in options.buckets.each() {
+        found.extend(of_bucket(bucket, options.settings, &catalogue.sample).await);
+    }
+    found.push(backups(catalogue.in_buckets, options.settings));
+    found
+}
+
+fn place(dev: &Dev, facts: &Facts) -> Option<Place> {
+    match dev.postgres.address_again() {
+        Some(address) => Some(Place::Postgres { address: Box::new(address), cluster: None }),
+        None => facts.file.as_ref().map(|file| Place::File(file.path.clone())),
+    }
+}
+
+async fn catalogue(place: &Place) -> Result<Catalogue, MoveError> {
+    let mut catalogue = Catalogue { in_buckets: place.in_buckets().await?, sample: Vec::new() };
+    if catalogue.in_buckets.packs() == 0 {
+        return Ok(catalogue);
+    }
+    for state in [PackState::Used, PackState::Archive] {
+        for newest_first in [false, true] {
+            let query =
+                PackQuery { state: Some(state), newest_first, limit: SAMPLED, ..Default::default() };
+            catalogue.sample.extend(place.list_packs(&query).await?);
+        }
+    }
+    catalogue.sample.sort_by_key(|pack| pack.id);
+    catalogue.sample.dedup_by_key(|pack| pack.id);
+    Ok(catalogue)
+}
+
+fn without_cold_store(catalogue: &Catalogue, server: &Answers) -> Option<Finding> {
+    if !catalogue.sample.iter().any(cold::may_be_named) {
+        return None;
+    }
+    let text = "The histories of some closed runs are in a cold store, but there is no --cold-store.";
+    Some(match server {
+        // It would not run without one.
+        Answers::Steadfast(_) | Answers::Refuses(_) => Finding::note(
+            text,
+            "Give doctor the flags of the server to check its buckets. A backup of the database alone is not complete.",
+        ),
+        Answers::Nobody | Answers::Other => {
+            Finding::urgent(text, format!("No server starts like this: {REMEDY}."))
+                .see(Runbook::ColdStore)
+        }
+    })
+}
+
+async fn of_bucket(bucket: &Bucket, settings: Settings, sample: &[Pack]) -> Vec<Finding> {
+    let url = bucket.url();
+    let broken = |text: String, todo: &str| Finding::urgent(text, todo).see(Runbook::ColdStore);
+    if let Err(text) = in_time(url, bucket.probe()).await {
+        return vec![broken(text, "A server starts, but it cannot move runs there, or read them.")];
+    }
+    let mut found = vec![match settings.is_read_only {
+        true => Finding::fine(format!("The bucket {url} can be read. Writes are switched off.")),
+        false => match in_time(url, write_and_delete(bucket)).await {
+            Ok(()) => Finding::fine(format!("The bucket {url} can be read and written.")),
+            Err(text) => broken(text, "No run moves, so the database grows."),
+        },
+    }];
+    for pack in sample {
+        if let Err(text) = in_time(url, bucket.get(PackName::of(pack))).await {
+            let todo = "steadfast cold check reads all packs. With --repair, it copies them from another bucket.";
+            found.push(broken(text, todo));
+            return found;
+        }
+    }
+    let sound = format!("A sample of {} in it is not damaged.", counted(sample.len(), "pack"));
+    found.extend((!sample.is_empty()).then(|| Finding::fine(sound)));
+    found
+}
+
+/// With a pack that has no run, and belongs to no namespace.
+async fn write_and_delete(bucket: &Bucket) -> Result<(), ColdError> {
+    let object = Builder::new(Uuid::nil(), "").finish(Uuid::now_v7()).await;
+    bucket.put(object.name(), object.bytes()).await?;
+    bucket.delete(object.name()).await?;
+    // Doctor may run as another user, and the server must be able to list all folders.
+    if let Some(root) = folder_of(bucket) {
+        let day = root.join(object.name().folder().to_string());
+        day.ancestors().take(2).for_each(|folder| drop(std::fs::remove_dir(folder)));
+    }
+    Ok(())
+}
+
+async fn in_time<T>(
+    url: &str,
+    call: impl Future<Output = Result<T, ColdError>>,
+) -> Result<T, String> {
+    match timeout(PATIENCE, call).await {
+        Ok(result) => result.map_err(sentence),
+        Err(_) => Err(format!("The bucket {url} has not answered within {}.", rounded(PATIENCE))),
+    }
+}
+
+fn backups(in_buckets: InBuckets, settings: Settings) -> Finding {
+    let text = match in_buckets.packs() {
+        0 => "When runs have moved, a backup of the database alone is not complete.".to_owned(),
+        packs => format!(
+            "A backup of the database alone is not complete: it needs {} in the cold store.",
+            counted(packs, "pack")
+        ),
+    };
+    let keep = rounded(settings.keep);
+    Finding::note(
+        text,
+        format!(
+            "Protect the buckets, too. A backup that is older than --cold-keep ({keep}) may lack the histories of closed runs."
+        ),
+    )
+}
+
+fn sentence(text: impl ToString) -> String {
+    format!("{}.", text.to_string().trim_end_matches('.'))
+}
