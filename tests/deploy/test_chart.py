@@ -17,6 +17,7 @@ ON_OWN_IP = {"listenAddress": "$(POD_IP)"}
 EVERYTHING = {
     "postgres": {"clusterName": "jobs"},
     "site": {"name": "west", "otherSecret": "east", "waits": True},
+    "coldStore": {"urls": ["s3://east/jobs", "s3://west/jobs"], "existingSecret": "buckets"},
     "tls": {"existingSecret": "tls", "clientCaKey": "ca.crt"},
     "autoscaling": {"enabled": True},
     "serviceMonitor": {"enabled": True, "labels": {"release": "a"}, "tlsConfig": {"serverName": "a"}},
@@ -94,6 +95,14 @@ def test_a_site_that_waits_is_upgraded_without_a_migration_or_a_ready_pod(waits)
     assert spec["strategy"]["rollingUpdate"]["maxUnavailable"] == ("100%" if waits else 0)
 
 
+def test_the_servers_and_the_migration_get_the_cold_store():
+    objects = render({"coldStore": EVERYTHING["coldStore"], "extraEnvFrom": EVERYTHING["extraEnvFrom"]})
+    for name in (DEPLOYMENT, "Job/jobs-steadfast-migrate"):
+        [container] = objects[name]["spec"]["template"]["spec"]["containers"]
+        assert {"name": "STEADFAST_COLD_STORE", "value": "s3://east/jobs,s3://west/jobs"} in container["env"]
+        assert container["envFrom"] == [{"secretRef": {"name": name}} for name in ("more", "buckets")]
+
+
 @pytest.mark.parametrize(
     "values, words",
     [
@@ -104,6 +113,7 @@ def test_a_site_that_waits_is_upgraded_without_a_migration_or_a_ready_pod(waits)
         ({"tls": {"clientCaKey": "ca.crt"}}, "needs tls.existingSecret"),
         ({"site": {"otherSecret": "east"}}, "need site.name"),
         ({"store": "sqlite", "site": {"name": "west"}}, "site.name needs store: postgres"),
+        ({"coldStore": {"urls": ["histories"]}}, "coldStore"),
         ({"config": {"port": 1}}, "config.port: the chart sets this itself"),
         ({"config": {"alert-webhook": "https://a"}}, "set STEADFAST_ALERT_WEBHOOK from a Secret"),
     ],

@@ -31,6 +31,13 @@ site:
   # True while the other site works. The chart then runs no migration, and replaces all pods at once, because none becomes ready.
   waits: false
 
+# Moves the histories of closed runs into object storage (docs/operate/cold-store.md). `config` has cold-after and cold-keep.
+coldStore:
+  # Such as s3://BUCKET/PREFIX. A file:// folder needs a volume that all pods share: see extraVolumes.
+  urls: []
+  # The keys of this Secret become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and maybe AWS_REGION and AWS_ENDPOINT_URL.
+  existingSecret: ""
+
 sqlite:
   size: 10Gi
   # It must be a block device, not a network file system. Default: the cluster's default class.

@@ -61,10 +61,22 @@ securityContext:
   {{- toYaml .Values.securityContext | nindent 2 }}
 resources:
   {{- toYaml .Values.resources | nindent 2 }}
-{{- with .Values.extraEnvFrom }}
+{{- $sources := .Values.extraEnvFrom | default list }}
+{{- with (.Values.coldStore | default dict).existingSecret }}
+{{- $sources = append $sources (dict "secretRef" (dict "name" .)) }}
+{{- end }}
+{{- with $sources }}
 envFrom:
   {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- end -}}
+
+{{/* With it, the migration also creates the catalogue of packs. */}}
+{{- define "steadfast.coldStoreVariable" -}}
+{{- with (.Values.coldStore | default dict).urls -}}
+- name: STEADFAST_COLD_STORE
+  value: {{ join "," . | quote }}
+{{- end -}}
 {{- end -}}
 
 {{/* A variable from a Secret. Takes a list: the variable, the Secret and its key. */}}

@@ -144,6 +144,9 @@ spec:
             {{- end }}
             {{- end }}
             {{- end }}
+            {{- with include "steadfast.coldStoreVariable" . }}
+            {{- . | nindent 12 }}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

@@ -28,6 +28,9 @@ spec:
           args: [migrate]
           env:
             {{- include "steadfast.secretVariable" (list "STEADFAST_STORE" .Values.postgres.existingSecret .Values.postgres.urlKey) | nindent 12 }}
+            {{- with include "steadfast.coldStoreVariable" . }}
+            {{- . | nindent 12 }}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
