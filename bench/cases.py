@@ -14,6 +14,8 @@ class Case:
     # The scenario whose floor is compared with this case.
     floor_of: str | None = None
     concurrency: int = 10
+    # Whether it closes runs at an even rate for as long as it is told to, so that it has a steady state.
+    is_even: bool = False
 
 
 def _closed(scenario: str, concurrency: int, seconds: float) -> Case:
@@ -23,13 +25,14 @@ def _closed(scenario: str, concurrency: int, seconds: float) -> Case:
         arguments=("--scenario", scenario, "--warmup", "2", "--seconds", str(seconds)),
         floor_of=None if scenario in WITHOUT_FLOOR else scenario,
         concurrency=concurrency,
+        is_even=scenario != "query",
     )
 
 
 def _eager(scenario: str, concurrency: int, seconds: float) -> Case:
     """A closed loop with eager starts and activities. It has no floor."""
     arguments = (*_closed(scenario, concurrency, seconds).arguments, "--eager")
-    return Case(f"{scenario} eager x{concurrency}", arguments, concurrency=concurrency)
+    return Case(f"{scenario} eager x{concurrency}", arguments, concurrency=concurrency, is_even=True)
 
 
 def _counted(scenario: str, concurrency: int, workflows: int, *more: str) -> Case:

@@ -78,3 +78,17 @@ def table(results: Results, rows: list[str], metric: Metric, peer: str = "refere
 
 def report(results: Results, rows: list[str], peer: str = "reference") -> str:
     return "\n".join(filter(None, (table(results, rows, metric, peer) for metric in METRICS)))
+
+
+def ratios(results: Results, pairs: list[tuple[str, str]]) -> str:
+    """For each pair of rows, our figures in the first as multiples of those in the second. Empty without pairs."""
+    lines = []
+    for row, base in pairs:
+        middles = [[middle(results.get(("ours", name), []), metric) for name in (row, base)] for metric in METRICS]
+        cells = [ratio(*pair, more_is_better=True) for pair in middles]
+        lines.append(f"| {row} | {base} | {' | '.join(cells)} |")
+    if not lines:
+        return ""
+    titles = " | ".join(metric.title.split(",")[0] for metric in METRICS)
+    head = [f"| load | divided by | {titles} |", "|---|---|" + "--:|" * len(METRICS)]
+    return "\n".join(["### Ratios of ours", "", *head, *lines, ""])

@@ -2,7 +2,7 @@
 
 import unittest
 
-from tables import METRICS, Metric, middle, ratio, report, table
+from tables import METRICS, Metric, middle, ratio, ratios, report, table
 
 
 def phase(rate: float, p50: float | None = None, unit: str = "workflow") -> dict:
@@ -31,6 +31,11 @@ class Tables(unittest.TestCase):
         self.assertEqual(ratio(30, 10, more_is_better=False), "0.33×")
         self.assertEqual(ratio(None, 10, more_is_better=True), "")
         self.assertEqual(ratio(0, 10, more_is_better=False), "∞")
+
+    def test_a_row_is_divided_by_its_base(self):
+        results = {("ours", "steady"): [phase(30, 4.0)], ("ours", "new"): [phase(40, 2.0)]}
+        self.assertIn("| steady | new | 0.75× | 2.00× |  |", ratios(results, [("steady", "new")]))
+        self.assertEqual(ratios(results, []), "")
 
     def test_a_side_without_runs_has_a_dash(self):
         results = {("reference", "one"): [phase(12.34)]}

@@ -4,6 +4,8 @@ use std::time::Duration;
 use clap::{Parser, ValueEnum};
 use client::ApiKey;
 
+use crate::usage::Processes;
+
 /// A load generator for any server of Temporal's API.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "steadfast-loadgen", version)]
@@ -44,7 +46,13 @@ pub(crate) struct Options {
     pub(crate) payload_bytes: usize,
     /// Process id of the server. With it, the report has the server's CPU, memory and written bytes.
     #[arg(long)]
-    pub(crate) pid: Option<u32>,
+    pid: Option<u32>,
+    /// Process id of the server's database. The CPU and the written bytes of this process and its children count as the server's.
+    #[arg(long, requires = "pid")]
+    database_pid: Option<u32>,
+    /// Give workflows random ids instead of rising ones. In a large database, each then touches another page of the index.
+    #[arg(long)]
+    pub(crate) random_ids: bool,
     /// Number of gRPC connections.
     #[arg(long, default_value_t = 4)]
     pub(crate) connections: usize,
@@ -139,6 +147,10 @@ pub(crate) enum Limit {
 }
 
 impl Options {
+    pub(crate) fn processes(&self) -> Option<Processes> {
+        self.pid.map(|server| Processes { server, database: self.database_pid })
+    }
+
     pub(crate) fn limit(&self) -> Limit {
         match (self.workflows, self.seconds) {
             (Some(count), _) => Limit::Count(count),

@@ -40,7 +40,10 @@ impl Context {
     /// Returns an unused workflow id and the workflow's plan.
     pub(crate) fn new_workflow(&self, script: Script) -> (String, Plan) {
         let number = self.next_workflow.fetch_add(1, Ordering::Relaxed);
-        let workflow_id = format!("{}-{number}", self.queue);
+        let workflow_id = match self.options.random_ids {
+            true => uuid::Uuid::new_v4().to_string(),
+            false => format!("{}-{number}", self.queue),
+        };
         let padding = "x".repeat(self.options.payload_bytes);
         let echo = format!("echo-{number}{padding}");
         (workflow_id, Plan { script, echo })
@@ -48,7 +51,7 @@ impl Context {
 
     /// Begins a phase.
     pub(crate) fn meter(&self) -> Result<Meter, Error> {
-        Meter::start(self.options.pid, Some(&self.client))
+        Meter::start(self.options.processes(), Some(&self.client))
     }
 
     /// Ends a phase that has one latency for each unit.

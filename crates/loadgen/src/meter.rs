@@ -7,11 +7,11 @@ use serde::Serialize;
 use crate::connections::{Connections, Traffic};
 use crate::error::Error;
 use crate::stats::{Latencies, Percentiles, each};
-use crate::usage::Usage;
+use crate::usage::{Processes, Usage};
 
 /// A phase that is being measured.
 pub(crate) struct Meter {
-    pid: Option<u32>,
+    processes: Option<Processes>,
     started: Instant,
     server: Option<Usage>,
     own: Usage,
@@ -52,11 +52,11 @@ pub(crate) struct ServerCost {
 }
 
 impl Meter {
-    pub(crate) fn start(pid: Option<u32>, client: Option<&Connections>) -> Result<Self, Error> {
+    pub(crate) fn start(processes: Option<Processes>, client: Option<&Connections>) -> Result<Self, Error> {
         Ok(Self {
-            pid,
-            server: pid.map(read).transpose()?,
-            own: read(std::process::id())?,
+            processes,
+            server: processes.map(read).transpose()?,
+            own: read(Processes::of(std::process::id()))?,
             traffic: client.map(Connections::traffic).unwrap_or_default(),
             started: Instant::now(),
         })
@@ -68,10 +68,10 @@ impl Meter {
 
     pub(crate) fn stop(self, client: Option<&Connections>) -> Result<Costs, Error> {
         let seconds = self.started.elapsed().as_secs_f64();
-        let own = read(std::process::id())?;
+        let own = read(Processes::of(std::process::id()))?;
         let traffic = client.map(Connections::traffic).unwrap_or_default();
-        let server = match (self.pid, self.server) {
-            (Some(pid), Some(before)) => Some((before, read(pid)?)),
+        let server = match (self.processes, self.server) {
+            (Some(processes), Some(before)) => Some((before, read(processes)?)),
             _ => None,
         };
         Ok(Costs {
@@ -127,8 +127,8 @@ impl Phase {
     }
 }
 
-fn read(pid: u32) -> Result<Usage, Error> {
-    Usage::read(pid).map_err(|source| Error::Io { what: "read the process in /proc", source })
+fn read(processes: Processes) -> Result<Usage, Error> {
+    processes.usage().map_err(|source| Error::Io { what: "read the process in /proc", source })
 }
 
 fn cost(before: Usage, after: Usage, count: u64) -> ServerCost {

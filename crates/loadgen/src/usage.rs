@@ -8,9 +8,38 @@ use serde::Serialize;
 /// Milliseconds in a clock tick. `/proc` counts 100 ticks a second, independent of the kernel's own ticks.
 const MS_PER_TICK: u64 = 10;
 
+/// A server, and the parent of all processes of its database.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Processes {
+    pub(crate) server: u32,
+    pub(crate) database: Option<u32>,
+}
+
+impl Processes {
+    pub(crate) fn of(server: u32) -> Self {
+        Self { server, database: None }
+    }
+
+    /// The memory is that of the server alone, because the processes of a database share most of theirs.
+    pub(crate) fn usage(self) -> io::Result<Usage> {
+        let mut sum = Usage::read(self.server)?;
+        let Some(parent) = self.database else { return Ok(sum) };
+        let children = fs::read_to_string(format!("/proc/{parent}/task/{parent}/children"))?;
+        // A child may just have ended. Then its parent has its usage.
+        let children = children.split_ascii_whitespace();
+        let children = children.filter_map(|pid| Usage::read(pid.parse().ok()?).ok());
+        for usage in children.chain([Usage::read(parent)?]) {
+            sum.cpu_ms += usage.cpu_ms;
+            sum.disk_bytes += usage.disk_bytes;
+            sum.write_call_bytes += usage.write_call_bytes;
+        }
+        Ok(sum)
+    }
+}
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Usage {
-    /// User and system time of all threads, in steps of 10 ms.
+    /// User and system time of all threads and of the children that have ended, in steps of 10 ms.
     pub(crate) cpu_ms: u64,
     /// Resident memory.
     pub(crate) rss_kib: u64,
@@ -24,7 +53,7 @@ pub(crate) struct Usage {
 
 impl Usage {
     /// Reads the usage of process `pid`. The caller needs the permission to read its files in `/proc`.
-    pub(crate) fn read(pid: u32) -> io::Result<Self> {
+    fn read(pid: u32) -> io::Result<Self> {
         let read = |name: &str| fs::read_to_string(format!("/proc/{pid}/{name}"));
         let (stat, status, io) = (read("stat")?, read("status")?, read("io")?);
         let missing = || io::Error::new(io::ErrorKind::InvalidData, "a field of /proc is missing");
@@ -42,11 +71,10 @@ impl Usage {
 /// so the fields are counted after it.
 fn cpu_ms(stat: &str) -> Option<u64> {
     let (_, after_name) = stat.rsplit_once(')')?;
-    let mut fields = after_name.split_ascii_whitespace();
-    // utime and stime are fields 14 and 15. The first field after the name is field 3.
-    let user: u64 = fields.nth(11)?.parse().ok()?;
-    let system: u64 = fields.next()?.parse().ok()?;
-    Some((user + system) * MS_PER_TICK)
+    // utime, stime, cutime and cstime are fields 14 to 17. The first field after the name is field 3.
+    let fields = Vec::from_iter(after_name.split_ascii_whitespace());
+    let times = fields.get(11..15)?.iter().map(|ticks| ticks.parse::<u64>().ok());
+    Some(times.sum::<Option<u64>>()? * MS_PER_TICK)
 }
 
 /// The first number of the line that begins with `name`.
@@ -62,7 +90,7 @@ mod tests {
     #[test]
     fn cpu_is_user_plus_system_with_any_process_name() {
         let stat = "42 (a) b (c) S 1 42 42 0 -1 4194560 100 0 0 0 7 5 1 1 20 0 9 0 123 456";
-        assert_eq!(cpu_ms(stat), Some(120));
+        assert_eq!(cpu_ms(stat), Some(140));
         assert_eq!(cpu_ms("42 (cut"), None);
     }
 

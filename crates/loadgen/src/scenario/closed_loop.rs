@@ -11,6 +11,7 @@ use crate::connections::Connections;
 use crate::error::Error;
 use crate::meter::{Costs, Meter};
 use crate::stats::Latencies;
+use crate::usage::Processes;
 
 /// Says which of the workflows (or jobs, queries, ...) count.
 #[derive(Debug, Clone, Copy)]
@@ -30,7 +31,7 @@ struct Window {
 /// workflows, all of them count.
 pub(crate) async fn measure<S, F, Fut>(
     options: &Options,
-    pid: Option<u32>,
+    processes: Option<Processes>,
     client: &Connections,
     shared: &Arc<S>,
     once: F,
@@ -46,7 +47,7 @@ where
         Limit::Count(count) => {
             let warmup = Window { opens: warm, closes: Some(warm), count: None };
             lanes(options.concurrency, warmup, shared, &once).join_all().await;
-            let meter = Meter::start(pid, Some(client))?;
+            let meter = Meter::start(processes, Some(client))?;
             let window = Window { opens: Instant::now(), closes: None, count: Some(count) };
             let latencies = merged(lanes(options.concurrency, window, shared, &once)).await;
             Ok((meter.stop(Some(client))?, latencies))
@@ -56,7 +57,7 @@ where
             let window = Window { opens: warm, closes: Some(closes), count: None };
             let lanes = lanes(options.concurrency, window, shared, &once);
             tokio::time::sleep_until(warm.into()).await;
-            let meter = Meter::start(pid, Some(client))?;
+            let meter = Meter::start(processes, Some(client))?;
             tokio::time::sleep_until(closes.into()).await;
             let costs = meter.stop(Some(client))?;
             Ok((costs, merged(lanes).await))

@@ -26,6 +26,7 @@ use crate::error::Error;
 use crate::ledger::Ledger;
 use crate::report::Report;
 use crate::scenario::{measure, script_of};
+use crate::usage::Processes;
 
 const SERVICE: &str = "steadfast.loadgen.Floor";
 /// The server answers this method at once.
@@ -56,7 +57,7 @@ pub(crate) async fn run(options: &Options) -> Result<Report, Error> {
     });
     let once = |floor: Arc<Floor>, _| async move { timed(&floor).await };
     let (costs, latencies) =
-        measure(options, Some(child.pid()), &floor.client, &floor, once).await?;
+        measure(options, Some(Processes::of(child.pid())), &floor.client, &floor, once).await?;
     let name = format!("floor of {}", options.floor_of.name());
     let phase = costs.timed_phase(name, "workflow", &latencies);
     Ok(Report {

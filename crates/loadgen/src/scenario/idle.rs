@@ -8,11 +8,11 @@ use crate::report::Report;
 
 /// Waits for `--warmup`, so that the process can finish earlier work. Then measures it for `--seconds`.
 pub(crate) async fn run(options: &Options) -> Result<Report, Error> {
-    let Some(pid) = options.pid else {
+    let Some(processes) = options.processes() else {
         return Err(Error::Unusable(String::from("idle needs --pid")));
     };
     tokio::time::sleep(seconds_of(options.warmup)).await;
-    let meter = Meter::start(Some(pid), None)?;
+    let meter = Meter::start(Some(processes), None)?;
     tokio::time::sleep(seconds_of(options.seconds.unwrap_or(10.0))).await;
     // The costs are per second. The number of seconds is rounded down.
     let seconds = meter.elapsed().as_secs().max(1);

@@ -27,8 +27,8 @@ pub(crate) async fn run(context: &Arc<Context>) -> Result<Vec<Phase>, Error> {
     let (opened, creation) = create(context, count).await?;
     let mut phases = vec![creation];
 
-    if context.options.pid.is_some() {
-        let meter = Meter::start(context.options.pid, None)?;
+    if context.options.processes().is_some() {
+        let meter = Meter::start(context.options.processes(), None)?;
         tokio::time::sleep(seconds_of(QUIET_SECONDS)).await;
         let seconds = meter.elapsed().as_secs();
         phases.push(meter.stop(None)?.phase("all asleep", "second", seconds));
