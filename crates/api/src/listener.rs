@@ -32,11 +32,25 @@ pub async fn serve(
     connections: Arc<Connections>,
     stopping: watch::Receiver<bool>,
 ) {
+    serve_with(listener, frontend, connections, stopping, connection).await;
+}
+
+/// Gives each connection to `handle`, with a copy of `shared`.
+pub(super) async fn serve_with<T, F>(
+    listener: Listener,
+    shared: T,
+    connections: Arc<Connections>,
+    stopping: watch::Receiver<bool>,
+    handle: fn(Stream, CallExecutor, T, watch::Receiver<bool>) -> F,
+) where
+    T: Clone + Send + Sync + 'static,
+    F: Future<Output = ()> + Send + 'static,
+{
     let until = stopping.clone();
     accept(listener, Port::Grpc, connections, stopping, move |stream| {
-        let (frontend, until) = (frontend.clone(), until.clone());
-        with_calls(stream.connection().clone(), |executor| {
-            connection(stream, executor, frontend, until)
+        let (shared, until) = (shared.clone(), until.clone());
+        with_calls(stream.connection().clone(), move |executor| {
+            handle(stream, executor, shared, until)
         })
     })
     .await;

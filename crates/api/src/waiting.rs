@@ -9,16 +9,14 @@ use base::error::WireError;
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
-use net::connections::{
-    CallExecutor, Connections, Listener, Port, STOP_GRACE, Stream, accept, with_calls,
-};
+use net::connections::{CallExecutor, Connections, Listener, STOP_GRACE, Stream};
 use net::wire;
 use proto::grpc::health::v1::HealthCheckResponse;
 use proto::grpc::health::v1::health_check_response::ServingStatus;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::listener::HEADERS_MAX;
+use super::listener::{HEADERS_MAX, serve_with};
 use super::reply::{ReplyBody, failure, success};
 
 /// After this time, a client must connect again. Its balancer or its DNS may lead it to a node that works.
@@ -45,14 +43,7 @@ pub async fn serve(
     connections: Arc<Connections>,
     stopping: watch::Receiver<bool>,
 ) {
-    let until = stopping.clone();
-    accept(listener, Port::Grpc, connections, stopping, move |stream| {
-        let (reason, until) = (reason.clone(), until.clone());
-        with_calls(stream.connection().clone(), |executor| {
-            connection(stream, executor, reason, until)
-        })
-    })
-    .await;
+    serve_with(listener, reason, connections, stopping, connection).await;
 }
 
 async fn connection(
