@@ -49,7 +49,7 @@ pub(super) async fn run(peers: Arc<Peers>, sightings: Arc<Sightings>) {
 /// Pings a peer as long as it is a member. Returns its id.
 async fn watch(peers: &Peers, sightings: &Sightings, id: Uuid) -> Uuid {
     let (mut outage, mut under_way) = (Outage::default(), FuturesUnordered::new());
-    let (mut look, mut has_warned) = (None::<StoreFuture<()>>, false);
+    let (mut heartbeat, mut has_warned) = (None::<StoreFuture<()>>, false);
     while let Some(peer) = peers.view().member(id).cloned() {
         let (began, mut has_answered, mut failure) = (Instant::now(), false, None);
         under_way.push(ping(peers, sightings, peer));
@@ -58,8 +58,8 @@ async fn watch(peers: &Peers, sightings: &Sightings, id: Uuid) -> Uuid {
             failure = result.err();
         }
         sleep_until(began + PING_EVERY).await;
-        let looked = look.as_mut().and_then(|look| look.now_or_never());
-        look.take_if(|_| looked.is_some() || has_answered);
+        let renewed = heartbeat.as_mut().and_then(|heartbeat| heartbeat.now_or_never());
+        heartbeat.take_if(|_| renewed.is_some() || has_answered);
         let view = peers.view();
         // A member without a contact is a tool, which pings nobody.
         let Some(peer) = view.member(id).filter(|peer| !peer.contact.is_empty()) else { continue };
@@ -70,11 +70,11 @@ async fn watch(peers: &Peers, sightings: &Sightings, id: Uuid) -> Uuid {
             has_pinged: peers.take_ping(id),
             commits: peer.commits,
             holds_lease: peer.holds_lease(),
-            has_looked: matches!(looked, Some(Ok(()))),
+            is_fresh: matches!(renewed, Some(Ok(()))),
         });
         peers.set_break(id, outage.broken);
-        if outage.needs_look() {
-            look.get_or_insert_with(|| peers.membership.heartbeat());
+        if outage.needs_heartbeat() {
+            heartbeat.get_or_insert_with(|| peers.membership.heartbeat());
         }
         has_warned &= !has_answered;
         let is_news = !has_warned && outage.without_answer > WARN_AFTER;
@@ -113,8 +113,8 @@ struct Round {
     has_pinged: bool,
     commits: u64,
     holds_lease: bool,
-    /// The view is of a heartbeat that [`Outage::needs_look`] has asked for.
-    has_looked: bool,
+    /// The view is of a heartbeat that [`Outage::needs_heartbeat`] has asked for.
+    is_fresh: bool,
 }
 
 /// Tells a broken link from a peer that has died.
@@ -137,7 +137,7 @@ impl Outage {
         self.without_answer = go_on(self.without_answer, round.has_answered);
         self.without_ping = go_on(self.without_ping, round.has_pinged || is_excused);
         self.has_worked |= round.has_answered && round.has_pinged;
-        let first = self.commits.or(round.has_looked.then_some(round.commits));
+        let first = self.commits.or(round.is_fresh.then_some(round.commits));
         self.commits = first.filter(|_| !round.has_answered);
         // One commit may have been on its way when the peer died.
         let commits = self.commits.is_some_and(|first| round.commits > first + 1);
@@ -154,7 +154,7 @@ impl Outage {
 
     /// Whether this node should send a heartbeat. Only the database then shows each of the two that the other one works, and
     /// which shards it has given away. A single round may have no ping, because the rounds of two nodes are not in step.
-    fn needs_look(&self) -> bool {
+    fn needs_heartbeat(&self) -> bool {
         (!self.without_answer.is_zero() || self.without_ping >= PING_TIME)
             && self.without_answer.max(self.without_ping) < SETTLED_AFTER
     }
@@ -170,9 +170,9 @@ mod tests {
         has_pinged: true,
         commits: 1,
         holds_lease: true,
-        has_looked: false,
+        is_fresh: false,
     };
-    const GONE: Round = Round { has_answered: false, has_pinged: false, has_looked: true, ..WELL };
+    const GONE: Round = Round { has_answered: false, has_pinged: false, is_fresh: true, ..WELL };
     const COMMITS: Round = Round { commits: 3, ..GONE };
 
     /// After so many rounds of each kind: whether the link is broken to the peer, from it, and for long.
@@ -204,7 +204,7 @@ mod tests {
     fn a_peer_that_has_died_is_no_broken_link() {
         assert_eq!(after_cut(&[(20, Round { commits: 2, ..GONE })]), [false; 3]);
         // It has committed since this node's last view, and died together with the database.
-        let unseen = Round { has_looked: false, ..GONE };
+        let unseen = Round { is_fresh: false, ..GONE };
         assert_eq!(after(&[(1, WELL), (9, unseen), (9, COMMITS)]), [false; 3]);
     }
 
@@ -222,12 +222,12 @@ mod tests {
     #[test]
     fn a_node_sends_more_heartbeats_only_while_shards_may_move() {
         let mut outage = Outage::default();
-        let mut needs_look_after = |count, round| {
+        let mut needs_heartbeat_after = |count, round| {
             (0..count).for_each(|_| outage.add(round));
-            outage.needs_look()
+            outage.needs_heartbeat()
         };
-        assert!(!needs_look_after(1, Round { has_pinged: false, ..WELL }));
-        assert!(needs_look_after(1, GONE));
-        assert!(!needs_look_after(30, GONE));
+        assert!(!needs_heartbeat_after(1, Round { has_pinged: false, ..WELL }));
+        assert!(needs_heartbeat_after(1, GONE));
+        assert!(!needs_heartbeat_after(30, GONE));
     }
 }
