@@ -125,6 +125,7 @@ impl Bench {
             id: uuid::Uuid::from_u128(7),
             name: "default".into(),
             retention: Duration::from_secs(86_400),
+            is_archived: false,
             search_attributes: Default::default(),
         };
         let limits = Limits {

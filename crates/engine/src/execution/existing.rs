@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use super::Transition;
+use super::{Stub, Transition};
 use crate::events::{event_bus, function_run};
 use crate::execution::permits::Limited;
 use crate::machine::{
@@ -36,6 +36,8 @@ pub enum Execution {
     QueueSet(Box<jobs::State>),
     EventBus(Box<event_bus::State>),
     FunctionRun(Box<function_run::State>),
+    /// A cold run of any kind. [`Self::workflow`] and the like give nothing of it.
+    Stub(Box<Stub>),
 }
 
 /// The inputs of an existing execution.
@@ -234,6 +236,7 @@ impl Deref for Execution {
             Self::QueueSet(state) => &**state,
             Self::EventBus(state) => &**state,
             Self::FunctionRun(state) => &**state,
+            Self::Stub(stub) => &**stub,
         }
     }
 }
@@ -249,6 +252,7 @@ impl DerefMut for Execution {
             Self::QueueSet(state) => &mut **state,
             Self::EventBus(state) => &mut **state,
             Self::FunctionRun(state) => &mut **state,
+            Self::Stub(stub) => &mut **stub,
         }
     }
 }
@@ -337,6 +341,7 @@ impl Execution {
                 };
                 machine::handle(&mut **state, input, now, env).map(Transition::from)
             }
+            Self::Stub(stub) => stub.handle(input, now, env),
             // Their requests are not inputs: see `Self::submit`.
             Self::QueueSet(_) | Self::EventBus(_) => {
                 let owner = self.row_owner_mut().ok_or_else(of_another_kind)?;
@@ -355,8 +360,8 @@ impl Execution {
     /// Loads an execution from its journal, starting from a snapshot if there is one.
     ///
     /// # Errors
-    /// The journal is damaged, this version does not know the kind, or the snapshot has another version. In the last
-    /// case, the caller loads without the snapshot.
+    /// The journal is damaged, this version does not know the kind, or the snapshot has another version or is a stub.
+    /// In the last two cases, the caller loads without the snapshot.
     pub fn load(
         kind: u8,
         id: Arc<str>,
@@ -392,7 +397,7 @@ impl Execution {
             Self::NexusOperation(state) => machine::snapshot(&**state),
             Self::BatchOperation(state) => machine::snapshot(&**state),
             Self::FunctionRun(state) => machine::snapshot(&**state),
-            Self::QueueSet(_) | Self::EventBus(_) => None,
+            Self::QueueSet(_) | Self::EventBus(_) | Self::Stub(_) => None,
         }
     }
 
@@ -407,6 +412,7 @@ impl Execution {
             (Self::QueueSet(one), Self::QueueSet(other)) => one.same_durable(other),
             (Self::EventBus(one), Self::EventBus(other)) => one.same_durable(other),
             (Self::FunctionRun(one), Self::FunctionRun(other)) => one.same_durable(other),
+            (Self::Stub(one), Self::Stub(other)) => one.0.same_durable(&other.0),
             _ => false,
         }
     }

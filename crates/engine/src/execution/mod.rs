@@ -24,6 +24,7 @@
 //! 8. Write stories and random worlds for `tests/world.rs`, which checks the invariants of all kinds.
 //! 9. In the server, `Shards::start_execution` and `Shards::step` take the inputs (implement `From` for [`Input`]), and
 //!    `Shards::read_execution` reads the state. Its `Kind::division` keeps its rows out of lists of workflows.
+//! 10. If it has many closed runs, give it a [`Stub`], and add it to [`COLD_KINDS`].
 //!
 //! May use the machines of all kinds, and all below them.
 
@@ -34,6 +35,7 @@ pub mod permits;
 mod reset;
 mod row_requests;
 mod start;
+mod stub;
 mod workflow_requests;
 
 use bytes::Bytes;
@@ -47,6 +49,7 @@ pub use existing::{Execution, Input, callback_answered, completed, nexus_answere
 pub use reset::{JournalSeen, Reset, ResetOutcome};
 pub use row_requests::{RowAnswer, RowRequest};
 pub use start::{NewRun, StartInput, StartOutcome, StartReply, start, start_answer, start_message};
+pub use stub::{COLD_KINDS, Stub, is_stub, stub_of};
 pub use workflow_requests::{child_deleted, history_of};
 
 static NO_HISTORY: Bytes = Bytes::new();

@@ -1,6 +1,8 @@
 //! ResetWorkflowExecution. It needs the journal of the run to reset, and the journals of the runs that continued it as
 //! new. The caller reads them in the order in which [`Reset`] names them.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use prost::Message as _;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
@@ -51,7 +53,7 @@ pub struct ResetOutcome {
 impl JournalSeen {
     /// The present journal of a run.
     pub fn of(run: &Execution) -> Self {
-        let continued_as = run.workflow().and_then(|state| {
+        let continued_as = run.workflow_or_stub().and_then(|state| {
             let is_continued = state.core.status == WorkflowExecutionStatus::ContinuedAsNew;
             let next = state.successor_run_id().filter(|_| is_continued)?;
             Uuid::parse_str(next).ok()
@@ -146,7 +148,7 @@ impl Reset {
         if now.continued_as != self.last.continued_as {
             return false;
         }
-        if let Some(state) = last.workflow().filter(|_| now.run_id != self.base) {
+        if let Some(state) = last.workflow_or_stub().filter(|_| now.run_id != self.base) {
             self.input.waiting = state.buffered_events().cloned().collect();
         }
         let before = std::mem::replace(&mut self.last, now);
@@ -156,6 +158,12 @@ impl Reset {
         let Some(history) = since(before.next_event_id) else { return false };
         let records = history.into_iter().map(|history| Record { history, ..Record::default() });
         records.into_iter().all(|record| self.add_record(record).is_ok())
+    }
+
+    /// Whether the run to reset is known: from its whole state, or else from the records that were read. If not, the caller must
+    /// read the journals again.
+    pub fn knows(&self, base: &Execution) -> bool {
+        !base.is_stub() || base.seq() == self.input.base.len() as u64
     }
 
     /// Decides the reset. `base` is the run to reset, `current` the current run of its workflow id.
@@ -169,8 +177,9 @@ impl Reset {
         now: &mut Now,
         env: Env<'_>,
     ) -> Result<ResetOutcome, Rejection> {
-        let base = base.workflow().ok_or_else(of_another_kind)?;
-        let current = current.and_then(Execution::workflow);
+        let whole = base.is_stub().then(|| self.fold_base(base)).transpose()?;
+        let base = whole.as_ref().or(base.workflow()).ok_or_else(of_another_kind)?;
+        let current = current.and_then(Execution::workflow_or_stub);
         let request_id = &self.input.request.request_id;
         let opened_before = || Some(current.filter(|run| run.was_opened_by(request_id))?.run_id);
         if let Some(run_id) = base.was_reset_by(request_id).or_else(opened_before) {
@@ -182,5 +191,14 @@ impl Reset {
             steps: outcome.steps.into_iter().map(|(id, input)| (id, input.into())).collect(),
             new_run: Some(NewRun::Workflow(outcome.new_run)),
         })
+    }
+
+    fn fold_base(&self, stub: &Execution) -> Result<workflow::State, Rejection> {
+        if !self.knows(stub) {
+            return Err(Rejection::NeedsJournal);
+        }
+        let records = self.input.base.iter().map(Record::encode);
+        workflow::load(Arc::clone(stub.id()), stub.run_id(), None, records)
+            .map_err(|error| Rejection::Internal(error.to_string()))
     }
 }

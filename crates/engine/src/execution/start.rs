@@ -193,6 +193,11 @@ pub fn start(
     if current.as_ref().is_some_and(|current| current.kind() != input.kind()) {
         return Err(of_another_kind());
     }
+    // A stub has all that a start reads.
+    let current = match current {
+        Some(Execution::Stub(stub)) => Some(&mut stub.0),
+        whole => whole,
+    };
     match input {
         StartInput::Workflow(input) => {
             let current = match current {

@@ -37,8 +37,7 @@ impl Execution {
         deadline: Timestamp,
         one_waits: bool,
     ) -> Result<Route, Rejection> {
-        let state = self.workflow().ok_or_else(of_another_kind)?;
-        query::route(state, reject_condition, deadline, one_waits)
+        query::route(self.whole_workflow()?, reject_condition, deadline, one_waits)
     }
 
     /// Whether the next workflow task can include a query.
@@ -49,10 +48,16 @@ impl Execution {
     /// The content of a task that has only a query.
     ///
     /// # Errors
-    /// The execution is not a workflow.
+    /// The execution is not a workflow, or is a stub.
     pub fn query_task(&self, sticky: bool) -> Result<QueryTask, Rejection> {
-        let state = self.workflow().ok_or_else(of_another_kind)?;
-        Ok(query::task(state, sticky))
+        Ok(query::task(self.whole_workflow()?, sticky))
+    }
+
+    fn whole_workflow(&self) -> Result<&workflow::State, Rejection> {
+        if self.is_stub() {
+            return Err(Rejection::NeedsJournal);
+        }
+        self.workflow().ok_or_else(of_another_kind)
     }
 
     /// The stage of an update in this run. With `in_chain`, earlier runs count, too.
@@ -61,7 +66,7 @@ impl Execution {
     /// [`Rejection::UpdateNotFound`]
     pub fn update_stage(&self, update_id: &str, in_chain: bool) -> Result<UpdateStage, Rejection> {
         let find = if in_chain { workflow::update_stage_in_chain } else { workflow::update_stage };
-        let stage = self.workflow().and_then(|state| find(state, update_id));
+        let stage = self.workflow_or_stub().and_then(|state| find(state, update_id));
         stage.ok_or_else(|| Rejection::UpdateNotFound { update_id: update_id.to_owned() })
     }
 
@@ -72,12 +77,12 @@ impl Execution {
 
     /// The run that gets a message instead of this one.
     pub fn forwards(&self, message: &Message) -> Option<Uuid> {
-        self.workflow()?.forwards(message)
+        self.workflow_or_stub()?.forwards(message)
     }
 
     /// The run that gets the result of a Nexus operation instead of this one.
     pub fn forwards_result(&self, completion: &NexusCompletion) -> Option<Uuid> {
-        self.workflow()?.forwards_result(completion)
+        self.workflow_or_stub()?.forwards_result(completion)
     }
 }
 

@@ -8,7 +8,19 @@ use proto::temporal::api::failure::v1::{Failure, TerminatedFailureInfo};
 pub use crate::values::formats::machine::{Attached, ClientRequest};
 use crate::values::rejection::Rejection;
 
+impl Attached {
+    /// Only what tells a repeat.
+    pub(crate) fn stub(&self) -> Self {
+        Self { request_id: self.request_id.clone(), ..Self::default() }
+    }
+}
+
 impl ClientRequest {
+    /// Only what tells a repeat.
+    pub(crate) fn stub(&self) -> Self {
+        Self { request_id: self.request_id.clone(), ..Self::default() }
+    }
+
     /// The failure of an execution that this request terminates; `None` if the request is a repeat. `terminated_by` is the
     /// id of the request that has terminated the execution before, if one has.
     ///

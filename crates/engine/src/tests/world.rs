@@ -24,7 +24,7 @@ use crate::{Env, Namespace};
 pub(crate) const START: Timestamp = Timestamp(1_790_000_000_000_000_000);
 
 /// A kind under test.
-pub(crate) trait Tested: Machine + Clone + Debug {
+pub(crate) trait Tested: Machine<Input: Clone> + Clone + Debug {
     /// Whether a step may write an index row that lists show as before.
     const REWRITES_ROW: bool = false;
 
@@ -39,6 +39,9 @@ pub(crate) trait Tested: Machine + Clone + Debug {
     fn may_follow_the_end(_input: &Self::Input) -> bool {
         false
     }
+
+    /// What stays of it when it becomes cold, if the kind does.
+    const STUB: Option<fn(&Self) -> Self> = None;
 
     /// The invariants of this kind alone. `loaded` is the state after a restart.
     fn check(&self, world: &World<Self>, loaded: &Self);
@@ -58,6 +61,7 @@ impl Default for TestEnv {
                 id: Uuid::from_u128(1),
                 name: "n".into(),
                 retention: Duration::from_secs(86_400),
+                is_archived: false,
                 search_attributes: BTreeMap::new(),
             },
             limits: Limits::default(),
@@ -124,7 +128,7 @@ impl<S: Machine> Default for Outcome<S> {
 
 impl<S: Tested> World<S> {
     /// A start by the kind's own function.
-    pub(crate) fn start<R>(
+    pub(crate) fn start<R: Clone>(
         &mut self,
         start: Start<S, R>,
         request: R,
@@ -132,6 +136,7 @@ impl<S: Tested> World<S> {
         let before = self.state.clone();
         let mut outcome = Outcome::default();
         let env = self.test_env.env();
+        self.stub_answers_alike(|run, now| start(Some(run), request.clone(), now, env));
         let started = match start(self.state.as_mut(), request, &mut self.now, env) {
             Ok(started) => started,
             Err(rejection) => {
@@ -156,6 +161,7 @@ impl<S: Tested> World<S> {
 
     /// An input to the run that is there.
     pub(crate) fn step(&mut self, input: S::Input) -> Outcome<S> {
+        self.stub_answers_alike(|run, now| handle(run, input.clone(), now, self.test_env.env()));
         let state = self.state.as_mut().expect("nothing was started");
         let before = state.clone();
         let may_change = before.is_open() || S::may_follow_the_end(&input);
@@ -185,6 +191,18 @@ impl<S: Tested> World<S> {
         }
         self.check();
         outcome
+    }
+
+    /// If the run could be cold, its stub must answer as it does.
+    fn stub_answers_alike<T: Debug>(&self, take: impl Fn(&mut S, &mut Now) -> T) {
+        let is_done = |run: &&S| !run.is_open() && !run.is_deleting() && run.wake_at().is_none();
+        let Some((whole, stub)) = self.state.as_ref().filter(is_done).zip(S::STUB) else { return };
+        let stub = load(Arc::clone(whole.id()), whole.run_id(), snapshot(&stub(whole)), []);
+        let [of_whole, of_stub] = [whole.clone(), stub.expect("a stub")].map(|mut run| {
+            let answer = take(&mut run, &mut self.now.clone());
+            format!("{:?}", (answer, run.identity(), run.seq(), run.close_time(), run.wake_at()))
+        });
+        assert_eq!(of_whole, of_stub, "the stub answers differently");
     }
 
     /// The process dies and is started again: what was in memory is gone.

@@ -12,6 +12,7 @@ pub type EventId = i64;
 
 /// What a step gets from outside: the time, a source of ids, and the next task id.
 #[derive(Debug)]
+#[cfg_attr(test, derive(Clone))]
 pub struct Now {
     /// The instant at which this input is taken.
     pub time: Timestamp,

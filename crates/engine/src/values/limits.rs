@@ -108,6 +108,10 @@ pub struct Limits {
     pub function_retry_interval: Option<Duration>,
     /// `functions.eventChainMax`: a run starts after a pause if more runs in a row have led to its event.
     pub event_chain_max: u32,
+    /// `system.namespaceMinRetentionLocal`: the shortest retention that a namespace may get.
+    pub retention_min: Duration,
+    /// `history.hostLevelCacheMaxSizeBytes`: the estimated bytes of the executions in memory, in place of the node's own limit.
+    pub cache_bytes_max: Option<usize>,
 }
 
 /// The longest timeout of a workflow task. Longer ones are shortened (docs/reference/behaviour.md#workflow-timeouts).
@@ -166,6 +170,8 @@ impl Default for Limits {
             eager_activities_enabled: true,
             function_retry_interval: None,
             event_chain_max: 100,
+            cache_bytes_max: None,
+            retention_min: Duration::from_secs(3600),
             time_skips_per_session_max: 200,
             search_attribute_value_max: 2 << 10,
             search_attributes_total_max: 40 << 10,

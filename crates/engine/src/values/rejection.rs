@@ -37,6 +37,9 @@ pub enum Rejection {
     /// The run's journal cannot be read, or its steps keep failing: FAILED_PRECONDITION.
     #[error("the execution is damaged, or its steps keep failing; it can only be deleted")]
     Quarantined,
+    /// Only the run's stub is in memory, and the request needs more. The server reads the journal, and asks again.
+    #[error("the execution is being read from the cold store; try again")]
+    NeedsJournal,
     /// No run has this workflow id.
     #[error("workflow not found for ID: {workflow_id}")]
     WorkflowNotFound { workflow_id: String },

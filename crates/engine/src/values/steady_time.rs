@@ -111,14 +111,21 @@ impl SteadyTime {
         self.time().since(self.wall())
     }
 
+    /// The time to which the wall clock last jumped ahead, or at which it was first read.
+    pub fn last_jump(&self) -> Timestamp {
+        Timestamp(self.doubted_until).before(DOUBT)
+    }
+
     /// When it is certain that `wait` has passed since `start`, even if a clock is or was wrong. Actions that cannot be
     /// undone wait until then. After a doubt they wait up to `spread` longer, so that they do not all happen at once.
     pub fn certain_at(&self, start: Timestamp, wait: Duration, spread: Duration) -> Timestamp {
-        let doubted_until = Timestamp(self.doubted_until);
+        // The server has seen all of this time pass.
+        if start > self.last_jump() {
+            return start.after(wait);
+        }
         // If the last jump ahead was wrong, the time that it left out has not passed.
-        let is_before_jump = start < doubted_until.before(DOUBT);
-        let missing = if is_before_jump { self.ahead() } else { Duration::ZERO };
-        start.after(wait).after(missing).max(doubted_until.after(spread))
+        let missing = if start < self.last_jump() { self.ahead() } else { Duration::ZERO };
+        start.after(wait).after(missing).max(Timestamp(self.doubted_until).after(spread))
     }
 }
 

@@ -36,6 +36,13 @@ pub enum Input {
     Delete,
 }
 
+impl Input {
+    /// Whether it adds to a closed run, within limits that depend on all that the run has.
+    pub(crate) fn needs_journal(&self) -> bool {
+        matches!(self, Self::Annotate(_) | Self::Stream(_))
+    }
+}
+
 impl Machine for State {
     type Input = Input;
     type Budget = ();

@@ -23,6 +23,7 @@ mod record;
 mod start;
 mod state;
 mod step;
+mod stub;
 mod timer;
 mod worker;
 

@@ -21,6 +21,7 @@ mod requests;
 mod start;
 mod state;
 mod step;
+mod stub;
 mod timer;
 
 #[cfg(test)]

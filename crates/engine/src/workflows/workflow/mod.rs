@@ -34,6 +34,7 @@ mod snapshot;
 mod started_task;
 pub mod state;
 mod step;
+pub(crate) mod stub;
 mod taken_requests;
 mod time_skipping;
 mod timer;

@@ -34,6 +34,8 @@ impl State {
 }
 
 impl Tested for State {
+    const STUB: Option<fn(&Self) -> Self> = Some(Self::stub);
+
     // Each update of options writes the row.
     const REWRITES_ROW: bool = true;
 

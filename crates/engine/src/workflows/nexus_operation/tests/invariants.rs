@@ -16,6 +16,8 @@ pub(super) fn calls(effects: &[Effect]) -> impl Iterator<Item = &NexusCall> {
 }
 
 impl Tested for State {
+    const STUB: Option<fn(&Self) -> Self> = Some(Self::stub);
+
     fn deadline() -> Input {
         Input::Deadline
     }

@@ -112,6 +112,7 @@ impl World {
             id: Uuid::from_u128(0x5f),
             name: "default".into(),
             retention: std::time::Duration::from_secs(24 * 3600),
+            is_archived: false,
             search_attributes: [
                 ("CustomKeyword".to_owned(), SearchAttributeType::Keyword),
                 ("CustomInt".to_owned(), SearchAttributeType::Int),
@@ -195,6 +196,7 @@ impl World {
         let row_before = check::listed(&before, &self.namespace);
         let claimed = self.runs[run].claimed_offer(&input, &self.routing);
         self.runs[run].claimed_offers.extend(claimed);
+        super::stub::steps_alike(&before, &input, &now, env)?;
         let outcome = workflow::handle(&mut self.runs[run].state, input, &mut now, env);
         self.task_id = now.task_id;
         match outcome {
@@ -248,6 +250,7 @@ impl World {
         };
         let current = self.current(workflow_id);
         let before = current.map(|run| self.runs[run].state.clone());
+        super::stub::starts_alike(before.as_ref(), &input, &now, env)?;
         let state = current.map(|run| &mut self.runs[run].state);
         let outcome = start(state, input, &mut now, env);
         self.task_id = now.task_id;
@@ -493,7 +496,7 @@ impl World {
         let Some(mut to) = to else {
             return Ok(message.answer_for_missing());
         };
-        while let Some(run_id) = self.runs[to].state.forwards(&message) {
+        while let Some(run_id) = super::stub::forwards_alike(&self.runs[to].state, &message)? {
             let Some(next) = self.by_run_id(run_id) else {
                 return Ok(message.answer_for_missing());
             };
