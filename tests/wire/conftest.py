@@ -1,14 +1,17 @@
 """Fixtures: a connection for each test process, and a scene for each test."""
 
+import os
+
 import pytest
 from client import Client
+from cold_mode import STORE, ColdClient
 from own_server import Server
 from scene import Scene
 
 
 @pytest.fixture(scope="session")
 def client():
-    return Client()
+    return ColdClient() if STORE in os.environ else Client()
 
 
 @pytest.fixture

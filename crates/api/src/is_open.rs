@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::error::CallError;
 use engine::Namespace;
-use engine::execution::{Execution, Kind};
+use engine::execution::{ExecutionState, Kind};
 use node::outbound::functions::connect::Need;
 use node::peers::{self, PeerRequest, id_of};
 use node::registry::namespaces::NamespaceById as _;
@@ -98,8 +98,8 @@ impl Frontend {
         kind: Kind,
         id: &str,
     ) -> Result<IsOpenAnswer, CallError> {
-        let look = |state: &Execution| state.is_open();
-        let is_open = match self.node.shards.read_execution(namespace, kind, id, None, look).await {
+        let look = |state: &dyn ExecutionState| state.is_open();
+        let is_open = match self.node.shards.read_outline(namespace, kind, id, None, look).await {
             // It does not exist.
             Err(CallError::Rejected(_)) => false,
             read => read?,

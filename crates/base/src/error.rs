@@ -297,6 +297,7 @@ impl From<Rejection> for WireError {
                 Self::exhausted(message, ResourceExhaustedCause::WorkerDeploymentLimits)
             }
             Rejection::Internal(_) => Self::internal(message),
+            Rejection::NeedsJournal => Self::unavailable(message),
             Rejection::NotFound(_)
             | Rejection::WorkflowNotFound { .. }
             | Rejection::RunNotFound { .. }
@@ -368,6 +369,9 @@ pub enum CallError {
     /// The node stops, or the store is away: nothing was decided, try again. UNAVAILABLE on the wire.
     #[error("{0}")]
     Unavailable(String),
+    /// The pack with the journal of a cold run is missing or damaged. DATA_LOSS on the wire.
+    #[error("{0}")]
+    DataLoss(String),
     /// Another server has the execution's shard, or the shard moves. Nothing was decided. UNAVAILABLE on the wire, so that
     /// clients try again.
     #[error("this server does not have the shard of the execution; try again")]
@@ -384,9 +388,18 @@ impl From<StoreError> for CallError {
     fn from(error: StoreError) -> Self {
         match error {
             StoreError::Fenced { shard, .. } => Self::ShardNotHere(shard),
-            error => Self::Unavailable(error.to_string()),
+            error => {
+                lost_pack(&error).map_or_else(|| Self::Unavailable(error.to_string()), Self::DataLoss)
+            }
         }
     }
+}
+
+/// The message for an error that is about a pack. A pack has a URL, and a database that can be damaged has a path.
+fn lost_pack(error: &StoreError) -> Option<String> {
+    let StoreError::Corrupt { path, cause } = error else { return None };
+    let url = path.to_str().filter(|path| path.contains("://"))?;
+    Some(format!("the history of this run is in {url}, which cannot be read: {cause}"))
 }
 
 impl CallError {
@@ -401,6 +414,7 @@ impl From<CallError> for WireError {
         match error {
             CallError::Rejected(rejection) => rejection.into(),
             CallError::Unavailable(message) => Self::unavailable(message),
+            CallError::DataLoss(message) => Self::new(Code::DataLoss, message),
             CallError::ShardNotHere(shard) => {
                 Self::unavailable(error.to_string()).redirect(Redirect::Shard(shard))
             }
@@ -421,7 +435,10 @@ impl From<StoreError> for WireError {
             }
             StoreError::InvalidFilter { cause } => Self::invalid(format!("invalid query: {cause}")),
             StoreError::InvalidCursor => Self::invalid_page_token(),
-            other => Self::internal(other),
+            other => match lost_pack(&other) {
+                Some(message) => Self::new(Code::DataLoss, message),
+                None => Self::internal(other),
+            },
         }
     }
 }
@@ -532,6 +549,16 @@ mod tests {
             let error = WireError::from(rejection);
             assert_eq!(status(&error), (code.to_owned(), message.to_owned(), detail));
         }
+    }
+
+    #[test]
+    fn only_a_damaged_pack_is_lost_data() {
+        let damaged = |path: &str| StoreError::Corrupt { path: path.into(), cause: "why".into() };
+        let lost = WireError::from(CallError::from(damaged("s3://bucket/1.pack")));
+        assert_eq!(lost.code, Code::DataLoss);
+        assert!(lost.message.contains("s3://bucket/1.pack") && lost.message.ends_with("why"));
+        assert_eq!(WireError::from(damaged("s3://bucket/1.pack")), lost);
+        assert!(matches!(CallError::from(damaged("/steadfast.db")), CallError::Unavailable(_)));
     }
 
     #[test]

@@ -258,7 +258,7 @@ impl Around<'_> {
         run_id: Option<Uuid>,
         server: &Surroundings,
     ) -> Result<Answer, WireError> {
-        let workflow = self.read(id, run_id).await?;
+        let workflow = self.read_soon(id, run_id).await?;
         let mut known = self.of(&workflow, server).await;
         // A list has many workflows, so it looks at only four children of each.
         known.children = self.awaited(&workflow, server, 1, false).await;

@@ -41,6 +41,12 @@ pub(crate) async fn schedule_of(
             };
             match why {
                 Some(Err(error)) if error.code == Code::NotFound => None,
+                // A run that has ended may be cold. The schedule itself knows whether it has failed.
+                Some(Err(_))
+                    if info.running_workflows.is_empty() && around.frontend.cold.is_some() =>
+                {
+                    None
+                }
                 // After another error, the schedule would seem to be fine.
                 why => why.transpose()?,
             }

@@ -2,6 +2,7 @@
 //! code says.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -40,6 +41,8 @@ use crate::{Frontend, Metadata, WireError};
 const CHILDREN_MAX: [usize; 5] = [explain::LOOKED_AT_MAX, 4, 1, 1, 1];
 /// How long a worker may take to say what its code waits for. The explanation does without it then.
 const QUERY_TIME: Duration = Duration::from_secs(2);
+/// How long the bucket may take for a cold run that is not itself the question. The answer does without the run then.
+const BUCKET_TIME: Duration = Duration::from_millis(500);
 /// Among how many task queues a similar name is searched.
 const SIMILAR_AMONG: usize = 1000;
 /// For how many task queues one request searches.
@@ -64,6 +67,8 @@ pub(crate) struct Inquiry {
     pub survey: Survey,
     /// Until when it waits for the owners of other executions.
     pub(crate) waits_until: OnceLock<Instant>,
+    /// A cold run has not come in time, so the request asks for no more of them.
+    bucket_is_away: AtomicBool,
     polled: Option<tokio::sync::Mutex<PolledQueues>>,
 }
 
@@ -71,7 +76,8 @@ impl Inquiry {
     /// `suggests`: whether it looks for the task queue that people may have meant. That reads all queues.
     pub(crate) fn new(frontend: &Frontend, suggests: bool) -> Self {
         let polled = suggests.then(Default::default);
-        Self { survey: frontend.node.survey(), waits_until: OnceLock::new(), polled }
+        let (waits_until, bucket_is_away) = Default::default();
+        Self { survey: frontend.node.survey(), waits_until, bucket_is_away, polled }
     }
 
     pub(crate) fn suggests(&self) -> bool {
@@ -136,10 +142,27 @@ impl Around<'_> {
     }
 
     /// Reads a workflow of this node.
-    pub(crate) async fn read(self, id: &str, run_id: Option<Uuid>) -> Result<Workflow, WireError> {
+    async fn read(self, id: &str, run_id: Option<Uuid>) -> Result<Workflow, WireError> {
         let now = self.frontend.node.clock.now();
         let look = move |state: &engine::workflows::workflow::State| Workflow::of(state, now);
         Ok(self.frontend.node.shards.read(self.namespace, id, run_id, look).await?)
+    }
+
+    /// The same for a row of a list, or for a workflow that another execution depends on.
+    pub(crate) async fn read_soon(
+        self,
+        id: &str,
+        run_id: Option<Uuid>,
+    ) -> Result<Workflow, WireError> {
+        let (node, is_away) = (&self.frontend.node, &self.inquiry.bucket_is_away);
+        let now = node.clock.now();
+        let look = move |state: &engine::workflows::workflow::State| Workflow::of(state, now);
+        let patience = if is_away.load(Ordering::Relaxed) { Duration::ZERO } else { BUCKET_TIME };
+        let read = node.shards.read_within(self.namespace, id, run_id, patience, look).await;
+        if matches!(read, Ok(None) | Err(CallError::Unavailable(_))) {
+            is_away.store(true, Ordering::Relaxed);
+        }
+        read?.ok_or_else(|| WireError::unavailable("the cold store has not answered in time"))
     }
 
     /// Explains a workflow of this node, after the children that it waits for. `asks`: a worker is asked what its code waits for.
@@ -155,7 +178,10 @@ impl Around<'_> {
         Self: 'a,
     {
         Box::pin(async move {
-            let workflow = self.read(id, run_id).await?;
+            let workflow = match depth {
+                0 => self.read(id, run_id).await?,
+                _ => self.read_soon(id, run_id).await?,
+            };
             let mut around = self.of(&workflow, server).await;
             around.children = self.awaited(&workflow, server, depth, asks).await;
             let has_worker = around.queues.values().any(|queue| queue.workers() > 0);

@@ -70,7 +70,7 @@ pub(crate) async fn respond(
         // A node that does not own the run passes the call on. On the owner, the reply is late or a repetition, and changes nothing.
         let id = &*request.function_run_id;
         let run_id = run_id(id).unwrap_or_default();
-        match node.shards.read_execution(&namespace, Kind::FunctionRun, id, run_id, |_| ()).await {
+        match node.shards.read_outline(&namespace, Kind::FunctionRun, id, run_id, |_| ()).await {
             Ok(()) | Err(CallError::Rejected(_)) => {}
             Err(error) => return Err(error.into()),
         }

@@ -19,7 +19,7 @@ use proto::Request as _;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::{FunctionRunStatus as Status, Reason};
 use store::{Column, Comparison, Filter, Value};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tonic::Code;
 
 use super::function_runs::{described, of_endpoints};
@@ -31,6 +31,8 @@ use crate::{Call, Frontend, WireError};
 const PAGE_MAX: usize = 1000;
 /// A search begins no further read after this time.
 const SEARCH_TIME: Duration = Duration::from_millis(50);
+/// How long a run that may be cold may take. A list does without it then.
+const BUCKET_TIME: Duration = Duration::from_secs(1);
 /// The store may walk through so many runs in one read. It finds so many by an attribute.
 const WALKED_MAX: i64 = if cfg!(test) { 10 } else { 50_000 };
 const INDEXED_MAX: i64 = 5000;
@@ -146,6 +148,22 @@ fn selection(request: &own::ListFunctionRunsRequest) -> Vec<Filter> {
         .collect()
 }
 
+/// The whole of a listed run. `None` if it has been deleted meanwhile, or if the bucket does not give it in time.
+async fn whole(
+    frontend: &Arc<Frontend>,
+    namespace: &Namespace,
+    listed: &own::FunctionRun,
+) -> Result<Option<own::FunctionRun>, WireError> {
+    let read = described(frontend, namespace, &listed.id);
+    if frontend.cold.is_some() && listed.close_time.is_some() {
+        return Ok(timeout(BUCKET_TIME, read).await.ok().and_then(Result::ok));
+    }
+    match read.await {
+        Err(error) if error.code == Code::NotFound => Ok(None),
+        read => read.map(Some),
+    }
+}
+
 /// Adds the events and errors of the runs whose rows do not have them. A list can do without.
 async fn complete_old(
     frontend: &Arc<Frontend>,
@@ -154,7 +172,7 @@ async fn complete_old(
 ) {
     let old = runs.iter_mut().filter(|run| run.event_id.is_empty());
     join_all(old.map(|run| async move {
-        let whole = described(frontend, namespace, &run.id).await.unwrap_or_default();
+        let whole = whole(frontend, namespace, run).await.ok().flatten().unwrap_or_default();
         (run.event_name, run.event_id) = (whole.event_name, whole.event_id);
         (run.event_summary, run.error, run.is_stuck) =
             (whole.event_summary, whole.error, whole.is_stuck);
@@ -408,15 +426,11 @@ impl Listing<'_> {
                 found.is_some_and(|index| self.wanted.text.is_in_json(events[index].data()));
             found.is_none()
         });
-        let loaded = join_all(
-            candidates.iter().map(|it| described(self.frontend, self.namespace, &it.run.id)),
-        )
-        .await;
+        let loaded = candidates.iter().map(|it| whole(self.frontend, self.namespace, &it.run));
+        let loaded = join_all(loaded).await;
         for (candidate, whole) in candidates.into_iter().zip(loaded) {
-            match whole {
-                // It was deleted in the meantime.
-                Err(error) if error.code == Code::NotFound => {}
-                whole => candidate.complete(whole?, &self.wanted.text),
+            if let Some(whole) = whole? {
+                candidate.complete(whole, &self.wanted.text);
             }
         }
         Ok(())

@@ -217,9 +217,11 @@ impl Node {
     ) -> Result<Option<PolledWorkflowTask>, CallError> {
         let key = &query.request.key;
         let taken = self.shards.query_task(namespace, &key.id, key.run_id, poll.sticky).await;
-        // Unlike the tasks of an execution, a query is not offered again by the next owner.
-        if let Err(CallError::ShardNotHere(_)) = taken {
+        // Unlike the tasks of an execution, a query is not offered again by the next owner, or when the bucket is back. Its caller
+        // gets an error, and the worker goes on with other tasks.
+        if taken.as_ref().is_err_and(|error| !matches!(error, CallError::Rejected(_))) {
             query.abandon();
+            return Ok(None);
         }
         let (task, history) = taken?;
         let token = QueryTaskToken {

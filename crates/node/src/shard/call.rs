@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{
-    Input, Message, MessageAnswer, Reply, Reset, RowAnswer, RowRequest, StartInput, StartReply,
+    Execution, Input, Message, MessageAnswer, Reply, Reset, RowAnswer, RowRequest, StartInput, StartReply,
     UpdateStage, missing,
 };
 use engine::values::rejection::Rejection;
@@ -19,6 +19,7 @@ use uuid::Uuid;
 use super::answer::{AnswerTo, News, QueryAnswer};
 use super::cache::ExecutionIdRef;
 use super::cell::Look;
+use super::expiry_news::Group;
 use super::history::TaskHistoryPlan;
 use super::{CallError, When};
 
@@ -76,6 +77,8 @@ impl Target {
 pub(super) enum InboxEntry {
     To(Target, Call),
     WakeUp(WakeUp),
+    /// Delete these runs, whose retention is over.
+    Expire(Box<Group>),
     /// Look at what is due.
     ClockJumped,
     /// Send the messages again that have found no receiver.
@@ -92,6 +95,8 @@ pub(super) enum Call {
     Start(Box<StartInput>, AnswerTo<StartAnswer>),
     /// One input to an existing run. In a box, because the inbox of each shard has room for 32 entries from its start.
     Step(Box<Input>, AnswerTo<StepAnswer>),
+    /// The same, with the whole state of a run whose stub has refused the input.
+    StepWhole(Box<Execution>, Box<Input>, AnswerTo<StepAnswer>),
     Look(Box<dyn Look>),
     /// Look at a state as soon as it meets a condition.
     LookWhen(When, Box<dyn Look>),
@@ -159,7 +164,7 @@ impl Call {
         // The caller may have disconnected.
         match self {
             Self::Start(_, answer) => drop(answer.send(Err(error))),
-            Self::Step(_, answer) => drop(answer.send(Err(error))),
+            Self::Step(_, answer) | Self::StepWhole(.., answer) => drop(answer.send(Err(error))),
             Self::Look(look) | Self::LookWhen(_, look) => look.send(Err(error)),
             Self::Query(call) => drop(call.answer.send(Err(error))),
             Self::Update(call) => drop(call.answer.send(Err(error))),
@@ -252,8 +257,6 @@ pub(super) struct UpdateAnswer {
 
 pub(super) struct WakeUp {
     pub(super) key: ExecutionKey,
-    /// It is closed, and its retention is over.
-    pub(super) expires: bool,
     pub(super) permit: WakeUpPermit,
 }
 

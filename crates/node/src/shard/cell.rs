@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use base::memory_budget::{MemoryBudget, Share};
 use engine::execution::{Execution, Record, RowAnswer};
@@ -21,10 +20,6 @@ use super::{CallError, When, events};
 
 /// Number of a commit of this shard; everything up to 0 is durable.
 pub(super) type CommitId = u64;
-
-/// The shard writes a later wake time only if the run sleeps at least so long. Otherwise the write would cost more than the
-/// load that it saves.
-const REST_MIN: Duration = Duration::from_secs(60);
 
 /// A snapshot is due after this many records.
 const SNAPSHOT_RECORDS: u32 = 256;
@@ -194,41 +189,6 @@ impl Cell {
             When::RecordsAfter(seq) => state.seq() > seq,
             When::Closed => !state.is_open(),
         }
-    }
-
-    /// When the store's index must lead to this run: when it has work, or when its retention ends.
-    pub(super) fn wake_at(&self, retention: Duration) -> Option<Timestamp> {
-        let own = self.state.wake_at();
-        [own, self.expires_at(retention)].into_iter().flatten().min()
-    }
-
-    /// When the shard must look at this cell.
-    pub(super) fn deadline(&self, retention: Duration) -> Option<Timestamp> {
-        let own = self.state.next_deadline();
-        [own, self.expires_at(retention)].into_iter().flatten().min()
-    }
-
-    /// When a closed run is deleted: when its retention ends, or at once if it is marked for deletion and has delivered its
-    /// messages.
-    pub(super) fn expires_at(&self, retention: Duration) -> Option<Timestamp> {
-        let closed = self.state.close_time()?;
-        if self.state.is_deleting() && !self.state.has_messages() {
-            return Some(Timestamp::MIN);
-        }
-        Some(closed.after(retention))
-    }
-
-    /// The wake time to write with the next record, if it must change. A stored time that is too early only costs a load.
-    pub(super) fn wake_to_write(&self, retention: Duration, now: Timestamp) -> Option<Option<i64>> {
-        let wake = self.wake_at(retention);
-        let differs = match (wake, self.stored_wake) {
-            (None, None) => false,
-            (None, Some(_)) | (Some(_), None) => true,
-            (Some(new), Some(stored)) => {
-                new.0 < stored || (new.0 > stored && new.since(now) > REST_MIN)
-            }
-        };
-        differs.then_some(wake.map(|at| at.0))
     }
 
     /// Whether the records since the last snapshot outweigh it.

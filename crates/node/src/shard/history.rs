@@ -3,13 +3,13 @@
 //! The shard only says which events there are. The caller's task reads them from the store; they are durable by then.
 
 use bytes::Bytes;
-use engine::execution::{WorkflowTask, history_of};
+use engine::execution::{WorkflowTask, history_of, missing};
 use engine::values::ids::EventId;
 use engine::values::rejection::Rejection;
 use engine::workflows::workflow::Unstored;
 use prost::Message as _;
 use proto::temporal::api::history::v1::{History, HistoryEvent};
-use store::{ExecutionKey, RecordRange, Store};
+use store::{ExecutionKey, RecordRange, Store, StoreFuture};
 
 use super::cell::Cell;
 use super::tail::TailBatch;
@@ -22,6 +22,25 @@ const BATCHES_MAX: usize = 256;
 const PAGE_BYTES: usize = 2 << 20;
 /// Records that are read at a time to find the record of an event.
 const SEEK_RECORDS: usize = 256;
+
+/// Reads records as [`Store::records`] does.
+type Records<'a> =
+    &'a (dyn Fn(&ExecutionKey, RecordRange) -> StoreFuture<Vec<(u64, Bytes)>> + Sync);
+
+/// A page of the history of a closed run that no shard has.
+///
+/// # Errors
+/// The records cannot be read.
+pub async fn closed_history(
+    key: ExecutionKey,
+    (last_seq, last_event_id): (u64, EventId),
+    request: &HistoryRequest,
+    records: Records<'_>,
+) -> Result<HistoryPage, CallError> {
+    let (unstored, transient) = (Vec::new(), Vec::new());
+    let view = View { key, open: false, last_seq, last_event_id, unstored, transient, tail: None };
+    view.page(request, records).await
+}
 
 /// The history of a workflow task, as far as the shard knows it.
 pub(super) enum TaskHistoryPlan {
@@ -74,9 +93,10 @@ impl TaskHistoryPlan {
             Self::Ready(history) => return Ok(history),
             Self::Stored { key, from, to, to_seq, unstored } => (key, from, to, to_seq, unstored),
         };
-        let seq = seek(store, &key, to_seq, from).await?;
+        let records: Records<'_> = &|key, range| store.records(key, range);
+        let seq = seek(records, &key, to_seq, from).await?;
         let start = HistoryCursor { run_id: key.run_id, seq, event_id: from };
-        let page = read_forward(store, &key, start, to_seq, to, BATCHES_MAX).await?;
+        let page = read_forward(records, &key, start, to_seq, to, BATCHES_MAX).await?;
         let mut fragments = page.fragments;
         if page.more {
             return Ok(TaskHistory { fragments, next: Some(page.next) });
@@ -120,14 +140,14 @@ impl View {
     pub(super) async fn page(
         self,
         request: &HistoryRequest,
-        store: &dyn Store,
+        records: Records<'_>,
     ) -> Result<HistoryPage, CallError> {
         let page_size = match request.page_size {
             0 => BATCHES_MAX,
             size => size.min(BATCHES_MAX),
         };
         if request.reverse {
-            return self.reverse_page(request.from, page_size, store).await;
+            return self.reverse_page(request.from, page_size, records).await;
         }
         let run_id = self.key.run_id;
         let start = request.from.unwrap_or(HistoryCursor { run_id, seq: 1, event_id: 1 });
@@ -137,7 +157,7 @@ impl View {
                 Part { fragments: Vec::new(), next: start, more: false }
             }
             None => {
-                read_forward(store, &self.key, start, self.last_seq, self.last_event_id, page_size)
+                read_forward(records, &self.key, start, self.last_seq, self.last_event_id, page_size)
                     .await?
             }
         };
@@ -161,7 +181,7 @@ impl View {
         self,
         from: Option<HistoryCursor>,
         page_size: usize,
-        store: &dyn Store,
+        records: Records<'_>,
     ) -> Result<HistoryPage, CallError> {
         // A forged position behind the last record would look like a missing record.
         let start = from.filter(|from| from.seq <= self.last_seq).unwrap_or(HistoryCursor {
@@ -171,7 +191,7 @@ impl View {
         });
         let part = match self.tail {
             Some(batches) => part_reverse(batches, start, page_size),
-            None => read_reverse(store, &self.key, start, page_size).await?,
+            None => read_reverse(records, &self.key, start, page_size).await?,
         };
         let Part { fragments, next, more } = part;
         Ok(HistoryPage { fragments, next, more, open: self.open })
@@ -215,7 +235,7 @@ fn part_reverse(batches: Vec<TailBatch>, start: HistoryCursor, page_size: usize)
 
 /// Reads from the cursor up to record `to_seq` and event `to`.
 async fn read_forward(
-    store: &dyn Store,
+    records: Records<'_>,
     key: &ExecutionKey,
     start: HistoryCursor,
     to_seq: u64,
@@ -232,13 +252,11 @@ async fn read_forward(
             bytes_max: PAGE_BYTES - bytes,
             reverse: false,
         };
-        let records =
-            if range.from > to_seq { Vec::new() } else { read(store, key, range).await? };
-        if records.is_empty() {
+        if range.from > to_seq {
             part.more = false;
             break;
         }
-        for (seq, history) in records {
+        for (seq, history) in read(records, key, range).await? {
             part.next.seq = seq + 1;
             let Some(first_event_id) = events::first_id(&history) else {
                 continue;
@@ -269,7 +287,7 @@ async fn read_forward(
 
 /// Reads from the cursor down to the first event.
 async fn read_reverse(
-    store: &dyn Store,
+    records: Records<'_>,
     key: &ExecutionKey,
     start: HistoryCursor,
     page_size: usize,
@@ -284,11 +302,7 @@ async fn read_reverse(
             bytes_max: PAGE_BYTES - bytes,
             reverse: true,
         };
-        let records = read(store, key, range).await?;
-        if records.is_empty() {
-            break;
-        }
-        for (seq, history) in records {
+        for (seq, history) in read(records, key, range).await? {
             part.next.seq = seq - 1;
             let Some(first_event_id) = events::first_id(&history) else {
                 continue;
@@ -316,7 +330,7 @@ async fn read_reverse(
 
 /// The record that has this event, or one before it, walking back from `to_seq`.
 async fn seek(
-    store: &dyn Store,
+    records: Records<'_>,
     key: &ExecutionKey,
     to_seq: u64,
     event_id: EventId,
@@ -333,11 +347,7 @@ async fn seek(
             bytes_max: PAGE_BYTES,
             reverse: true,
         };
-        let records = read(store, key, range).await?;
-        if records.is_empty() {
-            break;
-        }
-        for (seq, history) in records {
+        for (seq, history) in read(records, key, range).await? {
             if events::first_id(&history).is_some_and(|first| first <= event_id) {
                 return Ok(seq);
             }
@@ -347,13 +357,17 @@ async fn seek(
     Ok(1)
 }
 
-/// Reads records and takes their events out.
+/// Reads at least one record, and takes the events out.
 async fn read(
-    store: &dyn Store,
+    records: Records<'_>,
     key: &ExecutionKey,
     range: RecordRange,
 ) -> Result<Vec<(u64, Bytes)>, CallError> {
-    let records = store.records(key, range).await?;
+    let records = records(key, range).await?;
+    // The shard has seen these records, so the run has been deleted since.
+    if records.is_empty() {
+        return Err(missing(key.kind, &key.id, Some(key.run_id)).into());
+    }
     let damaged = |seq, cause: &str| {
         tracing::error!(
             ?key,

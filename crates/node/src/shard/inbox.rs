@@ -268,7 +268,7 @@ impl Shard {
                 let commit = self.delete_unread(run);
                 self.answer(commit, answer, Ok(()));
             }
-            Call::WakeUp(_) => self.expire_quarantined(run),
+            Call::WakeUp(_) => {}
             call => self.refuse(target, call, CallError::Rejected(Rejection::Quarantined)),
         }
     }
@@ -304,19 +304,6 @@ impl Shard {
         }
     }
 
-    /// Deletes a quarantined run if its retention is over, or has the shard woken when it will be.
-    fn expire_quarantined(&mut self, run: &Quarantined) {
-        let Some(closed) = run.close_time else { return };
-        let now = self.now();
-        let retention = self.retention(run.key.namespace);
-        match self.kept_until(run.key.run_id, closed.after(retention), retention, now) {
-            None => {
-                self.delete_unread(run);
-            }
-            Some(until) => self.sleeps(until, None, run.key.clone(), true),
-        }
-    }
-
     /// Refuses a call. A message between executions is sent again later.
     pub(super) fn refuse(&self, target: &Target, call: Call, error: CallError) {
         match call {
@@ -337,7 +324,7 @@ impl Shard {
     /// Asks `wake_ups` to load a run later, because it cannot be loaded now.
     pub(super) fn wake_later(&self, key: ExecutionKey) {
         let again = self.now().after(Duration::from_secs(1));
-        self.sleeps(again, None, key, false);
+        self.sleeps(again, None, key);
     }
 
     /// Carries a call out on a run in memory.
@@ -355,6 +342,10 @@ impl Shard {
         match call {
             Call::Start(input, answer) => self.start(&target, Some(run_id), *input, answer),
             Call::Step(input, answer) => self.step(&target.namespace, run_id, *input, answer),
+            Call::StepWhole(whole, input, answer) => {
+                self.replace_stub(run_id, *whole);
+                self.step(&target.namespace, run_id, *input, answer);
+            }
             Call::Look(look) => self.look(run_id, look),
             Call::LookWhen(when, look) => self.look_when(run_id, when, look),
             Call::Query(call) => self.query(run_id, *call),
@@ -409,14 +400,8 @@ impl Shard {
         known.map_or(Duration::MAX, |namespace| namespace.retention)
     }
 
-    pub(super) fn sleeps(
-        &self,
-        wake: Timestamp,
-        stored: Option<i64>,
-        key: ExecutionKey,
-        is_closed: bool,
-    ) {
-        self.outside.wake_ups.tell(Note::Sleeps { wake, stored, key, is_closed });
+    pub(super) fn sleeps(&self, wake: Timestamp, stored: Option<i64>, key: ExecutionKey) {
+        self.outside.wake_ups.tell(Note::Sleeps { wake, stored, key });
     }
 }
 

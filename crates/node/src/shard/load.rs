@@ -11,7 +11,7 @@ use futures_util::FutureExt as _;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use store::{BoxFuture, ExecutionKey, Loaded, RecordRange, Store, StoreError};
 
-use super::cache::ExecutionId;
+use super::cache::{ExecutionId, ExecutionIdRef};
 use super::call::{Call, Target};
 use super::cell::Cell;
 
@@ -45,6 +45,11 @@ impl Loads {
             }
             None => Some((target, call)),
         }
+    }
+
+    /// Whether calls for this id are parked.
+    pub(super) fn is_loading(&self, id: ExecutionIdRef<'_>) -> bool {
+        self.parked.contains_key(&id)
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -148,7 +153,7 @@ pub(super) enum FoldError {
 
 /// Folds what the store gave into a cell.
 pub(super) fn fold(mut loaded: Loaded) -> Result<Box<Cell>, FoldError> {
-    let state = Execution::load(
+    let state = Execution::load_or_stub(
         loaded.key.kind,
         Arc::clone(&loaded.key.id),
         loaded.key.run_id,

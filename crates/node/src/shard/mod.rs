@@ -9,8 +9,10 @@
 //!   [`remote_messages`]: messages to executions on other nodes.
 //! - [`jobs`], [`event_bus`]: how others reach job queues and events. [`row_owners`]: how a shard runs these.
 //!   [`owned_rows`]: their reads.
-//! - [`cell`], [`cache`], [`tail`]: executions in memory. [`load`]: how they get there. [`deadlines`]: when they have work.
-//!   [`wake_ups`], [`wake_times`]: when executions that are not in memory have work.
+//! - [`cell`], [`cache`], [`tail`]: executions in memory. [`load`]: how they get there. [`deadlines`], [`fire`]: when they have work.
+//!   [`wake_at`], [`wake_ups`], [`wake_times`]: when executions that are not in memory have work.
+//! - [`expiry`], [`expiry_lanes`], [`expiry_news`], [`expiry_group`], [`expiry_count`]: deleting closed runs after their retention.
+//! - [`cold`]: calls that need more of a run than its stub.
 //! - [`pipeline`], [`release`]: writes, and what waits until they are durable.
 //! - [`history`], [`events`]: reading history. [`attempts`]: the attempts of activities.
 //!   [`hash_slot`]: the shard of an execution. [`check`]: whether shards can write.
@@ -24,11 +26,18 @@ mod cache;
 mod call;
 mod cell;
 mod check;
+mod cold;
 mod counters;
 mod deadlines;
 mod event_bus;
 mod events;
 mod eviction;
+mod expiry;
+mod expiry_count;
+mod expiry_group;
+mod expiry_lanes;
+mod expiry_news;
+mod fire;
 mod hash_slot;
 mod history;
 mod inbox;
@@ -52,6 +61,7 @@ mod running_attempts;
 #[expect(clippy::module_inception, reason = "it has the type of that name")]
 mod shard;
 mod shards;
+mod short_journal;
 mod sleep;
 mod start;
 mod step;
@@ -59,6 +69,7 @@ mod steps;
 mod tail;
 mod trace;
 mod update;
+mod wake_at;
 mod wake_times;
 mod wake_ups;
 
@@ -76,8 +87,9 @@ pub use self::attempts::AttemptsRequest;
 pub(crate) use self::check::Check;
 pub use self::check::ShardFault;
 pub use self::hash_slot::slot_of;
+pub use self::history::closed_history;
 pub use self::hash_slot::{SHARD_COUNT, shard_of};
-pub use self::row::row;
+pub use self::row::{attribute_value, row};
 pub(crate) use self::running_attempts::RunningAttempts;
 pub(crate) use self::shards::{ShardOptions, Shards};
 pub use self::steps::Steps;

@@ -1,13 +1,81 @@
 //! Queries of workflows: the shard finds out where a query must go, and keeps the one that waits for a workflow task.
 
-use engine::workflows::workflow::query::Route;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use engine::Namespace;
+use engine::execution::{Execution, Kind};
+use engine::values::rejection::Rejection;
+use engine::values::time::Timestamp;
+use engine::workflows::workflow::query::{QueryTask, Route};
+use proto::temporal::api::query::v1::WorkflowQuery;
+use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use super::CallError;
 use super::answer::QueryAnswer;
-use super::call::QueryCall;
+use super::call::{Call, QueryCall};
 use super::cell::{BufferedQuery, CommitId};
+use super::history::TaskHistoryPlan;
 use super::shard::Shard;
+use super::shards::{Shards, target};
+use super::{CallError, TaskHistory};
+
+impl Shards {
+    /// Routes a query. If it goes with a workflow task, this waits for the answer.
+    pub async fn query(
+        &self,
+        namespace: &Arc<Namespace>,
+        workflow_id: &Arc<str>,
+        run_id: Option<Uuid>,
+        query: WorkflowQuery,
+        reject_condition: i32,
+        deadline: Timestamp,
+    ) -> Result<QueryAnswer, CallError> {
+        let (answer, receiver) = oneshot::channel();
+        let id = Uuid::new_v4().to_string();
+        let call = QueryCall { id, query, reject_condition, deadline, answer };
+        self.send(
+            target(namespace, Kind::Workflow, Arc::clone(workflow_id), run_id),
+            Call::Query(Box::new(call)),
+        );
+        match self.receive(receiver).await {
+            Err(CallError::Rejected(Rejection::NeedsJournal)) => {}
+            routed => return routed,
+        }
+        let route = move |whole: &Execution| {
+            let route = whole.route_query(reject_condition, deadline, false);
+            route.map(|route| answer_for(whole.run_id(), route))
+        };
+        let id = Arc::clone(workflow_id);
+        Ok(self.read_execution(namespace, Kind::Workflow, id, run_id, route).await??)
+    }
+
+    /// What goes out with a query task, and its history.
+    pub async fn query_task(
+        &self,
+        namespace: &Arc<Namespace>,
+        workflow_id: &Arc<str>,
+        run_id: Uuid,
+        sticky: bool,
+    ) -> Result<(QueryTask, TaskHistory), CallError> {
+        let (id, run_id) = (|| Arc::clone(workflow_id), Some(run_id));
+        let task = move |whole: &Execution| whole.query_task(sticky);
+        let task = self.read_execution(namespace, Kind::Workflow, id(), run_id, task).await??;
+        let (from, to) = (task.history_from, task.history_to);
+        let target = target(namespace, Kind::Workflow, id(), run_id);
+        let plan = self.look(target, move |cell| TaskHistoryPlan::of(cell, from, to, Bytes::new()));
+        Ok((task, plan.await?.complete(self.store()).await?))
+    }
+}
+
+/// The answer to a caller whose query the shard does not keep.
+fn answer_for(run_id: Uuid, route: Route) -> QueryAnswer {
+    match route {
+        Route::Rejected(status) => QueryAnswer::Rejected(status),
+        Route::Direct(direct) => QueryAnswer::Direct(run_id, direct),
+        Route::WithWorkflowTask => QueryAnswer::Unanswered,
+    }
+}
 
 impl Shard {
     /// Routes a query, or keeps it for the next workflow task.
@@ -23,8 +91,7 @@ impl Shard {
                 cell.waiting_mut().query = Some(BufferedQuery { id, query, answer });
                 return;
             }
-            Ok(Route::Rejected(status)) => Ok(QueryAnswer::Rejected(status)),
-            Ok(Route::Direct(direct)) => Ok(QueryAnswer::Direct(run_id, direct)),
+            Ok(route) => Ok(answer_for(run_id, route)),
             Err(rejection) => Err(CallError::Rejected(rejection)),
         };
         let commit = cell.last_commit;

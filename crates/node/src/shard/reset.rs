@@ -11,12 +11,13 @@ use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use super::CallError;
 use super::call::{Call, ResetCall, Target};
-use super::cell::CommitId;
+use super::cell::{Cell, CommitId};
 use super::load::next_records;
+use super::reader::Reader;
 use super::shard::Shard;
 use super::shards::{Shards, target};
+use super::{CallError, When};
 
 /// After so many readings the server gives up on a run that grows faster than it can be read.
 const READINGS_MAX: usize = 16;
@@ -52,6 +53,9 @@ impl Shards {
                 reset.begin_next(next.clone());
                 self.read_journal(&run(None), &next, &mut reset).await?;
             }
+            // A reader that waits for the reset's record keeps the run in memory while the shard loads the current one.
+            let (reader, _waits) = Reader::of(|_: &Cell| ());
+            self.send(run(Some(base.run_id)), Call::LookWhen(When::RecordsAfter(base.seq), reader));
             let (answer, receiver) = oneshot::channel();
             self.send(run(None), Call::Reset(Box::new(ResetCall { reset, answer })));
             if let Some(run_id) = self.receive(receiver).await? {
@@ -105,7 +109,7 @@ impl Shard {
                 Some(batches.into_iter().map(|batch| batch.history).collect())
             })
         });
-        if !has_all || !self.cache.contains(reset.base()) {
+        if !has_all || !self.cache.get(reset.base()).is_some_and(|base| reset.knows(&base.state)) {
             return (Ok(None), seen);
         }
         let (time, decided) = self.decide(&target.namespace, |cache, now, env| {

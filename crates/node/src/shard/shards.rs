@@ -10,17 +10,14 @@ use base::fair_semaphore::FairSemaphore;
 use base::hash::HashMap;
 use base::memory_budget::MemoryBudget;
 use base::sync::{Mutex, lock};
-use bytes::Bytes;
 use engine::execution::{Execution, Input, Kind, StartReply};
 use engine::values::downtime::Downtime;
 use engine::values::limits::Limits;
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
-use engine::workflows::workflow::query::QueryTask;
 use engine::workflows::workflow::{StartInput, State};
 use engine::{Namespace, execution};
 use futures_util::future::join_all;
-use proto::temporal::api::query::v1::WorkflowQuery;
 use store::{Column, Filter, Store, StoreError};
 use telemetry::call_context::CallContext;
 use telemetry::metrics::Metrics;
@@ -29,11 +26,13 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 use uuid::Uuid;
 
-use super::call::{Call, InboxEntry, QueryCall, StartAnswer, Target};
+use super::call::{Call, InboxEntry, StartAnswer, StepAnswer, Target};
 use super::cell::Cell;
 use super::check::Check;
+use super::cold::unless_stub;
 use super::counters::Counters;
-use super::hash_slot::{SHARD_COUNT, shard_of, slot_of};
+use super::expiry_news::Expiry;
+use super::hash_slot::{SHARD_COUNT, shard_of, slot_of, slots_of};
 use super::history::{TaskHistoryPlan, View};
 use super::inboxes::{Inbox, Inboxes};
 use super::reader::Reader;
@@ -43,7 +42,7 @@ use super::running_attempts::RunningAttempts;
 use super::shard::{Parts, Shard};
 use super::wake_ups::{Note, WakeUps};
 use super::{
-    CallError, HistoryPage, HistoryRequest, NamespaceById, QueryAnswer, Started, Stepped,
+    CallError, HistoryPage, HistoryRequest, NamespaceById, Started, Stepped,
     TaskHistory, When, remote_messages,
 };
 use crate::matching::Matching;
@@ -92,6 +91,8 @@ pub struct Shards {
 struct Shared {
     inboxes: Inboxes,
     wake_ups: WakeUps,
+    expiry: Expiry,
+    clock: Arc<dyn Clock>,
     store: Arc<dyn Store>,
     counters: Arc<Counters>,
     attempts: RunningAttempts,
@@ -111,6 +112,8 @@ struct Opener {
     recovering: Option<mpsc::Sender<()>>,
     /// Wakes runs that are not in memory.
     waker: JoinHandle<()>,
+    /// Deletes the runs whose retention is over.
+    expirer: JoinHandle<()>,
     /// Brings messages to other nodes.
     carrier: Option<JoinHandle<()>>,
 }
@@ -122,6 +125,8 @@ impl Shards {
         let store = options.store;
         let (wake_ups, waker) =
             WakeUps::new(Arc::clone(&store), Arc::clone(&options.clock), inboxes.clone());
+        let (clock, namespaces) = (Arc::clone(&options.clock), Arc::clone(&options.namespaces));
+        let (expiry, expirer) = Expiry::new(Arc::clone(&store), clock, namespaces, inboxes.clone());
         let counters = Arc::new(Counters::new());
         let attempts = RunningAttempts::new();
         let limits = Arc::new(options.limits);
@@ -145,30 +150,35 @@ impl Shards {
                 statistics: options.statistics,
                 metrics: options.metrics,
             },
-            clock: options.clock,
+            clock: Arc::clone(&options.clock),
             seed: options.seed,
             limits: Arc::clone(&limits),
-            cache_bytes_max: options.cache_bytes_max,
-            // As much as the caches have. When a namespace reaches this, a cache is full and forgets the updates whose callers
+            cache_bytes_max: limits.cache_bytes_max.unwrap_or(options.cache_bytes_max),
+            // As much as the caches have by default. When a namespace reaches this, a cache is full and forgets the updates whose callers
             // have disconnected.
             waiting: MemoryBudget::new(options.cache_bytes_max),
             pinned: MemoryBudget::new(options.cache_bytes_max.max(PINNED_MIN)),
             counters: Arc::clone(&counters),
             attempts: attempts.clone(),
+            expiry: expiry.clone(),
             site_taken_over: site.and_then(|report| report.site.taken_over_at).map(Timestamp),
         };
         let waker = options.vital.spawn("the task that wakes workflows", waker);
+        let expirer = options.vital.spawn("the task that deletes expired runs", expirer);
         let carrier = peers.clone().map(|peers| {
             let carry = remote_messages::carry(messages, peers, parts.outside.clone());
             options.vital.spawn("the task that sends messages to other nodes", carry)
         });
         let vital = options.vital;
         let (tasks, recovering) = (HashMap::default(), Some(options.recovering));
-        let opener = Mutex::new(Some(Opener { parts, vital, tasks, recovering, waker, carrier }));
+        let opener = Opener { parts, vital, tasks, recovering, waker, expirer, carrier };
+        let opener = Mutex::new(Some(opener));
         let stopping = AtomicBool::new(false);
         let shared = Shared {
             inboxes,
             wake_ups,
+            expiry,
+            clock: options.clock,
             store,
             counters,
             attempts,
@@ -290,10 +300,7 @@ impl Shards {
         let input = input.into();
         let kind = input.kind().unwrap_or(Kind::Workflow);
         let run_id = run_id.filter(|_| !input.names_chain());
-        let (answer, receiver) = oneshot::channel();
-        let target = target(namespace, kind, id.into(), run_id);
-        self.send(target, Call::Step(Box::new(input), answer));
-        let stepped = self.receive(receiver).await?;
+        let stepped = self.step_any(target(namespace, kind, id.into(), run_id), input).await?;
         let history = self.complete(stepped.history).await?;
         Ok(Stepped {
             run_id: stepped.key.run_id,
@@ -303,7 +310,19 @@ impl Shards {
         })
     }
 
-    /// Looks at a run's state. What was seen is durable when this returns.
+    async fn step_any(&self, target: Target, input: Input) -> Result<StepAnswer, CallError> {
+        let again = input.needs_journal().then(|| Box::new((target.clone(), input.clone())));
+        let (answer, receiver) = oneshot::channel();
+        self.send(target, Call::Step(Box::new(input), answer));
+        match (self.receive(receiver).await, again) {
+            (Err(CallError::Rejected(Rejection::NeedsJournal)), Some(again)) => {
+                Box::pin(self.step_whole(again.0, again.1)).await
+            }
+            (stepped, _) => stepped,
+        }
+    }
+
+    /// Looks at a run's state. What was seen is durable when this returns. For a cold run, this waits for the bucket.
     pub async fn read<T: Send + 'static>(
         &self,
         namespace: &Arc<Namespace>,
@@ -328,7 +347,8 @@ impl Shards {
         look: impl FnOnce(&Execution) -> T + Send + 'static,
     ) -> Result<T, CallError> {
         let target = target(namespace, kind, id.into(), run_id);
-        self.look(target, move |cell| look(&cell.state)).await
+        let seen = self.look(target, unless_stub(look)).await?;
+        self.finish_look(seen).await
     }
 
     /// Looks at a run's state as soon as it meets a condition; `None` when `until` comes first, or the node stops. With
@@ -363,7 +383,10 @@ impl Shards {
         look: impl FnOnce(&Execution) -> T + Send + 'static,
     ) -> Result<Option<T>, CallError> {
         let target = target(namespace, kind, id, run_id);
-        self.look_when(target, when, until, move |cell| look(&cell.state)).await
+        let Some(seen) = self.look_when(target, when, until, unless_stub(look)).await? else {
+            return Ok(None);
+        };
+        self.finish_look(seen).await.map(Some)
     }
 
     pub async fn history(
@@ -386,7 +409,7 @@ impl Shards {
             }
             _ => self.look(target, move |cell| View::new(cell, &wanted)).await?,
         };
-        view.page(&request, self.shared.store.as_ref()).await
+        view.page(&request, &|key, range| self.store().records(key, range)).await
     }
 
     /// Deletes a run; an open one is terminated first. Returns when the run is marked for deletion. It is deleted when it has
@@ -453,6 +476,12 @@ impl Shards {
         (i32::try_from(count).unwrap_or(i32::MAX), SHARD_COUNT as i32)
     }
 
+    /// The shards that serve here, in ascending order, each with its hash slots.
+    pub fn serving(&self) -> Vec<(u32, std::ops::Range<u16>)> {
+        let serving = (0..SHARD_COUNT).filter(|shard| self.shared.inboxes.serves(*shard));
+        serving.map(|shard| (shard, slots_of(shard))).collect()
+    }
+
     pub fn counters(&self) -> &Counters {
         &self.shared.counters
     }
@@ -478,6 +507,7 @@ impl Shards {
             let _ = inbox.send(InboxEntry::ClockJumped);
         }
         self.shared.wake_ups.tell(Note::ClockJumped);
+        self.shared.expiry.look_again();
     }
 
     /// Shards of the cluster have moved, so a message that has found no receiver may find one now.
@@ -494,48 +524,11 @@ impl Shards {
         join_all(inboxes.iter().map(|inbox| end(inbox))).await;
         if let Some(opener) = opener {
             opener.carrier.iter().for_each(JoinHandle::abort);
+            opener.expirer.abort();
             for task in opener.tasks.into_values().chain([opener.waker]) {
                 joined(task).await;
             }
         }
-    }
-
-    /// Routes a query. If it goes with a workflow task, this waits for the answer.
-    pub async fn query(
-        &self,
-        namespace: &Arc<Namespace>,
-        workflow_id: &Arc<str>,
-        run_id: Option<Uuid>,
-        query: WorkflowQuery,
-        reject_condition: i32,
-        deadline: Timestamp,
-    ) -> Result<QueryAnswer, CallError> {
-        let (answer, receiver) = oneshot::channel();
-        let id = Uuid::new_v4().to_string();
-        let call = QueryCall { id, query, reject_condition, deadline, answer };
-        self.send(
-            target(namespace, Kind::Workflow, Arc::clone(workflow_id), run_id),
-            Call::Query(Box::new(call)),
-        );
-        self.receive(receiver).await
-    }
-
-    /// What goes out with a query task, and its history.
-    pub async fn query_task(
-        &self,
-        namespace: &Arc<Namespace>,
-        workflow_id: &Arc<str>,
-        run_id: Uuid,
-        sticky: bool,
-    ) -> Result<(QueryTask, TaskHistory), CallError> {
-        let target = target(namespace, Kind::Workflow, Arc::clone(workflow_id), Some(run_id));
-        let task = self.look(target, move |cell| {
-            let task = cell.state.query_task(sticky)?;
-            let (from, to) = (task.history_from, task.history_to);
-            Ok((task, TaskHistoryPlan::of(cell, from, to, Bytes::new())))
-        });
-        let (task, plan) = task.await?.map_err(CallError::Rejected)?;
-        Ok((task, plan.complete(self.store()).await?))
     }
 
     pub(super) async fn look<T: Send + 'static>(
@@ -566,6 +559,10 @@ impl Shards {
 
     pub(super) fn store(&self) -> &dyn Store {
         self.shared.store.as_ref()
+    }
+
+    pub(super) fn clock(&self) -> &dyn Clock {
+        self.shared.clock.as_ref()
     }
 
     pub(super) fn limits(&self) -> &Limits {

@@ -97,7 +97,7 @@ impl OutsideCalls {
             let run_id = Some(key.run_id);
             let execution = Arc::clone(&key.id);
             let shards = &self.executions.shards;
-            let look = shards.read_execution(&namespace, kind, execution, run_id, move |state| {
+            let look = shards.read_outline(&namespace, kind, execution, run_id, move |state| {
                 state.awaits_nexus_answer(id)
             });
             matches!(look.await, Ok(true))

@@ -1,0 +1,145 @@
+//! Cold runs (docs/internals/engine.md#stubs). The shard has only their stubs. A caller that needs more reads the journal in its own task,
+//! so neither the shard nor another call for the id waits for the bucket.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::Namespace;
+use engine::execution::{Execution, ExecutionState, Input, Kind, missing};
+use engine::values::rejection::Rejection;
+use engine::workflows::workflow::State;
+use store::{ExecutionKey, RecordRange};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+use uuid::Uuid;
+
+use super::CallError;
+use super::call::{Call, StepAnswer, Target};
+use super::cell::Cell;
+use super::shard::Shard;
+use super::shards::{Shards, of_another_kind, target};
+
+/// What has come of a look at a cell.
+pub(super) enum Seen<T, F> {
+    Whole(T),
+    /// The look is still to be taken, at the fold of this journal.
+    Stub(Journal, F),
+}
+
+/// A journal up to a record.
+pub(super) struct Journal {
+    key: ExecutionKey,
+    last: u64,
+}
+
+impl Journal {
+    fn of(cell: &Cell) -> Self {
+        Self { key: cell.key.clone(), last: cell.state.seq() }
+    }
+}
+
+/// Keeps a look away from stubs. [`Shards::finish_look`] takes it then.
+pub(super) fn unless_stub<T, F>(look: F) -> impl FnOnce(&Cell) -> Seen<T, F>
+where
+    F: FnOnce(&Execution) -> T,
+{
+    move |cell| match cell.state.is_stub() {
+        true => Seen::Stub(Journal::of(cell), look),
+        false => Seen::Whole(look(&cell.state)),
+    }
+}
+
+impl Shards {
+    /// Looks at what all kinds have in common, such as whether a run is open. This never waits for the bucket.
+    pub async fn read_outline<T: Send + 'static>(
+        &self,
+        namespace: &Arc<Namespace>,
+        kind: Kind,
+        id: impl Into<Arc<str>>,
+        run_id: Option<Uuid>,
+        look: impl FnOnce(&dyn ExecutionState) -> T + Send + 'static,
+    ) -> Result<T, CallError> {
+        self.look(target(namespace, kind, id.into(), run_id), move |cell| look(&*cell.state)).await
+    }
+
+    /// As [`Self::read`], for a caller that can do without a cold run. `None` if its journal has not come within `patience`.
+    pub async fn read_within<T: Send + 'static>(
+        &self,
+        namespace: &Arc<Namespace>,
+        workflow_id: &str,
+        run_id: Option<Uuid>,
+        patience: Duration,
+        look: impl FnOnce(&State) -> T + Send + 'static,
+    ) -> Result<Option<T>, CallError> {
+        let target = target(namespace, Kind::Workflow, workflow_id.into(), run_id);
+        let look = move |state: &Execution| state.workflow().map(look).ok_or_else(of_another_kind);
+        match self.look(target, unless_stub(look)).await? {
+            Seen::Whole(seen) => seen.map(Some),
+            Seen::Stub(..) if patience.is_zero() => Ok(None),
+            stub => match timeout(patience, self.finish_look(stub)).await {
+                Ok(seen) => seen?.map(Some),
+                Err(_) => Ok(None),
+            },
+        }
+    }
+
+    pub(super) async fn finish_look<T>(
+        &self,
+        seen: Seen<T, impl FnOnce(&Execution) -> T>,
+    ) -> Result<T, CallError> {
+        match seen {
+            Seen::Whole(seen) => Ok(seen),
+            // In a box, because few calls get here.
+            Seen::Stub(journal, look) => Ok(look(&*Box::pin(self.fold(journal)).await?)),
+        }
+    }
+
+    /// Takes a step that a stub has refused.
+    pub(super) async fn step_whole(
+        &self,
+        target: Target,
+        input: Input,
+    ) -> Result<StepAnswer, CallError> {
+        let journal = self.look(target.clone(), Journal::of).await?;
+        let whole = self.fold(journal).await?;
+        let (answer, receiver) = oneshot::channel();
+        self.send(target, Call::StepWhole(whole, Box::new(input), answer));
+        self.receive(receiver).await
+    }
+
+    async fn fold(&self, Journal { key, last }: Journal) -> Result<Box<Execution>, CallError> {
+        let mut records = Vec::new();
+        let mut from = 1;
+        while from <= last {
+            // A pack gives a journal in one piece.
+            let (count_max, bytes_max) = (1 << 20, 256 << 20);
+            let range = RecordRange { from, to: last, count_max, bytes_max, reverse: false };
+            let page = self.store().records(&key, range).await?;
+            // Without records, it has been deleted meanwhile.
+            let (seq, _) = page.last().ok_or_else(|| missing(key.kind, &key.id, Some(key.run_id)))?;
+            from = seq + 1;
+            records.extend(page.into_iter().map(|(_, record)| record));
+        }
+        let (id, records) = (Arc::clone(&key.id), &mut records.into_iter());
+        match Execution::load(key.kind, id, key.run_id, None, records) {
+            Ok(whole) if whole.seq() == last => Ok(Box::new(whole)),
+            folded => {
+                let cause = folded.map_or_else(|it| it.to_string(), |_| "records are missing".into());
+                tracing::error!(?key, cause, "the journal of a cold run cannot be read");
+                Err(Rejection::Quarantined.into())
+            }
+        }
+    }
+}
+
+impl Shard {
+    /// Puts the whole state of a run in place of its stub, unless the journal has grown since it was read.
+    pub(super) fn replace_stub(&mut self, run_id: Uuid, whole: Execution) {
+        if let Some(cell) = self.cache.get_mut(run_id)
+            && cell.state.is_stub()
+            && (cell.key.run_id, cell.state.seq()) == (whole.run_id(), whole.seq())
+        {
+            cell.state = whole;
+        }
+    }
+}
