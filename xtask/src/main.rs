@@ -23,6 +23,8 @@ cargo xtask test all     the same, and for each night: dependencies, cluster, go
 cargo xtask test quick   for daily work, under three minutes: format, lints, tidy, unit tests
 cargo xtask test cluster the suites that need a server, and the Rust SDK, with each request to another of three nodes on PostgreSQL
 cargo xtask test go-java the Go and Java SDKs and their samples, on one server and on three nodes
+cargo xtask test soak [OPTION...]
+                         two hours of work with a short retention on both stores; sizes, memory and latency must level off
 cargo xtask test installs
                          cargo install and pip install from a git URL, and cargo package; each compiles the server
 cargo xtask test release FILE
@@ -43,6 +45,7 @@ fn main() -> ExitCode {
         ["test", "quick"] => test::quick(),
         ["test", "cluster"] => test::cluster(),
         ["test", "go-java"] => test::go_and_java(),
+        ["test", "soak" | "--soak", options @ ..] => test::soak(options),
         ["test", "installs"] => test::installs(),
         ["test", "release", program] => test::release(program),
         ["dist", "gather", arguments @ ..] => dist::gather(arguments),

@@ -13,6 +13,8 @@ pub(crate) fn each_change() -> Result<(), String> {
     format_and_tidy()?;
     let installing = Background::start("install packages", &Command::new("tests/prepare"))?;
     step::run("unit, machine and store tests", tests(&[]))?;
+    step::run("the tables of the benchmarks", benchmark_rules("bench"))?;
+    step::run("the verdict of the soak test", benchmark_rules("bench/soak_test"))?;
     // The tests have built the same program already.
     step::run("build the server", cargo(&["build", "--workspace", "--bin", "steadfast"]))?;
     installing.finish()?;
@@ -46,7 +48,13 @@ fn with_own_servers() -> Vec<String> {
         ("the projects of `steadfast init`, and the tutorials", "tests/start/run"),
     ];
     let run = |(name, path)| step::run_suite(name, with_xtask(path), Output::OnlyInError);
-    suites.into_iter().map(run).filter_map(Result::err).collect()
+    let mut failures = Vec::from_iter(suites.into_iter().map(run).filter_map(Result::err));
+    let mut cold = Command::new("tests/wire/run");
+    cold.args(["--cold", "-n", "4", "--dist", "worksteal", "-q", "-m", "not slow and not quirk"]);
+    cold.args(["test_history.py", "test_reset.py"]);
+    let name = "history and reset, with every closed run cold";
+    failures.extend(step::run_suite(name, cold, Output::OnlyInError).err());
+    failures
 }
 
 /// Tells a suite where this program is: `cargo xtask` would wait for the lints, which lock the folder of the build.
@@ -76,6 +84,24 @@ pub(crate) fn installs() -> Result<(), String> {
     let mut suite = Command::new("tests/packages/run");
     suite.args(["-v", "--durations", "3", "from_source.py"]);
     step::run("installs from a git URL, and the crates' packages", suite)
+}
+
+/// It takes two hours, so no other command includes it. `options` are those of `bench/soak`.
+pub(crate) fn soak(options: &[&str]) -> Result<(), String> {
+    let mut soak = Command::new("bench/soak");
+    soak.args(options);
+    if std::env::var_os("STEADFAST_BINARY").is_none() {
+        step::run("build an optimised server", cargo(&["build", "--release", "--bin", "steadfast"]))?;
+        soak.env("STEADFAST_BINARY", "target/release/steadfast");
+    }
+    step::run("the soak test", soak)
+}
+
+/// The parts of the benchmarks that decide and compute.
+fn benchmark_rules(folder: &str) -> Command {
+    let mut command = Command::new("python3");
+    command.args(["-B", "-m", "unittest", "discover", "--quiet", "--start-directory", folder]);
+    command
 }
 
 /// What the program of a release must pass, after `cargo xtask dist` has packed it.
