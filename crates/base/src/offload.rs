@@ -12,6 +12,10 @@ const LARGE: usize = 64 << 10;
 /// For compression. Workers wait for it with everything that they send, so it has its own permits.
 pub static WIRE: Offload = Offload::new();
 pub static JSON: Offload = Offload::new();
+/// For whole packs of cold runs.
+pub static PACKING: Offload = Offload::new();
+/// For the blocks of a pack. A caller waits for them, so they do not wait for a whole pack.
+pub static UNPACKING: Offload = Offload::new();
 
 /// Limits how much work of one purpose runs at a time.
 pub struct Offload(LazyLock<Arc<Semaphore>>);

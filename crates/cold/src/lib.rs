@@ -1,1 +1,49 @@
-//! Cold.
+//! Closed histories in object storage (docs/internals/cold-store.md, docs/internals/packs.md).
+//!
+//! [`Buckets`] keep packs, which a [`Builder`] makes. A [`Reader`] reads parts of them, for [`Tiered`], the store that joins
+//! packs and database, and for an [`Archive`]. [`Cold`] moves runs into packs, and deletes packs that nobody needs.
+//!
+//! May use `net` and all below it. It knows no shard's task and no RPC.
+
+mod archive;
+mod bucket;
+mod catalogue;
+mod check;
+mod cold;
+mod error;
+mod find;
+mod format;
+mod host;
+mod keeper;
+mod lane;
+mod load;
+mod lookout;
+mod mover;
+mod purge;
+mod reader;
+mod recall;
+mod rules;
+#[cfg(test)]
+mod samples;
+mod status;
+mod steps;
+mod tiered;
+mod work;
+
+pub use object_store;
+
+pub use self::archive::{Archive, Listing};
+pub use self::bucket::{Bucket, BucketUrl, Buckets, Credentials};
+pub use self::catalogue::{may_be_named, packs_in_use};
+pub use self::cold::{Cold, Settings};
+pub use self::error::{ColdError, Fault};
+pub use self::find::{Findings, Found, Search};
+pub use self::format::{
+    Builder, Directory, Entry, Folder, Object, PACK_BYTES_MAX, PACK_RUNS_MAX, PackName, Place, Summary,
+};
+pub use self::host::Host;
+pub use self::purge::Purge;
+pub use self::reader::{ReadCounts, Reader};
+pub use self::status::{BucketStatus, Status, Trouble};
+pub use self::steps::{Finding, FindingKind, Step};
+pub use self::tiered::Tiered;
