@@ -1,13 +1,12 @@
 //! GetWorkflowExecutionHistory: pages of events, the wait for new events, and the wait for the close event
-//! (docs/reference/behaviour.md#reading-history).
+//! (docs/reference/behaviour.md#reading-history). A run that is gone may be in an archive.
 
 use std::sync::Arc;
 
-use base::page_token::page_size;
+use base::page_token::{PageTokens, page_size};
 use bytes::Bytes;
-use engine::Namespace;
 use net::wire::Reply;
-use node::shard::{HistoryCursor, HistoryRequest, When};
+use node::shard::{HistoryCursor, HistoryPage, HistoryRequest, When};
 use prost::Message;
 use proto::temporal::api::enums::v1::{EventType, HistoryEventFilterType};
 use proto::temporal::api::failure::v1::Failure;
@@ -15,27 +14,51 @@ use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{
     History, HistoryEvent, WorkflowExecutionContinuedAsNewEventAttributes,
 };
+use tonic::Code;
 use uuid::Uuid;
 
+use super::archive;
 use super::history_page::{Kind, PAGE_SIZE_MAX, cursor, token, tokens};
 use crate::validate::Execution;
-use crate::{Call, Frontend, WireError, api, validate};
+use crate::{Call, WireError, api, validate};
 
 /// The number of the response's field for the history.
 const HISTORY: u32 = 1;
 
-pub(crate) async fn handle(
-    call: Call<api::GetWorkflowExecutionHistoryRequest>,
-) -> Result<Reply<api::GetWorkflowExecutionHistoryResponse>, WireError> {
+type Request = api::GetWorkflowExecutionHistoryRequest;
+type Response = api::GetWorkflowExecutionHistoryResponse;
+
+pub(crate) async fn handle(call: Call<Request>) -> Result<Reply<Response>, WireError> {
     let execution = validate::execution(call.request.execution.as_ref())?;
     let tokens = tokens(call.namespace.id, &execution.workflow_id);
     let from = cursor(&tokens, &call.request.next_page_token, execution.run_id, false)?;
-    if call.request.history_event_filter_type() == HistoryEventFilterType::CloseEvent {
-        return close_event(call, execution, from).await;
+    let answer = match wants_close_event(&call.request) {
+        true => close_event(&call, &execution, from).await,
+        false => events(&call, &execution, &tokens, from).await,
+    };
+    // As on Temporal's server, only a request that names a run reaches the archives.
+    match (answer, from.map(|from| from.run_id).or(execution.run_id)) {
+        (Err(gone), Some(run_id)) if gone.code == Code::NotFound && !call.request.skip_archival => {
+            // Boxed, so that other calls do not carry its size.
+            let archived = Box::pin(archived(&call, (&execution.workflow_id, run_id), &tokens, from));
+            archived.await?.ok_or(gone)
+        }
+        (answer, _) => answer,
     }
-    let Call { frontend, request, metadata, namespace } = call;
+}
+
+fn wants_close_event(request: &Request) -> bool {
+    request.history_event_filter_type() == HistoryEventFilterType::CloseEvent
+}
+
+async fn events(
+    Call { frontend, request, metadata, namespace }: &Call<Request>,
+    execution: &Execution,
+    tokens: &PageTokens,
+    from: Option<HistoryCursor>,
+) -> Result<Reply<Response>, WireError> {
     let wait = request.wait_new_event;
-    let wait_until = (wait && from.is_some()).then(|| frontend.waits_until(&metadata));
+    let wait_until = (wait && from.is_some()).then(|| frontend.waits_until(metadata));
     let read = HistoryRequest {
         run_id: execution.run_id,
         from,
@@ -44,22 +67,45 @@ pub(crate) async fn handle(
         transient: !metadata.shows_stored_events_only(),
         wait_until,
     };
-    let page = frontend.node.shards.history(&namespace, execution.workflow_id, read).await?;
+    let page = frontend.node.shards.history(namespace, execution.workflow_id.as_str(), read).await?;
     let goes_on = page.more || (wait && page.open);
     let next_page_token =
-        if goes_on { token(&tokens, &page.next, Kind::Forward) } else { Bytes::new() };
-    let response =
-        api::GetWorkflowExecutionHistoryResponse { next_page_token, ..Default::default() };
-    Ok(Reply::with(response, HISTORY, page.fragments))
+        if goes_on { token(tokens, &page.next, Kind::Forward) } else { Bytes::new() };
+    Ok(Reply::with(Response { next_page_token, ..Default::default() }, HISTORY, page.fragments))
+}
+
+/// The answer from an archive, if one has the run. Its tokens are the same, so a run may expire between two pages.
+async fn archived(
+    Call { frontend, request, metadata, namespace }: &Call<Request>,
+    run: (&str, Uuid),
+    tokens: &PageTokens,
+    from: Option<HistoryCursor>,
+) -> Result<Option<Reply<Response>>, WireError> {
+    let page_size = page_size(request.maximum_page_size, PAGE_SIZE_MAX);
+    let read = match wants_close_event(request) {
+        true => newest(run.1),
+        false => HistoryRequest { from, page_size, ..HistoryRequest::default() },
+    };
+    let Some(page) = archive::history(frontend, namespace, run, &read).await? else {
+        return Ok(None);
+    };
+    let response = Response { archived: true, ..Default::default() };
+    if wants_close_event(request) {
+        let history = Some(as_shown(first_event(&page)?.as_ref(), metadata.follows_next_run_id));
+        return Ok(Some(Response { history, ..response }.into()));
+    }
+    let next_page_token =
+        if page.more { token(tokens, &page.next, Kind::Forward) } else { Bytes::new() };
+    Ok(Some(Reply::with(Response { next_page_token, ..response }, HISTORY, page.fragments)))
 }
 
 async fn close_event(
-    Call { frontend, request, metadata, namespace }: Call<api::GetWorkflowExecutionHistoryRequest>,
-    execution: Execution,
+    Call { frontend, request, metadata, namespace }: &Call<Request>,
+    execution: &Execution,
     from: Option<HistoryCursor>,
-) -> Result<Reply<api::GetWorkflowExecutionHistoryResponse>, WireError> {
+) -> Result<Reply<Response>, WireError> {
     let shards = &frontend.node.shards;
-    let workflow_id = execution.workflow_id;
+    let workflow_id = execution.workflow_id.as_str();
     let run_id = from.map(|from| from.run_id).or(execution.run_id);
     // The token of the first answer contains the run, so a wait stays with the run that it began with.
     let look = |state: &engine::workflows::workflow::state::State| {
@@ -67,19 +113,19 @@ async fn close_event(
         (state.run_id, core.close.clone(), core.pause.is_some())
     };
     let (run_id, close, paused) =
-        shards.read(&namespace, workflow_id.as_str(), run_id, look).await?;
+        shards.read(namespace, workflow_id, run_id, look).await?;
     // Temporal's server waits here even if the client does not ask for it. Only for a paused run, it returns the newest
     // event, with which the command line describes such a run.
     let close = match close {
         Some(close) => Some(close),
         None if paused && !request.wait_new_event => {
-            newest_event(&frontend, &namespace, workflow_id.clone(), run_id).await?.map(Arc::new)
+            first_event(&shards.history(namespace, workflow_id, newest(run_id)).await?)?.map(Arc::new)
         }
         None => {
-            let until = frontend.waits_until(&metadata);
+            let until = frontend.waits_until(metadata);
             let closed = shards.read_when(
-                &namespace,
-                workflow_id.as_str(),
+                namespace,
+                workflow_id,
                 Some(run_id),
                 When::Closed,
                 until,
@@ -91,39 +137,31 @@ async fn close_event(
     let goes_on = close.is_none() && request.wait_new_event;
     let next_page_token = match goes_on {
         true => token(
-            &tokens(namespace.id, &workflow_id),
+            &tokens(namespace.id, workflow_id),
             &HistoryCursor { run_id, seq: 1, event_id: 1 },
             Kind::CloseEvent,
         ),
         false => Bytes::new(),
     };
-    let events = close.into_iter().map(|close| match metadata.follows_next_run_id {
-        true => (*close).clone(),
-        false => as_continued(&close),
-    });
-    let history = Some(History { events: events.collect() });
-    let response =
-        api::GetWorkflowExecutionHistoryResponse { history, next_page_token, ..Default::default() };
-    Ok(response.into())
+    let history = Some(as_shown(close.as_deref(), metadata.follows_next_run_id));
+    Ok(Response { history, next_page_token, ..Default::default() }.into())
 }
 
-async fn newest_event(
-    frontend: &Arc<Frontend>,
-    namespace: &Arc<Namespace>,
-    workflow_id: String,
-    run_id: Uuid,
-) -> Result<Option<HistoryEvent>, WireError> {
-    let read = HistoryRequest {
-        run_id: Some(run_id),
-        page_size: 1,
-        reverse: true,
-        ..HistoryRequest::default()
-    };
-    let page = frontend.node.shards.history(namespace, workflow_id, read).await?;
-    let newest = page.fragments.first().cloned().unwrap_or_default();
-    let history = History::decode(newest)
+/// Asks for a page that begins with the newest event.
+fn newest(run_id: Uuid) -> HistoryRequest {
+    HistoryRequest { run_id: Some(run_id), page_size: 1, reverse: true, ..HistoryRequest::default() }
+}
+
+fn first_event(page: &HistoryPage) -> Result<Option<HistoryEvent>, WireError> {
+    let first = page.fragments.first().cloned().unwrap_or_default();
+    let history = History::decode(first)
         .map_err(|error| WireError::internal(format!("stored history: {error}")))?;
     Ok(history.events.into_iter().next())
+}
+
+fn as_shown(close: Option<&HistoryEvent>, follows_next_run_id: bool) -> History {
+    let shown = if follows_next_run_id { close.cloned() } else { close.map(as_continued) };
+    History { events: shown.into_iter().collect() }
 }
 
 /// Changes the close event for clients that do not know that a completed, failed or timed-out run can have a successor:

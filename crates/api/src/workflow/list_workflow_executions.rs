@@ -1,5 +1,5 @@
 //! The lists of workflows. ScanWorkflowExecutions is ListWorkflowExecutions without a promise of an order. The lists of
-//! open and of closed runs are for older clients. This server archives nothing.
+//! open and of closed runs are for older clients.
 
 use bytes::Bytes;
 use engine::Namespace;
@@ -95,9 +95,9 @@ pub(crate) async fn list_closed(
 }
 
 pub(crate) async fn list_archived(
-    _: Call<api::ListArchivedWorkflowExecutionsRequest>,
+    call: Call<api::ListArchivedWorkflowExecutionsRequest>,
 ) -> Result<api::ListArchivedWorkflowExecutionsResponse, WireError> {
-    Err(WireError::invalid("Cluster is not configured for visibility archival."))
+    super::archive::list(call).await
 }
 
 pub(crate) async fn count(

@@ -2,6 +2,7 @@
 //!
 //! May use the node, `access`, and what the RPCs share.
 
+mod archive;
 pub(crate) mod delete_workflow_execution;
 pub(crate) mod describe_workflow_execution;
 pub(crate) mod execute_multi_operation;

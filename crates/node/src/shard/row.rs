@@ -28,7 +28,7 @@ pub fn row(state: &Execution, namespace: &Namespace, current: bool) -> Row {
         attributes: row
             .attributes
             .into_iter()
-            .map(|(name, value)| (name.into(), typed(value)))
+            .map(|(name, value)| (name.into(), attribute_value(value)))
             .collect(),
         division: state.kind().division().map(Arc::from),
     }
@@ -39,7 +39,7 @@ fn execution((workflow_id, run_id): (String, String)) -> (Arc<str>, Uuid) {
     (workflow_id.into(), Uuid::try_parse(&run_id).unwrap_or_default())
 }
 
-fn typed(value: Value) -> AttributeValue {
+pub fn attribute_value(value: Value) -> AttributeValue {
     match value {
         Value::Text(text) => AttributeValue::Text(text),
         Value::Keyword(text) => AttributeValue::Keyword(text),
