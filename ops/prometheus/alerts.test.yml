@@ -797,3 +797,67 @@ tests:
       - expr: count by (job) (ALERTS{alertname="SteadfastSiteGuardRunsOut", alertstate="firing"})
         eval_time: 6m
         exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+
+  - name: a database grows until its disk is full
+    interval: 1m
+    input_series:
+      - series: 'steadfast_disk_full_in_seconds{job="bad", instance="a"}'
+        values: '86400x40'
+      - series: 'steadfast_disk_full_in_seconds{job="good", instance="b"}'
+        values: '999999x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastDiskFillsUp", alertstate="firing"})
+        eval_time: 0m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastDiskFillsUp", alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+
+  - name: a bucket fails
+    interval: 1m
+    input_series:
+      - series: 'steadfast_cold_bucket_up{job="bad", instance="a"}'
+        values: '0x40'
+      - series: 'steadfast_cold_bucket_up{job="good", instance="b"}'
+        values: '1x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastBucketFails", alertstate="firing"})
+        eval_time: 0m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastBucketFails", alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+
+  - name: a pack is missing
+    interval: 1m
+    input_series:
+      - series: 'steadfast_cold_packs_unreadable{job="bad", instance="a"}'
+        values: '2x40'
+      - series: 'steadfast_cold_packs_unreadable{job="good", instance="b"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastPackUnreadable", alertstate="firing"})
+        eval_time: 0m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastPackUnreadable", alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }]
+
+  - name: the mover has stalled
+    interval: 1m
+    input_series:
+      - series: 'steadfast_cold_mover_stalled_seconds{job="bad", instance="a"}'
+        values: '1000x40'
+      - series: 'steadfast_cold_mover_stalled_seconds{job="good", instance="b"}'
+        values: '10x40'
+      - series: 'steadfast_cold_mover_behind_seconds{job="catches-up", instance="c"}'
+        values: '900000-600x40'
+      - series: 'steadfast_cold_mover_behind_seconds{job="bad-slow", instance="d"}'
+        values: '30000+10x40'
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="SteadfastMoverBehind", alertstate="firing"})
+        eval_time: 0m
+        exp_samples: []
+      - expr: count by (job) (ALERTS{alertname="SteadfastMoverBehind", alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{ labels: '{job="bad"}', value: 1 }, { labels: '{job="bad-slow"}', value: 1 }]

@@ -170,6 +170,50 @@ groups:
           runbook_url: http://localhost:8233/runbooks/slow-or-failing-server
 
   # Each node serves these metrics for the whole cluster. Give each cluster a job of its own.
+  - name: steadfast-storage
+    rules:
+      - alert: SteadfastDiskFillsUp
+        expr: min by (job) (steadfast_disk_full_in_seconds) < 7 * 86400
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.job }} fills up
+          description: "At the present growth of the database, it is full in {{ $value | humanizeDuration }}."
+          runbook_url: http://localhost:8233/runbooks/full-disk
+
+      - alert: SteadfastBucketFails
+        expr: steadfast_cold_bucket_up == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A bucket of the cold store fails for {{ $labels.instance }}
+          description: "Closed runs stay in the database, and cold histories may be unreadable. The page Storage has the error."
+          runbook_url: http://localhost:8233/runbooks/cold-store
+
+      - alert: SteadfastPackUnreadable
+        expr: max by (job) (steadfast_cold_packs_unreadable) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Packs of the cold store of {{ $labels.job }} are missing or damaged
+          description: "Packs found so far: {{ $value }}. `steadfast cold check` finds all of them."
+          runbook_url: http://localhost:8233/runbooks/cold-store
+
+      - alert: SteadfastMoverBehind
+        expr: |
+          steadfast_cold_mover_behind_seconds > 6 * 3600 and delta(steadfast_cold_mover_behind_seconds[1h]) >= 0
+          or steadfast_cold_mover_stalled_seconds > 15 * 60 unless on (job, instance) steadfast_cold_bucket_up == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Closed runs do not move to the cold store on {{ $labels.instance }}
+          description: "They are safe in the database, which grows meanwhile. The page Storage says why."
+          runbook_url: http://localhost:8233/runbooks/cold-store
+
   - name: steadfast-cluster
     rules:
       - alert: SteadfastNodeFenced

@@ -509,6 +509,9 @@ def test_prometheus_has_data_for_the_dashboard_and_the_rules(server, tmp_path):
         names.remove("tls_certificate_expiry_timestamp_seconds")
         # Only a cluster with two sites has these: see test_runbook_lost_site.py.
         names = {name for name in names if not name.startswith("steadfast_site_")}
+        # Only a database that grows, and a server with a cold store, have these: see test_storage.py.
+        names = {name for name in names - {"steadfast_disk_full_in_seconds"} if not name.startswith("steadfast_cold_")}
+        queries = [query for query in queries if "steadfast_cold_" not in query]
         assert len(queries) > 50 and len(names) > 50
         assert [query for query in [*queries, *names] if not prom.values(query)] == []
 

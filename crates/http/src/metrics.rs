@@ -26,15 +26,16 @@ pub(crate) async fn scrape(frontend: Arc<Frontend>) -> Result<String, JoinError>
     let namespaces: Vec<Arc<Namespace>> = all.iter().map(|it| Arc::clone(&it.namespace)).collect();
     let survey = node.survey();
     let surveying = node.matching.survey_backlogs(&survey, &namespaces);
-    let (ready, disk, census, replication, ()) = tokio::join!(
+    let (ready, disk, census, replication, storage, ()) = tokio::join!(
         frontend.ready(),
         node.disk(),
         node.census(&namespaces),
         node.replication(),
+        frontend.storage_metrics(),
         surveying
     );
     spawn_blocking(move || {
-        let mut out = Exposition::default();
+        let mut out = storage;
         out.count(&names::READY, &Labels::NONE, ready.is_ok().into());
         node.metrics.expose(&namespaces, &mut out);
         for namespace in &namespaces {

@@ -24,6 +24,7 @@ pub enum Runbook {
     StuckJobs,
     StuckFunctions,
     LostSite,
+    ColdStore,
 }
 
 /// The name of a runbook, and its Markdown.
@@ -34,7 +35,7 @@ macro_rules! page {
 }
 
 impl Runbook {
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::StuckWorkflow,
         Self::FailingActivity,
         Self::GrowingBacklog,
@@ -44,6 +45,7 @@ impl Runbook {
         Self::ReplayTests,
         Self::ScalingWorkers,
         Self::FullDisk,
+        Self::ColdStore,
         Self::Upgrade,
         Self::SlowOrFailingServer,
         Self::FailingNode,
@@ -127,6 +129,11 @@ impl Runbook {
         if problem.reason.starts_with("Site") { Self::LostSite } else { Self::FailingNode }
     }
 
+    /// The runbook for a problem of the report on the storage.
+    pub fn for_storage(problem: &ClusterProblem) -> Self {
+        if problem.reason.starts_with("Disk") { Self::FullDisk } else { Self::ColdStore }
+    }
+
     /// The runbook for a workflow or a schedule. A harmless reason can come with a bad condition: a workflow that waits
     /// for a stuck child is stuck, too.
     pub fn for_explanation(why: &Explanation) -> Option<Self> {
@@ -189,6 +196,7 @@ impl Runbook {
             Self::SlowOrFailingServer => page!("slow-or-failing-server"),
             Self::FailingNode => page!("failing-node"),
             Self::LostSite => page!("lost-site"),
+            Self::ColdStore => page!("cold-store"),
         }
     }
 }

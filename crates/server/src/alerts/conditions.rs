@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use api::ProblemKind;
+use api::{ProblemKind, storage};
 use engine::explain::{plain, problem};
 use engine::values::spelling::camel;
 use engine::values::time::Timestamp;
@@ -39,6 +39,7 @@ pub(crate) fn reasons() -> Vec<String> {
     let of_server = [DISK_ALMOST_FULL, SERVER_ERRORS, CERTIFICATE_EXPIRES].map(str::to_owned);
     let fault = name(Reason::ServerRefusesWrites);
     let of_server = of_server.into_iter().chain(problems::REASONS.map(str::to_owned));
+    let of_server = of_server.chain(storage::problems::REASONS.map(str::to_owned));
     let mut known = BTreeSet::new();
     let all = of_store.chain(of_queues.map(name)).chain([fault]).chain(of_server);
     all.filter(|reason| known.insert(reason.clone())).collect()
@@ -223,6 +224,18 @@ pub(super) fn of_cluster(problem: &ClusterProblem, now: Timestamp) -> Alert {
         detail: problem.advice.clone(),
         page: "/nodes".to_owned(),
         ..of_server(&problem.reason, Some(Runbook::for_cluster(problem)), since)
+    }
+}
+
+/// A problem of the database's size or of the cold store, as the page of the storage shows it.
+pub(super) fn of_storage(problem: &ClusterProblem, now: Timestamp) -> Alert {
+    Alert {
+        // The server still takes work.
+        severity: if problem.is_critical { Severity::Error } else { Severity::Warning },
+        detail: problem.advice.replace(char::is_control, " "),
+        page: "/storage".to_owned(),
+        runbook: Some(Runbook::for_storage(problem).name().to_owned()),
+        ..of_cluster(problem, now)
     }
 }
 

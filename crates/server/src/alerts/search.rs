@@ -245,6 +245,7 @@ impl InServer {
             // The fault explains these errors.
             self.calls = RecentCalls::default();
         }
+        let of_storage = frontend.own_storage_problems(disk.as_ref());
         let found = [
             fault.map(|fault| {
                 conditions::fault(&fault.to_string(), node.fault_since(), node.peers.is_some())
@@ -257,6 +258,7 @@ impl InServer {
             .into_iter()
             .map(|(kind, validity)| conditions::certificate(kind, validity, now));
         let found = found.into_iter().chain(certificates).flatten();
+        let found = found.chain(of_storage.iter().map(|problem| conditions::of_storage(problem, now)));
         found.chain(self.in_cluster(node, is_idle, window).await).collect()
     }
 

@@ -1,5 +1,7 @@
 //! `steadfast status`: the server's health, the counts of a namespace, and all problems.
 
+mod storage;
+
 use std::process::ExitCode;
 
 use engine::explain::plain;
@@ -7,7 +9,7 @@ use engine::values::time::duration;
 use jiff::tz::TimeZone;
 use prose::duration::rounded;
 use proto::steadfast::api::v1::{
-    DescribeClusterRequest, DescribeClusterResponse, DescribeServerRequest, DescribeServerResponse,
+    ClusterProblem, DescribeClusterRequest, DescribeClusterResponse, DescribeServerRequest, DescribeServerResponse,
     GetStatisticsRequest, Level, ListProblemsRequest, ListProblemsResponse, Problem, Sites, Text,
 };
 use ui::Runbook;
@@ -42,6 +44,9 @@ pub(super) async fn status(
 ) -> Result<ExitCode, String> {
     let health = health(session).await?;
     let mut rows = health.as_ref().map(problems_of_server).unwrap_or_default();
+    let report = storage::read(session, health.is_some()).await;
+    let of_storage = report.iter().flat_map(|report| &report.problems);
+    rows.extend(of_storage.map(|problem| Row::of(problem, Runbook::for_storage(problem))));
     let [workflows, jobs, functions] = match work(session).await {
         Ok((counts, problems)) => {
             rows.extend(problems.iter().map(|problem| row(session, problem)));
@@ -57,16 +62,21 @@ pub(super) async fn status(
     let urgent = rows.iter().filter(|row| row.level != Level::Info).count();
     let json = object! {
         "namespace": session.namespace, "needsAttention": urgent > 0, "server": server, "sites": sites,
+        "storage": report.as_ref().map(storage::json),
         "workflows": workflows.0, "jobs": jobs.0, "functions": functions.0,
         "problems": Vec::from_iter(rows.iter().map(Row::json)),
     };
+    let report = report.unwrap_or_default();
     let all = [
         ("Server", about_server),
         ("Sites", about_sites.unwrap_or_default()),
+        ("Database", storage::database(&report)),
+        ("Cold store", storage::cold_store(&report)),
         ("Namespace", session.namespace.clone()),
         ("Workflows", workflows.1),
         ("Jobs", jobs.1),
         ("Functions", functions.1),
+        ("Stored", storage::namespace(&report, &session.namespace)),
     ];
     session.answer(&json, &(fields(&all, session.look) + &problems(session, &rows, urgent)))?;
     Ok(ExitCode::from(if asked.check && urgent > 0 { NEEDS_ATTENTION } else { 0 }))
@@ -149,15 +159,7 @@ fn problems_of_server((server, cluster): &Health) -> Vec<Row> {
         since: of_wire(server.fault_time),
         command: Some(runbook::command(Runbook::SlowOrFailingServer)),
     });
-    let of_cluster = cluster.problems.iter().map(|problem| Row {
-        level: if problem.is_critical { Level::Error } else { Level::Warning },
-        reason: problem.reason.clone(),
-        summary: problem.summary.clone(),
-        detail: problem.advice.clone(),
-        count: 1,
-        since: of_wire(problem.since),
-        command: Some(runbook::command(Runbook::for_cluster(problem))),
-    });
+    let of_cluster = cluster.problems.iter().map(|it| Row::of(it, Runbook::for_cluster(it)));
     fault.into_iter().chain(of_cluster).collect()
 }
 
@@ -265,6 +267,18 @@ fn why(session: &Session<'_>, problem: &Problem) -> Option<String> {
 }
 
 impl Row {
+    fn of(problem: &ClusterProblem, help: Runbook) -> Self {
+        Self {
+            level: if problem.is_critical { Level::Error } else { Level::Warning },
+            reason: problem.reason.clone(),
+            summary: problem.summary.clone(),
+            detail: problem.advice.clone(),
+            count: 1,
+            since: of_wire(problem.since),
+            command: Some(runbook::command(help)),
+        }
+    }
+
     fn json(&self) -> Json {
         object! {
             "level": word(self.level.as_str_name(), "LEVEL_"), "reason": self.reason,

@@ -257,6 +257,44 @@ metrics! {
     OTHER_SITE_LAG: Gauge "steadfast_site_lag_seconds"
         "The age of this node's oldest commit that the other site lacks.";
 
+    // Storage
+    DATABASE_USED: Gauge "steadfast_database_used_bytes"
+        "The size of the database, less the room that SQLite has free inside it.";
+    DATABASE_ROOM: Gauge "steadfast_database_room_bytes"
+        "By how much that can still grow.";
+    DATABASE_GROWTH: Gauge "steadfast_database_growth_bytes_per_second"
+        "Its steady growth, or 0.";
+    DISK_FULL_IN: Gauge "steadfast_disk_full_in_seconds"
+        "When the room is used up at this rate. Only while the database grows.";
+    STORED_BYTES: Gauge "steadfast_stored_bytes"
+        "What a kind of data of a namespace takes in the database.";
+    STORED_ITEMS: Gauge "steadfast_stored_items"
+        "Its runs, jobs, events, schedules or rows of the audit log.";
+    COLD_BYTES: Gauge "steadfast_cold_bytes"
+        "What a namespace has in each bucket, by purpose.";
+    COLD_PACKS: Gauge "steadfast_cold_packs"
+        "The packs that have these bytes.";
+    COLD_BUCKET_WORKS: Gauge "steadfast_cold_bucket_up"
+        "1 unless this node has trouble with the bucket.";
+    COLD_PACKS_UNREADABLE: Gauge "steadfast_cold_packs_unreadable"
+        "Packs that this node has found missing or damaged.";
+    COLD_BEHIND: Gauge "steadfast_cold_mover_behind_seconds"
+        "How long ago the oldest waiting run of this node should have moved.";
+    COLD_STALLED: Gauge "steadfast_cold_mover_stalled_seconds"
+        "For how long runs have been due, and none has moved.";
+    COLD_MOVED_RUNS: Counter "steadfast_cold_moved_runs_total"
+        "Runs whose histories this node has moved to the cold store.";
+    COLD_MOVED_BYTES: Counter "steadfast_cold_moved_bytes_total"
+        "The bytes that it has moved.";
+    COLD_RECALLED_RUNS: Counter "steadfast_cold_recalled_runs_total"
+        "Runs that it has brought back into the database.";
+    COLD_DELETED_PACKS: Counter "steadfast_cold_deleted_packs_total"
+        "Packs that it has deleted.";
+    COLD_READS: Counter "steadfast_cold_reads_total"
+        "Reads from the cold store.";
+    COLD_READS_FAILED: Counter "steadfast_cold_read_errors_total"
+        "Reads from the cold store that have failed.";
+
     // Process
     PROCESS_CPU: Counter "process_cpu_seconds_total"
         "Seconds of CPU time.";

@@ -1,0 +1,123 @@
+//! What needs attention, in words. The page, `steadfast status` and the alerts say the same.
+
+use std::time::Duration;
+
+use engine::values::time::duration;
+use prose::duration::rounded;
+use prose::{counted, size};
+use proto::steadfast::api::v1::{ClusterProblem, ColdBucket, ColdStore, ColdTrouble, DatabaseSize, Growth};
+use store::Disk;
+
+use super::growth::Sizes;
+use crate::Frontend;
+
+pub const DISK_FILLS_UP: &str = "DiskFillsUp";
+const BUCKET_FAILS: &str = "BucketFails";
+const PACK_UNREADABLE: &str = "PackUnreadable";
+const MOVER_BEHIND: &str = "MoverBehind";
+const PACKS_NOT_DELETED: &str = "PacksNotDeleted";
+pub const REASONS: [&str; 5] = [DISK_FILLS_UP, BUCKET_FAILS, PACK_UNREADABLE, MOVER_BEHIND, PACKS_NOT_DELETED];
+
+impl Frontend {
+    /// Those that this node knows without a query. Only the leader knows of the growth.
+    pub fn own_storage_problems(&self, disk: Option<&Disk>) -> Vec<ClusterProblem> {
+        let (settings, now) = (self.storage.settings(), self.node.clock.now());
+        let shown = Sizes::followed(self).map(|sizes| sizes.shown(disk, settings.disk_size, now));
+        let fills_up = shown.and_then(|(size, growth)| of_growth(&size, &growth, settings.warn_within));
+        self.own_storage().cold_store.iter().flat_map(of_cold_store).chain(fills_up).collect()
+    }
+}
+
+fn problem(reason: &str, summary: String, advice: String) -> ClusterProblem {
+    ClusterProblem { reason: reason.to_owned(), summary, advice, ..ClusterProblem::default() }
+}
+
+pub(super) fn of_growth(database: &DatabaseSize, growth: &Growth, warn_within: Duration) -> Option<ClusterProblem> {
+    let full_in = Some(duration(Some(growth.full_in.as_ref()?))).filter(|it| *it < warn_within)?;
+    let summary = match full_in.is_zero() {
+        true => "The database has used up its room, and still grows.".to_owned(),
+        false => format!("The disk is full in about {}, if the database goes on growing.", rounded(full_in)),
+    };
+    let advice = format!(
+        "In the last {} it has grown at {} a day, and {} are left. Shorten a retention, or add room.",
+        rounded(duration(growth.basis.as_ref())),
+        size(growth.bytes_per_day.unsigned_abs()),
+        size(database.room().unsigned_abs()),
+    );
+    Some(problem(DISK_FILLS_UP, summary, advice))
+}
+
+/// The worst first.
+pub(super) fn of_cold_store(cold: &ColdStore) -> Vec<ClusterProblem> {
+    let buckets = Vec::from_iter(cold.buckets.iter().filter_map(of_bucket));
+    // A bucket that fails is the cause, and has its own problem.
+    let behind = (cold.is_far_behind && buckets.is_empty()).then(|| of_mover(cold));
+    let held = cold.deletions_held.as_ref().map(|held| ClusterProblem {
+        since: held.since,
+        ..problem(PACKS_NOT_DELETED, "The server deletes no packs, so the buckets grow.".to_owned(), sentence(held))
+    });
+    of_packs(&cold.unreadable_packs).into_iter().chain(buckets).chain(behind).chain(held).collect()
+}
+
+fn of_bucket(ColdBucket { url, trouble }: &ColdBucket) -> Option<ClusterProblem> {
+    let trouble = trouble.as_ref()?;
+    let advice = format!(
+        "{} Closed runs stay in the database meanwhile, and cold histories may be unreadable. Other work goes on.",
+        sentence(trouble)
+    );
+    let summary = format!("The server cannot use the bucket {url}.");
+    Some(ClusterProblem { subject: url.clone(), since: trouble.since, ..problem(BUCKET_FAILS, summary, advice) })
+}
+
+fn of_packs(packs: &[ColdTrouble]) -> Option<ClusterProblem> {
+    let first = packs.first()?;
+    let verb = if packs.len() == 1 { "is" } else { "are" };
+    let summary = format!("{} of the cold store {verb} missing or damaged.", counted(packs.len(), "pack"));
+    let advice = format!("{} Run `steadfast cold check` to find all that is affected.", sentence(first));
+    Some(ClusterProblem { is_critical: true, since: first.since, ..problem(PACK_UNREADABLE, summary, advice) })
+}
+
+fn of_mover(cold: &ColdStore) -> ClusterProblem {
+    let behind = rounded(duration(cold.behind.as_ref()));
+    let summary = format!("Closed runs should have moved to the cold store {behind} ago.");
+    let cause = cold.obstacle.as_ref().map_or("They move more slowly than they close.".to_owned(), sentence);
+    problem(MOVER_BEHIND, summary, format!("{cause} They are safe in the database, which grows meanwhile."))
+}
+
+fn sentence(trouble: &ColdTrouble) -> String {
+    let mut letters = trouble.text.trim_end_matches('.').chars();
+    // A URL keeps its letters.
+    let is_word = trouble.text.split(' ').next().is_some_and(|word| word.chars().all(char::is_alphabetic));
+    let first = letters.next().map(|it| if is_word { it.to_ascii_uppercase() } else { it });
+    first.into_iter().chain(letters).chain(['.']).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::values::time::wire;
+
+    use super::*;
+
+    const DAY: Duration = Duration::from_secs(24 * 3600);
+
+    #[test]
+    fn only_a_near_end_is_a_problem() {
+        let said = |days: Option<u32>, warn_within| {
+            let growth = Growth { full_in: days.map(|days| wire(DAY * days)), ..Growth::default() };
+            of_growth(&DatabaseSize::default(), &growth, warn_within).map(|it| it.summary)
+        };
+        assert!(said(Some(6), DAY * 7).unwrap().starts_with("The disk is full in about 6 days"));
+        assert!(said(Some(0), DAY * 7).unwrap().contains("used up"));
+        assert_eq!([said(Some(8), DAY * 7), said(None, DAY * 7), said(Some(0), Duration::ZERO)], [None, None, None]);
+    }
+
+    #[test]
+    fn a_mover_that_waits_for_a_bucket_is_no_second_problem() {
+        let trouble = Some(ColdTrouble { text: "node b runs an older version".to_owned(), ..Default::default() });
+        let mut cold = ColdStore { is_far_behind: true, obstacle: trouble.clone(), ..ColdStore::default() };
+        let [behind] = &of_cold_store(&cold)[..] else { panic!("not one problem") };
+        assert!(behind.reason == MOVER_BEHIND && behind.advice.starts_with("Node b runs an older version. "));
+        cold.buckets.push(ColdBucket { url: "s3://a".to_owned(), trouble });
+        assert_eq!(Vec::from_iter(of_cold_store(&cold).into_iter().map(|it| it.reason)), [BUCKET_FAILS]);
+    }
+}
