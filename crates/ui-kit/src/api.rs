@@ -98,6 +98,7 @@ impl Failure {
     pub const UNIMPLEMENTED: i32 = 12;
     pub const INTERNAL: i32 = 13;
     pub const UNAVAILABLE: i32 = 14;
+    pub const DATA_LOSS: i32 = 15;
     pub const UNAUTHENTICATED: i32 = 16;
 
     pub fn new(code: i32, message: impl Into<String>) -> Self {

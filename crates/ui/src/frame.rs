@@ -5,17 +5,17 @@ use std::sync::Arc;
 use axum::response::{Html, IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
 use proto::steadfast::api::v1::{ListProblemsResponse, Problem, Reason};
-
 use ui_kit::account::{READ, WRITE};
-use crate::assets::{ICON, SCRIPT, STYLE, icons};
 use ui_kit::component::failed_call::full_stop;
 use ui_kit::component::problem::needs_attention;
 use ui_kit::component::icon;
-use crate::routes::Declared;
 use ui_kit::view::{Decoding, View};
 use ui_kit::words::{counted, number};
-use crate::offers;
 use ui_kit::forgery;
+
+use crate::assets::{ICON, SCRIPT, STYLE, icons};
+use crate::routes::Declared;
+use crate::offers;
 
 /// A place in the navigation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +32,7 @@ pub(crate) enum Place {
     WorkerDeployments,
     Quotas,
     LimitRules,
+    Storage,
     Namespaces,
     NexusEndpoints,
     Server,
@@ -67,6 +68,7 @@ const NAVIGATION: [(&str, &[Entry]); 4] = [
             (Place::WorkerDeployments, "Deployments", "worker-deployments", true),
             (Place::Quotas, "Quotas", "quotas", true),
             (Place::LimitRules, "Limits per key", "limit-rules", true),
+            (Place::Storage, "Storage", "storage", true),
         ],
     ),
     (
@@ -74,7 +76,7 @@ const NAVIGATION: [(&str, &[Entry]); 4] = [
         &[
             (Place::Namespaces, "Namespaces", "/namespaces", false),
             (Place::NexusEndpoints, "Nexus endpoints", "/nexus-endpoints", false),
-            (Place::Server, "Server and storage", "/server", false),
+            (Place::Server, "Server", "/server", false),
             (Place::Nodes, "Nodes", "/nodes", false),
             (Place::Access, "Access and audit", "/access", false),
             (Place::Runbooks, "Runbooks", "/runbooks", false),

@@ -14,7 +14,8 @@ export function binary() {
 
 /// Starts a server on free ports, and returns a function that ends it.
 export async function startServer(...options) {
-  const server = spawn(binary(), ['dev', '--in-memory', '--port', '0', ...options], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const store = options.includes('-f') ? [] : ['--in-memory'];
+  const server = spawn(binary(), ['dev', ...store, '--port', '0', ...options], { stdio: ['ignore', 'pipe', 'inherit'] });
   let said = '';
   for await (const part of server.stdout) {
     said += part;

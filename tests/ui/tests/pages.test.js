@@ -21,7 +21,7 @@ test('a phone shows the time zone, and a menu of all pages that needs no script'
   assert.ok(await page.isVisible('.top [href="/time-zone"]'));
   assert.ok(await page.getByRole('link', { name: 'Steadfast, overview' }).isVisible());
   assert.equal(await page.locator('.nav a:visible').count(), 0);
-  await page.getByRole('button', { name: /Menu Server and storage/ }).click();
+  await page.getByRole('button', { name: /Menu Server/ }).click();
   for (const link of await page.locator('.nav a').all()) {
     const { x, y, width, height } = await link.boundingBox();
     assert.ok(x >= 0 && x + width <= 390 && y + height <= 800, await link.innerText());

@@ -59,6 +59,11 @@ pub fn kind(code: i32) -> Kind {
         Failure::UNAUTHENTICATED => {
             ("UNAUTHENTICATED", "The server does not know who you are.", "Sign in, and try again.")
         }
+        Failure::DATA_LOSS => (
+            "DATA_LOSS",
+            "The server has found damaged data.",
+            "The message says where. Look at the server's log.",
+        ),
         1 => ("CANCELLED", "The call was canceled.", "Try again."),
         Failure::DEADLINE_EXCEEDED => {
             ("DEADLINE_EXCEEDED", "The server took too long.", "Try again.")
@@ -70,6 +75,33 @@ pub fn kind(code: i32) -> Kind {
         ),
     };
     Kind { code, sentence, next, may_repeat }
+}
+
+/// As [`kind`], but it also knows a history that cannot be read because of its bucket.
+pub fn kind_of(failure: &Failure) -> Kind {
+    let kind = kind(failure.code);
+    match failure.code {
+        _ if !names_the_cold_store(failure) => kind,
+        Failure::DATA_LOSS => Kind {
+            sentence: "The history of this run is in the cold store, and its pack is missing or damaged.",
+            next: "Ask an operator to restore the pack. Lists still show the run, and other runs are not held up.",
+            ..kind
+        },
+        _ => Kind {
+            sentence: "The history of this run is in the cold store, which the server cannot read at the moment.",
+            next: "Try again when the bucket is back. Lists still show the run, and open runs go on.",
+            ..kind
+        },
+    }
+}
+
+/// Whether a history cannot be read because of its bucket. The code does not tell this from other causes.
+pub fn names_the_cold_store(failure: &Failure) -> bool {
+    match failure.code {
+        Failure::UNAVAILABLE => failure.message.contains("cold store"),
+        Failure::DATA_LOSS => ["cold store", "the pack "].iter().any(|words| failure.message.contains(words)),
+        _ => false,
+    }
 }
 
 /// Whether a call that failed in this way has certainly changed nothing. `method` is its method.
@@ -97,12 +129,12 @@ pub fn sentence(failure: &Failure) -> String {
     } else {
         "It is not certain whether anything was changed: look before you repeat it."
     };
-    format!("{} {} {changed}", kind(failure.code).sentence, full_stop(&failure.message))
+    format!("{} {} {changed}", kind_of(failure).sentence, full_stop(&failure.message))
 }
 
 /// Whether an error says that the server cannot write. Its code does not tell this from other causes.
 pub fn names_the_store(error: &str) -> bool {
-    error.contains("the store is unavailable")
+    error.contains("the store is unavailable") && !error.contains("cold store")
 }
 
 pub fn full_stop(text: &str) -> String {

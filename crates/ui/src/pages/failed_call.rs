@@ -6,20 +6,20 @@ use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
+use prose::mistyped::similar;
 use proto::steadfast::api::v1::{DescribeServerRequest, DescribeServerResponse};
 use proto::temporal::api::workflowservice::v1::{DescribeNamespaceRequest, ListNamespacesRequest};
-
-use super::{refusal, sign_in};
+use runbooks::Runbook;
 use ui_kit::account::{Need, SERVER_READ};
 use ui_kit::api::{FailedCalls, Failure, Server};
-use ui_kit::component::failed_call::{Kind, is_harmless, kind, names_the_store};
+use ui_kit::component::failed_call::{Kind, is_harmless, kind, kind_of, names_the_cold_store, names_the_store};
 use ui_kit::component::{coloured_icon, icon, runbook};
-use crate::frame::{Page, Place};
-use crate::routes::Lacks;
 use ui_kit::view::{View, segment};
 use ui_kit::words::{size, time};
-use prose::mistyped::similar;
-use runbooks::Runbook;
+
+use super::{refusal, sign_in};
+use crate::frame::{Page, Place};
+use crate::routes::Lacks;
 
 /// Shows failed calls as pages: what happened, that nothing was changed, and what to do.
 pub(crate) async fn show_failures(
@@ -70,9 +70,9 @@ async fn page(view: &View, failure: &Failure, reads: bool) -> Page {
     let (class, shape) = if refused { ("is-off", "i-key") } else { ("is-bad", "s-bad") };
     let troubled = matches!(failure.code, Failure::UNAVAILABLE | Failure::RESOURCE_EXHAUSTED);
     // Without a look at the server, the page cannot tell why it is troubled.
-    let troubled = troubled && view.may(SERVER_READ);
+    let troubled = troubled && !names_the_cold_store(failure) && view.may(SERVER_READ);
     let server = if troubled { view.call(DescribeServerRequest {}).await.ok() } else { None };
-    let kind = if troubled { explained(failure, server.as_ref()) } else { kind(failure.code) };
+    let kind = if troubled { explained(failure, server.as_ref()) } else { kind_of(failure) };
     let main = html! {
         section class={ "why " (class) } {
             h2 { @if refused { "Not allowed" } @else { "This did not work" } }
@@ -80,7 +80,8 @@ async fn page(view: &View, failure: &Failure, reads: bool) -> Page {
                 (icon(shape))
                 span {
                     b { (kind.sentence) } " "
-                    @if harmless { "Nothing was changed or lost." }
+                    @if failure.code == Failure::DATA_LOSS { "This request has changed nothing." }
+                    @else if harmless { "Nothing was changed or lost." }
                     @else { "It is not certain whether anything was changed: look before you repeat it." }
                 }
             }
@@ -135,6 +136,9 @@ fn explained(failure: &Failure, server: Option<&DescribeServerResponse>) -> Kind
 
 /// The runbook for a failure that is the server's, and not the visitor's.
 fn help(failure: &Failure, server: Option<&DescribeServerResponse>) -> Option<Runbook> {
+    if names_the_cold_store(failure) {
+        return Some(Runbook::ColdStore);
+    }
     if names_the_store(&failure.message) || server.is_some_and(|server| !server.fault.is_empty()) {
         return Some(Runbook::FullDisk);
     }
@@ -250,6 +254,7 @@ fn place(address: &str) -> Place {
             Place::Functions
         }
         ["namespaces", _, "limit-rules", ..] => Place::LimitRules,
+        ["storage"] | ["namespaces", _, "storage"] => Place::Storage,
         ["namespaces", _, "schedules", ..] => Place::Schedules,
         ["namespaces", _, "batch-operations", ..] => Place::Batches,
         ["namespaces", _, "task-queues", ..] => Place::TaskQueues,

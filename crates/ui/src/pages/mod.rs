@@ -26,6 +26,7 @@ mod runbooks;
 mod schedules;
 mod server;
 mod sign_in;
+mod storage;
 mod task_queues;
 mod time_zone;
 mod workflow;
@@ -36,12 +37,12 @@ use std::sync::Arc;
 use axum::middleware::from_fn_with_state;
 use axum::response::Redirect;
 use axum::{Extension, Router};
-
 use ui_kit::account::{Need, READ};
 use ui_kit::api::Server;
+use ui_kit::view::View;
+
 use crate::assets;
 use crate::routes::Routes;
-use ui_kit::view::View;
 
 pub(crate) fn routes(server: Server) -> Router {
     let (pages, declared) = Routes::new()
@@ -66,6 +67,7 @@ pub(crate) fn routes(server: Server) -> Router {
         .merge(quotas::routes())
         .merge(limit_rules::routes())
         .merge(server::routes())
+        .merge(storage::routes())
         .merge(nodes::routes())
         .merge(runbooks::routes())
         .merge(time_zone::routes())

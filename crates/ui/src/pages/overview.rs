@@ -3,34 +3,34 @@
 mod other_kinds;
 
 use axum::response::Response;
-use futures_util::future::{join3, join4};
+use futures_util::future::join4;
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse, ListTaskQueuesRequest,
+    ClusterProblem, Level, GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse, ListTaskQueuesRequest,
     Problem, Reason, StatisticsPoint, WorkflowTypeStatistics,
 };
-
 use proto::temporal::api::workflowservice::v1::list_worker_deployments_response::WorkerDeploymentSummary;
 use proto::temporal::api::workflowservice::v1::{
     ListActivityExecutionsRequest, ListWorkerDeploymentsRequest, ListWorkflowExecutionsRequest,
 };
-
-use self::other_kinds::OtherKinds;
+use runbooks::Runbook;
 use ui_kit::account::READ;
 use ui_kit::api::Failure;
 use ui_kit::component::chart::{Event, Line, axis, bars, line};
 use ui_kit::component::first_steps::{FirstSteps, Template};
-use ui_kit::component::workflows_address;
-use ui_kit::component::{name, problem};
-use crate::frame::{Page, Place};
+use ui_kit::component::{level_icon, name, problem, workflows_address};
 use ui_kit::listing::filter::quoted;
+use ui_kit::view::View;
+use ui_kit::words::{counted, number, span, span_text, time};
+
+use self::other_kinds::OtherKinds;
+use super::storage;
+use crate::frame::{Page, Place};
 use crate::pages::nodes::sites;
 use crate::pages::task_queues::oldest;
 use crate::pages::task_queues::queue::{Queue, queues, rate};
 use crate::routes::Routes;
-use ui_kit::view::View;
-use ui_kit::words::{counted, number, span, span_text, time};
 
 const NO_WORK: &str = "No work yet";
 /// How long the charts go back.
@@ -57,8 +57,8 @@ async fn overview(view: View) -> Result<Response, Failure> {
         view.call(ListTaskQueuesRequest { namespace: namespace(), ..Default::default() }),
         view.call(ListWorkerDeploymentsRequest { namespace: namespace(), ..Default::default() }),
     );
-    let ((found, statistics, listed, deployments), others, of_sites) =
-        join3(of_workflows, OtherKinds::read(&view), sites::problems(&view)).await;
+    let ((found, statistics, listed, deployments), others, of_sites, of_storage) =
+        join4(of_workflows, OtherKinds::read(&view), sites::problems(&view), storage::problems(&view)).await;
     let found = found?;
     let (problems, notes): (Vec<_>, Vec<_>) =
         found.problems.iter().partition(|it| problem::needs_attention(it));
@@ -72,6 +72,7 @@ async fn overview(view: View) -> Result<Response, Failure> {
         && found.problems.is_empty()
         && others.is_empty()
         && of_sites.is_empty()
+        && of_storage.is_empty()
         && has_no_closed_work(&view).await
     {
         return Ok(first_steps(&view).await);
@@ -79,11 +80,15 @@ async fn overview(view: View) -> Result<Response, Failure> {
     let has_workflows = !has_no_workflows
         || others.is_empty()
         || statistics.points.iter().any(|it| it.started_count > 0);
-    let (title, rest) = (title(problems.len() + of_sites.len()), rest(found, has_workflows));
+    let (title, rest) = (title(problems.len() + of_sites.len() + of_storage.len()), rest(found, has_workflows));
     let new_build = new_build(&view, &deployments.unwrap_or_default().worker_deployments);
     let main = html! {
         div.row id="title" data-live { h1 { (title) } " " span.soft { (rest) @if let Some(at) = old { " As of " (view.when(at)) "." } } }
-        div id="problems" data-live { (sites::listed(&of_sites)) (listed_problems(&view, &problems)) }
+        div id="problems" data-live {
+            (of_server(&of_sites, "/nodes", Runbook::for_cluster))
+            (of_server(&of_storage, &view.link(["storage"]), Runbook::for_storage))
+            (listed_problems(&view, &problems))
+        }
         section id="notes" data-live hidden[notes.is_empty()] {
             @if !notes.is_empty() {
                 div.head { h2 { "Waiting" } " " span.soft { "nothing to do, if this is what you expect" } }
@@ -111,6 +116,23 @@ async fn overview(view: View) -> Result<Response, Failure> {
         (others.shown(&view, found, &statistics.points))
     };
     Ok(Page::new(Place::Overview, title, main).show(&view).await)
+}
+
+/// Problems of the whole server. `page` has the details.
+fn of_server(problems: &[ClusterProblem], page: &str, help: fn(&ClusterProblem) -> Runbook) -> Markup {
+    html! {
+        @if !problems.is_empty() {
+            ul.prob {
+                @for problem in problems {
+                    li class=(if problem.is_critical { "is-bad" } else { "is-warn" }) {
+                        (level_icon(if problem.is_critical { Level::Error } else { Level::Warning }))
+                        div { p { b { (problem.summary) } } p { (problem.advice) } }
+                        div.row { a.btn href=(page) { "Why?" } a.btn href=(help(problem).path()) { "Runbook" } }
+                    }
+                }
+            }
+        }
+    }
 }
 
 fn listed_problems(view: &View, problems: &[&Problem]) -> Markup {

@@ -6,16 +6,16 @@ use axum::response::Response;
 use maud::html;
 use proto::steadfast::api::v1::{DescribeServerRequest, DescribeServerResponse};
 use proto::temporal::api::workflowservice::v1::GetClusterInfoRequest;
-
+use runbooks::Runbook;
 use ui_kit::account::SERVER_READ;
 use ui_kit::api::Failure;
 use ui_kit::component::chart::bar;
 use ui_kit::component::{icon, runbook};
-use crate::frame::{Page, Place};
-use crate::routes::Routes;
 use ui_kit::view::View;
 use ui_kit::words::{size, span, span_text, time};
-use runbooks::Runbook;
+
+use crate::frame::{Page, Place};
+use crate::routes::Routes;
 
 /// With a smaller part of the disk free, somebody should look.
 const DISK_FREE_MIN: f64 = 0.1;
@@ -59,7 +59,7 @@ async fn show(view: View) -> Result<Response, Failure> {
     let used = (server.disk_size - server.disk_free).max(0) as f64;
     let commit = [&server.commit_p50, &server.commit_p99].map(|wire| span(wire.as_ref()));
     let main = html! {
-        h1 { "Server and storage" }
+        h1 { "Server" }
         section class={ "why " (class) } id="health" data-live {
             p.why-say {
                 (icon(shape))
@@ -86,7 +86,7 @@ async fn show(view: View) -> Result<Response, Failure> {
         }
         div.cols {
             section {
-                h2.head { "Server" }
+                h2.head { "Process" }
                 dl.list {
                     dt { "Version" } dd { (server.version) }
                     @if let Some(started) = time(server.start_time.as_ref()) {
@@ -98,7 +98,7 @@ async fn show(view: View) -> Result<Response, Failure> {
                 }
             }
             section {
-                h2.head { "Storage" }
+                div.head { h2 { "Storage" } " " a href="/storage" { "What takes the room, and how it grows" } }
                 dl.list {
                     dt { "Database" }
                     dd {
@@ -121,7 +121,7 @@ async fn show(view: View) -> Result<Response, Failure> {
     let title = match health {
         Health::Fault => "Accepts no changes: server",
         Health::DiskAlmostFull => "Disk almost full: server",
-        Health::Fine => "Server and storage",
+        Health::Fine => "Server",
     };
     Ok(Page::new(Place::Server, title, main).show(&view).await)
 }

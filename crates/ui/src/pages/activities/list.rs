@@ -1,5 +1,7 @@
 //! The list of activities: what does each one do now?
 
+use std::time::Duration;
+
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
 use maud::{Markup, html};
@@ -10,25 +12,25 @@ use proto::temporal::api::workflowservice::v1::{
     DescribeActivityExecutionRequest, DescribeActivityExecutionResponse,
     ListActivityExecutionsRequest, ListActivityExecutionsResponse,
 };
-
-use super::counts::counts;
-use super::queues;
-use super::state::{State, detail, when};
 use ui_kit::account::WRITE;
 use ui_kit::api::Failure;
 use ui_kit::component::{condition, look, name, none, st};
-use crate::frame::{Page, Place};
 use ui_kit::listing::filter::{Filter, looks_like_filter, quoted};
 use ui_kit::listing::list::List;
 use ui_kit::listing::typed::Reader;
 use ui_kit::listing::{count_of, from_hex, pager, range, status_tab, to_hex};
-use crate::pages::action::Action;
-use crate::pages::bulk;
-use crate::pages::namespaces::attributes;
 use ui_kit::payloads::AnyMessage;
 use ui_kit::values::Values;
 use ui_kit::view::View;
 use ui_kit::words::number;
+
+use super::counts::counts;
+use super::queues;
+use super::state::{State, detail, when};
+use crate::frame::{Page, Place};
+use crate::pages::action::Action;
+use crate::pages::bulk;
+use crate::pages::namespaces::attributes;
 
 const ROWS: usize = 50;
 
@@ -55,7 +57,10 @@ pub(super) async fn activities(view: View, values: Values) -> Result<Response, F
     let mut details = join_all(found.executions.iter().map(|row| {
         // Results may be large, and the list does not show them.
         let include_outcome = row.status() != ActivityExecutionStatus::Completed;
-        describe(&view, &row.activity_id, &row.run_id, include_outcome)
+        let described = describe(&view, &row.activity_id, &row.run_id, include_outcome);
+        // An activity that has ended may be cold. The list does without its details if the bucket is slow.
+        let patience = Duration::from_secs(if row.close_time.is_some() { 2 } else { 60 });
+        async move { tokio::time::timeout(patience, described).await.ok().flatten() }
     }))
     .await;
     let described = details.iter_mut().flatten();

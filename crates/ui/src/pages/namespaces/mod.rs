@@ -1,6 +1,7 @@
 //! Namespaces: which there are, how long they keep closed workflows, and their search attributes.
 
 pub(crate) mod attributes;
+mod retention;
 pub(crate) mod settings;
 
 use axum::response::{IntoResponse, Redirect, Response};
@@ -9,19 +10,19 @@ use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::workflowservice::v1::{
     DescribeNamespaceResponse, ListNamespacesRequest, RegisterNamespaceRequest,
 };
-
 use ui_kit::account::{ADMIN, Need, READ, SERVER_ADMIN};
 use ui_kit::api::Failure;
 use ui_kit::component::form::{Typed, buttons};
 use ui_kit::component::name;
-use crate::frame::{Page, Place};
 use ui_kit::listing::{from_hex, next_page};
-use crate::routes::Routes;
 use ui_kit::view::{View, segment};
 use ui_kit::words::{span, span_text};
 
+use crate::frame::{Page, Place};
+use crate::routes::Routes;
+
 const PAGE_SIZE: i32 = 100;
-const RETENTION: &str = "Closed workflows are deleted after this time. Running ones are kept.";
+const RETENTION: &str = "A change also applies to those that have already closed. Running ones are always kept.";
 
 pub(crate) fn routes() -> Routes {
     let settings = "/namespaces/{namespace}/settings";

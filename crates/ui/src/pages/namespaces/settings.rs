@@ -3,21 +3,23 @@
 use std::time::Duration;
 
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::html;
+use maud::{Markup, html};
+use proto::steadfast::api::v1::DescribeStorageRequest;
+use proto::temporal::api::enums::v1::ArchivalState;
 use proto::temporal::api::namespace::v1::{NamespaceConfig, UpdateNamespaceInfo};
 use proto::temporal::api::operatorservice::v1::DeleteNamespaceRequest;
 use proto::temporal::api::workflowservice::v1::{
     CountSchedulesRequest, DescribeNamespaceRequest, DescribeNamespaceResponse,
     UpdateNamespaceRequest,
 };
-
-use super::{RETENTION, attributes};
 use ui_kit::api::Failure;
 use ui_kit::component::form::{Typed, buttons, span_field};
-use crate::frame::{Page, Place};
 use ui_kit::listing::count;
 use ui_kit::view::View;
 use ui_kit::words::{counted, number, span};
+
+use super::{RETENTION, attributes};
+use crate::frame::{Page, Place};
 
 /// How long the namespace keeps closed workflows.
 pub(crate) async fn retention(view: &View) -> Result<Duration, Failure> {
@@ -31,20 +33,37 @@ async fn describe(view: &View) -> Result<DescribeNamespaceResponse, Failure> {
     view.call(request).await
 }
 
+/// Whether the namespace asks for its runs to be archived.
+pub(crate) fn is_archived(config: &NamespaceConfig) -> bool {
+    [config.history_archival_state(), config.visibility_archival_state()].contains(&ArchivalState::Enabled)
+}
+
 pub(super) async fn show(view: View) -> Result<Response, Failure> {
     let described = describe(&view).await?;
-    let info = described.namespace_info.unwrap_or_default();
-    let retention = described.config.unwrap_or_default().workflow_execution_retention_ttl;
+    let (info, config) = (described.namespace_info.unwrap_or_default(), described.config.unwrap_or_default());
     let typed = Typed::new([
         ("description", info.description),
         ("owner", info.owner_email),
-        ("retention", span_field(retention.as_ref())),
+        ("retention", span_field(config.workflow_execution_retention_ttl.as_ref())),
+        ("archival", if is_archived(&config) { "on" } else { "off" }.to_owned()),
     ]);
     page(&view, &typed).await
 }
 
 pub(super) async fn save(view: View, mut typed: Typed) -> Result<Response, Failure> {
-    let retention = typed.span("retention");
+    let (retention, before) = (typed.span("retention"), describe(&view).await?.config.unwrap_or_default());
+    let archival = match (typed.get("archival"), is_archived(&before)) {
+        ("on", false) => ArchivalState::Enabled,
+        ("off", true) => ArchivalState::Disabled,
+        _ => ArchivalState::Unspecified,
+    };
+    let is_shorter = |new: &proto::Duration| span(Some(new)) < span(before.workflow_execution_retention_ttl.as_ref());
+    let is_archived = if typed.has("archival") { typed.get("archival") == "on" } else { is_archived(&before) };
+    if let Some(shorter) = retention.filter(is_shorter)
+        && let Some(question) = super::retention::question(&view, &typed, shorter, is_archived).await?
+    {
+        return Ok(question);
+    }
     let request = UpdateNamespaceRequest {
         namespace: view.namespace.clone(),
         update_info: Some(UpdateNamespaceInfo {
@@ -54,6 +73,8 @@ pub(super) async fn save(view: View, mut typed: Typed) -> Result<Response, Failu
         }),
         config: Some(NamespaceConfig {
             workflow_execution_retention_ttl: retention,
+            history_archival_state: archival.into(),
+            visibility_archival_state: archival.into(),
             ..NamespaceConfig::default()
         }),
         ..UpdateNamespaceRequest::default()
@@ -64,8 +85,23 @@ pub(super) async fn save(view: View, mut typed: Typed) -> Result<Response, Failu
     }
 }
 
+/// Without a cold store, there is nothing to choose, unless the namespace still asks for an archive.
+async fn archival(view: &View, typed: &Typed) -> Markup {
+    let request = DescribeStorageRequest { namespace: view.namespace.clone(), accept_old: true, ..Default::default() };
+    let has_cold_store = view.call(request).await.is_ok_and(|report| report.has_cold_store);
+    let help = match has_cold_store {
+        true => "The archive is in the cold store. Deleting a workflow does not remove it from there.",
+        false => "The server has no cold store, so it archives nothing.",
+    };
+    let options = [("off", "Delete them"), ("on", "Keep them in the archive")];
+    html! {
+        @if has_cold_store || typed.get("archival") == "on" { (typed.choice("archival", "After that time", options, help)) }
+        @else { p.soft { (help) } }
+    }
+}
+
 async fn page(view: &View, typed: &Typed) -> Result<Response, Failure> {
-    let attributes = attributes::list(view).await?;
+    let (attributes, archival) = (attributes::list(view).await?, archival(view, typed).await);
     let main = html! {
         p.crumb { a href="/namespaces" { "Namespaces" } }
         div.row {
@@ -79,6 +115,7 @@ async fn page(view: &View, typed: &Typed) -> Result<Response, Failure> {
                 (typed.text("description", "Description", "An empty field keeps the old text."))
                 (typed.text("owner", "Owner", "An empty field keeps the old text."))
                 (typed.text("retention", "Keep closed workflows for", RETENTION))
+                (archival)
                 (buttons("", "Save", "/namespaces"))
             }
             section { (attributes::table(view, &attributes)) }

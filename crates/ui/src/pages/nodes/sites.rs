@@ -1,14 +1,12 @@
 //! Which site works, and what its loss would cost.
 
 use maud::{Markup, html};
-use proto::steadfast::api::v1::{ClusterProblem, DescribeClusterRequest, Level, OtherSite, Sites};
-use runbooks::Runbook;
-
-use super::{short, state};
+use proto::steadfast::api::v1::{ClusterProblem, DescribeClusterRequest, OtherSite, Sites};
 use ui_kit::account::SERVER_READ;
-use ui_kit::component::level_icon;
 use ui_kit::view::View;
 use ui_kit::words::{span, span_text, time};
+
+use super::{short, state};
 
 pub(super) fn shown(view: &View, sites: &Sites) -> Markup {
     let guard = span_text(span(sites.guard.as_ref()));
@@ -57,20 +55,4 @@ pub(crate) async fn problems(view: &View) -> Vec<ClusterProblem> {
         return Vec::new();
     }
     view.call(DescribeClusterRequest { sites_only: true }).await.unwrap_or_default().problems
-}
-
-pub(crate) fn listed(problems: &[ClusterProblem]) -> Markup {
-    html! {
-        @if !problems.is_empty() {
-            ul.prob {
-                @for problem in problems {
-                    li class=(if problem.is_critical { "is-bad" } else { "is-warn" }) {
-                        (level_icon(if problem.is_critical { Level::Error } else { Level::Warning }))
-                        div { p { b { (problem.summary) } } p { (problem.advice) } }
-                        div.row { a.btn href="/nodes" { "Why?" } a.btn href=(Runbook::LostSite.path()) { "Runbook" } }
-                    }
-                }
-            }
-        }
-    }
 }

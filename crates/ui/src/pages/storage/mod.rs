@@ -1,0 +1,86 @@
+//! Storage: when is the disk full, what takes the room, and does the cold store work?
+//!
+//! A visitor with a role in only one namespace sees what that namespace has.
+
+mod cold_store;
+mod growth;
+mod usage;
+
+use axum::response::Response;
+use maud::{Markup, html};
+use proto::steadfast::api::v1::{ClusterProblem, DescribeStorageRequest, DescribeStorageResponse};
+use proto::temporal::api::workflowservice::v1::DescribeNamespaceRequest;
+use runbooks::Runbook;
+use ui_kit::account::{READ, SERVER_READ};
+use ui_kit::api::Failure;
+use ui_kit::component::failed_call::full_stop;
+use ui_kit::component::{icon, runbook};
+use ui_kit::view::View;
+use ui_kit::words::size;
+
+use crate::frame::{Page, Place};
+use crate::routes::Routes;
+
+pub(crate) fn routes() -> Routes {
+    Routes::new().page("/storage", SERVER_READ, show).page("/namespaces/{namespace}/storage", READ, show)
+}
+
+async fn show(view: View) -> Result<Response, Failure> {
+    let namespace = view.namespace.clone();
+    let config = view.call(DescribeNamespaceRequest { namespace: namespace.clone(), ..Default::default() }).await?.config;
+    let is_whole = view.may(SERVER_READ);
+    let request = DescribeStorageRequest {
+        namespace: if is_whole { String::new() } else { namespace },
+        accept_old: view.is_refresh(),
+        ..Default::default()
+    };
+    let report = view.call(request).await?;
+    let main = html! {
+        h1 { "Storage" }
+        div id="storage" data-live {
+            @for it in &report.problems { (problem(it)) }
+            @if is_whole && report.problems.is_empty() && report.error.is_empty() { (growth::outlook(&report)) }
+            (incomplete(&report))
+            (growth::section(&view, &report))
+            div.cols {
+                (usage::of_namespace(&view, &report, &config.unwrap_or_default()))
+                @if is_whole { (usage::of_all(&view, &report)) }
+            }
+            @if is_whole { (cold_store::section(&view, &report)) }
+        }
+    };
+    let title = if report.problems.is_empty() { "Storage" } else { "Needs attention: storage" };
+    Ok(Page::new(Place::Storage, title, main).show(&view).await)
+}
+
+/// For the overview, which is useful without them.
+pub(crate) async fn problems(view: &View) -> Vec<ClusterProblem> {
+    if !view.may(SERVER_READ) {
+        return Vec::new();
+    }
+    let report = view.call(DescribeStorageRequest { skip_namespaces: true, ..Default::default() });
+    view.in_time(report).await.and_then(Result::ok).unwrap_or_default().problems
+}
+
+fn problem(problem: &ClusterProblem) -> Markup {
+    let (class, shape) = if problem.is_critical { ("is-bad", "s-bad") } else { ("is-warn", "s-stuck") };
+    html! {
+        section class={ "why " (class) } {
+            p.why-say { (icon(shape)) b { (problem.summary) } }
+            p.why-more { (problem.advice) }
+            (runbook(Runbook::for_storage(problem)))
+        }
+    }
+}
+
+fn incomplete(report: &DescribeStorageResponse) -> Markup {
+    html! {
+        @if !report.error.is_empty() {
+            p.note.is-warn role="status" { "Some figures are missing or old: " (full_stop(&report.error)) }
+        }
+    }
+}
+
+fn bytes(count: i64) -> String {
+    size(count.unsigned_abs())
+}
