@@ -47,6 +47,8 @@ pub struct Namespace {
     pub name: Arc<str>,
     /// How long closed runs are kept.
     pub retention: Duration,
+    /// Whether an archive keeps them beyond that.
+    pub is_archived: bool,
     /// The custom search attributes registered in it.
     pub search_attributes: BTreeMap<String, search_attributes::SearchAttributeType>,
 }

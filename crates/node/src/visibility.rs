@@ -430,6 +430,7 @@ mod tests {
             id: Uuid::nil(),
             name: "n".into(),
             retention: Duration::ZERO,
+            is_archived: false,
             search_attributes: [
                 ("K".to_owned(), SearchAttributeType::Keyword),
                 ("L".to_owned(), SearchAttributeType::KeywordList),

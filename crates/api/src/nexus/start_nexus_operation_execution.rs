@@ -153,6 +153,7 @@ mod tests {
             id: Uuid::nil(),
             name: "n".into(),
             retention: Duration::ZERO,
+            is_archived: false,
             search_attributes: BTreeMap::new(),
         };
         let limits = Limits { blob_size_error: 1000, ..Limits::default() };

@@ -1,9 +1,6 @@
 //! Runs leave memory, and are loaded again in time for their next deadline.
 
-use std::time::Duration;
-
 use engine::values::time::Timestamp;
-use store::Write;
 
 use super::cell::Cell;
 use super::counters::Counters;
@@ -39,22 +36,13 @@ impl Shard {
         if cell.state.has_offers() {
             self.offered_until.insert(cell.key.run_id, now);
         }
-        let retention = self.retention(cell.key.namespace);
-        if let Some(at) = cell.deadline(retention) {
+        if !cell.state.is_open() && cell.last_commit > 0 {
+            self.expiry.left_changed(cell.key.run_id);
+        }
+        if let Some(at) = cell.deadline(self.retention(cell.key.namespace)) {
             // The shard may have postponed it.
             let at = cell.armed.map_or(at, |armed| at.max(armed));
-            let is_closed = !cell.state.is_open() && at > Timestamp::MIN;
-            let stored = match cell.wake_to_write(retention, now) {
-                // Its namespace has a longer retention now. Nothing else writes to a closed run.
-                Some(wake) if is_closed && retention < Duration::MAX && self.may_write() => {
-                    let mut write = Write::new(cell.key.clone());
-                    write.wake_at = Some(wake);
-                    self.pipeline.write(write);
-                    wake
-                }
-                _ => cell.stored_wake,
-            };
-            self.sleeps(at, stored, cell.key, is_closed);
+            self.sleeps(at, cell.stored_wake, cell.key);
         }
     }
 }

@@ -64,7 +64,6 @@ struct Flight {
 struct Totals {
     writes: usize,
     bytes: usize,
-    deletions: usize,
     /// Writes for deadlines.
     due: usize,
 }
@@ -83,7 +82,6 @@ impl Totals {
                     .flat_map(|(_, value)| value)
                     .map(Bytes::len)
                     .sum::<usize>(),
-            deletions: write.delete.into(),
             due: is_due.into(),
         }
     }
@@ -91,14 +89,12 @@ impl Totals {
     fn add(&mut self, other: Self) {
         self.writes += other.writes;
         self.bytes += other.bytes;
-        self.deletions += other.deletions;
         self.due += other.due;
     }
 
     fn take_away(&mut self, other: Self) {
         self.writes -= other.writes;
         self.bytes -= other.bytes;
-        self.deletions -= other.deletions;
         self.due -= other.due;
     }
 }
@@ -139,10 +135,6 @@ impl Pipeline {
     /// The commit that gets the next write.
     pub(super) fn next(&self) -> CommitId {
         self.next
-    }
-
-    pub(super) fn deletions(&self) -> usize {
-        self.pending.deletions
     }
 
     /// Whether the shard should take more requests. If not, it asks again when a commit is durable.

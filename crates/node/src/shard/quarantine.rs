@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use engine::values::time::Timestamp;
 use store::{ExecutionKey, Loaded};
 
 pub(super) enum Broken {
@@ -31,7 +30,6 @@ pub(super) struct Quarantined {
     pub(super) current: bool,
     /// The workflow id of its parent.
     pub(super) parent: Option<Arc<str>>,
-    pub(super) close_time: Option<Timestamp>,
 }
 
 impl Quarantined {
@@ -40,7 +38,6 @@ impl Quarantined {
             key: loaded.key.clone(),
             current: loaded.row.current,
             parent: loaded.row.parent.as_ref().map(|(id, _)| Arc::clone(id)),
-            close_time: loaded.row.close_time.map(Timestamp),
         }
     }
 }

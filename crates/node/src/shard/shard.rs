@@ -31,6 +31,7 @@ use super::call::{Call, InboxEntry, Target, WakeUp, WakeUpPermit};
 use super::cell::{CommitId, Waiting};
 use super::counters::Counters;
 use super::deadlines::Deadlines;
+use super::expiry_news::{Expiry, Group};
 use super::load::Loads;
 use super::pipeline::Pipeline;
 use super::quarantine::{Broken, Failure};
@@ -44,24 +45,10 @@ use super::{CallError, NamespaceLookup};
 pub(super) const REQUESTS_MAX: usize = 64;
 /// Calls received in one round. Requests that do not fit into the round wait, and namespaces take turns.
 const RECEIVED_MAX: usize = 1024;
-/// Deadlines received in one round: far more than the shard fires, so that all namespaces soon take turns.
-const DUE_RECEIVED_MAX: usize = 1024;
-/// Deadlines fired in one round.
-const DUE_MAX: usize = 16;
-/// The time limit for firing deadlines in one round. At least one deadline fires, even if it takes longer.
-const FIRE_MAX: Duration = Duration::from_micros(250);
 /// Runs with work that are loaded in one round.
 const WAKE_MAX: usize = 4;
-/// Runs whose retention is over that a shard deletes with one commit. Callers of all shards wait for that commit.
-const DELETIONS_MAX: usize = 1;
-/// How many such runs may wait in memory. The shard loads no more of them.
-pub(super) const EXPIRED_MAX: usize = 16;
 /// The longest sleep while the shard has a deadline. The wall clock may jump, and a sleep does not notice that.
 pub(super) const SLEEP_MAX: Duration = Duration::from_secs(30);
-/// The shard does not notice a smaller step of the wall clock.
-const SET_BACK_MIN: Duration = Duration::from_secs(1);
-/// If the first deadline fires so late, the process was frozen, or the machine slept.
-const FROZEN_MIN: Duration = Duration::from_secs(5);
 /// How long the shard waits after the store has failed: the first time, and at most.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));
 
@@ -79,6 +66,7 @@ pub(super) struct Parts {
     pub(super) pinned: Arc<MemoryBudget>,
     pub(super) attempts: RunningAttempts,
     pub(super) counters: Arc<Counters>,
+    pub(super) expiry: Expiry,
     /// When this site last took over without a hand-over. Workers may remember states that were lost then.
     pub(super) site_taken_over: Option<Timestamp>,
 }
@@ -91,6 +79,7 @@ pub(super) struct Shard {
     seed: u64,
     pub(super) limits: Arc<Limits>,
     pub(super) counters: Arc<Counters>,
+    pub(super) expiry: Expiry,
 
     pub(super) cache: Cache,
     pub(super) pipeline: Pipeline,
@@ -102,12 +91,12 @@ pub(super) struct Shard {
     pub(super) due: Turns<Uuid, (Timestamp, Uuid)>,
     /// Open runs to load.
     pub(super) waking: VecDeque<WakeUp>,
-    /// Closed runs to load because their retention is over.
-    pub(super) expiring: VecDeque<WakeUp>,
+    /// Runs to delete, because their retention is over.
+    pub(super) expiring: Option<Box<Group>>,
+    /// The namespace and the close time of closed runs whose writes are not durable yet.
+    pub(super) closing: VecDeque<(CommitId, Uuid, Timestamp)>,
     recovering: Option<mpsc::Sender<()>>,
     pub(super) steps: Steps,
-    /// Runs in memory whose retention is over.
-    pub(super) expired: VecDeque<Uuid>,
     /// Messages of runs in this shard to send again, and when.
     pub(super) resend: VecDeque<(Timestamp, ExecutionKey, u64)>,
     /// Runs that left memory while matching held their tasks, and when they left. Tasks from before that time are not
@@ -127,9 +116,9 @@ pub(super) struct Shard {
     /// This round has offered tasks that are not durable yet.
     pub(super) expects_claims: bool,
     /// When the shard last looked at deadlines.
-    fired_at: Timestamp,
+    pub(super) fired_at: Timestamp,
     /// How far the server's time was ahead of the wall clock then.
-    ahead: Duration,
+    pub(super) ahead: Duration,
     phase: Phase,
     /// The last wait between two tries to open an epoch.
     backoff: Duration,
@@ -179,10 +168,10 @@ impl Shard {
             deadlines: Deadlines::default(),
             due: Turns::default(),
             waking: VecDeque::new(),
-            expiring: VecDeque::new(),
+            expiring: None,
+            closing: VecDeque::new(),
             recovering,
             steps: Steps::new(seed, 0),
-            expired: VecDeque::new(),
             resend: VecDeque::new(),
             offered_until: HashMap::default(),
             permits: HashMap::default(),
@@ -207,6 +196,7 @@ impl Shard {
             seed,
             limits: parts.limits,
             counters: parts.counters,
+            expiry: parts.expiry,
         }
     }
 
@@ -236,9 +226,7 @@ impl Shard {
             for entry in entries.drain(..) {
                 match entry {
                     InboxEntry::To(target, call) => self.take(target, call, &mut room),
-                    InboxEntry::WakeUp(wake_up) if wake_up.expires => {
-                        self.expiring.push_back(wake_up)
-                    }
+                    InboxEntry::Expire(group) => self.expiring = Some(group),
                     InboxEntry::WakeUp(wake_up) => self.waking.push_back(wake_up),
                     InboxEntry::ClockJumped => {}
                     InboxEntry::ShardsMoved => self.resend_now(),
@@ -255,7 +243,7 @@ impl Shard {
             now = time.time();
             self.fire(now, time.ahead());
             self.advance_owners();
-            self.delete_some(now);
+            self.expire_group();
             self.wake_some();
             self.evict_some(now);
             // Waiting pollers run before the next round, so their claims join this batch. A batch waits only once.
@@ -409,7 +397,14 @@ impl Shard {
 
     /// Carries out what has become durable.
     fn release(&mut self, releases: Vec<Release>) {
-        self.cache.remove_tombstones(self.pipeline.durable());
+        let durable = self.pipeline.durable();
+        self.cache.remove_tombstones(durable);
+        while let Some(&(commit, namespace, close_time)) = self.closing.front()
+            && commit <= durable
+        {
+            self.closing.pop_front();
+            self.expiry.closed(namespace, close_time);
+        }
         for release in releases {
             self.carry_out(release);
         }
@@ -428,12 +423,7 @@ impl Shard {
         for _ in 0..WAKE_MAX {
             // Without room for their deadlines, they would only fill the memory.
             if self.pipeline.has_room_for_due()
-                && let Some(WakeUp { key, permit, .. }) = self.waking.pop_front()
-            {
-                self.wake(key, Some(permit));
-            }
-            if self.expired.len() < EXPIRED_MAX
-                && let Some(WakeUp { key, permit, .. }) = self.expiring.pop_front()
+                && let Some(WakeUp { key, permit }) = self.waking.pop_front()
             {
                 self.wake(key, Some(permit));
             }
@@ -441,7 +431,7 @@ impl Shard {
     }
 
     /// Loads a run, unless it is in memory.
-    fn wake(&mut self, key: ExecutionKey, permit: Option<WakeUpPermit>) {
+    pub(super) fn wake(&mut self, key: ExecutionKey, permit: Option<WakeUpPermit>) {
         if self.cache.contains(key.run_id) {
             return;
         }
@@ -584,6 +574,7 @@ impl Shard {
             self.permits.remove(&cell.key.run_id);
         }
         self.outside.wake_ups.tell(Note::Opened(self.id, self.recovering.take()));
+        self.expiry.shard_opened();
         // Loads that are under way may have read too early, too.
         self.kept.extend(self.loads.abort());
         self.serve_kept();
@@ -592,94 +583,6 @@ impl Shard {
     fn serve_kept(&mut self) {
         for (target, call) in std::mem::take(&mut self.kept) {
             self.serve(target, call);
-        }
-    }
-
-    /// Fires some of the deadlines that have come, and sends messages again.
-    fn fire(&mut self, now: Timestamp, ahead: Duration) {
-        if !self.is_at_work() {
-            return;
-        }
-        if ahead > self.ahead + SET_BACK_MIN {
-            self.clock_was_set_back(now);
-        }
-        self.ahead = ahead;
-        let next = self.deadlines.first().filter(|at| *at > self.fired_at);
-        if next.is_some_and(|at| now.since(at) > FROZEN_MIN) {
-            self.server_came_back(now);
-        }
-        self.fired_at = now;
-        let is_due = |at: Timestamp| at <= now;
-        if !self.deadlines.first().is_some_and(is_due)
-            && self.due.is_empty()
-            && !self.resend.front().is_some_and(|(at, ..)| is_due(*at))
-        {
-            return;
-        }
-        for _ in 0..DUE_RECEIVED_MAX {
-            let Some((at, run_id)) = self.deadlines.pop_due(now) else {
-                break;
-            };
-            // If the run has left memory, `wake_ups` has its deadline.
-            if let Some(cell) = self.cache.get_mut(run_id) {
-                self.due.push(cell.key.namespace, (at, run_id));
-            }
-        }
-        let began = Instant::now();
-        self.pipeline.set_firing_deadlines(true);
-        for _ in 0..DUE_MAX {
-            if !self.pipeline.has_room_for_due() {
-                break;
-            }
-            let Some((at, run_id)) = self.due.pop() else {
-                break;
-            };
-            self.fire_deadline(at, run_id, now);
-            if began.elapsed() > FIRE_MAX {
-                break;
-            }
-        }
-        self.pipeline.set_firing_deadlines(false);
-        for _ in 0..DUE_MAX {
-            if !self.pipeline.has_room_for_due()
-                || self.resend.front().is_none_or(|(at, ..)| *at > now)
-            {
-                break;
-            }
-            self.send_first_again();
-        }
-    }
-
-    /// Workers could not report while the process was frozen, just as while it was down.
-    fn server_came_back(&mut self, now: Timestamp) {
-        self.downtime = Downtime::restart(now);
-        for state in self.cache.states_mut() {
-            state.server_came_back(self.downtime);
-        }
-    }
-
-    /// The wall clock was set back. A schedule may be due earlier than before, so the shard looks at everything in memory again,
-    /// at some of it in each round.
-    fn clock_was_set_back(&mut self, now: Timestamp) {
-        let armed: Vec<Uuid> = self.cache.armed().map(|(_, run_id)| run_id).collect();
-        for run_id in armed {
-            if let Some(cell) = self.cache.get_mut(run_id) {
-                cell.armed = Some(now);
-                cell.clock_was_set_back = cell.state.is_open();
-            }
-        }
-        self.deadlines.rebuild(self.cache.armed());
-    }
-
-    /// Deletes some of the runs whose retention is over.
-    fn delete_some(&mut self, now: Timestamp) {
-        if !self.is_at_work() {
-            return;
-        }
-        while self.pipeline.deletions() < DELETIONS_MAX
-            && let Some(run_id) = self.expired.pop_front()
-        {
-            self.expire(run_id, now);
         }
     }
 }

@@ -7,7 +7,7 @@ use base::clock::Waits;
 use engine::values::time::Timestamp;
 use tokio::time::{Instant, Sleep};
 
-use super::shard::{EXPIRED_MAX, SLEEP_MAX, Shard};
+use super::shard::{SLEEP_MAX, Shard};
 
 /// How long the shard waits before it looks again for runs that can leave a full cache.
 const EVICT_AGAIN: Duration = Duration::from_secs(1);
@@ -22,7 +22,6 @@ impl Shard {
         }
         self.first_deadline().is_some_and(|at| at <= now)
             || !self.waking.is_empty() && self.pipeline.has_room_for_due()
-            || !self.expiring.is_empty() && self.expired.len() < EXPIRED_MAX
             || !self.due.is_empty() && self.pipeline.has_room_for_due()
             || !self.requests.is_empty() && self.pipeline.has_room()
             || self.has_owner_to_advance()
@@ -60,8 +59,7 @@ impl Shard {
             && self.pipeline.is_idle()
             && self.loads.is_idle()
             && self.waking.is_empty()
-            && self.expiring.is_empty()
-            && self.expired.is_empty()
+            && self.expiring.is_none()
             && self.requests.is_empty()
             && self.due.is_empty()
             && self.kept.is_empty();

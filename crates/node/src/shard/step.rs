@@ -25,10 +25,10 @@ use super::quarantine::{Broken, Quarantined};
 use super::release::{RESEND_AFTER, Release};
 use super::row::row;
 use super::shard::Shard;
-use super::{CallError, NamespaceLookup, When, audit, events};
+use super::{CallError, NamespaceLookup, When, audit, events, short_journal};
 
-/// If a run whose retention is over cannot be deleted yet, the shard waits this long before it looks at the run again.
-const AGAIN_AFTER: Duration = Duration::from_millis(10);
+/// A run that has skipped time stays for its archive, and the shard looks at it again after this time.
+const ARCHIVE_AGAIN: Duration = Duration::from_secs(3600);
 
 /// The history that goes out with a workflow task, and the queries.
 type Attached = (Option<TaskHistoryPlan>, Vec<(String, WorkflowQuery)>);
@@ -144,7 +144,12 @@ impl Shard {
             let continued = successor.is_some();
             let write =
                 write_of(cell, namespace, record, first_event_id, row_changed, continued, now);
+            let has_snapshot = write.snapshot.is_some();
             cell.last_commit = self.pipeline.write(write);
+            if has_snapshot {
+                short_journal::restart(cell, namespace, &mut self.pipeline);
+            }
+            self.closing.extend(closing(cell));
         }
         audit::settle_updates(cell, &mut self.pipeline);
         let (slot, commit) = (cell.key.slot, cell.last_commit);
@@ -208,6 +213,7 @@ impl Shard {
         let write = write_of(&mut cell, namespace, record, first_event_id, true, false, now);
         let commit = self.pipeline.write(write);
         cell.last_commit = commit;
+        self.closing.extend(closing(&cell));
         let key = (!effects.is_empty()).then(|| cell.key.clone());
         let is_open = cell.was_open;
         self.cache.insert(cell);
@@ -345,6 +351,7 @@ impl Shard {
         let key = cell.key.clone();
         let missing = missing(key.kind, &key.id, Some(run_id));
         let commit = self.write_deletion(key);
+        self.expiry.left_changed(run_id);
         let cell = self.cache.bury(run_id, Tombstone::Deleted(commit));
         let waiting = cell.and_then(|cell| cell.waiting);
         self.refuse_waiting(waiting, commit, &CallError::Rejected(missing));
@@ -355,6 +362,7 @@ impl Shard {
     pub(super) fn delete_unread(&mut self, run: &Quarantined) -> CommitId {
         let key = &run.key;
         let commit = self.write_deletion(key.clone());
+        self.expiry.left_changed(key.run_id);
         self.cache.put_tombstone(key, run.current, Tombstone::Deleted(commit));
         self.broken.remove(&key.run_id);
         self.permits.remove(&key.run_id);
@@ -366,7 +374,7 @@ impl Shard {
         commit
     }
 
-    fn write_deletion(&mut self, key: ExecutionKey) -> CommitId {
+    pub(super) fn write_deletion(&mut self, key: ExecutionKey) -> CommitId {
         Counters::add(&self.counters.deletions, 1);
         let mut write = Write::new(key);
         write.delete = true;
@@ -411,58 +419,28 @@ impl Shard {
             self.rearm(run_id);
             return;
         }
-        let expires = cell.expires_at(namespace.retention);
-        match expires.filter(|expires| !cell.state.is_open() && *expires <= now) {
+        match cell.deletion_at(namespace.retention).filter(|at| *at <= now) {
             // If more is due than one step may do, this arms the run again at once.
             None => self.step_alone(&namespace, run_id, Input::Deadline),
-            Some(expires) => match self.kept_until(run_id, expires, namespace.retention, now) {
+            Some(at) => match self.kept_until(&namespace, at, now) {
                 Some(until) => self.arm(run_id, Some(until)),
-                None => self.await_deletion(run_id, at),
+                None => self.remove_if_silent(run_id),
             },
         }
     }
 
-    /// Adds a run to those whose retention is over. It stays armed, and so in memory, until the shard deletes it.
-    fn await_deletion(&mut self, run_id: Uuid, at: Timestamp) {
-        if let Some(cell) = self.cache.get_mut(run_id) {
-            cell.armed = Some(at);
-            self.expired.push_back(run_id);
-        }
-    }
-
-    /// Deletes a run whose retention is over, unless it has messages to deliver.
-    pub(super) fn expire(&mut self, run_id: Uuid, now: Timestamp) {
-        let Some(cell) = self.cache.get_mut(run_id) else {
-            return;
-        };
-        cell.armed = None;
-        let namespace = cell.key.namespace;
-        // The namespace may have a longer retention by now.
-        let retention = self.retention(namespace);
-        let expires = self.cache.get(run_id).and_then(|cell| cell.expires_at(retention));
-        if expires.is_some_and(|at| at <= now) {
-            self.remove_if_silent(run_id);
-        }
-        self.arm(run_id, Some(now.after(AGAIN_AFTER)));
-    }
-
-    /// Returns when an expired run may be deleted, if not now. While the clock is in doubt, nothing is deleted, because a
-    /// deletion cannot be undone.
-    pub(super) fn kept_until(
-        &self,
-        run_id: Uuid,
-        expires: Timestamp,
-        retention: Duration,
-        now: Timestamp,
-    ) -> Option<Timestamp> {
-        /// The runs that expired during a doubt are deleted over an hour.
-        const SPREAD_SECONDS: u64 = 3600;
+    /// Until when a run stays although its [deletion](Cell::deletion_at) is due. While the clock is in doubt, no run expires, because
+    /// a deletion cannot be undone.
+    fn kept_until(&self, namespace: &Namespace, due: Timestamp, now: Timestamp) -> Option<Timestamp> {
         // A caller asked for its deletion.
-        if expires == Timestamp::MIN {
+        if due == Timestamp::MIN {
             return None;
         }
-        let spread = Duration::from_secs(run_id.as_u64_pair().1 % SPREAD_SECONDS);
-        let until = self.clock.read().certain_at(expires.before(retention), retention, spread);
+        if namespace.is_archived {
+            return Some(now.after(ARCHIVE_AGAIN));
+        }
+        let retention = namespace.retention;
+        let until = self.clock.read().certain_at(due.before(retention), retention, Duration::ZERO);
         (until > now).then_some(until)
     }
 
@@ -475,16 +453,12 @@ impl Shard {
         let Some(cell) = self.cache.get_mut(run_id) else {
             return;
         };
-        let mut deadline = cell.state.next_deadline();
-        if !cell.state.is_open() {
-            let id = cell.key.namespace;
-            let expires = match self.outside.namespaces.namespace_by_id(id) {
-                NamespaceLookup::Known(namespace) => cell.expires_at(namespace.retention),
-                NamespaceLookup::Deleted(_) => None,
-                NamespaceLookup::Unknown => Some(Timestamp::MIN),
-            };
-            deadline = [deadline, expires].into_iter().flatten().min();
-        }
+        let deadline = if cell.state.is_open() {
+            cell.state.next_deadline()
+        } else {
+            let known = self.outside.namespaces.namespace_by_id(cell.key.namespace).known();
+            cell.deadline(known.map_or(Duration::MAX, |namespace| namespace.retention))
+        };
         let Some(deadline) = deadline else { return };
         let at = not_before.map_or(deadline, |not_before| deadline.max(not_before));
         // When an earlier entry comes up, the shard finds the later deadline.
@@ -493,6 +467,11 @@ impl Shard {
             self.deadlines.arm(at, run_id);
         }
     }
+}
+
+/// What [`expiry`](super::expiry) must learn when the last write of a closed run is durable.
+fn closing(cell: &Cell) -> Option<(CommitId, Uuid, Timestamp)> {
+    Some((cell.last_commit, cell.key.namespace, cell.listed_close_time()?))
 }
 
 fn attach_history(cell: &mut Cell, task: &mut WorkflowTask) -> Attached {

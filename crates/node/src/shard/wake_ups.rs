@@ -3,36 +3,39 @@
 //! One task does this for all shards that serve here, since the store has one index for all. When a shard opens, the task loads
 //! every run of it that the index shows to be due. Later it reads the index in pages, an hour ahead, and only when there is
 //! something in it. It asks only for the slots of this node. A shard tells the task of each run that leaves memory with a
-//! deadline.
+//! deadline. Closed runs that only wait for the end of their retention are left to [`expiry`](super::expiry).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::clock::{Clock, Waits};
 use engine::values::time::Timestamp;
-use store::{ExecutionKey, Store, StoreError, Wake, WakeCursor};
+use store::expiry::{DeadlinePage, DeadlineQuery};
+use store::{ExecutionKey, Store, StoreError, WakeCursor};
 use tokio::sync::{Semaphore, mpsc};
 use uuid::Uuid;
 
 use super::call::{Recovering, WakeUp, WakeUpPermit};
-use super::hash_slot::{SHARD_COUNT, shard_of, slots_of};
+use super::hash_slot::{SHARD_COUNT, shard_of};
 use super::inboxes::Inboxes;
-use super::wake_times::{Reading, WakeTimes, expires};
+use super::wake_times::WakeTimes;
 
 /// How far ahead the index is read.
 const WINDOW: Duration = Duration::from_secs(3600);
 /// Runs on one page of the index.
 const PAGE: usize = if cfg!(test) { 16 } else { 512 };
-/// How many open runs shards may be loading.
+/// A page also ends after so many entries, because most may be expiries. Deadlines in memory wait for a page.
+const EXAMINED_MAX: usize = 16 * PAGE;
+/// A pass that meets a backlog of expiries goes on so long before the present, and reads the rest beside that.
+const RECENT: Duration = Duration::from_secs(60);
+/// How many runs shards may be loading.
 const WAKING_MAX: usize = 1024;
-/// The same for closed runs whose retention is over. Their deletion is not urgent.
-const EXPIRING_MAX: usize = 256;
 /// How long the task waits after the store has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The wall clock may jump, and a sleep does not notice that.
-const SLEEP_MAX: Duration = Duration::from_secs(30);
+pub(super) const SLEEP_MAX: Duration = Duration::from_secs(30);
 
 /// What shards tell the task.
 pub(super) enum Note {
@@ -47,7 +50,6 @@ pub(super) enum Note {
         /// The time in the store's index, which is never later.
         stored: Option<i64>,
         key: ExecutionKey,
-        is_closed: bool,
     },
     ClockJumped,
     Stop,
@@ -83,18 +85,23 @@ struct Task {
     unread: BTreeSet<u32>,
     recovering: Recovering,
     pass: Option<Pass>,
+    /// The parts of passes that have a backlog of expiries.
+    put_off: VecDeque<Pass>,
     waking: Arc<Semaphore>,
-    expiring: Arc<Semaphore>,
 }
 
+#[derive(Clone)]
 struct Pass {
-    reading: Reading,
+    /// Before this time, only the runs of the unread shards are new.
+    known_to: Timestamp,
     /// Shards for which everything in it is new.
     unread: BTreeSet<u32>,
     recovering: Option<Arc<Recovering>>,
     horizon: Timestamp,
     /// Set while the pass reads up to this time for the unread shards alone. Then it reads on for all shards.
     catches_up_to: Option<Timestamp>,
+    /// For a part that was put off: its end.
+    put_off_to: Option<Timestamp>,
     after: Option<WakeCursor>,
 }
 
@@ -108,8 +115,8 @@ impl Task {
             unread: BTreeSet::new(),
             recovering: Vec::new(),
             pass: None,
+            put_off: VecDeque::new(),
             waking: Arc::new(Semaphore::new(WAKING_MAX)),
-            expiring: Arc::new(Semaphore::new(EXPIRING_MAX)),
         }
     }
 
@@ -123,20 +130,18 @@ impl Task {
             let now = self.clock.now();
             self.wake_due(now).await;
             self.begin_pass(now);
-            if let Some(pass) = self.pass.take() {
+            if self.pass.is_some() || !self.put_off.is_empty() {
                 self.clock.turned(SHARD_COUNT, &mut || Waits::Busy);
-                self.pass = self.read_page(pass, now).await;
+                self.read_pages(now).await;
                 continue;
             }
             self.clock.turned(SHARD_COUNT, &mut || Waits::Idle { at_work: 0, next: None });
-            let has_permit = self.expiring.available_permits() > 0;
-            let next = self.times.first(has_permit);
+            let next = self.times.first();
             // Time has passed since `now` if the task had to wait for permits.
             let rest = next.map(|at| at.since(self.clock.now()).min(SLEEP_MAX));
             let note = tokio::select! {
                 note = notes.recv() => note,
                 () = tokio::time::sleep(rest.unwrap_or_default()), if rest.is_some() => continue,
-                _ = self.expiring.acquire(), if !has_permit => continue,
             };
             if !note.is_some_and(|note| self.take(note)) {
                 return;
@@ -153,9 +158,7 @@ impl Task {
             }
             // The shard may be open again. Then its part of the index is read again, too.
             Note::Closed => self.times.retain(|key| self.inboxes.serves(shard_of(key.slot))),
-            Note::Sleeps { wake, stored, key, is_closed } => {
-                self.times.put(wake, stored, key, is_closed);
-            }
+            Note::Sleeps { wake, stored, key } => self.times.put(wake, stored, key),
             Note::ClockJumped => {}
             Note::Stop => return false,
         }
@@ -167,20 +170,14 @@ impl Task {
         while let Some(key) = self.times.pop_due(now) {
             self.wake(key, None).await;
         }
-        while let Ok(permit) = Arc::clone(&self.expiring).try_acquire_owned()
-            && let Some(key) = self.times.pop_closed(now)
-        {
-            let permit = WakeUpPermit { _permit: permit, _recovering: None };
-            self.inboxes.wake(WakeUp { key, expires: true, permit });
-        }
     }
 
-    /// Has an open run loaded, or one that has messages to deliver, as soon as there is a permit.
+    /// Has a run loaded as soon as there is a permit.
     async fn wake(&self, key: ExecutionKey, recovering: Option<Arc<Recovering>>) {
         // The semaphore is never closed.
         if let Ok(permit) = Arc::clone(&self.waking).acquire_owned().await {
             let permit = WakeUpPermit { _permit: permit, _recovering: recovering };
-            self.inboxes.wake(WakeUp { key, expires: false, permit });
+            self.inboxes.wake(WakeUp { key, permit });
         }
     }
 
@@ -189,41 +186,48 @@ impl Task {
             return;
         }
         let horizon = now.after(WINDOW);
-        let reading = self.times.begin_reading(horizon);
-        let catches_up = !self.unread.is_empty() && reading.from > Timestamp::MIN;
+        let known_to = self.times.begin_reading(horizon);
+        let catches_up = !self.unread.is_empty() && known_to > Timestamp::MIN;
         let recovering = std::mem::take(&mut self.recovering);
         self.pass = Some(Pass {
-            reading,
+            known_to,
             unread: std::mem::take(&mut self.unread),
             recovering: (!recovering.is_empty()).then(|| Arc::new(recovering)),
             horizon,
-            catches_up_to: catches_up.then(|| reading.from.min(horizon)),
-            after: (!catches_up && reading.from > Timestamp::MIN).then(|| before(reading.from)),
+            catches_up_to: catches_up.then(|| known_to.min(horizon)),
+            put_off_to: None,
+            after: (!catches_up && known_to > Timestamp::MIN).then(|| before(known_to)),
         });
     }
 
     /// The slots that the next page of a pass is for. If a shard opens here later, its part of the index is read then.
     fn slots(&self, pass: &Pass) -> Vec<Range<u16>> {
-        let is_wanted = |shard: &u32| {
-            self.inboxes.serves(*shard)
-                && (pass.catches_up_to.is_none() || pass.unread.contains(shard))
-        };
-        let mut ranges: Vec<Range<u16>> = Vec::new();
-        for slots in (0..SHARD_COUNT).filter(is_wanted).map(slots_of) {
-            match ranges.last_mut() {
-                Some(last) if last.end == slots.start => last.end = slots.end,
-                _ => ranges.push(slots),
-            }
+        self.inboxes.slots(|shard| pass.catches_up_to.is_none() || pass.unread.contains(&shard))
+    }
+
+    /// Reads a page of the pass, and one of what was put off.
+    async fn read_pages(&mut self, now: Timestamp) {
+        if let Some(pass) = self.pass.take() {
+            self.pass = self.read_page(pass, now).await;
         }
-        ranges
+        if let Some(part) = self.put_off.pop_front() {
+            let rest = self.read_page(part, now).await;
+            self.put_off.extend(rest);
+        }
     }
 
     /// Reads a page. Returns the pass unless it is over.
     async fn read_page(&mut self, mut pass: Pass, now: Timestamp) -> Option<Pass> {
-        let (slots, end) = (self.slots(&pass), pass.catches_up_to.unwrap_or(pass.horizon));
-        let page = self.store.wakes_of(&slots, end.0, pass.after, PAGE).await;
-        let wakes = match page {
-            Ok(wakes) => wakes,
+        let end = pass.put_off_to.or(pass.catches_up_to).unwrap_or(pass.horizon);
+        let query = DeadlineQuery {
+            slots: self.slots(&pass),
+            before: end.0,
+            after: pass.after,
+            limit: PAGE,
+            examined_max: EXAMINED_MAX,
+        };
+        let DeadlinePage { wakes, next } = match self.store.deadlines(query).await {
+            Ok(page) => page,
             // The server stops.
             Err(StoreError::Closed) => return None,
             Err(error) => {
@@ -232,41 +236,54 @@ impl Task {
                 return Some(pass);
             }
         };
-        let last = wakes.last().map(Wake::cursor).filter(|_| wakes.len() >= PAGE);
+        let is_among_expiries = wakes.len() < PAGE && next.is_some_and(|next| next.wake_at > 0);
         for wake in wakes {
             let shard = shard_of(wake.key.slot);
             let is_new = pass.unread.contains(&shard)
-                || pass.catches_up_to.is_none() && pass.reading.is_new(&wake);
+                || pass.catches_up_to.is_none() && wake.wake_at >= pass.known_to.0;
             if !is_new || !self.inboxes.serves(shard) {
                 continue;
             }
-            if expires(&wake) {
-                self.times.remember_closed(Timestamp(wake.wake_at), wake.key);
-            } else if wake.wake_at <= now.0 {
+            if wake.wake_at <= now.0 {
                 self.wake(wake.key, pass.recovering.clone()).await;
             } else {
                 self.times.remember(Timestamp(wake.wake_at), wake.key);
             }
         }
-        let Some(last) = last else {
-            if pass.catches_up_to.take().is_some() {
-                pass.after = Some(before(end));
-                return Some(pass);
-            }
-            let beyond = self.store.wakes_of(&slots, i64::MAX, Some(before(end)), 1);
-            // If the store fails, the task asks again at the horizon.
-            let beyond = beyond.await.map_or(Some(pass.horizon), |wakes| {
-                wakes.first().map(|wake| Timestamp(wake.wake_at))
-            });
-            self.times.expect_beyond(beyond);
-            return None;
-        };
-        if self.times.is_full() && last.wake_at >= pass.reading.known_to.0 {
+        pass.after = next;
+        if pass.put_off_to.is_some() {
+            return next.map(|_| pass);
+        }
+        let Some(last) = next else { return self.end_part(pass, end).await };
+        if self.times.is_full() && last.wake_at >= pass.known_to.0 {
             self.times.stop_reading(Timestamp(last.wake_at));
             return None;
         }
-        pass.after = Some(last);
+        if is_among_expiries {
+            // Neither workers nor timers must wait for these. The runs with ready tasks came first.
+            pass.recovering = None;
+            let recent = now.before(RECENT).min(end);
+            if last.wake_at < recent.0 {
+                self.put_off.push_back(Pass { put_off_to: Some(recent), ..pass.clone() });
+                pass.after = Some(before(recent));
+            }
+        }
         Some(pass)
+    }
+
+    /// A pass has read all up to `end`. Returns it unless it is over.
+    async fn end_part(&mut self, mut pass: Pass, end: Timestamp) -> Option<Pass> {
+        if pass.catches_up_to.take().is_some() {
+            pass.after = Some(before(end));
+            return Some(pass);
+        }
+        let beyond = self.store.wakes_of(&self.slots(&pass), i64::MAX, Some(before(end)), 1);
+        // If the store fails, the task asks again at the horizon.
+        let beyond = beyond.await.map_or(Some(pass.horizon), |wakes| {
+            wakes.first().map(|wake| Timestamp(wake.wake_at))
+        });
+        self.times.expect_beyond(beyond);
+        None
     }
 }
 
@@ -301,18 +318,27 @@ mod tests {
 
     /// Stores an execution that has work in a minute.
     async fn store_sleeper(store: &dyn Store, shard: u32, now: Timestamp) -> ExecutionKey {
-        let key = key(shard, shard.into());
+        store_run(store, key(shard, shard.into()), now.after(Duration::from_secs(60)), None).await
+    }
+
+    async fn store_run(
+        store: &dyn Store,
+        key: ExecutionKey,
+        wake: Timestamp,
+        close_time: Option<i64>,
+    ) -> ExecutionKey {
+        let shard = shard_of(key.slot);
         let mut write = Write::new(key.clone());
         write.record = Some(NewRecord { seq: 1, bytes: Bytes::from_static(b"r") });
-        write.wake_at = Some(Some(now.after(Duration::from_secs(60)).0));
+        write.wake_at = Some(Some(wake.0));
         write.row = Some(Row {
             current: true,
             status: 1,
             workflow_type: "t".into(),
             task_queue: "q".into(),
-            start_time: now.0,
-            execution_time: now.0,
-            close_time: None,
+            start_time: 0,
+            execution_time: 0,
+            close_time,
             history_length: 1,
             history_size: 1,
             state_transition_count: 1,
@@ -363,7 +389,7 @@ mod tests {
         for run in 0..=last {
             let wake = if run == last { later } else { Timestamp(0) };
             let (key, stored) = (key(1, run), None);
-            wake_ups.tell(Note::Sleeps { wake, stored, key, is_closed: false });
+            wake_ups.tell(Note::Sleeps { wake, stored, key });
         }
         let mut loading = Vec::new();
         while loading.len() < WAKING_MAX {
@@ -404,6 +430,30 @@ mod tests {
             (vec![0..1024, 16_128..SLOT_COUNT], false),
         ];
         assert_eq!(asked, expected);
+    }
+
+    #[tokio::test]
+    async fn a_recent_deadline_does_not_wait_behind_a_backlog_of_expiries() {
+        let (store, inboxes) = (Arc::new(MemoryStore::new()), Inboxes::new());
+        let hour = |number| Timestamp(0).after(WINDOW * number);
+        for run in 0..4 * EXAMINED_MAX as u128 {
+            store_run(&*store, key(1, 10 + run), hour(1), Some(0)).await;
+        }
+        let old = store_run(&*store, key(1, 1), hour(2), None).await;
+        let recent = store_run(&*store, key(1, 2), hour(24), None).await;
+        let (inbox, mut entries) = mpsc::unbounded_channel();
+        inboxes.set(1, Some(inbox));
+        let mut task = Task::new(store, Arc::new(TestClock::default()), inboxes);
+        task.take(Note::Opened(1, None));
+        task.begin_pass(hour(24));
+        while task.pass.is_some() || !task.put_off.is_empty() {
+            task.read_pages(hour(24)).await;
+        }
+        let woken = std::iter::from_fn(|| match entries.try_recv() {
+            Ok(InboxEntry::WakeUp(woken)) => Some(woken.key),
+            _ => None,
+        });
+        assert_eq!(Vec::from_iter(woken), [recent, old]);
     }
 
     #[tokio::test]

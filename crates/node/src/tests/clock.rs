@@ -83,9 +83,8 @@ async fn a_clock_that_stays_ahead_is_believed() {
     let run_id = env.start("order-1").await;
     env.work(vec![complete_workflow()]).await;
     env.clock.set_ahead(2 * RETENTION);
-    // The server does not trust the new time for an hour. Then it spreads the deletions over another hour.
+    // The server does not trust the new time for an hour.
     env.pass(3601 * SECOND);
-    env.pass(3600 * SECOND);
     env.gone("order-1", run_id).await;
 }
 

@@ -165,21 +165,6 @@ async fn the_next_start_does_not_look_at_a_namespace_that_is_empty() {
     assert!(open().await.unwrap().deleted().is_empty());
 }
 
-#[tokio::test]
-async fn a_longer_retention_changes_the_stored_time_of_deletion() {
-    let env = TestEnv::forgetful().await;
-    env.start("order-1").await;
-    env.work(vec![complete_workflow()]).await;
-    env.namespaces.keep_for(3 * RETENTION);
-    env.clock.advance(2 * RETENTION);
-    env.until(|| async {
-        drop(env.signal("nobody", "hello").await);
-        let wakes = env.store.wakes(0..u16::MAX, i64::MAX, None, 2).await;
-        wakes.unwrap()[0].wake_at > base::clock::Clock::now(&*env.clock).0
-    })
-    .await;
-}
-
 /// Appends an unreadable record to the journal of a workflow id's current run.
 async fn damage(env: &TestEnv, store: &dyn Store, workflow_id: &str) {
     let slot = slot_of(env.namespace.id, workflow_id);

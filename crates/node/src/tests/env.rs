@@ -13,6 +13,7 @@ use engine::values::steady_time::SteadyTime;
 use engine::values::time::Timestamp;
 use engine::workflows::workflow::StartInput;
 use engine::workflows::workflow::input::{ActivityCompleted, Input, WorkflowTaskCompleted};
+use futures_util::future::BoxFuture;
 use prost::Message as _;
 use proto::temporal::api::command::v1::command::Attributes;
 use proto::temporal::api::command::v1::{
@@ -31,7 +32,8 @@ use proto::temporal::api::workflowservice::v1::{
     PollActivityTaskQueueResponse, RespondWorkflowTaskCompletedRequest,
     SignalWorkflowExecutionRequest, StartWorkflowExecutionRequest,
 };
-use store::{MemoryStore, Store};
+use store::{MemoryStore, Store, StoreError};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -109,6 +111,9 @@ pub(super) struct OneNamespace {
     pub(super) unknown: AtomicBool,
     /// How often the node has looked for the namespace while it was unknown.
     pub(super) missed: AtomicUsize,
+    /// A retention that another node has set, and of which this one has not heard.
+    pub(super) unheard: Mutex<Option<Duration>>,
+    changes: Notify,
 }
 
 impl NamespaceById for OneNamespace {
@@ -123,6 +128,22 @@ impl NamespaceById for OneNamespace {
             false => NamespaceLookup::Deleted(namespace),
         }
     }
+
+    fn known(&self) -> Vec<Arc<Namespace>> {
+        let is_known = !self.unknown.load(Ordering::SeqCst) && !self.deleted.load(Ordering::SeqCst);
+        Vec::from_iter(is_known.then(|| Arc::clone(&lock(&self.namespace))))
+    }
+
+    fn changes(&self) -> &Notify {
+        &self.changes
+    }
+
+    fn refresh(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        if let Some(retention) = lock(&self.unheard).take() {
+            self.keep_for(retention);
+        }
+        Box::pin(async { Ok(()) })
+    }
 }
 
 impl OneNamespace {
@@ -132,8 +153,12 @@ impl OneNamespace {
 
     /// Changes how long closed runs are kept.
     pub(super) fn keep_for(&self, retention: Duration) {
-        let mut namespace = lock(&self.namespace);
-        Arc::make_mut(&mut namespace).retention = retention;
+        self.change(|namespace| namespace.retention = retention);
+    }
+
+    pub(super) fn change(&self, change: impl FnOnce(&mut Namespace)) {
+        change(Arc::make_mut(&mut lock(&self.namespace)));
+        self.changes.notify_one();
     }
 }
 
@@ -183,6 +208,7 @@ impl TestEnv {
             id: Uuid::from_u128(0xbed),
             name: "default".into(),
             retention: RETENTION,
+            is_archived: false,
             search_attributes: Default::default(),
         });
         let clock = Arc::new(ManualClock::new(now));
@@ -191,6 +217,8 @@ impl TestEnv {
             deleted: AtomicBool::new(false),
             unknown: AtomicBool::new(false),
             missed: AtomicUsize::new(0),
+            unheard: Mutex::default(),
+            changes: Notify::new(),
         });
         let options = NodeOptions {
             cache_bytes_max,

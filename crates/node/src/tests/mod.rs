@@ -4,6 +4,7 @@ mod clock;
 mod deletion;
 mod early_offers;
 mod env;
+mod expiry;
 mod faults;
 mod history;
 mod isolation;

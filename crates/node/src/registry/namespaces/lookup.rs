@@ -3,12 +3,24 @@
 use std::sync::Arc;
 
 use engine::Namespace;
+use futures_util::future::BoxFuture;
+use store::StoreError;
+use tokio::sync::Notify;
 use uuid::Uuid;
 
 /// Finds namespaces for deadlines, loads and messages between executions, which have only an id.
 pub trait NamespaceById: Send + Sync {
     /// A known namespace never becomes unknown.
     fn namespace_by_id(&self, id: Uuid) -> NamespaceLookup;
+
+    /// All that are [known](NamespaceLookup::Known).
+    fn known(&self) -> Vec<Arc<Namespace>>;
+
+    /// Tells one task when a namespace has changed.
+    fn changes(&self) -> &Notify;
+
+    /// Reads all changes that other servers have made before this call.
+    fn refresh(&self) -> BoxFuture<'_, Result<(), StoreError>>;
 }
 
 #[derive(Debug, Clone)]

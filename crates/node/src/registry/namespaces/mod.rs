@@ -1,5 +1,6 @@
 //! Namespaces, and this cluster's id, in the [registry].
 
+mod archival;
 mod emptied;
 mod lookup;
 
@@ -11,14 +12,17 @@ use std::time::Duration;
 use base::error::WireError;
 use engine::Namespace;
 use engine::search::search_attributes;
+use futures_util::future::BoxFuture;
 use prost::Message;
 use proto::temporal::api::enums::v1::NamespaceState;
 use proto::temporal::api::errordetails::v1::NamespaceAlreadyExistsFailure;
 use proto::temporal::api::namespace::v1::BadBinaryInfo;
 use store::{Store, StoreError};
 use telemetry::call_context::CallContext;
+use tokio::sync::Notify;
 use uuid::Uuid;
 
+pub use self::archival::{Archival, Archived};
 use self::emptied::Emptied;
 pub use self::lookup::{NamespaceById, NamespaceLookup};
 use crate::registry;
@@ -54,7 +58,7 @@ pub struct Record {
     pub description: String,
     #[prost(string, tag = "5")]
     pub owner_email: String,
-    /// Data that users attach to the namespace.
+    /// Data that users attach to the namespace, and the settings of its [`Archival`].
     #[prost(btree_map = "string, string", tag = "6")]
     pub data: BTreeMap<String, String>,
     /// How many seconds closed runs are kept.
@@ -100,6 +104,7 @@ impl From<Record> for Entry {
             id: Uuid::from_slice(&record.id).unwrap_or_default(),
             name: record.name.as_str().into(),
             retention: Duration::from_secs(record.retention_s),
+            is_archived: record.is_archived(),
             search_attributes: search_attributes.collect(),
         };
         Self { namespace: Arc::new(namespace), record }
@@ -137,6 +142,7 @@ impl Entry {
 pub struct Namespaces {
     registry: Registry<Entry>,
     emptied: Emptied,
+    changes: Arc<Notify>,
     cluster_id: String,
 }
 
@@ -153,10 +159,17 @@ impl Namespaces {
     ) -> Result<Self, StoreError> {
         let cluster_id = cluster_id(&*registries.store()).await?;
         let emptied = Emptied::open(registries).await?;
-        let registry = Registry::open(registries).await?;
+        let changes = Arc::new(Notify::new());
+        let notify = Arc::clone(&changes);
+        let listener = move |_: &Entries<Entry>, writes: &[Write<Entry>]| {
+            if !writes.is_empty() {
+                notify.notify_one();
+            }
+        };
+        let registry = Registry::open_with(registries, listener).await?;
         let create = |all: &Entries<Entry>| Ok(((), needed(all, wanted, search_attributes)));
         registry.change::<_, StoreError>(create).await?;
-        Ok(Self { registry, emptied, cluster_id })
+        Ok(Self { registry, emptied, changes, cluster_id })
     }
 
     /// This cluster's id, chosen when the store was first used.
@@ -252,10 +265,23 @@ impl NamespaceById for Namespaces {
                 id,
                 name: "deleted".into(),
                 retention: DEFAULT_RETENTION,
+                is_archived: false,
                 search_attributes: BTreeMap::new(),
             })),
             None => NamespaceLookup::Unknown,
         }
+    }
+
+    fn known(&self) -> Vec<Arc<Namespace>> {
+        self.registry.entries().by_name().map(|entry| Arc::clone(&entry.namespace)).collect()
+    }
+
+    fn changes(&self) -> &Notify {
+        &self.changes
+    }
+
+    fn refresh(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(self.catch_up())
     }
 }
 

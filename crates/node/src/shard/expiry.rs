@@ -1,0 +1,277 @@
+//! Expiry: closed runs are deleted in groups when their retention is over, without being loaded (docs/internals/shards.md#expiry).
+//!
+//! One task does this for all shards that serve here. In each round it reads what is due from the store's index, and gives it to the
+//! shards, which decide ([`expiry_group`](super::expiry_group)). Between rounds it remembers only a few times for each namespace
+//! ([`expiry_lanes`](super::expiry_lanes)).
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry::Vacant;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::clock::Clock;
+use engine::Namespace;
+use engine::events::functions::BUS_ID;
+use engine::execution::{COLD_KINDS, Input, Kind};
+use engine::values::time::Timestamp;
+use futures_util::future::join_all;
+use store::expiry::{Expired, ExpiredQuery, Rest, before};
+use store::packs::PackState;
+use store::{ExecutionKey, Store, StoreError};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::NamespaceById;
+use super::call::{Call, InboxEntry, Target};
+use super::expiry_lanes::Lanes;
+use super::expiry_news::{Due, Expiry, Group};
+use super::hash_slot::{shard_of, slot_of};
+use super::inboxes::Inboxes;
+use super::owned_rows::run_of_owner;
+use super::wake_ups::SLEEP_MAX;
+
+/// The time from one round to the next, in which runs gather.
+const GATHER: Duration = Duration::from_millis(if cfg!(test) { 10 } else { 2000 });
+/// The pause after a round that had nothing to read, or that shards have interrupted by opening.
+const SETTLE: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 200 });
+/// Runs that one read returns. A round ends when it has found so many.
+const PAGE: usize = if cfg!(test) { 128 } else { 4096 };
+/// Runs that are deleted together, unless new ones close faster than that allows. Callers of all shards wait for their commits.
+const GROUP: usize = if cfg!(test) { 32 } else { 256 };
+/// A run counts once more towards a group for so many bytes of history.
+const HISTORY_PER_RUN: i64 = 32 << 10;
+/// After each read and each group, the task rests twice as long as that took, but at most this long.
+const REST_MAX: Duration = Duration::from_secs(1);
+/// How long a namespace waits after its read has failed.
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+
+/// The kinds whose closed runs are stored. Those that own rows never close in the store.
+pub(super) const KINDS: [Kind; 6] = [
+    Kind::Workflow,
+    Kind::Activity,
+    Kind::Schedule,
+    Kind::NexusOperation,
+    Kind::BatchOperation,
+    Kind::FunctionRun,
+];
+
+impl Expiry {
+    /// Returns the task to run, too. It may be aborted at any time.
+    pub(super) fn new(
+        store: Arc<dyn Store>,
+        clock: Arc<dyn Clock>,
+        namespaces: Arc<dyn NamespaceById>,
+        inboxes: Inboxes,
+    ) -> (Self, impl Future<Output = ()> + Send + 'static) {
+        let (expiry, lanes) = (Self::default(), Lanes::default());
+        (expiry.clone(), Task { expiry, store, clock, namespaces, inboxes, lanes }.run())
+    }
+}
+
+struct Task {
+    expiry: Expiry,
+    store: Arc<dyn Store>,
+    clock: Arc<dyn Clock>,
+    namespaces: Arc<dyn NamespaceById>,
+    inboxes: Inboxes,
+    lanes: Lanes,
+}
+
+impl Task {
+    async fn run(mut self) {
+        loop {
+            let began = Instant::now();
+            let has_opened = self.take_news();
+            let due = self.lanes.due(self.clock.now());
+            let found = self.round(&due).await;
+            self.expiry.end_round();
+            if found < PAGE && !self.lanes.has_more() {
+                let is_early = found == 0 && (has_opened || due.is_empty());
+                sleep_until(began + if is_early { SETTLE } else { GATHER }).await;
+                self.wait().await;
+            }
+        }
+    }
+
+    /// Begins a round. Returns whether a shard has opened.
+    fn take_news(&mut self) -> bool {
+        let news = self.expiry.begin_round();
+        let serves = !self.inboxes.slots(|_| true).is_empty();
+        self.lanes.follow(if serves { self.namespaces.known() } else { Vec::new() });
+        if news.has_opened {
+            self.lanes.read_all_again();
+        }
+        for (namespace, close_time) in news.closed {
+            self.lanes.expect(namespace, close_time);
+        }
+        news.has_opened
+    }
+
+    /// Waits until runs are due, or something has changed.
+    async fn wait(&self) {
+        let rest = self.lanes.first().map(|at| at.since(self.clock.now()).min(SLEEP_MAX));
+        tokio::select! {
+            biased;
+            () = self.expiry.changed() => {}
+            () = self.namespaces.changes().notified() => {}
+            () = sleep(rest.unwrap_or_default()), if rest.is_some() => {}
+        }
+    }
+
+    /// Returns how many runs it has found.
+    async fn round(&mut self, due: &[Arc<Namespace>]) -> usize {
+        let mut found = Vec::new();
+        for namespace in due {
+            let began = Instant::now();
+            match self.read(namespace).await {
+                Ok(runs) => {
+                    found.extend(runs.into_iter().map(|run| Due { run, namespace: namespace.clone() }));
+                }
+                Err(error) => {
+                    warn(&error);
+                    self.lanes.hold(namespace.id, Timestamp::MIN, self.clock.now().after(RETRY_AFTER));
+                }
+            }
+            rest_after(began).await;
+            if found.len() >= PAGE {
+                break;
+            }
+        }
+        let (count, mut found) = (found.len(), found.into_iter());
+        while !found.as_slice().is_empty() {
+            let began = Instant::now();
+            // So groups grow until runs go twice as fast as they close.
+            let size = GROUP.max(2 * self.expiry.begin_group());
+            let again = self.delete(take_group(&mut found, size)).await;
+            let now = self.clock.now();
+            for Due { run, namespace } in again {
+                self.lanes.hold(namespace.id, Timestamp(run.close_time), now);
+            }
+            rest_after(began).await;
+        }
+        count
+    }
+
+    /// The event bus removes its events by itself, but must learn that the retention may have changed.
+    async fn remind_bus(&self, namespace: &Arc<Namespace>) {
+        let (id, kind) = (namespace.id, Kind::EventBus.number());
+        let slot = slot_of(id, BUS_ID);
+        if !self.inboxes.serves(shard_of(slot))
+            || self.store.current(slot, id, kind, BUS_ID).await == Ok(None)
+        {
+            return;
+        }
+        let run_id = run_of_owner(id, BUS_ID);
+        let key = ExecutionKey { slot, namespace: id, kind, id: BUS_ID.into(), run_id };
+        let bus = Target::of(&key, Arc::clone(namespace));
+        // A shard that cannot take it opens again, here or elsewhere, and then this is repeated.
+        let (answer, answered) = oneshot::channel();
+        drop(self.inboxes.send(bus, Call::Step(Box::new(Input::Deadline), answer)));
+        drop(answered.await);
+    }
+
+    /// Reads the next page of a namespace. Returns the runs that may be deleted.
+    async fn read(&mut self, namespace: &Arc<Namespace>) -> Result<Vec<Expired>, StoreError> {
+        if self.lanes.take_turn(namespace.id) {
+            self.remind_bus(namespace).await;
+        }
+        let (id, retention, time) = (namespace.id, namespace.retention, self.clock.read());
+        let Some(after) = self.lanes.begin_page(id, time.time()) else { return Ok(Vec::new()) };
+        let query = ExpiredQuery {
+            namespace: id,
+            divisions: KINDS.into_iter().filter_map(Kind::division).collect(),
+            slots: self.inboxes.slots(|_| true),
+            after,
+            closed_before: time.time().before(retention).0.saturating_add(1),
+            limit: PAGE,
+        };
+        let mut page = self.store.expired(query).await?;
+        let certain_at = |run: &Expired| {
+            time.certain_at(Timestamp(run.close_time), retention, Duration::ZERO)
+        };
+        // A deletion cannot be undone. The doubt is about all runs from this one up to the last jump of the clock.
+        if let Some(first) = page.runs.iter().position(|run| certain_at(run) > time.time()) {
+            let run = &page.runs[first];
+            self.lanes.hold(id, Timestamp(run.close_time), certain_at(run));
+            page.runs.truncate(first);
+            page.rest = Rest::After(before(time.last_jump().0.saturating_add(1)));
+        }
+        self.lanes.end_page(id, page.rest);
+        if namespace.is_archived { self.archived(namespace, page.runs).await } else { Ok(page.runs) }
+    }
+
+    /// Leaves out the runs that an archive must have first.
+    async fn archived(
+        &mut self,
+        namespace: &Namespace,
+        runs: Vec<Expired>,
+    ) -> Result<Vec<Expired>, StoreError> {
+        let is_cold_kind = |run: &Expired| COLD_KINDS.iter().any(|it| it.number() == run.key.kind);
+        let (runs, mut free): (Vec<_>, Vec<_>) = runs.into_iter().partition(is_cold_kind);
+        let mut archives = BTreeMap::new();
+        for runs in runs.chunks(GROUP) {
+            let mut pointers = Vec::new();
+            if let Some(packs) = self.store.packs() {
+                pointers = packs.pointers(runs.iter().map(|run| run.key.clone()).collect()).await?;
+                for (_, pointer) in pointers.iter().flatten() {
+                    if let Vacant(it) = archives.entry(pointer.pack) {
+                        let pack = packs.get(pointer.pack).await?;
+                        it.insert(pack.is_some_and(|pack| pack.state == PackState::Archive));
+                    }
+                }
+            }
+            let (mut pointers, now) = (pointers.into_iter(), self.clock.now());
+            for run in runs {
+                match pointers.next().flatten().and_then(|(_, pointer)| archives.get(&pointer.pack)) {
+                    Some(true) => free.push(run.clone()),
+                    _ => self.lanes.await_archive(namespace.id, Timestamp(run.close_time), now),
+                }
+            }
+        }
+        Ok(free)
+    }
+
+    /// Gives a group to its shards at one moment, so that their commits share transactions. When these are durable, it
+    /// returns the runs that must be read again.
+    async fn delete(&self, runs: Vec<Due>) -> Vec<Due> {
+        // Another node may have made a retention longer, and this one may not have heard of it.
+        if let Err(error) = self.namespaces.refresh().await {
+            warn(&error);
+            return runs;
+        }
+        let mut of_shards = BTreeMap::<u32, Vec<Due>>::new();
+        for due in runs {
+            of_shards.entry(shard_of(due.run.key.slot)).or_default().push(due);
+        }
+        let send = |(shard, runs): (u32, Vec<Due>)| {
+            let (answer, answered) = oneshot::channel();
+            self.inboxes.tell(shard, InboxEntry::Expire(Box::new(Group::new(runs, answer))));
+            answered
+        };
+        let answers = join_all(Vec::from_iter(of_shards.into_iter().map(send))).await;
+        // A shard that gives no answer opens again, here or elsewhere. Then all of its runs are read again.
+        answers.into_iter().filter_map(|answer| answer.ok()?.ok()).flatten().collect()
+    }
+}
+
+fn warn(error: &StoreError) {
+    if *error != StoreError::Closed {
+        tracing::warn!(%error, "runs whose retention is over cannot be deleted now");
+    }
+}
+
+fn take_group(found: &mut impl Iterator<Item = Due>, size: usize) -> Vec<Due> {
+    let (mut group, mut weight) = (Vec::new(), 0);
+    while weight < size
+        && let Some(due) = found.next()
+    {
+        weight += 1 + usize::try_from(due.run.history_size / HISTORY_PER_RUN).unwrap_or_default();
+        group.push(due);
+    }
+    group
+}
+
+/// Leaves callers most of the store's time.
+async fn rest_after(began: Instant) {
+    sleep((2 * began.elapsed()).min(REST_MAX)).await;
+}
