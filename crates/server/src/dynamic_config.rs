@@ -192,6 +192,12 @@ mod tests {
         settings.set("frontend.keepAliveMaxConnectionAge", &json!("2m")).unwrap();
         assert_eq!(settings.keep_alive.age_max, Duration::from_secs(120));
 
+        let times = [json!("1.5d"), json!("1d12h"), json!("129600"), json!(129_600.0)];
+        for time in times {
+            settings.set("system.namespaceMinRetentionLocal", &time).unwrap();
+            assert_eq!(settings.limits.retention_min, Duration::from_secs(36 * 3600), "{time}");
+        }
+
         let before = settings.clone();
         assert_eq!(settings.set("frontend.keepAliveMinTime", &json!("10s")), Ok(()));
         let name = "frontend.enableServerVersionCheck";

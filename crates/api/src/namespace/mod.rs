@@ -2,6 +2,7 @@
 //!
 //! May use the node, `access`, and what the RPCs share.
 
+pub(crate) mod archival;
 pub(crate) mod delete_namespace;
 pub(crate) mod deprecate_namespace;
 pub(crate) mod describe_namespace;

@@ -1,6 +1,7 @@
 use node::registry::namespaces::Record;
 
-use super::view::{check_clusters, retention_s, warn_of_archival};
+use super::archival::Wanted;
+use super::view::{check_clusters, retention_s};
 use crate::{Call, WireError, api, validate};
 
 pub(crate) async fn handle(
@@ -17,16 +18,20 @@ pub(crate) async fn handle(
     validate::length(&request.namespace, &frontend.limits, "Namespace length exceeds limit.")?;
     let retention_s = retention_s(request.workflow_execution_retention_period.as_ref(), &frontend)?;
     check_clusters(&request.active_cluster_name, &request.clusters)?;
-    let archival = [request.history_archival_state(), request.visibility_archival_state()];
-    warn_of_archival(&request.namespace, archival);
-    let record = Record {
-        name: request.namespace,
-        description: request.description,
-        owner_email: request.owner_email,
-        data: request.data,
+    let mut record = Record {
+        name: request.namespace.clone(),
+        description: request.description.clone(),
+        owner_email: request.owner_email.clone(),
         retention_s,
         ..Default::default()
     };
+    record.add_user_data(&request.data);
+    let archival = Wanted([
+        (request.history_archival_state(), request.history_archival_uri.as_str()),
+        (request.visibility_archival_state(), request.visibility_archival_uri.as_str()),
+    ]);
+    archival.apply(&mut record, &frontend)?;
+    archival.prepare(&frontend, &request.namespace).await?;
     frontend.namespaces.register(record).await?;
     Ok(api::RegisterNamespaceResponse {})
 }

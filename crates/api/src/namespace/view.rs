@@ -4,7 +4,7 @@ use base::error::WireError;
 use engine::values::limits::Limits;
 use engine::values::time::wire;
 use net::wire::REPORT_RECEIVE_MAX;
-use node::registry::namespaces::Record;
+use node::registry::namespaces::{Archived, Record};
 use node::time_skipping;
 use proto::temporal::api::enums::v1::{ArchivalState, ReplicationState};
 use proto::temporal::api::namespace::v1::{
@@ -16,8 +16,6 @@ use uuid::Uuid;
 use crate::cluster::get_cluster_info::CLUSTER_NAME;
 use crate::{Frontend, api};
 
-const RETENTION_MIN: std::time::Duration = std::time::Duration::from_secs(3600);
-
 pub(crate) fn info(record: &Record, limits: &Limits) -> NamespaceInfo {
     let size = |bytes: usize| i64::try_from(bytes).unwrap_or(i64::MAX);
     NamespaceInfo {
@@ -25,7 +23,7 @@ pub(crate) fn info(record: &Record, limits: &Limits) -> NamespaceInfo {
         state: record.state,
         description: record.description.clone(),
         owner_email: record.owner_email.clone(),
-        data: record.data.clone(),
+        data: record.user_data(),
         id: Uuid::from_slice(&record.id).unwrap_or_default().to_string(),
         // Only what is served is listed here, because clients check this before they use a feature.
         capabilities: Some(namespace_info::Capabilities {
@@ -64,13 +62,17 @@ fn completion_size_max(limits: &Limits) -> usize {
 pub(crate) fn config(record: &Record) -> NamespaceConfig {
     // Attributes have no other names, so each is its own alias.
     let aliases = record.search_attributes.keys().map(|name| (name.clone(), name.clone()));
+    let [history, visibility] = Archived::BOTH.map(|of| record.archival(of));
+    let state = |is_enabled| if is_enabled { ArchivalState::Enabled } else { ArchivalState::Disabled };
     NamespaceConfig {
         workflow_execution_retention_ttl: Some(wire(std::time::Duration::from_secs(
             record.retention_s,
         ))),
         bad_binaries: Some(BadBinaries { binaries: record.bad_binaries.clone() }),
-        history_archival_state: ArchivalState::Disabled.into(),
-        visibility_archival_state: ArchivalState::Disabled.into(),
+        history_archival_state: state(history.is_enabled).into(),
+        history_archival_uri: history.uri,
+        visibility_archival_state: state(visibility.is_enabled).into(),
+        visibility_archival_uri: visibility.uri,
         custom_search_attribute_aliases: aliases.collect(),
         ..Default::default()
     }
@@ -120,22 +122,13 @@ pub(crate) fn retention_s(
 ) -> Result<u64, WireError> {
     let refused = || WireError::invalid("A valid retention period is not set on request.");
     let retention = engine::values::retry::timeouts::capped(requested).map_err(|_| refused())?;
-    if retention < RETENTION_MIN {
+    if retention < frontend.limits.retention_min || retention.is_zero() {
         return Err(refused());
     }
     Ok(if frontend.time_skipping.is_some() {
         time_skipping::RETENTION_S
     } else {
-        retention.as_secs()
+        // Up, so that no run goes early.
+        retention.as_secs() + u64::from(retention.subsec_nanos() > 0)
     })
-}
-
-/// A request for archival succeeds, as on a server of Temporal that has none.
-pub(super) fn warn_of_archival(namespace: &str, wanted: [ArchivalState; 2]) {
-    if wanted.contains(&ArchivalState::Enabled) {
-        tracing::warn!(
-            namespace,
-            "archival was requested, but this server archives nothing: closed workflows are deleted after the retention"
-        );
-    }
 }

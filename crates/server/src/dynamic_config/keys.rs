@@ -89,6 +89,8 @@ pub(super) const KEYS: &[Key] = keys! {
         "The completion of a workflow task may come in pages."
     ["history.workflowTaskCompletionBufferSizeLimit"] => limits.completion_size_max:
         "Bytes of the commands of all pages but the last. 0 is no limit."
+    ["history.hostLevelCacheMaxSizeBytes"] => limits.cache_bytes_max:
+        "Estimated bytes of the executions that a server keeps in memory. Without it, they are 128 MB."
     ["history.longPollExpirationInterval"] => history_wait:
         "How long a request for new events of a history waits."
     ["matching.longPollExpirationInterval"] => poll_hold_max:
@@ -97,6 +99,8 @@ pub(super) const KEYS: &[Key] = keys! {
         "The time before the first check whether a worker version has drained."
     ["matching.wv.VersionDrainageStatusRefreshInterval"] => drainage.interval:
         "The time between later checks."
+    ["system.namespaceMinRetentionLocal"] => limits.retention_min:
+        "The shortest [retention](../operate/retention.md) that a namespace may get. Lower it only for tests."
     ["worker.batcherRPS"] => limits.batch_rate_max:
         "Calls a second of one batch operation."
     ["worker.batcherConcurrency"] => limits.batch_concurrency:

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use engine::values::cron::duration;
 use engine::values::limits::AllowedAddress;
+use engine::values::time::DURATION_MAX;
 use serde_json::Value;
 
 /// What a setting needs in place of the value that it got, such as "a number".
@@ -42,7 +43,7 @@ impl Setting for bool {
     }
 }
 
-/// Text such as `"1m30s"` or `"2 Days"`, or a number of seconds.
+/// Text such as `"1m30s"` or `"2 Days"`, or a number of seconds, which may be a text, too.
 impl Setting for Duration {
     fn read(value: &Value) -> Result<Self, Expected> {
         // Go's syntax comes first: it also has units in any order.
@@ -52,7 +53,10 @@ impl Setting for Duration {
             let span = nanos.map(Self::from_nanos).or_else(|| prose::typed::span(text).ok())?;
             i64::try_from(span.as_nanos()).is_ok().then_some(span)
         };
-        value.as_u64().map(Self::from_secs).or_else(of_text).ok_or("a time such as \"10s\"")
+        let seconds = value.as_f64().or_else(|| value.as_str()?.parse().ok());
+        let of_number = || Self::try_from_secs_f64(seconds?).ok().filter(|it| *it <= DURATION_MAX);
+        let span = value.as_u64().map(Self::from_secs).or_else(of_number).or_else(of_text);
+        span.ok_or("a time such as \"10s\"")
     }
 }
 

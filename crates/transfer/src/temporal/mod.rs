@@ -53,7 +53,7 @@ pub async fn import(
             target.note(&key, Some(Bytes::new())).await?;
             let writer = Writer::new(target, ours, unserved.clone());
             let mut runs = Runs::new(&source, &writer, theirs.id.clone());
-            runs.report.warnings.extend(theirs.warning.clone());
+            runs.report.warnings.extend(theirs.warnings.clone());
             runs.take_all(progress).await?;
             // Last, because a schedule must know which of its workflows are still open.
             schedules::take_all(&source, &writer, &mut runs).await?;

@@ -8,7 +8,7 @@ use engine::search::search_attributes::system;
 use engine::values::time::duration;
 use node::registry::namespaces::{Entry, Record, SYSTEM_NAMESPACE};
 use node::registry::{Entries, Registries, Registry, put};
-use proto::temporal::api::enums::v1::NamespaceState;
+use proto::temporal::api::enums::v1::{ArchivalState, NamespaceState};
 use proto::temporal::api::operatorservice::v1::ListSearchAttributesRequest;
 use proto::temporal::api::workflowservice::v1 as api;
 use uuid::Uuid;
@@ -23,7 +23,7 @@ pub(super) struct Theirs {
     pub(super) id: String,
     /// Without an id.
     pub(super) record: Record,
-    pub(super) warning: Option<String>,
+    pub(super) warnings: Vec<String>,
 }
 
 /// Reads these namespaces, or all if `names` is empty.
@@ -81,6 +81,13 @@ async fn read_one(source: &Source) -> Result<Theirs, MoveError> {
     };
     search_attributes.retain(|name, _| system(name).is_none());
     let is_deprecated = info.state() == NamespaceState::Deprecated;
+    let archival = [config.history_archival_state(), config.visibility_archival_state()];
+    let unarchived = archival.contains(&ArchivalState::Enabled).then(|| {
+        format!(
+            "the archival of the namespace {:?} is not taken over; enable it here on a server with --cold-store, or closed runs are deleted after the retention",
+            source.namespace
+        )
+    });
     let record = Record {
         id: Vec::new(),
         name: namespace(),
@@ -92,7 +99,7 @@ async fn read_one(source: &Source) -> Result<Theirs, MoveError> {
         search_attributes,
         bad_binaries: config.bad_binaries.unwrap_or_default().binaries,
     };
-    Ok(Theirs { id: info.id, record, warning })
+    Ok(Theirs { id: info.id, record, warnings: warning.into_iter().chain(unarchived).collect() })
 }
 
 /// Creates all of the namespaces or none. Returns them in the same order.
