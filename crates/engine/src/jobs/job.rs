@@ -7,7 +7,7 @@ use std::ops::{Deref, DerefMut, Range};
 
 use bytes::Bytes;
 use prost::Message as _;
-use proto::steadfast::jobs::v1::{Event, Job, JobState};
+use proto::steadfast::jobs::v1::{ChildState, Event, Job, JobState};
 
 use super::keys;
 use super::keys::Key;
@@ -20,6 +20,8 @@ use crate::values::formats::queue_set::{JobNumber, LineEntry, Lock, StoredGroup,
 const READ_AHEAD: usize = if cfg!(test) { 2 } else { 64 };
 /// Jobs are loaded together until their data has this size.
 const TOGETHER_BYTES: u64 = 1 << 20;
+/// A log with at most so many lines goes with its job. A longer one is read and removed later, a page at a time.
+const SHORT_LOG: u64 = if cfg!(test) { 2 } else { 8 };
 
 pub(super) struct OpenJob {
     pub(super) queue: Queue,
@@ -27,6 +29,8 @@ pub(super) struct OpenJob {
     pub(super) stored: StoredJob,
     /// While it is active.
     pub(super) lock: Option<Lock>,
+    /// Whether it is in a line, with an entry that may call it simple.
+    pub(super) has_simple_entry: bool,
 }
 
 impl Deref for OpenJob {
@@ -56,12 +60,23 @@ impl OpenJob {
         }
     }
 
-    fn entry(&self) -> LineEntry {
+    /// Whether it has completed, and has no rows besides its own, its entry and that of its id. Nothing waits for it, so it can be
+    /// removed unread.
+    pub(super) fn is_simple(&self) -> bool {
+        self.state() == JobState::Completed
+            && self.stored.end_line == 0
+            && self.stored.large_size() == 0
+            && self.children.is_none()
+            && self.child_state() != Some(ChildState::Pending)
+    }
+
+    pub(super) fn entry(&self) -> LineEntry {
         LineEntry {
             job: self.number,
             id: if keys::number_in(&self.id).is_some() { String::new() } else { self.id.clone() },
             size: self.data.as_ref().map_or(0, |data| data.text.len() as u64),
             lock: self.lock.clone(),
+            is_simple: self.is_simple(),
         }
     }
 }
@@ -158,8 +173,9 @@ impl Transaction<'_> {
     }
 
     fn load_row(&mut self, queue: Queue, number: u64) -> Decided<Option<OpenJob>> {
-        let stored = self.get(&self.keys(queue).job(number))?;
-        Ok(stored.map(|stored| OpenJob { queue, number, stored, lock: None }))
+        let Some(stored) = self.get(&self.keys(queue).job(number))? else { return Ok(None) };
+        let job = OpenJob { queue, number, stored, lock: None, has_simple_entry: false };
+        Ok(Some(OpenJob { has_simple_entry: job.is_simple(), ..job }))
     }
 
     /// The job of an entry that is in its line now.
@@ -216,7 +232,7 @@ impl Transaction<'_> {
             None => job.stored.place.clone(),
         };
         self.remove(key);
-        (job.locked_until, job.due_at) = (None, None);
+        (job.locked_until, job.due_at, job.has_simple_entry) = (None, None, false);
         self.count(job, state, -1)
     }
 
@@ -254,8 +270,9 @@ impl Transaction<'_> {
         let position = self.next_position(job.queue);
         job.stored.place =
             place.signed(if side == Side::Front { -position } else { position }).done();
-        self.put(job.stored.place.clone(), &job.entry());
         self.save(job);
+        self.put(job.stored.place.clone(), &job.entry());
+        job.has_simple_entry = job.is_simple();
         self.count(job, state, 1)
     }
 
@@ -344,18 +361,34 @@ impl Transaction<'_> {
         }
         self.remove_retrying(job);
         let keys = self.keys(job.queue);
-        self.remove(keys.job(job.number));
+        self.remove_row_and_id(job.queue, job.number, &job.id);
         job.stored.large_keys(keys, job.number).for_each(|key| self.remove(key));
-        if keys::number_in(&job.id).is_none() {
-            self.remove(keys.id(&job.id));
-        }
-        if job.stored.end_line > 0 {
+        if job.stored.end_line > SHORT_LOG {
             self.remove_all(keys.log(job.number).done())?;
+        } else {
+            for line in job.stored.first_line..job.stored.end_line {
+                self.remove(keys.log(job.number).number(line).done());
+            }
         }
         if job.children.is_some() {
             self.remove_all(keys.children(job.number).done())?;
         }
         Ok(())
+    }
+
+    fn remove_row_and_id(&mut self, queue: Queue, number: u64, id: &str) {
+        self.remove(self.keys(queue).job(number));
+        if keys::number_in(id).is_none() {
+            self.remove(self.keys(queue).id(id));
+        }
+    }
+
+    /// Removes the job of an entry that calls it simple, without reading the job.
+    pub(super) fn remove_unread(&mut self, queue: Queue, place: Bytes, entry: &LineEntry) {
+        self.remove(place);
+        self.remove_row_and_id(queue, entry.job, &entry.job_id());
+        let completed = self[queue].count(JobState::Completed);
+        *completed = completed.saturating_sub(1);
     }
 
     pub(super) fn group(&mut self, queue: Queue, id: &str) -> Decided<StoredGroup> {

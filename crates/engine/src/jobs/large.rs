@@ -69,7 +69,7 @@ impl Transaction<'_> {
         Ok(job.stored.fill_in((keys, job.number), |key| self.rows.get(&key))?)
     }
 
-    /// Writes a job's row, and the large values that the job has in memory.
+    /// Writes a job's row, and the large values that the job has in memory. Also its entry, if the job is no longer simple.
     pub(super) fn save(&mut self, job: &mut OpenJob) {
         let (keys, StoredJob { job: fields, large_sizes, .. }) =
             (self.keys(job.queue), &mut job.stored);
@@ -90,6 +90,10 @@ impl Transaction<'_> {
         job.locked_until = locked_until;
         for (value, json) in values(job).into_iter().zip(taken).filter(|(_, json)| json.is_some()) {
             *value = json;
+        }
+        if job.has_simple_entry && !job.is_simple() {
+            job.has_simple_entry = false;
+            self.put(job.stored.place.clone(), &job.entry());
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -35,6 +36,7 @@ const ROUND_USES: usize = if cfg!(test) { 64 } else { 1_000 };
 /// A batch takes no further job when its outcomes have so many bytes. Without this, a small batch could ask for gigabytes.
 const ANSWER_BYTES: usize = 16 << 20;
 const WAIT_MAX_MS: u64 = 60_000;
+const TIDY_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug)]
 pub struct State {
@@ -347,6 +349,7 @@ impl State {
             _ if self.driver.is_deleting => {
                 return Err(Refusal::invalid("the namespace is being deleted").into());
             }
+            None => return self.tidy(batch, operation, round).map(|writes| (done, writes)),
             Some(Kind::EndWait(end)) => self.end_wait(&operation.queue, end, round),
             Some(Kind::Clients(_)) => {
                 return Ok((
@@ -375,16 +378,40 @@ impl State {
             turn.again_at = transaction.again_at;
             outcome
         });
-        if let (None, Err(Stop::Refused(_))) = (&operation.kind, &decided) {
-            // A damaged row would be found again at once.
-            self.next_expiry = Some(round.now.time.millis() + 60_000);
-        }
         if let (Some(Kind::Note(note)), Err(Stop::Refused(refusal))) = (&operation.kind, &decided) {
             return self.transact(batch, operation, round, |transaction| {
                 transaction.refuse_note(note, refusal).map(|()| done)
             });
         }
         decided.map(|(outcome, writes)| (outcome, if is_repeat { Writes::None } else { writes }))
+    }
+
+    /// Removes what has expired. A set that has nothing left closes, and the shard deletes it. The next request creates it again.
+    fn tidy(&mut self, batch: &Batch, chore: &Operation, round: &mut Round<'_>) -> Decided<Writes> {
+        let now = round.now.time;
+        let tidied = self.transact(batch, chore, round, |transaction| {
+            transaction.remove_expired()?;
+            transaction.is_unused()
+        });
+        match tidied {
+            Ok((true, _)) if self.may_close(now) => {
+                (self.driver.is_deleting, self.driver.close_time) = (true, Some(now))
+            }
+            // A damaged row would be found again at once.
+            Ok((true, _)) | Err(Stop::Refused(_)) => {
+                self.next_expiry = Some(now.after(TIDY_AGAIN_AFTER).millis())
+            }
+            Ok((false, _)) | Err(Stop::Missing) => {}
+        }
+        tidied.map(|(_, writes)| writes)
+    }
+
+    /// The store must have all changes, because the next set with this id may read it before the deletion is durable.
+    fn may_close(&self, now: Timestamp) -> bool {
+        now.since(self.driver.created) >= TIDY_AGAIN_AFTER
+            && self.tasks.is_empty()
+            && !self.has_callers()
+            && self.driver.rows.is_settled()
     }
 
     /// Runs a transaction, and keeps its changes if it succeeds.
@@ -446,6 +473,7 @@ impl State {
         round.ended.1 += head.failed_total - ended_before.1;
         if is_removed {
             round.events.remove(&name);
+            self.wake_ups.forget(&name);
             return;
         }
         // If that worker gets a job, the queue changes again, and it is the next one's turn.

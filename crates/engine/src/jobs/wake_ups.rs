@@ -36,6 +36,11 @@ impl WakeUps {
         }
     }
 
+    /// A queue is removed. The workers that were woken for it may never come.
+    pub(super) fn forget(&mut self, queue: &str) {
+        self.0.remove(queue);
+    }
+
     /// A worker has come.
     pub(super) fn end(&mut self, queue: &str, token: &str) {
         let Some(woken) = self.0.get_mut(queue) else { return };

@@ -207,6 +207,11 @@ impl Rows {
             .sum()
     }
 
+    /// Whether the store is known to have all changes, and no read is under way.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.unwritten.is_empty() && self.written.is_empty() && self.reading.is_none()
+    }
+
     /// Notes that the store has all commits up to this one.
     pub(crate) fn set_durable(&mut self, durable: u64) {
         self.durable = durable;

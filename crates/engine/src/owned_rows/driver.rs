@@ -22,7 +22,7 @@ pub(crate) struct Driver {
     pub(crate) namespace_id: Uuid,
     pub(crate) created: Timestamp,
     pub(crate) seq: u64,
-    /// Set while its rows are removed, because its namespace is deleted. Then it closes. Both are in memory only.
+    /// Set while its rows are removed, because its namespace is deleted, or when a queue set is unused. Then it closes. Both are in memory only.
     pub(crate) is_deleting: bool,
     pub(crate) close_time: Option<Timestamp>,
     pub(crate) rows: Rows,

@@ -150,7 +150,8 @@ impl Transaction<'_> {
             added_at: new.added_at.unwrap_or(self.time.of_jobs),
             ..Job::default()
         };
-        OpenJob { queue, number, stored: StoredJob { job, ..StoredJob::default() }, lock: None }
+        let stored = StoredJob { job, ..StoredJob::default() };
+        OpenJob { queue, number, stored, lock: None, has_simple_entry: false }
     }
 
     /// Puts a job that [`Self::new_job`] has made into its first line.

@@ -8,7 +8,7 @@ use crate::values::formats::queue_set::{Expiring, StoredFlow};
 const SESSIONS_STAY_MS: i64 = 10 * 60 * 1000;
 
 impl Transaction<'_> {
-    pub(super) fn remove_expired(&mut self) -> Decided<()> {
+    pub(in crate::jobs) fn remove_expired(&mut self) -> Decided<()> {
         let (now, all) = (self.time.now, keys::expiries().range());
         let time_at = all.start.len();
         if self.set_head()?.next_expiry.is_some_and(|at| at <= now) {
@@ -57,6 +57,15 @@ impl Transaction<'_> {
         }
         self.remove(key);
         Ok(())
+    }
+
+    /// Whether the set has no row but its head. One that has ever sent a message stays, because receivers remember its numbers.
+    pub(in crate::jobs) fn is_unused(&mut self) -> Decided<bool> {
+        let head = self.set_head()?;
+        Ok(head.next_expiry.is_none()
+            && head.last_message == 0
+            && self.rows.scan(keys::queues().range(), 1)?.is_empty()
+            && self.rows.scan(keys::queues().done()..keys::everything().end, 1)?.is_empty())
     }
 
     /// Removes some rows of a set that is deleted. Returns whether there were any.

@@ -24,7 +24,7 @@ impl OpenJob {
     }
 
     /// The state in which its parent has it, if any.
-    pub(super) fn child_state(&self) -> Option<ChildState> {
+    pub(in crate::jobs) fn child_state(&self) -> Option<ChildState> {
         self.stored.link.filter(|link| link.state.is_some()).map(|link| link.state())
     }
 

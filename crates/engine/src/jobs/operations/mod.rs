@@ -32,13 +32,13 @@ use super::transaction::{Decided, Transaction};
 use crate::values::formats::queue_set::note;
 
 impl Transaction<'_> {
-    /// Carries out the transaction's operation. One without a kind removes what has expired.
+    /// Carries out the transaction's operation.
     pub(super) fn carry_out(&mut self) -> Decided<outcome::Kind> {
         use outcome::Kind as Out;
         let done = |()| Out::Done(Nothing {});
         let changed = |has: bool| Out::Changed(Changed { count: has.into(), ..Changed::default() });
         let ids = |ids| Out::Ids(Ids { ids });
-        let Some(kind) = &self.operation.kind else { return self.remove_expired().map(done) };
+        let Some(kind) = &self.operation.kind else { return Ok(done(())) };
         match kind {
             Kind::Add(job) => self.add_one(job).map(|id| Out::Added(JobId { id })),
             Kind::AddMany(many) => self.add_many(&many.jobs).map(ids),

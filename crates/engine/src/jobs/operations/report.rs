@@ -234,10 +234,14 @@ impl Transaction<'_> {
                 Some(too_old) if keep.limit.is_none_or(|limit| removed < limit as usize) => too_old,
                 _ => break,
             };
-            let Some(mut job) = self.first_job(queue, range.clone())? else { break };
-            self.take_out(&mut job)?;
-            self.leave_parent(&mut job)?;
-            self.delete(&job)?;
+            let Some((place, entry)) = self.entries(range.clone(), 1)?.pop() else { break };
+            if entry.is_simple {
+                self.remove_unread(queue, place, &entry);
+            } else if let Some(mut job) = self.first_job(queue, range.clone())? {
+                self.take_out(&mut job)?;
+                self.leave_parent(&mut job)?;
+                self.delete(&job)?;
+            }
         }
         Ok(())
     }
