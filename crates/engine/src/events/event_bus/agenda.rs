@@ -21,6 +21,7 @@ pub(super) enum Next {
 
 impl Transaction<'_> {
     pub(super) fn next(&mut self) -> Decided<Next> {
+        self.follow_retention();
         let timers = self.rows.scan(Table::Timers.key().range(), 1);
         let events = self
             .rows
@@ -80,7 +81,7 @@ impl Transaction<'_> {
         let row = timer.slice(keys::TIMER_ROW_AT.min(timer.len())..);
         let is_in = |table: Table| table.has(&row);
         if is_in(Table::Events) {
-            self.trim()
+            self.trim(signed_at(timer, 1))
         } else if is_in(Table::Waits) || is_in(Table::Signals) {
             self.time_out(&row)
         } else if is_in(Table::Gates) {

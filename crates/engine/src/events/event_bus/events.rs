@@ -14,8 +14,8 @@ use crate::values::time::Timestamp;
 
 /// How long the bus recognises the id that a sender has chosen.
 const OWN_ID_TIME: Duration = Duration::from_secs(24 * 3600);
-/// Old events are removed so much later than they could be, so that one commit removes many.
-const TRIM_DELAY: Duration = Duration::from_secs(60);
+/// Old events are removed later than they could be, so that one commit removes many: by an eighth of the retention, within these limits.
+const TRIM_DELAY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 /// The row that says that a receiver has started something for the sender's id of an event. `None` if the event has no such id.
 fn start_row(receiver: [&str; 2], event: &Event) -> Option<Bytes> {
@@ -121,12 +121,36 @@ impl Transaction<'_> {
     }
 
     fn trim_after(&mut self, time: i64) {
-        self.head.has_trim_timer = true;
-        self.set_timer(later(self.expires(time), TRIM_DELAY), &Table::Events.row([]));
+        let delay = (self.around.retention / 8).clamp(TRIM_DELAY.0, TRIM_DELAY.1);
+        self.trim_at(later(self.expires(time), delay));
     }
 
-    /// Removes some of the oldest events, and sets the timer for the next ones.
-    pub(super) fn trim(&mut self) -> Decided {
+    fn trim_at(&mut self, at: i64) {
+        (self.head.has_trim_timer, self.head.trim_at) = (true, at);
+        self.head.retention = self.retention_ns();
+        self.set_timer(at, &Table::Events.row([]));
+    }
+
+    /// Never 0, which in the head means that it is not known.
+    fn retention_ns(&self) -> i64 {
+        later(0, self.around.retention).max(1)
+    }
+
+    /// Moves the timer for old events to the present, if it may have been set for a longer retention.
+    pub(super) fn follow_retention(&mut self) {
+        let is_in_time = (1..=self.retention_ns()).contains(&self.head.retention);
+        if self.head.has_trim_timer && !is_in_time {
+            self.clear_timer(self.head.trim_at, &Table::Events.row([]));
+            self.trim_at(self.time());
+        }
+    }
+
+    /// Removes some of the oldest events, and sets the timer for the next ones. `due` is the time of the timer that has fired.
+    pub(super) fn trim(&mut self, due: i64) -> Decided {
+        // An earlier version has set this timer, and another one has replaced it.
+        if due != self.head.trim_at {
+            return Ok(());
+        }
         let now = self.time();
         // An event can have any number of outcomes, so these go by themselves.
         let outcomes = self
@@ -150,7 +174,7 @@ impl Transaction<'_> {
             (self.head.kept_from, has_removed) = (time + 1, true);
         }
         match oldest {
-            _ if has_removed => self.set_timer(now, &Table::Events.row([])),
+            _ if has_removed => self.trim_at(now),
             Some(time) => self.trim_after(time),
             None => self.head.has_trim_timer = false,
         }

@@ -9,6 +9,7 @@ mod on_inngest;
 mod pause;
 mod permits;
 mod reruns;
+mod retention;
 mod runs;
 mod waits;
 mod world;

@@ -62,10 +62,11 @@ pub(super) struct World {
     env: TestEnv,
     catalog: Arc<Catalog>,
     programs: BTreeMap<String, Value>,
+    pub(super) retention: Duration,
     time: Timestamp,
     bus_behind: Duration,
     bus: State,
-    stored: Rows,
+    pub(super) stored: Rows,
     pub(super) commits: u64,
     runs: BTreeMap<String, Run>,
     work: Vec<Pending>,
@@ -104,6 +105,7 @@ impl World {
             env: TestEnv::default(),
             catalog: Arc::default(),
             programs: BTreeMap::new(),
+            retention: Duration::from_secs(DAY),
             time: BEGIN,
             bus_behind: Duration::ZERO,
             bus: new_bus(),
@@ -144,6 +146,13 @@ impl World {
     pub(super) fn set_limits(&mut self, rules: impl IntoIterator<Item = api::LimitRule>) {
         let rules = rules.into_iter().map(|rule| Arc::new(LimitRule::new(rule).unwrap()));
         self.catalog = Arc::new(self.catalog.with_limits(rules));
+    }
+
+    /// As the shard does, it wakes the bus.
+    pub(super) fn set_retention(&mut self, seconds: u64) {
+        self.retention = Duration::from_secs(seconds);
+        self.bus.wake(self.time);
+        self.settle();
     }
 
     fn now(&mut self) -> Now {
@@ -277,7 +286,7 @@ impl World {
         let around = Surroundings {
             catalog: Arc::clone(&self.catalog),
             limits: env.limits,
-            retention: env.namespace.retention,
+            retention: self.retention,
             clock: SteadyTime::of(self.time),
         };
         let advanced = self.bus.advance(&mut now, (self.commits, self.commits + 1), &around);
