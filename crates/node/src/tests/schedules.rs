@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use engine::execution::StartInput;
+use engine::execution::{Execution, Kind, StartInput};
 use engine::values::time::wire;
 use engine::workflows::schedule::spec::Spec;
+use engine::workflows::schedule::workflow_id;
 use proto::temporal::api::common::v1::WorkflowType;
 use proto::temporal::api::enums::v1::ScheduleOverlapPolicy as Overlap;
 use proto::temporal::api::schedule::v1::schedule_action::Action;
@@ -120,4 +121,28 @@ async fn a_leap_of_years_brings_no_actions_until_it_is_believed() {
     }
     let check = env.store.check().await.unwrap();
     assert_eq!(check.executions, 7);
+}
+
+#[tokio::test]
+async fn the_journal_of_a_schedule_stays_short_and_loses_nothing() {
+    const ACTIONS: u64 = 200;
+    let folder = Folder::create();
+    let mut env = TestEnv::over(folder.store()).await;
+    create(&env, MINUTE, Overlap::AllowAll).await;
+    let mut ids = BTreeSet::new();
+    for action in 1..=ACTIONS {
+        env.pass(MINUTE);
+        let task = env.workflow_task().await;
+        env.complete(&task, vec![complete_workflow()]).await;
+        assert!(ids.insert(task.workflow_id), "action {action} is a repeat");
+        if action % 50 == 0 {
+            env.node.stop().await;
+            env = env.again(folder.store()).await;
+        }
+    }
+    let (id, look) = (workflow_id("s"), |state: &Execution| state.seq());
+    let records = env.node.shards.read_execution(&env.namespace, Kind::Schedule, id, None, look);
+    assert!(records.await.unwrap() <= 257);
+    let check = env.store.check().await.unwrap();
+    assert_eq!((check.orphans, check.gaps), (0, 0));
 }

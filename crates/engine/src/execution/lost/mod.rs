@@ -104,6 +104,9 @@ fn of_schedule(change: schedule::Change) -> Option<Loss> {
     use schedule::change::Kind as Change;
     let changed = |how: &str| Loss::request("schedule", "").saying(how);
     Some(match change.kind? {
+        Change::Created(created) if created.core.is_some() => {
+            changed("its journal has begun again, so earlier changes may be lost, too")
+        }
         Change::Created(_) => changed("created"),
         Change::Updated(_) => changed("updated"),
         Change::Paused(it) => changed(if it.paused { "paused" } else { "unpaused" }),

@@ -53,6 +53,9 @@ impl Journaled for State {
                 core.create_time = at.0;
                 core.processed_to = at.0;
                 core.conflict_token = INITIAL_CONFLICT_TOKEN;
+                if let Some(earlier) = &created.core {
+                    core.clone_from(earlier);
+                }
                 self.compile();
             }
             ChangeKind::Imported(imported) => self.imported(imported),
@@ -196,8 +199,8 @@ impl State {
         core.running.clone_from(&imported.running);
         core.recent.clone_from(&imported.recent);
         let running = core.running.iter().map(|running| running.number);
-        core.last_number =
-            core.recent.iter().map(|recent| recent.number).chain(running).fold(0, u64::max);
+        let numbers = core.recent.iter().map(|recent| recent.number).chain(running);
+        core.last_number = numbers.fold(core.last_number, u64::max);
     }
 
     fn update(&mut self, updated: &Updated, at: Timestamp) {

@@ -111,6 +111,7 @@ impl Foreign {
             memo: self.description.memo,
             search_attributes: self.description.search_attributes,
             schedule_id: self.schedule_id,
+            core: None,
         };
         let mut state = State::created(id, &created);
         let mut step = Step::begin(&mut state, now, env);

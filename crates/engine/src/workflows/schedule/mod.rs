@@ -5,7 +5,7 @@
 //! - [`spec`]: the times at which a schedule is due
 //! - `policy.rs`: the overlap policies
 //! - `advance.rs`: the processing of times, backfills and buffered starts
-//! - `apply.rs`: the fold
+//! - `apply.rs`: the fold. `restart.rs`: a short journal with the same fold
 //! - `client/`: requests of clients
 //! - `outbox.rs`, `message.rs`: messages to and from workflows
 //!
@@ -24,6 +24,7 @@ mod message;
 mod outbox;
 mod policy;
 mod record;
+mod restart;
 pub mod spec;
 pub mod state;
 mod step;

@@ -43,6 +43,7 @@ pub(crate) fn create(
         memo: request.memo,
         search_attributes: request.search_attributes,
         schedule_id,
+        core: None,
     };
     let mut state = State::created(id, &created);
     let mut step = Step::begin(&mut state, now, env);

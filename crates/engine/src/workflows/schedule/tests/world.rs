@@ -68,6 +68,11 @@ impl Tested for State {
         assert!(self.due_at() <= loaded.due_at());
         // Lists show what the journal contains.
         assert!(loaded.upcoming().starts_with(self.upcoming()));
+        // At any moment, one record can replace the journal.
+        let mut restarted = self.clone();
+        let record = restarted.restart_journal();
+        let folded: Self = crate::machine::load(self.id.clone(), self.run_id, None, [record]).unwrap();
+        assert_eq!(folded.core, restarted.core);
     }
 }
 
