@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use super::{Stub, Transition};
+use super::Transition;
 use crate::events::{event_bus, function_run};
 use crate::execution::permits::Limited;
 use crate::machine::{
@@ -39,6 +39,12 @@ pub enum Execution {
     /// A cold run of any kind. [`Self::workflow`] and the like give nothing of it.
     Stub(Box<Stub>),
 }
+
+/// A closed run that takes inputs and starts as its whole state would.
+///
+/// Inside is a state of its kind, most of which is empty. Only this module's neighbours get at it, so no reader can mistake it for the run.
+#[derive(Clone, Debug)]
+pub struct Stub(pub(super) Execution);
 
 /// The inputs of an existing execution.
 #[derive(Clone, Debug)]

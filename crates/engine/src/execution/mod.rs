@@ -45,11 +45,11 @@ pub use crate::machine::*;
 use crate::values::rejection::Rejection;
 use crate::workflows::workflow;
 pub use attempts::AttemptReader;
-pub use existing::{Execution, Input, callback_answered, completed, nexus_answered};
+pub use existing::{Execution, Input, Stub, callback_answered, completed, nexus_answered};
 pub use reset::{JournalSeen, Reset, ResetOutcome};
 pub use row_requests::{RowAnswer, RowRequest};
 pub use start::{NewRun, StartInput, StartOutcome, StartReply, start, start_answer, start_message};
-pub use stub::{COLD_KINDS, Stub, is_stub, stub_of};
+pub use stub::{COLD_KINDS, is_stub, stub_of};
 pub use workflow_requests::{child_deleted, history_of};
 
 static NO_HISTORY: Bytes = Bytes::new();

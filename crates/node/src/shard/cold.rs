@@ -8,46 +8,16 @@ use engine::Namespace;
 use engine::execution::{Execution, ExecutionState, Input, Kind, missing};
 use engine::values::rejection::Rejection;
 use engine::workflows::workflow::State;
-use store::{ExecutionKey, RecordRange};
+use store::RecordRange;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::CallError;
 use super::call::{Call, StepAnswer, Target};
-use super::cell::Cell;
+use super::reader::{Journal, Seen, unless_stub};
 use super::shard::Shard;
 use super::shards::{Shards, of_another_kind, target};
-
-/// What has come of a look at a cell.
-pub(super) enum Seen<T, F> {
-    Whole(T),
-    /// The look is still to be taken, at the fold of this journal.
-    Stub(Journal, F),
-}
-
-/// A journal up to a record.
-pub(super) struct Journal {
-    key: ExecutionKey,
-    last: u64,
-}
-
-impl Journal {
-    fn of(cell: &Cell) -> Self {
-        Self { key: cell.key.clone(), last: cell.state.seq() }
-    }
-}
-
-/// Keeps a look away from stubs. [`Shards::finish_look`] takes it then.
-pub(super) fn unless_stub<T, F>(look: F) -> impl FnOnce(&Cell) -> Seen<T, F>
-where
-    F: FnOnce(&Execution) -> T,
-{
-    move |cell| match cell.state.is_stub() {
-        true => Seen::Stub(Journal::of(cell), look),
-        false => Seen::Whole(look(&cell.state)),
-    }
-}
 
 impl Shards {
     /// Looks at what all kinds have in common, such as whether a run is open. This never waits for the bucket.

@@ -1,5 +1,7 @@
 //! Reading a state in two halves: the shard looks at it now, and answers the reader once what it saw is durable.
 
+use engine::execution::Execution;
+use store::ExecutionKey;
 use tokio::sync::oneshot;
 
 use super::CallError;
@@ -45,5 +47,35 @@ impl<T: Send, F: Send> Answer for Reader<T, F> {
         });
         // The caller may have disconnected.
         let _ = self.answer.send(answer);
+    }
+}
+
+/// What has come of a look at a cell.
+pub(super) enum Seen<T, F> {
+    Whole(T),
+    /// The look is still to be taken, at the fold of this journal.
+    Stub(Journal, F),
+}
+
+/// A journal up to a record.
+pub(super) struct Journal {
+    pub(super) key: ExecutionKey,
+    pub(super) last: u64,
+}
+
+impl Journal {
+    pub(super) fn of(cell: &Cell) -> Self {
+        Self { key: cell.key.clone(), last: cell.state.seq() }
+    }
+}
+
+/// Keeps a look away from stubs. The caller takes it then (`cold.rs`).
+pub(super) fn unless_stub<T, F>(look: F) -> impl FnOnce(&Cell) -> Seen<T, F>
+where
+    F: FnOnce(&Execution) -> T,
+{
+    move |cell| match cell.state.is_stub() {
+        true => Seen::Stub(Journal::of(cell), look),
+        false => Seen::Whole(look(&cell.state)),
     }
 }

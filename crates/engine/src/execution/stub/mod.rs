@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use super::{Execution, Input, Transition};
+use super::{Execution, Input, Stub, Transition};
 use crate::machine::{self, ExecutionState, Identity, IndexRow, JournalError, Kind};
 use crate::values::ids::{EventId, Now};
 use crate::values::rejection::Rejection;
@@ -19,12 +19,6 @@ pub const COLD_KINDS: &[Kind] =
 
 /// The first byte of a stub. A snapshot has its version there.
 const MARK: u8 = 0xff;
-
-/// A closed run that takes inputs and starts as its whole state would.
-///
-/// Inside is a state of its kind, most of which is empty. Only this module's neighbours get at it, so no reader can mistake it for the run.
-#[derive(Clone, Debug)]
-pub struct Stub(pub(super) Execution);
 
 /// Makes the stub of a whole journal. `None` if the run must stay: it is open, has something to deliver or is being deleted, or its kind
 /// does not become cold.
