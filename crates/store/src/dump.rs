@@ -1,7 +1,7 @@
 //! All that a store has at one moment, as a stream of parts (docs/migrate/between-stores.md).
 //!
 //! A dump does not open the store: it writes nothing, takes no shard, and joins no cluster. It leaves out what a store derives
-//! from its rows, and the search attributes for filters, which the server derives from a journal.
+//! from its rows, the catalogue of packs, and the search attributes for filters, which the server derives from a journal.
 
 use std::ops::ControlFlow;
 
@@ -21,7 +21,7 @@ pub enum Part {
     /// The oldest comes first.
     Audit(AuditEntry),
     Execution(Box<Dumped>),
-    /// The next record of the last execution.
+    /// The next record of the last execution. The first one of a cold run is its [pointer](crate::packs::Pointer).
     Record(NewRecord),
     /// The key and the value of a row that the last execution owns.
     OwnedRow(Bytes, Bytes),

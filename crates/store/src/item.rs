@@ -11,13 +11,14 @@ use crate::audit::AuditEntry;
 use crate::error::StoreError;
 use crate::group::Shards;
 use crate::model::{Batch, Stats};
+use crate::packs::change::{Made, PackChange};
 
 /// The largest number of items and of bytes in a transaction. It is large enough to share the fsync among thousands of
 /// callers, and small enough that its pages stay in the cache until it ends.
 const GROUP_COUNT_MAX: usize = 1024;
 const GROUP_BYTES_MAX: usize = 2 << 20;
-/// The size that a deletion counts for: it changes about ten pages, in tables and indexes.
-const DELETION_BYTES: usize = 8 << 10;
+/// The size that a deletion counts for: it changes about ten pages, and shares most of them with its neighbours.
+const DELETION_BYTES: usize = 4 << 10;
 
 /// Where an answer goes. The caller may have disconnected.
 pub(crate) type Reply<T> = oneshot::Sender<Result<T, StoreError>>;
@@ -62,6 +63,10 @@ pub(crate) enum Item {
         count_max: u32,
         reply: Reply<()>,
     },
+    Packs {
+        change: PackChange,
+        reply: Reply<Made>,
+    },
 }
 
 /// The result of one item, if its transaction commits.
@@ -69,6 +74,7 @@ pub(crate) enum Verdict {
     Done,
     /// The new epoch or revision.
     Numbered(u64),
+    Made(Made),
     Refused(StoreError),
 }
 
@@ -93,6 +99,11 @@ impl Item {
         }
     }
 
+    /// Whether it shares its transaction with no other item. Its failure then stops no shard.
+    pub(crate) fn is_alone(&self) -> bool {
+        matches!(self, Self::Packs { .. })
+    }
+
     /// What the audit log gets if the item is not refused.
     pub(crate) fn audit(&self) -> &[AuditEntry] {
         match self {
@@ -105,15 +116,17 @@ impl Item {
 
     /// Answers the caller, and gives the batch back.
     fn answer(self, verdict: Verdict) -> Option<Batch> {
-        let result = match verdict {
-            Verdict::Done => Ok(0),
-            Verdict::Numbered(number) => Ok(number),
-            Verdict::Refused(error) => Err(error),
+        let (result, made) = match verdict {
+            Verdict::Done => (Ok(0), None),
+            Verdict::Numbered(number) => (Ok(number), None),
+            Verdict::Made(made) => (Ok(0), made),
+            Verdict::Refused(error) => (Err(error), None),
         };
         match self {
             Self::OpenEpoch { reply, .. } | Self::RegistryWrite { reply, .. } => {
                 drop(reply.send(result));
             }
+            Self::Packs { reply, .. } => drop(reply.send(result.map(|_| made))),
             Self::Commit { batch, reply } => {
                 drop(reply.send(result.map(drop)));
                 return Some(batch);

@@ -17,6 +17,7 @@ mod audit;
 mod cursor;
 mod dump;
 mod error;
+pub mod expiry;
 mod group;
 mod id_search;
 mod inline_commits;
@@ -25,6 +26,7 @@ mod lease;
 mod membership;
 mod memory;
 mod model;
+pub mod packs;
 mod postgres;
 mod replication;
 pub mod site;
@@ -32,6 +34,7 @@ mod sql;
 mod sqlite;
 mod sync;
 mod sync_file;
+pub mod usage;
 
 pub use audit::{AuditEntry, AuditPage, AuditQuery, SERIES_SPAN_MAX};
 pub use bytes::Bytes;
@@ -48,7 +51,7 @@ pub use inline_commits::InlineCommits;
 pub use lease::Promise;
 pub use lease::{Lease, Member};
 pub use membership::{Membership, View};
-pub use memory::MemoryStore;
+pub use memory::{MemoryStore, is_listed};
 pub use model::{
     AttributeValue, Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, NewRecord, Page,
     RecordRange, Row, RowQuery, Snapshot, Stats, Wake, WakeCursor, Write,
@@ -65,6 +68,7 @@ pub use uuid::Uuid;
 
 use std::ops::Range;
 use std::pin::Pin;
+use std::sync::Arc;
 
 /// A future that can be spawned: it borrows nothing from the store or from the arguments.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send + 'static>>;
@@ -148,6 +152,16 @@ pub trait Store: Send + Sync {
     ) -> StoreFuture<Vec<Wake>> {
         let all = slots.first().zip(slots.last()).map(|(first, last)| first.start..last.end);
         self.wakes(all.unwrap_or_default(), before, after, limit)
+    }
+
+    /// As [`Self::wakes_of`], without the runs that [only wait for their expiry](expiry::is_expiry). A store may return those, too.
+    fn deadlines(&self, query: expiry::DeadlineQuery) -> StoreFuture<expiry::DeadlinePage> {
+        query.ask_wakes(self)
+    }
+
+    /// A page of a namespace's runs that closed before a time, the oldest first. It reads no journal.
+    fn expired(&self, query: expiry::ExpiredQuery) -> StoreFuture<expiry::ExpiredPage> {
+        query.ask_list(self)
     }
 
     /// One page of a namespace's executions.
@@ -261,9 +275,24 @@ pub trait Store: Send + Sync {
         None
     }
 
+    /// The size of the database. It costs little. `None` for a store in memory.
+    fn size(&self) -> StoreFuture<Option<usage::Size>> {
+        ready(Ok(None))
+    }
+
+    /// What takes the room in the database. It needs some hundred short reads, however large the tables are.
+    fn usage(&self) -> StoreFuture<usage::Usage> {
+        ready(Ok(usage::Usage::default()))
+    }
+
     /// The standbys of the database. `None` if the store is of a kind that has none.
     fn replication(&self) -> StoreFuture<Option<Replication>> {
         ready(Ok(None))
+    }
+
+    /// The catalogue of packs. `None` if the store is of a kind whose runs cannot become cold.
+    fn packs(&self) -> Option<Arc<dyn packs::Packs>> {
+        None
     }
 
     /// Finishes what is queued, and closes the store. Every later call gets [`StoreError::Closed`].

@@ -278,7 +278,8 @@ pub struct Check {
     pub records: u64,
     /// Rows of any table that belong to no execution. Must be 0.
     pub orphans: u64,
-    /// Executions whose journal has gaps or does not begin at 1, or whose snapshot is ahead of it. Must be 0.
+    /// Executions whose journal has gaps, or begins neither at 1 nor with a pointer to a pack that is kept, or whose snapshot is ahead
+    /// of it. Must be 0.
     pub gaps: u64,
     /// Ids with several current runs of one kind. Must be 0.
     pub doubles: u64,

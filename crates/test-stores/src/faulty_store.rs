@@ -1,10 +1,13 @@
 //! A store that fails on demand.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::sync::{Mutex, lock};
 use bytes::Bytes;
+use store::expiry::{DeadlinePage, DeadlineQuery, ExpiredPage, ExpiredQuery};
+use store::usage::{Size, Usage};
 use store::{
     Batch, Changes, Check, Column, ExecutionKey, Filter, Loaded, MemoryStore, OrderBy, Page,
     RecordRange, Stats, Store, StoreError, StoreFuture, Value, Wake, WakeCursor,
@@ -54,6 +57,10 @@ pub struct FaultyStore {
     pub missing: AtomicU64,
     /// Records of this run contradict what is stored.
     pub contradicted: Mutex<Option<Uuid>>,
+    /// How often [`Store::expired`] was called.
+    pub expiry_reads: AtomicU32,
+    /// While this is set, [`Store::expired`] does not answer.
+    pub expiry_waits: watch::Sender<bool>,
     /// Writes fail as in a store whose writer has ended.
     pub ended: AtomicBool,
 }
@@ -169,6 +176,19 @@ impl Store for FaultyStore {
     ) -> StoreFuture<Vec<Wake>> {
         self.inner.wakes(slots, before, after, limit)
     }
+    fn deadlines(&self, query: DeadlineQuery) -> StoreFuture<DeadlinePage> {
+        later(self.inner.deadlines(query))
+    }
+
+    fn expired(&self, query: ExpiredQuery) -> StoreFuture<ExpiredPage> {
+        self.expiry_reads.fetch_add(1, Ordering::SeqCst);
+        let (page, mut waits) = (self.inner.expired(query), self.expiry_waits.subscribe());
+        later(Box::pin(async move {
+            waits.wait_for(|waits| !waits).await.unwrap();
+            page.await
+        }))
+    }
+
     fn list(
         &self,
         namespace: Uuid,
@@ -246,6 +266,18 @@ impl Store for FaultyStore {
         }
         None
     }
+    fn size(&self) -> StoreFuture<Option<Size>> {
+        self.inner.size()
+    }
+
+    fn usage(&self) -> StoreFuture<Usage> {
+        self.inner.usage()
+    }
+
+    fn packs(&self) -> Option<Arc<dyn store::packs::Packs>> {
+        self.inner.packs()
+    }
+
     fn close(&self) -> StoreFuture<()> {
         self.inner.close()
     }

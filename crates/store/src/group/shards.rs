@@ -38,6 +38,11 @@ impl Shards {
         self.all.contains_key(&number)
     }
 
+    /// Whether a batch of the shard's present epoch would be written.
+    pub(crate) fn is_writable(&self, number: u32) -> bool {
+        self.all.get(&number).is_some_and(|shard| shard.epoch > 0 && shard.broken.is_none())
+    }
+
     /// Adds a shard that this node has taken, with its last epoch.
     pub(crate) fn add(&mut self, number: u32, epoch: u64) {
         self.all.insert(number, Shard { epoch, ..Shard::default() });

@@ -6,7 +6,7 @@ use crate::audit::{AuditEntry, AuditPage, AuditQuery, next_time};
 
 #[derive(Default)]
 pub(super) struct AuditLog {
-    entries: BTreeMap<i64, AuditEntry>,
+    pub(super) entries: BTreeMap<i64, AuditEntry>,
     /// The time of the entry that was appended last.
     last: i64,
 }

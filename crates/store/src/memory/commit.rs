@@ -20,7 +20,7 @@ impl Tables {
     pub(super) fn commit(&mut self, batch: Batch) -> Result<(), StoreError> {
         let admitted = self.shards.admit(&batch, |run_id| {
             let execution = self.executions.get(&run_id)?;
-            Some((&execution.key, execution.records.len() as u64))
+            Some((&execution.key, execution.last()))
         });
         if admitted.is_err() {
             self.stats.refused += 1;
@@ -47,6 +47,7 @@ impl Tables {
                 row: row.clone(),
                 attributes: Attributes::default(),
                 snapshot: None,
+                cut: 0,
                 records: Vec::new(),
                 owned_rows: BTreeMap::new(),
                 wake_at: None,
@@ -121,8 +122,9 @@ impl Tables {
             + self.listing.iter().map(|listing| &listing.run_id).filter(missing).count();
         let executions = self.executions.values();
         let gaps = executions.clone().filter(|execution| {
-            let last = execution.records.len() as u64;
-            last == 0 || execution.snapshot.as_ref().is_some_and(|snapshot| snapshot.seq > last)
+            let last = execution.last();
+            let is_behind = execution.snapshot.as_ref().is_some_and(|snapshot| snapshot.seq > last);
+            last == 0 || is_behind || self.lacks_pack(execution)
         });
         let doubles = executions.clone().filter(|execution| {
             let key = &execution.key;

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::{Execution, Listing, Tables};
 use crate::cursor::Cursor;
 use crate::error::StoreError;
-use crate::model::{AttributeValue, Page};
+use crate::model::{AttributeValue, ExecutionKey, Page, Row};
 use filter::{
     Column, Filter, Order, OrderBy, RowValue, SearchAttributeType, Value, check_groups, phrase,
     ties_descend,
@@ -155,7 +155,8 @@ impl Listing {
 }
 
 fn values<'a>(execution: &Execution, columns: impl Iterator<Item = &'a Column>) -> Vec<Value> {
-    let one = |column| match value(execution, column).map(Cow::into_owned) {
+    let Execution { key, row, attributes, .. } = execution;
+    let one = |column| match value(key, row, attributes, column).map(Cow::into_owned) {
         Some(RowValue::One(value)) => value,
         _ => Value::Null,
     };
@@ -193,8 +194,7 @@ fn order_values(a: &Value, b: &Value, descending: bool) -> Ordering {
 }
 
 /// What an execution has in a column.
-fn value<'a>(execution: &'a Execution, column: &Column) -> Option<Cow<'a, RowValue>> {
-    let (key, row) = (&execution.key, &execution.row);
+fn value<'a>(key: &ExecutionKey, row: &Row, attributes: &'a Attributes, column: &Column) -> Option<Cow<'a, RowValue>> {
     let text = |text: &str| Value::Text(text.to_owned());
     let value = match column {
         Column::WorkflowId => text(&key.id),
@@ -218,7 +218,7 @@ fn value<'a>(execution: &'a Execution, column: &Column) -> Option<Cow<'a, RowVal
         Column::RootRunId => Value::Uuid(row.root.1),
         Column::Division => text(row.division.as_deref()?),
         Column::Attribute(name, attribute_type) => {
-            let (stored_type, value) = execution.attributes.0.get(name)?;
+            let (stored_type, value) = attributes.0.get(name)?;
             return (stored_type == attribute_type).then_some(Cow::Borrowed(value));
         }
     };
@@ -227,6 +227,15 @@ fn value<'a>(execution: &'a Execution, column: &Column) -> Option<Cow<'a, RowVal
 
 /// The executions that a query may see and that match it.
 fn matches(execution: &Execution, filter: &Filter) -> bool {
-    (execution.row.division.is_none() || filter.names_division())
-        && filter.matches(&|column| value(execution, column))
+    shows(filter, &execution.key, &execution.row, &execution.attributes)
+}
+
+/// Whether a list with this filter would show an execution that no store has.
+#[must_use]
+pub fn is_listed(filter: &Filter, key: &ExecutionKey, row: &Row, attributes: Vec<(Arc<str>, AttributeValue)>) -> bool {
+    shows(filter, key, row, &Attributes::new(attributes))
+}
+
+fn shows(filter: &Filter, key: &ExecutionKey, row: &Row, attributes: &Attributes) -> bool {
+    (row.division.is_none() || filter.names_division()) && filter.matches(&|column| value(key, row, attributes, column))
 }

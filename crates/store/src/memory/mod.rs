@@ -6,7 +6,10 @@
 
 mod audit;
 mod commit;
+mod expiry;
 mod list;
+mod usage;
+mod packs;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
@@ -15,19 +18,23 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use uuid::Uuid;
 
+pub use self::list::is_listed;
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
+use crate::expiry::{DeadlinePage, DeadlineQuery, ExpiredPage, ExpiredQuery};
 use crate::group::Shards;
 use crate::model::{
     Batch, Changes, Check, ExecutionKey, FoundRows, Loaded, Page, RecordRange, Row, RowQuery,
     Snapshot, Stats, Wake, WakeCursor,
 };
+use crate::packs::{Pack, Packs};
+use crate::usage::Usage;
 use crate::{Store, StoreFuture, ready};
 use filter::{Column, Filter, OrderBy, Value};
 
 #[derive(Default)]
 pub struct MemoryStore {
-    tables: Mutex<Tables>,
+    tables: Arc<Mutex<Tables>>,
 }
 
 #[derive(Default)]
@@ -46,6 +53,8 @@ struct Tables {
     registry: BTreeMap<String, (u64, Option<Bytes>)>,
     revision: u64,
     audit: audit::AuditLog,
+    /// `None` until it is prepared.
+    packs: Option<BTreeMap<Uuid, Pack>>,
 }
 
 /// A position in the default order. A missing close time is greater than all others.
@@ -64,7 +73,9 @@ struct Execution {
     row: Row,
     attributes: list::Attributes,
     snapshot: Option<Snapshot>,
-    /// Record `seq` is at index `seq - 1`.
+    /// How many records a cut has removed before the pointer.
+    cut: u64,
+    /// Record `seq` is at index `seq - cut - 1`.
     records: Vec<Bytes>,
     owned_rows: BTreeMap<Bytes, Bytes>,
     wake_at: Option<i64>,
@@ -90,6 +101,11 @@ impl Tables {
 }
 
 impl Execution {
+    /// The sequence number of its last record.
+    fn last(&self) -> u64 {
+        self.cut + self.records.len() as u64
+    }
+
     fn listing(&self) -> Listing {
         Listing {
             namespace: self.key.namespace,
@@ -150,7 +166,7 @@ impl Store for MemoryStore {
         self.read(|tables| {
             Ok(tables.execution(key).map(|execution| {
                 let folded = execution.snapshot.as_ref().map_or(0, |snapshot| snapshot.seq);
-                let records = (1..).zip(&execution.records).filter(|(seq, _)| *seq > folded);
+                let records = (execution.cut + 1..).zip(&execution.records).filter(|(seq, _)| *seq > folded);
                 Loaded {
                     key: execution.key.clone(),
                     snapshot: execution.snapshot.clone(),
@@ -167,9 +183,10 @@ impl Store for MemoryStore {
             let Some(execution) = tables.execution(key) else {
                 return Ok(Vec::new());
             };
-            let last = range.to.min(execution.records.len() as u64);
-            let seqs = range.from.max(1)..last.saturating_add(1);
-            let at = |seq: u64| Some((seq, execution.records.get(usize::try_from(seq - 1).ok()?)?));
+            let last = range.to.min(execution.last());
+            let seqs = range.from.max(execution.cut + 1)..last.saturating_add(1);
+            let index = |seq: u64| usize::try_from(seq - execution.cut - 1).ok();
+            let at = |seq: u64| Some((seq, execution.records.get(index(seq)?)?));
             Ok(if range.reverse {
                 page(seqs.rev().filter_map(at), range)
             } else {
@@ -212,6 +229,14 @@ impl Store for MemoryStore {
             });
             Ok(wakes.take(limit).collect())
         })
+    }
+
+    fn deadlines(&self, query: DeadlineQuery) -> StoreFuture<DeadlinePage> {
+        self.read(|tables| Ok(tables.deadlines(&query)))
+    }
+
+    fn expired(&self, query: ExpiredQuery) -> StoreFuture<ExpiredPage> {
+        self.read(|tables| Ok(tables.expired(&query)))
     }
 
     fn list(
@@ -306,6 +331,14 @@ impl Store for MemoryStore {
 
     fn stats(&self) -> Stats {
         self.tables.lock().unwrap_or_else(PoisonError::into_inner).stats
+    }
+
+    fn usage(&self) -> StoreFuture<Usage> {
+        self.read(|tables| Ok(tables.usage()))
+    }
+
+    fn packs(&self) -> Option<Arc<dyn Packs>> {
+        Some(Arc::new(packs::MemoryPacks::new(self)))
     }
 
     fn close(&self) -> StoreFuture<()> {

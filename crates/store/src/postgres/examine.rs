@@ -4,10 +4,12 @@ use super::address::PostgresAddress;
 use super::connection::{Connection, Purpose};
 use super::failure::Failure;
 use super::open::{self, Durability, PostgresError};
-use super::schema::{self, VERSION};
+use super::pool::Read;
+use super::schema::{self, Found, PACKS_VERSION, VERSION};
 use super::view::Views;
-use super::{PostgresStore, point, pool, standbys};
+use super::{PostgresStore, packs, point, pool, standbys};
 use crate::error::StoreError;
+use crate::packs::{Pack, PackQuery, PackTotal};
 use crate::replication::Replication;
 
 /// A database that a server can use.
@@ -108,6 +110,35 @@ impl PostgresStore {
         }
         Ok(setup)
     }
+
+    /// As [`Packs::totals`](crate::packs::Packs::totals), without joining the cluster.
+    ///
+    /// # Errors
+    /// Why the database cannot be used.
+    pub async fn pack_totals(address: &PostgresAddress) -> Result<Vec<PackTotal>, PostgresError> {
+        of_catalogue(address, packs::totals()).await
+    }
+
+    /// As [`Packs::list`](crate::packs::Packs::list), without joining the cluster.
+    ///
+    /// # Errors
+    /// Why the database cannot be used.
+    pub async fn list_packs(address: &PostgresAddress, query: &PackQuery) -> Result<Vec<Pack>, PostgresError> {
+        of_catalogue(address, packs::list(query)).await
+    }
+}
+
+/// It also reads a standby on which nodes would wait.
+async fn of_catalogue<T>(address: &PostgresAddress, read: Read<Vec<T>>) -> Result<Vec<T>, PostgresError> {
+    let mut connection = connect(address, Purpose::List).await?;
+    let found = schema::inspect(&mut connection, &address.schema).await?;
+    open::version(found, &address.schema)?;
+    let rows = match found {
+        Found::Ours(PACKS_VERSION) => read.run(&mut connection).await,
+        _ => Ok(Vec::new()),
+    };
+    connection.close();
+    rows.map_err(|error| PostgresError::Refused(error.to_string()))
 }
 
 /// Connects to the primary, or else to a standby on which nodes would wait. It does not wait for a free connection.
@@ -141,7 +172,8 @@ async fn running_or_damage(
     }
     connection.close();
     let mut lists = connect(address, Purpose::List).await?;
-    Ok(Tables::Read(point::check().run(&mut lists).await.map(|check| check.damage())))
+    let check = async { point::check(packs::exists().run(&mut lists).await?).run(&mut lists).await };
+    Ok(Tables::Read(check.await.map(|check| check.damage())))
 }
 
 /// The cluster to which the schema belongs.

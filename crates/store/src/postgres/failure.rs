@@ -98,6 +98,18 @@ impl Failure {
         place == Some((Some("steadfast"), Some("revision")))
     }
 
+    /// Whether the row of a pack has another revision than the statement expects.
+    pub(super) fn is_of_pack(&self) -> bool {
+        let Self::Driver(error) = self else { return false };
+        let table = error.as_db_error().and_then(|error| error.table());
+        table == Some("packs") && error.code() == Some(&SqlState::NOT_NULL_VIOLATION)
+    }
+
+    /// Whether the role lacks a permission.
+    pub(super) fn is_of_permission(&self) -> bool {
+        self.has_class(&["42501"])
+    }
+
     /// The class of an error is the beginning of its SQLSTATE.
     fn has_class(&self, classes: &[&str]) -> bool {
         let Self::Driver(error) = self else { return false };

@@ -11,6 +11,7 @@ mod connection;
 mod dump;
 mod encoding;
 mod examine;
+mod expiry;
 mod failure;
 mod id_search;
 mod list;
@@ -18,6 +19,7 @@ mod node;
 mod open;
 mod opening;
 mod ownership;
+mod packs;
 mod part;
 mod point;
 mod pool;
@@ -28,6 +30,7 @@ pub(crate) mod site;
 mod standbys;
 mod statement;
 mod status;
+mod usage;
 mod view;
 mod wakes;
 mod writer;
@@ -47,13 +50,15 @@ use self::connection::Purpose;
 pub use self::examine::{PostgresExamination, PostgresSetup, Tables};
 use self::node::Node;
 pub use self::open::{Durability, Migration, PostgresError};
+use self::packs::PostgresPacks;
 use self::pool::Pool;
 use self::site::{Admission, NotJoined};
 pub use self::status::{Ended, Joining, Stopped};
 use self::status::{Status, once_set};
-use self::writer::{Request, Writer};
+use self::writer::{Request, Writer, pack_writer};
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
+use crate::expiry::{DeadlinePage, DeadlineQuery, ExpiredPage, ExpiredQuery};
 use crate::id_search::{IdSearch, Searched};
 use crate::item::{Counters, Item, Reply, reply};
 use crate::membership::{Membership, View};
@@ -61,9 +66,11 @@ use crate::model::{
     Batch, Changes, Check, ExecutionKey, FoundRows, Loaded, Page, RecordRange, RowQuery, Stats,
     Wake, WakeCursor,
 };
+use crate::packs::Packs;
 use crate::replication::Replication;
 use crate::site::{Report, Wait};
 use crate::sql::is_counted;
+use crate::usage::{Size, Usage};
 use crate::{BoxFuture, Store, StoreFuture, ready};
 use filter::{Column, Filter, OrderBy, Value};
 
@@ -72,6 +79,7 @@ pub struct PostgresStore {
     writer: UnboundedSender<Request>,
     points: Arc<Pool>,
     lists: Arc<Pool>,
+    packs: Arc<PostgresPacks>,
     counters: Arc<Counters>,
     status: Arc<Status>,
     durability: Durability,
@@ -108,10 +116,12 @@ impl PostgresStore {
         let writer = writer.map_err(|error| PostgresError::Refused(error.to_string()))?;
         let (sender, queue) = unbounded_channel();
         tokio::spawn(writer.run(queue));
+        let [points, lists] = [Purpose::Point, Purpose::List].map(|it| Pool::new(address, it, &status.generation));
         Ok(Self {
+            packs: Arc::new(PostgresPacks::new(address, [&points, &lists], pack_writer(&sender, &counters))),
             writer: sender,
-            points: Pool::new(address, Purpose::Point, &status.generation),
-            lists: Pool::new(address, Purpose::List, &status.generation),
+            points,
+            lists,
             counters,
             status,
             durability,
@@ -282,6 +292,14 @@ impl Store for PostgresStore {
         self.points.read(wakes::read(slots, before, after, limit))
     }
 
+    fn deadlines(&self, query: DeadlineQuery) -> StoreFuture<DeadlinePage> {
+        self.points.read(wakes::deadlines(query))
+    }
+
+    fn expired(&self, query: ExpiredQuery) -> StoreFuture<ExpiredPage> {
+        self.points.read(expiry::expired(query))
+    }
+
     fn list(
         &self,
         namespace: Uuid,
@@ -372,7 +390,11 @@ impl Store for PostgresStore {
     }
 
     fn check(&self) -> StoreFuture<Check> {
-        self.lists.read_in_turn(Uuid::nil(), point::check())
+        let (has_catalogue, lists) = (self.packs.has_catalogue(), Arc::clone(&self.lists));
+        Box::pin(async move {
+            let check = point::check(has_catalogue.await?);
+            lists.read_in_turn(Uuid::nil(), check).await
+        })
     }
 
     fn stats(&self) -> Stats {
@@ -385,6 +407,18 @@ impl Store for PostgresStore {
 
     fn replication(&self) -> StoreFuture<Option<Replication>> {
         self.points.read(standbys::replication())
+    }
+
+    fn size(&self) -> StoreFuture<Option<Size>> {
+        self.lists.read(usage::size())
+    }
+
+    fn usage(&self) -> StoreFuture<Usage> {
+        usage::read(Arc::clone(&self.lists))
+    }
+
+    fn packs(&self) -> Option<Arc<dyn Packs>> {
+        Some(self.packs.clone())
     }
 
     fn close(&self) -> StoreFuture<()> {

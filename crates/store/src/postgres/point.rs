@@ -4,6 +4,7 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::encoding::escape_owned;
+use super::packs::lacks_beginning;
 use super::pool::Read;
 use super::row::{self, COLUMN_COUNT, COLUMNS, KEY, bytes, read_key, unsigned};
 use super::statement::{Parameters, bigint};
@@ -172,7 +173,7 @@ fn has_prefix(parameters: &mut Parameters<'_>, prefix: &str) -> String {
     condition
 }
 
-pub(super) fn check() -> Read<Check> {
+pub(super) fn check(has_catalogue: bool) -> Read<Check> {
     let orphans = ["journal", "snapshots", "owned_rows", "attributes"].map(|table| {
         format!("(SELECT count(*) FROM {table} AS t WHERE NOT EXISTS (SELECT FROM executions WHERE run_id = t.run_id))")
     });
@@ -185,10 +186,11 @@ pub(super) fn check() -> Read<Check> {
     let text = format!(
         "SELECT (SELECT count(*) FROM executions), (SELECT count(*) FROM journal), {} + {miscounted}, \
          (SELECT count(*) FROM executions AS e LEFT JOIN snapshots AS s USING (run_id) WHERE (SELECT count(*) = 0 \
-         OR min(seq) <> 1 OR max(seq) <> count(*) OR max(seq) < coalesce(s.seq, 0) FROM journal WHERE run_id = e.run_id)), \
+         OR max(seq) - min(seq) + 1 <> count(*) OR max(seq) < coalesce(s.seq, 0) FROM journal WHERE run_id = e.run_id) OR {}), \
          (SELECT count(*) FROM (SELECT FROM executions WHERE current \
          GROUP BY slot, namespace, workflow_id, kind HAVING count(*) > 1) AS doubles)",
-        orphans.join(" + ")
+        orphans.join(" + "),
+        lacks_beginning(has_catalogue)
     );
     Read::new(text, Parameters::default(), |rows| {
         let count = |column| rows.first().map_or(Ok(0), |row| unsigned(row, column));

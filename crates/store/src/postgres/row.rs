@@ -22,6 +22,10 @@ pub(super) const COLUMNS: &str = "e.run_id, e.namespace, e.workflow_id, e.slot, 
     e.wake_at";
 pub(super) const COLUMN_COUNT: usize = 23;
 
+/// The condition that `journal AS j` has the [mark](crate::packs::POINTER_MARK) of a pointer.
+pub(super) const IS_POINTER: &str =
+    "(length(j.bytes) >= 21 AND substring(j.bytes, 1, 5) = decode('00636f6c64', 'hex'))";
+
 /// A column has another type than the schema says.
 impl From<Error> for StoreError {
     fn from(error: Error) -> Self {

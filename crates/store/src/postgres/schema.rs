@@ -8,6 +8,7 @@ use tokio_postgres::types::Type;
 use super::connection::Connection;
 use super::failure::Failure;
 use super::wakes;
+use crate::packs::sql::INDEXES;
 
 /// Each entry upgrades the tables from the version of its index to the next. They run one after the other, so an upgrade
 /// may skip any number of releases. Never change an entry that was released.
@@ -15,9 +16,12 @@ const MIGRATIONS: &[&str] = &[V1, V2];
 
 /// The version to which a start and `migrate` bring the tables.
 pub(super) const VERSION: u32 = MIGRATIONS.len() as u32;
-/// The version with the table `site`. Only `site init` makes it, because it shuts older programs out. The next migration must
-/// lead to 4, from both.
+/// The version with the table `site`. Only `site init` makes it, because it shuts older programs out.
 pub(super) const SITES_VERSION: u32 = 3;
+
+/// The version with the tables `packs` and `pointers`, with or without `site`. For the same reason, only the first pack makes it. The
+/// next migration must lead to 5, from all three.
+pub(super) const PACKS_VERSION: u32 = 4;
 
 /// How many bytes of a value the index `attributes_value` has. An entry of an index may have only 2,704 bytes.
 pub(super) const INDEXED_BYTES: usize = 256;
@@ -171,7 +175,7 @@ CREATE TABLE owned_rows (
 ) WITH (fillfactor = 85, autovacuum_vacuum_scale_factor = 0.02);
 ";
 
-// It has at most one row. It gets the owner and the permissions of `nodes`, so that the nodes' role can use it.
+// It has at most one row.
 const SITE: &str = "
 CREATE TABLE site (
     is_only boolean PRIMARY KEY DEFAULT true CHECK (is_only),
@@ -186,14 +190,38 @@ CREATE TABLE site (
     changed_at bigint NOT NULL,
     taken_over_at bigint
 );
-DO $$ DECLARE given record; BEGIN
-    EXECUTE format('ALTER TABLE site OWNER TO %s', (SELECT relowner::regrole FROM pg_class WHERE oid = 'nodes'::regclass));
-    FOR given IN SELECT a.* FROM pg_class, aclexplode(relacl) AS a WHERE oid = 'nodes'::regclass LOOP
-        EXECUTE format('GRANT %s ON site TO %s', given.privilege_type,
-            CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
-    END LOOP;
-END $$;
 ";
+
+// A pointer is a row of `journal` for every statement, but has pages of its own. Among the records, it would keep a page of the index
+// in use that no later run can fill (docs/internals/postgresql.md#cold-runs).
+const PACKS: &str = "
+CREATE TABLE packs (
+    id uuid PRIMARY KEY,
+    namespace uuid NOT NULL,
+    revision bigint NOT NULL,
+    since bigint NOT NULL,
+    bytes bigint NOT NULL,
+    runs bigint NOT NULL,
+    first_closed bigint NOT NULL,
+    last_closed bigint NOT NULL,
+    state smallint NOT NULL,
+    body bytea NOT NULL
+);
+CREATE TABLE pointers (PRIMARY KEY (run_id, seq)) INHERITS (journal) WITH (autovacuum_vacuum_scale_factor = 0.02);
+";
+
+/// Gives a new table the owner and the permissions of another, so that the nodes' role can use it.
+fn granted_like(table: &str, model: &str) -> String {
+    format!(
+        "DO $$ DECLARE given record; BEGIN
+        EXECUTE format('ALTER TABLE {table} OWNER TO %s', (SELECT relowner::regrole FROM pg_class WHERE oid = '{model}'::regclass));
+        FOR given IN SELECT a.* FROM pg_class, aclexplode(relacl) AS a WHERE oid = '{model}'::regclass LOOP
+            EXECUTE format('GRANT %s ON {table} TO %s', given.privilege_type,
+                CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
+        END LOOP;
+        END $$;"
+    )
+}
 
 const PERMISSIONS: &str = "connect as the owner, or see docs/operate/postgresql.md#permissions";
 
@@ -240,7 +268,7 @@ pub(super) async fn check_permissions(
         let (table, needed, owner): (&str, &str, &str) =
             (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
         let creation = format!("CREATE TABLE {table} (");
-        if MIGRATIONS.iter().chain([&SITE]).any(|step| step.contains(&creation)) {
+        if MIGRATIONS.iter().chain([&SITE, &PACKS]).any(|step| step.contains(&creation)) {
             return Err(Failure::Other(format!(
                 "the role lacks the permission {needed} on {schema}.{table}, which belongs to the role {owner}; {PERMISSIONS}"
             )));
@@ -272,15 +300,18 @@ pub(super) async fn check_creation(
     }
 }
 
+/// Several servers may change the tables at the same time. The lock ends with the transaction.
+fn lock(schema: &str) -> String {
+    format!("SELECT pg_advisory_xact_lock(hashtext('steadfast {schema}'))")
+}
+
 /// Brings the tables to the newest version, and returns what it has found. Each step is one transaction. The tables of
 /// another program or of a newer version stay as they are.
 pub(super) async fn migrate(connection: &mut Connection, schema: &str) -> Result<Found, Failure> {
-    // Several servers may start at the same time. The lock ends with the transaction.
-    let lock = format!("SELECT pg_advisory_xact_lock(hashtext('steadfast {schema}'))");
     let mut first = None;
     loop {
         connection.begin().await?;
-        connection.execute(&lock).await?;
+        connection.execute(&lock(schema)).await?;
         let found = inspect(connection, schema).await?;
         let first = *first.get_or_insert(found);
         if matches!(found, Found::Missing | Found::Empty) {
@@ -310,18 +341,38 @@ pub(super) async fn has_sites(connection: &mut Connection) -> Result<bool, Failu
 
 /// An expression that says whether there is a table `site`.
 pub(super) fn sites_exist() -> String {
-    format!("(SELECT version >= {SITES_VERSION} FROM steadfast)")
+    format!("(SELECT version >= {SITES_VERSION} AND to_regclass('site') IS NOT NULL FROM steadfast)")
 }
 
 pub(super) async fn add_sites(connection: &mut Connection) -> Result<(), Failure> {
-    let added =
-        connection.execute(&format!("{SITE} UPDATE steadfast SET version = {SITES_VERSION}")).await;
+    let grants = granted_like("site", "nodes");
+    let raise = format!("UPDATE steadfast SET version = greatest(version, {SITES_VERSION})");
+    let added = connection.execute(&format!("{SITE} {grants} {raise}")).await;
     added.map_err(|failure| match failure.is_refusal() {
         true => {
             Failure::Other(format!("the table site cannot be created: {failure}; {PERMISSIONS}"))
         }
         false => failure,
     })
+}
+
+/// Creates the catalogue, unless it is there. This waits for a vacuum of the journal, but holds up no commit.
+pub(super) async fn add_packs(connection: &mut Connection, schema: &str) -> Result<(), Failure> {
+    connection.begin().await?;
+    connection.execute(&lock(schema)).await?;
+    if let Found::Ours(VERSION..PACKS_VERSION) = inspect(connection, schema).await? {
+        let grants = granted_like("packs", "journal") + &granted_like("pointers", "journal");
+        let raise = format!("UPDATE steadfast SET version = {PACKS_VERSION}");
+        let added = connection.execute(&format!("{PACKS}{INDEXES} {grants} {raise}")).await;
+        added.map_err(|failure| match failure.is_of_permission() {
+            true => Failure::Other(format!(
+                "the tables for packs cannot be created: {failure}; run `steadfast migrate --cold-store URL` as the owner of the \
+                 tables (docs/operate/postgresql.md#permissions)"
+            )),
+            false => failure,
+        })?;
+    }
+    connection.commit().await
 }
 
 fn step(from: u32) -> String {

@@ -7,20 +7,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::apply::{self, Others, UNKNOWN_HOLDER};
 use super::encoding::{decode, escape};
 use super::node::{CommitStatement, Node, WriteError};
-use super::ownership;
 use super::row::{self, COLUMN_COUNT, COLUMNS, unsigned};
 use super::statement::{Parameters, bigint};
+use super::{ownership, packs};
 use crate::audit::{AuditEntry, next_time};
 use crate::error::StoreError;
 use crate::group::{Group, Run, Runs, Shards, compared};
-use crate::item::{Counters, Item, Reply, Verdict, batches, conflict, has_room};
+use crate::item::{Counters, Item, Reply, Verdict, batches, conflict, has_room, reply};
+use crate::packs::change::PackWriter;
 
 /// How long after a change of the counts the writer deletes those that are 0.
 const TIDY_AFTER: Duration = Duration::from_secs(60);
@@ -40,6 +41,17 @@ pub(super) enum Request {
         reply: Reply<()>,
     },
     Close(Reply<()>),
+}
+
+/// It does not keep the writer alive, which must end with the store.
+pub(super) fn pack_writer(sender: &UnboundedSender<Request>, counters: &Arc<Counters>) -> PackWriter {
+    let (sender, counters) = (sender.downgrade(), Arc::clone(counters));
+    PackWriter::new(move |change| {
+        let (reply, answer) = reply();
+        counters.queue();
+        drop(sender.upgrade().map(|sender| sender.send(Request::Write(Item::Packs { change, reply }))));
+        answer
+    })
 }
 
 pub(super) struct Writer {
@@ -179,6 +191,9 @@ impl Writer {
     }
 
     async fn transact(&mut self, items: &[Item]) -> Result<Vec<Verdict>, WriteError> {
+        if let [Item::Packs { change, .. }] = items {
+            return Ok(vec![Verdict::Made(packs::carry_out(&mut self.node, change, &self.shards).await?)]);
+        }
         self.take_shards(items).await?;
         self.learn_runs(items).await?;
         let mut group = Group::new(batches(items), &self.runs);
@@ -298,7 +313,7 @@ impl Writer {
                 others.audit_trim = Some((*count_max, *before))
             }
             Item::Probe { .. } => self.probe().await?,
-            Item::AuditAppend { .. } => {}
+            Item::AuditAppend { .. } | Item::Packs { .. } => {}
         }
         Ok(Ok(Verdict::Done))
     }
@@ -364,9 +379,9 @@ fn gather(first: Item, queue: &mut UnboundedReceiver<Request>) -> (Vec<Item>, Op
         |item: &Item| matches!(item, Item::RegistryWrite { .. } | Item::AuditTrim { .. });
     let mut bytes = first.bytes();
     let mut items = vec![first];
-    while has_room(items.len(), bytes) {
+    while has_room(items.len(), bytes) && !items[0].is_alone() {
         match queue.try_recv() {
-            Ok(Request::Write(item)) if !reads_tables(&item) => {
+            Ok(Request::Write(item)) if !reads_tables(&item) && !item.is_alone() => {
                 bytes += item.bytes();
                 items.push(item);
             }

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::open::{self, ProcessLock, beside, io_error, known_version, open_error};
-use super::{SqliteStore, point, redo};
+use super::{SqliteStore, check, redo};
 use crate::error::StoreError;
 use crate::model::Check;
 
@@ -61,7 +61,7 @@ impl SqliteStore {
         let verdict =
             copy.query_row("PRAGMA integrity_check(1)", (), |row| row.get::<_, String>(0));
         match verdict.map_err(failed)? {
-            ok if ok == "ok" => point::check(&copy).map(Some).map_err(failed),
+            ok if ok == "ok" => check::check(&copy).map(Some).map_err(failed),
             damage => Err(StoreError::Corrupt {
                 path: from.into(),
                 cause: damage.replace('\n', " ").into(),

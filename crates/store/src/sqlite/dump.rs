@@ -30,7 +30,7 @@ impl SqliteStore {
         let conn = open::visit(&beside(path, "")).map_err(failed)?;
         match known_version(&conn, path).map_err(failed)?? {
             0 => return Ok(false),
-            schema::VERSION => {}
+            schema::VERSION.. => {}
             _ => {
                 let cause =
                     "it is of an older version; start this version of the server on it once";
@@ -48,7 +48,8 @@ impl SqliteStore {
     pub fn clear(path: &Path, kept: &str) -> Result<(), StoreError> {
         let (mut conn, _lock) = open::open(path)?;
         let cleared = conn.transaction().and_then(|transaction| {
-            for table in TABLES.into_iter().chain(["audit_series"]) {
+            let packs = schema::has_packs(&transaction)?.then_some("packs");
+            for table in TABLES.into_iter().chain(["audit_series"]).chain(packs) {
                 transaction.execute(&format!("DELETE FROM {table}"), ())?;
             }
             transaction.execute("DELETE FROM meta WHERE key <> ?1", [kept])?;

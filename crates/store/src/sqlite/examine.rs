@@ -9,8 +9,9 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
 
 use super::open::{beside, check_place, check_unused, known_version, open_error};
-use super::{audit, point, redo, schema};
+use super::{audit, check, packs, point, redo, schema};
 use crate::error::StoreError;
+use crate::packs::PackTotal;
 
 /// How many kinds of damage are listed. They usually have one cause.
 const DAMAGE_MAX: u32 = 5;
@@ -50,6 +51,14 @@ impl Examination {
         point::meta_get(&self.conn, key).map_err(|cause| open_error(&self.path, &cause))
     }
 
+    /// As [`Packs::totals`](crate::packs::Packs::totals).
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    pub fn pack_totals(&self) -> Result<Vec<PackTotal>, StoreError> {
+        packs::totals(&self.conn).map_err(|cause| open_error(&self.path, &cause))
+    }
+
     /// Reads the whole file and its redo log, and describes what is damaged.
     ///
     /// # Errors
@@ -58,7 +67,7 @@ impl Examination {
         let log = redo::LogCopy::read(&self.path)?;
         let found = self.pages().and_then(|mut found| {
             if found.is_empty() && !self.needs_upgrade() {
-                found.extend(point::check(&self.conn)?.damage());
+                found.extend(check::check(&self.conn)?.damage());
                 found.extend(audit::damage(&self.conn)?);
                 let absence = redo::absence(&self.path, &self.conn);
                 found.extend(absence.map(|text| {

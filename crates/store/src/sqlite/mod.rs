@@ -4,9 +4,11 @@
 //! (`checkpoint`). The file is in WAL mode with `synchronous=FULL`: everything that was acknowledged is on the disk.
 //! Under load, most commits first go to a second log of our own (`redo`), which a further thread applies (`applier`).
 
+mod access;
 mod applier;
 mod apply;
 mod audit;
+mod check;
 mod checkpoint;
 mod compile;
 mod copy;
@@ -14,11 +16,13 @@ mod count;
 mod disk;
 mod dump;
 mod examine;
+mod expiry;
 mod files;
 mod id_search;
 mod library;
 mod list;
 mod open;
+mod packs;
 mod plan;
 mod point;
 mod queue;
@@ -30,38 +34,41 @@ mod schema;
 mod tables;
 mod turns;
 mod unreadable;
+mod usage;
 mod writer;
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Sender, channel};
+use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
-use rusqlite::Connection;
 use uuid::Uuid;
 
+use self::access::Access;
 use self::applier::Applier;
 use self::checkpoint::Checkpointer;
 pub use self::copy::Reserved;
 pub use self::examine::Examination;
 use self::files::Files;
 use self::queue::{Gatherer, Request};
-use self::reader::{Failure, Lane, Lists, Readers};
+use self::reader::{Lane, Lists, Readers};
 pub use self::redo::RedoPolicy;
 use self::redo::{Redo, Unapplied};
 use self::tables::Tables;
-use self::unreadable::Unreadable;
 use self::writer::Writer;
 use crate::audit::{AuditEntry, AuditPage, AuditQuery};
 use crate::error::StoreError;
+use crate::expiry::{DeadlinePage, DeadlineQuery, ExpiredPage, ExpiredQuery};
 use crate::id_search::{IdSearch, Searched};
-use crate::item::{Counters, Item, Reply, reply};
+use crate::item::{Counters, Item, reply};
 use crate::model::{
     Batch, Changes, Check, Disk, ExecutionKey, FoundRows, Loaded, Page, RecordRange, RowQuery,
     Stats, Wake, WakeCursor,
 };
+use crate::packs::Packs;
+use crate::usage::{Size, Usage};
 use crate::{Store, StoreFuture, ready};
 use filter::{Column, Filter, OrderBy, Value};
 
@@ -69,11 +76,7 @@ use filter::{Column, Filter, OrderBy, Value};
 ///
 /// If it is dropped without [`close`](Store::close), it also finishes what is queued, and blocks until then.
 pub struct SqliteStore {
-    writer: Sender<Request>,
-    readers: Arc<Readers>,
-    unapplied: Arc<Unapplied>,
-    unreadable: Arc<Unreadable>,
-    counters: Arc<Counters>,
+    access: Access,
     thread: Mutex<Option<JoinHandle<()>>>,
     /// The absolute path of the file.
     file: PathBuf,
@@ -130,12 +133,9 @@ impl SqliteStore {
                 drop(done.map(|reply| reply.send(Ok(()))));
             })
             .map_err(failed)?;
+        let (readers, unreadable) = (Arc::new(readers), Arc::default());
         Ok(Self {
-            writer: sender,
-            readers: Arc::new(readers),
-            unapplied,
-            unreadable: Arc::default(),
-            counters,
+            access: Access { writer: sender, readers, unapplied, unreadable, counters },
             thread: Mutex::new(Some(thread)),
             file: std::path::absolute(path).map_err(failed)?,
         })
@@ -162,103 +162,15 @@ impl SqliteStore {
 
     /// Limits the size of the file to `bytes`; `None` removes the limit. At the limit, commits fail as on a full disk.
     pub fn set_size_max(&self, bytes: Option<u64>) -> StoreFuture<()> {
-        self.send(|reply| Request::SizeMax { bytes, reply })
-    }
-
-    /// Queues a request at once, and returns its result.
-    fn send<T: Send + 'static>(&self, request: impl FnOnce(Reply<T>) -> Request) -> StoreFuture<T> {
-        let (reply, answer) = reply();
-        // If the writer is gone, the request is dropped, and with it the reply.
-        drop(self.writer.send(request(reply)));
-        answer
-    }
-
-    /// As [`send`](Self::send), for an item that becomes part of a transaction.
-    fn queue<T: Send + 'static>(&self, item: impl FnOnce(Reply<T>) -> Item) -> StoreFuture<T> {
-        self.counters.queue();
-        self.send(|reply| Request::Write(item(reply)))
-    }
-
-    /// A short read, on the caller's thread.
-    fn point<T: Send + 'static>(
-        &self,
-        needs_redo: bool,
-        read: impl Fn(&Connection) -> rusqlite::Result<T> + Send + 'static,
-    ) -> StoreFuture<T> {
-        if !needs_redo {
-            return ready(self.readers.point(read));
-        }
-        self.after_redo(read, |readers, read| ready(readers.point(read)))
-    }
-
-    /// A read that may take long, on a thread of the lane.
-    fn scan<T: Send + 'static>(
-        &self,
-        needs_redo: bool,
-        lane: Lane,
-        read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
-    ) -> StoreFuture<T> {
-        if !needs_redo {
-            return self.readers.scan(lane, read);
-        }
-        self.after_redo(read, move |readers, read| readers.scan(lane, read))
-    }
-
-    /// Has the writer apply the redo log, and then starts a read. If the writer cannot do that, it runs the read itself.
-    fn after_redo<T, E, R>(
-        &self,
-        read: R,
-        start: impl FnOnce(&Readers, R) -> StoreFuture<T> + Send + 'static,
-    ) -> StoreFuture<T>
-    where
-        T: Send + 'static,
-        E: Into<Failure>,
-        R: Fn(&Connection) -> Result<T, E> + Send + 'static,
-    {
-        let applied = self.send(Request::Apply);
-        let (readers, writer) = (Arc::clone(&self.readers), self.writer.clone());
-        Box::pin(async move {
-            if applied.await.is_ok() {
-                return start(&readers, read).await;
-            }
-            let (job, answer) = readers.preview(move |conn| read(conn).map_err(Into::into));
-            drop(writer.send(Request::Preview(job)));
-            answer.await
-        })
-    }
-
-    /// Answers a query from the `unchanged` beginnings of its ranges, if they have enough rows. A queue is read at its beginning
-    /// and written at its end, so it rarely has to wait for the redo log.
-    fn rows_before_changes(
-        &self,
-        key: &ExecutionKey,
-        query: &RowQuery,
-        unchanged: Vec<Range<Bytes>>,
-    ) -> Option<FoundRows> {
-        if query.reverse || !query.is_short() {
-            return None;
-        }
-        let part = RowQuery { ranges: unchanged, ..*query };
-        let found = self.readers.point(|conn| point::owned_rows(conn, key, &part)).ok()?;
-        let mut ranges = query.ranges.iter().zip(&part.ranges).zip(&found);
-        ranges.all(|((wanted, read), rows)| wanted == read || query.is_cut(rows)).then_some(found)
-    }
-
-    /// A scan of a namespace, which any commit may change.
-    fn scan_namespace<T: Send + 'static>(
-        &self,
-        namespace: Uuid,
-        read: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
-    ) -> StoreFuture<T> {
-        self.scan(self.unapplied.has_any(), Lane::Lists(namespace), read)
+        self.access.send(|reply| Request::SizeMax { bytes, reply })
     }
 }
 
 impl Drop for SqliteStore {
     fn drop(&mut self) {
-        let readers = self.readers.close();
+        let readers = self.access.readers.close();
         let (reply, _answer) = reply();
-        drop(self.writer.send(Request::Close { readers, reply }));
+        drop(self.access.writer.send(Request::Close { readers, reply }));
         let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
         // If the thread panicked, it has already reported that.
         drop(thread.map(JoinHandle::join));
@@ -267,11 +179,11 @@ impl Drop for SqliteStore {
 
 impl Store for SqliteStore {
     fn open_epoch(&self, shard: u32, last: Option<u64>) -> StoreFuture<u64> {
-        self.queue(|reply| Item::OpenEpoch { shard, last, reply })
+        self.access.queue(|reply| Item::OpenEpoch { shard, last, reply })
     }
 
     fn commit(&self, batch: Batch) -> StoreFuture<()> {
-        self.queue(|reply| Item::Commit { batch, reply })
+        self.access.queue(|reply| Item::Commit { batch, reply })
     }
 
     fn current(
@@ -281,33 +193,33 @@ impl Store for SqliteStore {
         kind: u8,
         id: &str,
     ) -> StoreFuture<Option<ExecutionKey>> {
-        let (id, unreadable) = (id.to_owned(), self.unreadable.clone());
-        self.point(self.unapplied.has_id(namespace, &id), move |conn| {
+        let (id, unreadable) = (id.to_owned(), self.access.unreadable.clone());
+        self.access.point(self.access.unapplied.has_id(namespace, &id), move |conn| {
             point::current(conn, slot, namespace, kind, &id, &unreadable)
         })
     }
 
     fn load(&self, key: &ExecutionKey) -> StoreFuture<Option<Loaded>> {
-        let (key, unreadable) = (key.clone(), self.unreadable.clone());
-        let needs_redo = self.unapplied.has_id(key.namespace, &key.id);
-        self.point(needs_redo, move |conn| point::load(conn, &key, &unreadable))
+        let (key, unreadable) = (key.clone(), self.access.unreadable.clone());
+        let needs_redo = self.access.unapplied.has_id(key.namespace, &key.id);
+        self.access.point(needs_redo, move |conn| point::load(conn, &key, &unreadable))
     }
 
     fn records(&self, key: &ExecutionKey, range: RecordRange) -> StoreFuture<Vec<(u64, Bytes)>> {
-        let (needs_redo, key) = (self.unapplied.has_id(key.namespace, &key.id), key.clone());
-        self.point(needs_redo, move |conn| point::records(conn, &key, range))
+        let (needs_redo, key) = (self.access.unapplied.has_id(key.namespace, &key.id), key.clone());
+        self.access.point(needs_redo, move |conn| point::records(conn, &key, range))
     }
 
     fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows> {
-        let unchanged = self.unapplied.unchanged_rows(key, &query.ranges);
+        let unchanged = self.access.unapplied.unchanged_rows(key, &query.ranges);
         let (needs_redo, key) = (unchanged != query.ranges, key.clone());
-        if needs_redo && let Some(found) = self.rows_before_changes(&key, &query, unchanged) {
+        if needs_redo && let Some(found) = self.access.rows_before_changes(&key, &query, unchanged) {
             return ready(Ok(found));
         }
         if query.is_short() {
-            return self.point(needs_redo, move |conn| point::owned_rows(conn, &key, &query));
+            return self.access.point(needs_redo, move |conn| point::owned_rows(conn, &key, &query));
         }
-        self.scan(needs_redo, Lane::Lists(key.namespace), move |conn| {
+        self.access.scan(needs_redo, Lane::Lists(key.namespace), move |conn| {
             Ok(point::owned_rows(conn, &key, &query)?)
         })
     }
@@ -319,9 +231,23 @@ impl Store for SqliteStore {
         after: Option<WakeCursor>,
         limit: usize,
     ) -> StoreFuture<Vec<Wake>> {
-        let unreadable = self.unreadable.clone();
-        self.scan(self.unapplied.has_any(), Lane::Wakes, move |conn| {
+        let unreadable = self.access.unreadable.clone();
+        self.access.scan(self.access.unapplied.has_any(), Lane::Wakes, move |conn| {
             Ok(point::wakes(conn, &slots, before, after, limit, &unreadable)?)
+        })
+    }
+
+    fn deadlines(&self, query: DeadlineQuery) -> StoreFuture<DeadlinePage> {
+        let unreadable = self.access.unreadable.clone();
+        self.access.scan(self.access.unapplied.has_any(), Lane::Wakes, move |conn| {
+            Ok(expiry::deadlines(conn, &query, &unreadable)?)
+        })
+    }
+
+    fn expired(&self, query: ExpiredQuery) -> StoreFuture<ExpiredPage> {
+        let unreadable = self.access.unreadable.clone();
+        self.access.scan(self.access.unapplied.has_any(), Lane::Wakes, move |conn| {
+            Ok(expiry::expired(conn, &query, &unreadable)?)
         })
     }
 
@@ -333,16 +259,16 @@ impl Store for SqliteStore {
         after: Option<&[u8]>,
         limit: usize,
     ) -> StoreFuture<Page> {
-        let unreadable = self.unreadable.clone();
+        let unreadable = self.access.unreadable.clone();
         match list::List::new(namespace, filter, order, after, limit, unreadable) {
-            Ok(list) => self.scan_namespace(namespace, move |conn| list.run(conn)),
+            Ok(list) => self.access.scan_namespace(namespace, move |conn| list.run(conn)),
             Err(error) => ready(Err(error)),
         }
     }
 
     fn search_ids(&self, search: IdSearch) -> StoreFuture<Searched> {
-        let (namespace, unreadable) = (search.namespace, self.unreadable.clone());
-        self.scan_namespace(namespace, move |conn| id_search::run(conn, &search, &unreadable))
+        let (namespace, unreadable) = (search.namespace, self.access.unreadable.clone());
+        self.access.scan_namespace(namespace, move |conn| id_search::run(conn, &search, &unreadable))
     }
 
     fn count(
@@ -352,13 +278,13 @@ impl Store for SqliteStore {
         group_by: &[Column],
     ) -> StoreFuture<Vec<(Vec<Value>, u64)>> {
         match count::Count::new(namespace, filter, group_by) {
-            Ok(count) => self.scan_namespace(namespace, move |conn| count.run(conn)),
+            Ok(count) => self.access.scan_namespace(namespace, move |conn| count.run(conn)),
             Err(error) => ready(Err(error)),
         }
     }
 
     fn registry_read(&self, prefix: &str, after: u64) -> StoreFuture<Changes> {
-        ready(self.readers.point(|conn| registry::read(conn, prefix, after)))
+        ready(self.access.readers.point(|conn| registry::read(conn, prefix, after)))
     }
 
     fn registry_write(
@@ -369,44 +295,44 @@ impl Store for SqliteStore {
         audit: Vec<AuditEntry>,
     ) -> StoreFuture<u64> {
         let prefix = prefix.to_owned();
-        self.queue(|reply| Item::RegistryWrite { prefix, known, writes, audit, reply })
+        self.access.queue(|reply| Item::RegistryWrite { prefix, known, writes, audit, reply })
     }
 
     fn audit_append(&self, entries: Vec<AuditEntry>) -> StoreFuture<()> {
-        self.queue(|reply| Item::AuditAppend { entries, reply })
+        self.access.queue(|reply| Item::AuditAppend { entries, reply })
     }
 
     fn audit_list(&self, query: AuditQuery) -> StoreFuture<AuditPage> {
         let namespace = query.namespace.unwrap_or_default();
-        self.scan_namespace(namespace, move |conn| Ok(audit::list(conn, &query)?))
+        self.access.scan_namespace(namespace, move |conn| Ok(audit::list(conn, &query)?))
     }
 
     fn audit_trim(&self, before: i64, count_max: u32) -> StoreFuture<()> {
-        self.queue(|reply| Item::AuditTrim { before, count_max, reply })
+        self.access.queue(|reply| Item::AuditTrim { before, count_max, reply })
     }
 
     fn meta_get(&self, key: &str) -> StoreFuture<Option<Bytes>> {
-        ready(self.readers.point(|conn| point::meta_get(conn, key)))
+        ready(self.access.readers.point(|conn| point::meta_get(conn, key)))
     }
 
     fn meta_put(&self, writes: Vec<(String, Option<Bytes>)>) -> StoreFuture<()> {
-        self.queue(|reply| Item::MetaPut { writes, reply })
+        self.access.queue(|reply| Item::MetaPut { writes, reply })
     }
 
     fn probe(&self) -> StoreFuture<()> {
-        self.queue(|reply| Item::Probe { reply })
+        self.access.queue(|reply| Item::Probe { reply })
     }
 
     fn meta_scan(&self, prefix: &str) -> StoreFuture<Vec<(String, Bytes)>> {
-        ready(self.readers.point(|conn| point::meta_scan(conn, prefix)))
+        ready(self.access.readers.point(|conn| point::meta_scan(conn, prefix)))
     }
 
     fn check(&self) -> StoreFuture<Check> {
-        self.scan_namespace(Uuid::nil(), |conn| Ok(point::check(conn)?))
+        self.access.scan_namespace(Uuid::nil(), |conn| Ok(check::check(conn)?))
     }
 
     fn stats(&self) -> Stats {
-        self.counters.stats()
+        self.access.counters.stats()
     }
 
     fn location(&self) -> Option<String> {
@@ -417,8 +343,20 @@ impl Store for SqliteStore {
         disk::disk(&self.file)
     }
 
+    fn size(&self) -> StoreFuture<Option<Size>> {
+        ready(self.access.readers.point(usage::size))
+    }
+
+    fn usage(&self) -> StoreFuture<Usage> {
+        usage::read(self.access.scan_namespace(Uuid::nil(), usage::groups), Arc::clone(&self.access.readers))
+    }
+
+    fn packs(&self) -> Option<Arc<dyn Packs>> {
+        Some(Arc::new(packs::SqlitePacks::new(&self.access)))
+    }
+
     fn close(&self) -> StoreFuture<()> {
-        let readers = self.readers.close();
-        self.send(|reply| Request::Close { readers, reply })
+        let readers = self.access.readers.close();
+        self.access.send(|reply| Request::Close { readers, reply })
     }
 }

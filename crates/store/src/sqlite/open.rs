@@ -302,10 +302,12 @@ pub(super) fn known_version(
     path: &Path,
 ) -> rusqlite::Result<Result<u32, StoreError>> {
     let path = path.into();
-    Ok(match version(conn)? {
-        Found::Ours(found) if found > schema::VERSION => {
-            Err(StoreError::Newer { path, found, known: schema::VERSION })
-        }
+    let found = version(conn)?;
+    // A later version without a catalogue is none that this program writes.
+    let has_packs = matches!(found, Found::Ours(schema::PACKS_VERSION..)) && schema::has_packs(conn)?;
+    let known = if has_packs { schema::PACKS_VERSION } else { schema::VERSION };
+    Ok(match found {
+        Found::Ours(found) if found > known => Err(StoreError::Newer { path, found, known }),
         Found::Ours(version) => Ok(version),
         Found::Empty => Ok(0),
         Found::Foreign => Err(StoreError::Foreign { path }),

@@ -350,7 +350,7 @@ mod tests {
         let list = |namespace, text: &'static str| {
             let lane = Lane::Lists(Uuid::from_u128(namespace));
             let count = move |conn: &Connection| Ok(conn.query_row(text, (), |row| row.get(0))?);
-            store.readers.scan::<i64>(lane, count)
+            store.access.readers.scan::<i64>(lane, count)
         };
         let endless: Vec<_> = (0..10).map(|namespace| list(namespace, ENDLESS)).collect();
         assert_eq!(wait(list(10, "SELECT 1")), Ok(1));
@@ -366,10 +366,10 @@ mod tests {
         let (store, folder) = open("readers");
         for lane in [Lane::Lists(Uuid::nil()), Lane::Wakes] {
             for _ in 0..=LIST_THREADS {
-                let broken = store.readers.scan::<()>(lane, |_| panic!("as asked"));
+                let broken = store.access.readers.scan::<()>(lane, |_| panic!("as asked"));
                 assert_eq!(wait(broken), Err(StoreError::Closed));
             }
-            assert_eq!(wait(store.readers.scan(lane, |_| Ok(1))), Ok(1));
+            assert_eq!(wait(store.access.readers.scan(lane, |_| Ok(1))), Ok(1));
         }
         drop(store);
         std::fs::remove_dir_all(folder).unwrap();

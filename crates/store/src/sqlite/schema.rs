@@ -18,6 +18,7 @@ use rusqlite::functions::FunctionFlags;
 use uuid::Uuid;
 
 use crate::group::attribute_number;
+use crate::packs::sql::INDEXES;
 
 /// Marks a file as a database of this program (`PRAGMA application_id`): "STDF".
 pub(super) const APPLICATION_ID: i32 = 0x5354_4446;
@@ -26,8 +27,12 @@ pub(super) const APPLICATION_ID: i32 = 0x5354_4446;
 /// other, so an upgrade may skip any number of releases. Never change an entry that was released.
 const MIGRATIONS: &[&str] = &[V1, V2, V3, V4, V5, V6, V7, V8, V9];
 
-/// The newest version that this program knows.
+/// The version to which a start brings a file.
 pub(super) const VERSION: u32 = MIGRATIONS.len() as u32;
+
+/// The version with the table `packs`. Only the first pack makes it, because it shuts older programs out. The next migration must
+/// lead to 11, from both.
+pub(super) const PACKS_VERSION: u32 = 10;
 
 // `executions_list` has the default order. `executions_type`, `_queue` and `_status` have the same order among the rows
 // with one value. Because of the columns after the run id, common filters need only the index, and not the row. A query
@@ -216,6 +221,31 @@ const V8: &str = "ALTER TABLE redo ADD COLUMN is_in_use INTEGER NOT NULL DEFAULT
 // table, and fails if a page is damaged.
 const V9: &str =
     "CREATE TABLE audit_series (time INTEGER PRIMARY KEY, earlier BLOB NOT NULL) STRICT;";
+
+const PACKS: &str = "
+CREATE TABLE packs (
+    id BLOB NOT NULL,
+    namespace BLOB NOT NULL,
+    revision INTEGER NOT NULL,
+    state INTEGER NOT NULL,
+    since INTEGER NOT NULL,
+    bytes INTEGER NOT NULL,
+    runs INTEGER NOT NULL,
+    first_closed INTEGER NOT NULL,
+    last_closed INTEGER NOT NULL,
+    body BLOB NOT NULL
+) STRICT;
+CREATE UNIQUE INDEX packs_id ON packs (id);
+";
+
+pub(super) fn has_packs(conn: &Connection) -> rusqlite::Result<bool> {
+    conn.prepare_cached("SELECT 1 FROM sqlite_schema WHERE name = 'packs'")?.exists(())
+}
+
+/// Inside the caller's transaction.
+pub(super) fn add_packs(conn: &Connection) -> rusqlite::Result<()> {
+    conn.execute_batch(&format!("{PACKS}{INDEXES}PRAGMA user_version = {PACKS_VERSION};"))
+}
 
 /// Upgrades the tables from version `found` to the newest. Each step has its own transaction.
 pub(super) fn migrate(conn: &mut Connection, found: u32) -> rusqlite::Result<()> {

@@ -13,7 +13,7 @@ use super::open::{Purpose, file_error};
 use super::reader::Job;
 use super::redo::Backlog;
 use super::row::unsigned;
-use super::{apply, audit, redo, registry};
+use super::{apply, audit, packs, redo, registry};
 use crate::error::StoreError;
 use crate::group::{Group, Runs, Shards};
 use crate::item::{Item, Verdict, batches, conflict};
@@ -249,6 +249,7 @@ impl Tables {
             Item::RegistryWrite { prefix, known, writes, .. } => {
                 registry::write(conn, prefix, *known, writes)?.map(Verdict::Numbered)
             }
+            Item::Packs { change, .. } => packs::carry_out(conn, change, shards)?.map(Verdict::Made),
             Item::AuditAppend { .. } => Ok(Verdict::Done),
             Item::AuditTrim { before, count_max, .. } => {
                 audit::trim(conn, *before, *count_max)?;

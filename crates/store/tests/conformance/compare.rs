@@ -1,5 +1,6 @@
 //! The stores do the same random work and must give the same answers.
 
+use steadfast_store::packs::{ClosedQuery, ClosedRun, Cut, Pack, PackQuery, PackState, Recall};
 use steadfast_store::{
     AttributeValue, Batch, Column, Comparison, ExecutionKey, Filter, MemoryStore, NewRecord,
     OrderBy, Page, RecordRange, Row, SearchAttributeType, Snapshot, Store, StoreError, Uuid, Value,
@@ -307,7 +308,7 @@ impl Pair<'_> {
         for _ in 0..chance.below(4) {
             let stored = |key: &ExecutionKey| {
                 let all = all_records();
-                wait(self.stores[0].records(key, all)).unwrap().len() as u64
+                wait(self.stores[0].records(key, all)).unwrap().last().map_or(0, |(seq, _)| *seq)
             };
             let staged = |key: &ExecutionKey| {
                 let of_run = writes.iter().filter(|write| write.key == *key);
@@ -346,6 +347,80 @@ impl Pair<'_> {
             self.ask(&slots, |store| wait(store.wakes(slots.clone(), before, None, 3))).unwrap();
         let after = first.last().map(steadfast_store::Wake::cursor);
         self.ask(&after, |store| wait(store.wakes(slots.clone(), before, after, 3))).unwrap();
+    }
+
+    /// A page of closed runs. It returns what it has found.
+    fn closed(&self, chance: &mut Chance) -> Vec<ClosedRun> {
+        let mut query = ClosedQuery {
+            namespace: NAMESPACE,
+            division: chance.one_in(5).then(|| text(chance)),
+            slots: vec![0..chance.below(4) as u16, 3..5],
+            closed_before: chance.pick(&[2, i64::MAX]),
+            after: None,
+            limit: chance.below(6) as usize,
+        };
+        let ask = |query: &ClosedQuery| self.ask(query, |store| wait(store.packs().unwrap().closed(query.clone()))).unwrap();
+        let mut runs = ask(&query);
+        query.after = runs.last().map(ClosedRun::cursor);
+        runs.extend(ask(&query));
+        runs
+    }
+
+    /// Cuts some runs into a pack and recalls others. Most of that is valid. Returns how many of both were made.
+    fn move_runs(&self, chance: &mut Chance) -> [usize; 2] {
+        let mut keys = Vec::from_iter(self.closed(chance).into_iter().map(|run| run.key));
+        keys.extend(chance.vec(2, some_key));
+        let journals = self.ask(&keys, |store| wait(store.packs().unwrap().journals(keys.clone()))).unwrap();
+        let pointers = self.ask(&keys, |store| wait(store.packs().unwrap().pointers(keys.clone()))).unwrap();
+        let (mut cuts, mut recalls) = (Vec::new(), Vec::new());
+        for ((key, journal), pointer) in keys.into_iter().zip(journals).zip(pointers) {
+            let (shard, error) = (chance.below(4) as u32, u64::from(chance.one_in(8)));
+            let last = journal.last().map_or(0, |(seq, _)| *seq) + error;
+            cuts.push(Cut { shard, key: key.clone(), last, body: text(chance).into() });
+            if let Some((seq, pointer)) = pointer {
+                let records = (0..seq + error).map(|_| text(chance).into()).collect();
+                recalls.push(Recall { shard, key, pack: pointer.pack, records });
+            }
+        }
+        let pack = self.some_pack(chance);
+        let cut = self.ask(&(&pack, &cuts), |store| wait(store.packs().unwrap().cut(pack.clone(), cuts.clone())));
+        let recalled = self.ask(&recalls, |store| wait(store.packs().unwrap().recall(recalls.clone())));
+        [cut.unwrap().unwrap_or_default(), recalled.unwrap()].map(|made| made.iter().filter(|it| **it).count())
+    }
+
+    /// Usually the next revision of a row. Only the packs with even ids take pointers.
+    fn some_pack(&self, chance: &mut Chance) -> Pack {
+        let pack = crate::packs::pack(chance.below(6).into());
+        let stored = self.ask(&pack, |store| wait(store.packs().unwrap().get(pack.id))).unwrap();
+        let states = match pack.id.as_u128() % 2 {
+            0 => [PackState::Used, PackState::Archive],
+            _ => [PackState::Uploading, PackState::Retired],
+        };
+        Pack {
+            namespace: chance.pick(&[NAMESPACE, OTHER_NAMESPACE]),
+            revision: stored.map_or(0, |it| it.revision) + chance.pick(&[0, 1, 1, 1, 1, 2]),
+            state: chance.pick(&states),
+            runs: chance.below(9),
+            closed: (small(chance), 3 + time(chance)),
+            ..pack
+        }
+    }
+
+    fn catalogue(&self, chance: &mut Chance) {
+        let Pack { id, namespace, state, revision, .. } = self.some_pack(chance);
+        if !state.takes_pointers() {
+            self.ask(&id, |store| wait(store.packs().unwrap().remove(id, revision.saturating_sub(1)))).unwrap();
+        }
+        let query = PackQuery {
+            namespace: chance.one_in(2).then_some(namespace),
+            state: chance.one_in(2).then_some(state),
+            closed: chance.one_in(2).then(|| small(chance) * 2..small(chance) * 2),
+            newest_first: chance.one_in(2),
+            after: chance.one_in(2).then_some(id),
+            limit: chance.below(5) as usize,
+        };
+        self.ask(&query, |store| wait(store.packs().unwrap().list(query.clone()))).unwrap();
+        self.ask(&"totals", |store| wait(store.packs().unwrap().totals())).unwrap();
     }
 
     /// Part of a list, page by page. The cursors must be equal, too.
@@ -390,13 +465,21 @@ fn compare_with(store: &dyn Store, seed: u64, steps: usize) {
     let pair = Pair { stores: [&memory, store] };
     let mut chance = Chance(seed);
     let mut epochs = [0; 3];
-    for _ in 0..steps {
-        match chance.below(4) {
-            0 | 1 => pair.commit(&mut chance, &mut epochs),
-            2 => pair.read(&mut chance),
-            _ => pair.list(&mut chance),
+    let mut moved = Vec::new();
+    for step in 0..steps {
+        // The first third has no catalogue, like most stores.
+        if step == steps / 3 {
+            pair.ask(&step, |store| wait(store.packs().unwrap().prepare())).unwrap();
+        }
+        match chance.below(if step < steps / 3 { 8 } else { 10 }) {
+            0..4 => pair.commit(&mut chance, &mut epochs),
+            4 | 5 => pair.read(&mut chance),
+            6 | 7 => pair.list(&mut chance),
+            8 => moved.push(pair.move_runs(&mut chance)),
+            _ => pair.catalogue(&mut chance),
         }
     }
+    assert!((0..2).all(|kind| moved.iter().any(|made| made[kind] > 0)), "seed {seed}: {moved:?}");
     let context = format!("seed {seed}");
     let checked = pair.ask(&context, |store| wait(store.check())).unwrap();
     assert_eq!((checked.orphans, checked.gaps, checked.doubles), (0, 0, 0), "{context}");

@@ -4,6 +4,7 @@
 //! lost, but the id of the transaction that wrote the row does: a standby has the same ids as its primary, up to the [`fork`].
 
 mod fork;
+mod moves;
 mod side;
 
 use std::collections::BTreeMap;
@@ -65,7 +66,7 @@ pub enum Found {
     },
     /// An execution of which something is lost.
     Execution(ExecutionKey),
-    /// Its next record, from the first on.
+    /// Its next record, from the first on. That of a cold run is a pointer.
     Record { bytes: Bytes, is_lost: bool },
     /// A lost row that it owns, and the value in the new database.
     OwnedRow { key: Bytes, value: Bytes, new: Option<Bytes> },
@@ -122,8 +123,11 @@ impl Comparison<'_> {
     /// These columns of the rows in the old database that were written after the fork. No index has them, so this reads the
     /// whole table, a part with each statement.
     async fn late_rows(&mut self, table: &str, columns: &str) -> Result<Vec<Row>, CompareError> {
-        let size =
-            format!("SELECT pg_relation_size('{table}') / current_setting('block_size')::bigint");
+        // A statement on `journal` also reads `pointers`.
+        let size = format!(
+            "SELECT greatest(pg_relation_size('{table}'), (SELECT max(pg_relation_size(inhrelid)) FROM pg_inherits \
+             WHERE inhparent = '{table}'::regclass)) / current_setting('block_size')::bigint"
+        );
         let blocks: i64 = self.old.one(&size).await?;
         let mut rows = Vec::new();
         for first in (0..blocks).step_by(BLOCKS_AT_ONCE as usize) {
@@ -203,6 +207,7 @@ impl Comparison<'_> {
 
     async fn executions(&mut self) -> Result<(), CompareError> {
         let (records, owned) = (self.lost_keys(&JOURNAL).await?, self.lost_keys(&OWNED).await?);
+        let records = self.without_moves(records).await?;
         let only_rows = owned.keys().filter(|run| !records.contains_key(run));
         let runs = Vec::from_iter(records.keys().chain(only_rows).copied());
         let query = format!("SELECT {KEY} FROM executions AS e WHERE run_id = ANY($1)");
@@ -264,12 +269,13 @@ impl Comparison<'_> {
         let ids = format!(
             "SELECT run_id FROM executions WHERE run_id > $1 ORDER BY 1 LIMIT {IDS_AT_ONCE}"
         );
+        // A cut or a recall writes the first record anew, but leaves the row alone.
+        let writer = self.new.writer();
         let early = format!(
             "SELECT {COLUMNS} FROM executions AS e WHERE run_id = ANY($1) \
              AND (close_time = {} OR coalesce(wake_at > extract(epoch FROM now()) * 1e9, true)) \
-             AND EXISTS (SELECT FROM journal WHERE run_id = e.run_id AND seq = 1 AND {} <= {} OFFSET 0)",
+             AND least({writer}, (SELECT {writer} FROM journal WHERE run_id = e.run_id ORDER BY seq LIMIT 1)) <= {}",
             crate::sql::OPEN,
-            self.new.writer(),
             self.fork.last_of_old_nodes
         );
         let (id, mut last) = (|row: &Row| row.try_get::<_, Uuid>(0), Uuid::nil());

@@ -8,7 +8,7 @@ use super::row;
 use crate::postgres::address::PostgresAddress;
 use crate::postgres::connection::{Connection, Purpose, within};
 use crate::postgres::failure::Failure;
-use crate::postgres::schema::{self, Found, SITES_VERSION};
+use crate::postgres::schema::{self, Found};
 use crate::postgres::view::{self, Views};
 use crate::site::{Database, SiteName};
 
@@ -134,10 +134,8 @@ impl Host {
         waiting: &str,
     ) -> Result<Database, Failure> {
         let mut has_tables = self.has_sites;
-        if !has_tables
-            && let Found::Ours(version) = schema::inspect(&mut self.connection, schema).await?
-        {
-            (has_tables, self.has_sites) = (true, version >= SITES_VERSION);
+        if !has_tables && let Found::Ours(_) = schema::inspect(&mut self.connection, schema).await? {
+            (has_tables, self.has_sites) = (true, schema::has_sites(&mut self.connection).await?);
         }
         let site = if self.has_sites { row::SITE } else { "NULL::text[]" };
         let columns = match has_tables {
