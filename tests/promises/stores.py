@@ -36,6 +36,15 @@ def load(folder, url=None):
     return store
 
 
+def without_new_fields(answer, released):
+    """A later program may add fields to an answer."""
+    if isinstance(answer, dict) and isinstance(released, dict):
+        return {key: without_new_fields(value, released[key]) for key, value in answer.items() if key in released}
+    if isinstance(answer, list) and isinstance(released, list) and len(answer) == len(released):
+        return [without_new_fields(*pair) for pair in zip(answer, released, strict=True)]
+    return answer
+
+
 @contextmanager
 def serving(*options, is_headless=True):
     """A server that is ready. It is killed at the end."""

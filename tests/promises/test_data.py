@@ -4,7 +4,7 @@ import json
 
 import pytest
 from kinds import KINDS
-from stores import ANSWERS, AUDIT, FIXTURES, load, serving, unpack
+from stores import ANSWERS, AUDIT, FIXTURES, load, serving, unpack, without_new_fields
 
 CASES = [
     ("sqlite-1", "sqlite"),
@@ -13,15 +13,6 @@ CASES = [
     ("export-2", "sqlite"),
     ("export-2", "postgres"),
 ]
-
-
-def without_new_fields(answer, released):
-    """A later program may add fields to an answer."""
-    if isinstance(answer, dict) and isinstance(released, dict):
-        return {key: without_new_fields(value, released[key]) for key, value in answer.items() if key in released}
-    if isinstance(answer, list) and isinstance(released, list) and len(answer) == len(released):
-        return [without_new_fields(*pair) for pair in zip(answer, released, strict=True)]
-    return answer
 
 
 @pytest.mark.parametrize(("fixture", "store"), CASES)
