@@ -154,11 +154,13 @@ impl Archive {
         latest: &mut Latest,
         wants: &(dyn Fn(&Entry) -> bool + Sync),
     ) -> Result<Option<i64>, StoreError> {
+        // Those that reach the start of the page are read in any case. If they counted, a page might hardly advance.
+        let reaching = candidates.partition_point(|candidate| candidate.last == page_start);
+        let runs_max = RUNS_MAX + candidates[..reaching].iter().map(|it| it.runs).sum::<u64>();
         let (mut done, mut runs) = (0, 0);
         while let Some(next) = candidates.get(done) {
             let is_full = latest.floor().is_some_and(|floor| floor.close_time > next.last);
-            let is_spent = (done >= DIRECTORIES_MAX || runs >= RUNS_MAX) && next.last < page_start;
-            if is_full || is_spent {
+            if is_full || done >= reaching + DIRECTORIES_MAX || runs >= runs_max {
                 return Ok(Some(next.last));
             }
             // Small packs are read side by side.
