@@ -166,7 +166,11 @@ impl<'a> Shard<'a> {
     }
 
     pub(crate) fn try_commit(&self, writes: Vec<Write>) -> Result<(), StoreError> {
-        wait(self.store.commit(self.batch(writes)))
+        let closes = |write: &&Write| write.row.as_ref().is_some_and(|row| row.close_time.is_some());
+        let closed: Vec<_> = writes.iter().filter(closes).map(|write| write.key.clone()).collect();
+        wait(self.store.commit(self.batch(writes)))?;
+        crate::after_closing(self, &closed);
+        Ok(())
     }
 
     #[track_caller]
