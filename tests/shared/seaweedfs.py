@@ -1,0 +1,114 @@
+"""SeaweedFS as a server that speaks the protocol of S3. It listens only on loopback, and sends no telemetry."""
+
+import fcntl
+import json
+import os
+import shutil
+import signal
+import subprocess
+import urllib.request
+from contextlib import contextmanager
+from pathlib import Path
+
+from client import PATIENCE, eventually
+from own_server import TARGET, free_port
+
+VERSION = "4.18"
+KEYS = {"AWS_ACCESS_KEY_ID": "steadfast", "AWS_SECRET_ACCESS_KEY": "only-for-tests"}
+_PORTS = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
+
+
+def program():
+    """The program that `WEED` names, or one in target/, which this installs, or the one on PATH."""
+    if named := os.environ.get("WEED"):
+        return named
+    prefix = TARGET / f"seaweedfs-{VERSION}"
+    # Tests run side by side, and it may be half installed.
+    with open(__file__) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (prefix / "bin/weed").exists() and shutil.which("micromamba"):
+            create = ["micromamba", "create", "--yes", "--quiet", "--prefix", prefix, "--channel", "conda-forge"]
+            subprocess.run([*create, f"seaweedfs={VERSION}"], stdout=subprocess.DEVNULL, check=False)
+    path = shutil.which("weed", path=f"{prefix}/bin:{os.environ['PATH']}")
+    assert path, "SeaweedFS is needed: install micromamba, or put its program weed on PATH (brew install seaweedfs)"
+    return path
+
+
+class SeaweedFs:
+    """It keeps its files in `folder`."""
+
+    def __init__(self, folder):
+        folder.mkdir()
+        ports = self._ports = {name: free_port() for name in _PORTS}
+        self.endpoint, self._filer = (f"http://127.0.0.1:{ports[name]}" for name in ("s3.port", "filer.port"))
+        keys = {"accessKey": KEYS["AWS_ACCESS_KEY_ID"], "secretKey": KEYS["AWS_SECRET_ACCESS_KEY"]}
+        (folder / "keys.json").write_text(json.dumps({"identities": [{"name": "tests", "credentials": [keys], "actions": ["Admin"]}]}))
+        flags = {
+            "dir": folder,
+            "ip": "127.0.0.1",
+            "ip.bind": "127.0.0.1",
+            "master.telemetry": "false",
+            "master.volumeSizeLimitMB": 64,
+            "volume.max": 4,
+            "volume.minFreeSpacePercent": 0,
+            "s3": "true",
+            "s3.config": folder / "keys.json",
+            "s3.ip.bind": "127.0.0.1",
+            "s3.port.iceberg": 0,
+        }
+        command = [program(), "server", *(f"-{name}={value}" for name, value in (flags | ports).items())]
+        self._environment = {"HOME": str(folder), "TMPDIR": str(folder), "GOMAXPROCS": "1", "WEED_MASTER_VOLUME_GROWTH_COPY_1": "1"}
+        self._log = folder / "log"
+        with self._log.open("w") as log:
+            self._child = subprocess.Popen(command, cwd=folder, env=self._environment, stdout=log, stderr=log)
+        try:
+            eventually(lambda: self._ask(f"{self.endpoint}/status"), every=0.2, despite=(OSError,))
+        except AssertionError:
+            self.__exit__()
+            raise
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self._child.kill()
+        self._child.wait()
+        for port in self._ports.values():
+            for socket in Path("/tmp").glob(f"seaweedfs-*-{port}.sock"):
+                socket.unlink()
+        print(self._log.read_text()[-4000:])
+
+    def create_bucket(self, name):
+        self._ask(f"{self._filer}/buckets/{name}/", "POST")
+
+    def set_full(self, bucket, is_full):
+        """Does what SeaweedFS does to a bucket that exceeds its quota. With a full disk, it needs half a minute to refuse a write."""
+        addresses = [f"-{name}=127.0.0.1:{self._ports[f'{name}.port']}.{self._ports[f'{name}.port.grpc']}" for name in ("master", "filer")]
+        command = f"fs.configure -locationPrefix=/buckets/{bucket}/ -apply {'-readOnly' if is_full else '-delete'}\n"
+        shell = [program(), "shell", *addresses]
+        subprocess.run(shell, input=command, text=True, env=self._environment, timeout=PATIENCE, check=True)
+
+    def url(self, bucket_and_prefix):
+        return f"s3://{bucket_and_prefix}?endpoint={self.endpoint}"
+
+    def names(self, folder=""):
+        """The buckets, or what is directly in a folder such as `BUCKET/PREFIX`."""
+        entries = json.loads(self._ask(f"{self._filer}/buckets/{folder}"))["Entries"] or []
+        return [entry["FullPath"].rsplit("/", 1)[1] for entry in entries]
+
+    def delete(self, bucket_and_key):
+        self._ask(f"{self._filer}/buckets/{bucket_and_key}", "DELETE")
+
+    @contextmanager
+    def frozen(self):
+        """In this block, it accepts connections, and answers nothing."""
+        self._child.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self._child.send_signal(signal.SIGCONT)
+
+    def _ask(self, url, method="GET"):
+        request = urllib.request.Request(url, method=method, headers={"Accept": "application/json"})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as answer:
+            return answer.read()
