@@ -5,7 +5,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use super::reader::Job;
-use crate::item::{Item, Reply, has_room};
+use crate::item::{Item, Reply, batches, has_room};
 
 /// A group with this many items shows that the load is high.
 const LARGE: usize = 24;
@@ -13,6 +13,8 @@ const LARGE: usize = 24;
 const BUSY_FOR: u32 = 32;
 /// How long a small group waits for more items then.
 const WAIT: Duration = Duration::from_micros(700);
+/// How often a group waits for more deletions.
+const DELETION_WAITS_MAX: u32 = 4;
 
 /// A request to the writer.
 pub(super) enum Request {
@@ -44,6 +46,8 @@ pub(super) enum ApplierRequest {
 /// Shards commit independently, so under load their batches arrive one by one. A fast disk would then get many small
 /// transactions that write the same pages again and again. So while groups are often large, a small one waits a moment.
 /// A few callers never cause a large group. After a burst, only their next [`BUSY_FOR`] commits wait.
+///
+/// Runs that expire together share their pages, but belong to all shards. So a group also waits while deletions keep arriving.
 #[derive(Default)]
 pub(super) struct Gatherer {
     /// For how many more groups the load counts as high.
@@ -51,9 +55,11 @@ pub(super) struct Gatherer {
 }
 
 impl Gatherer {
-    /// Whether the load counts as high.
-    fn is_busy(&self) -> bool {
-        self.busy_for > 0
+    /// Whether a group waits now. It has done so `waits` times, the last time with `seen` items.
+    fn expects_more(&self, group: &[Item], seen: usize, waits: u32) -> bool {
+        let mut new_writes = batches(&group[seen..]).flat_map(|batch| &batch.writes);
+        waits == 0 && self.busy_for > 0 && group.len() < LARGE
+            || waits < DELETION_WAITS_MAX && new_writes.any(|write| write.delete)
     }
 
     /// Everything that waits together with `first`, up to the next other request, which comes after the group. `wait` lets
@@ -62,22 +68,26 @@ impl Gatherer {
         &mut self,
         first: Item,
         queue: &Receiver<Request>,
-        wait: impl FnOnce(Duration),
+        mut wait: impl FnMut(Duration),
     ) -> (Vec<Item>, Option<Request>) {
-        let mut wait = self.is_busy().then_some(wait);
+        if first.is_alone() {
+            return (vec![first], None);
+        }
+        let (mut waits, mut seen) = (0, 0);
         let mut bytes = first.bytes();
         let mut group = vec![first];
         while has_room(group.len(), bytes) {
             match queue.try_recv() {
-                Ok(Request::Write(item)) => {
+                Ok(Request::Write(item)) if !item.is_alone() => {
                     bytes += item.bytes();
                     group.push(item);
                 }
                 Ok(other) => return (group, Some(other)),
-                Err(_) => match wait.take().filter(|_| group.len() < LARGE) {
-                    Some(wait) => wait(WAIT),
-                    None => break,
-                },
+                Err(_) if self.expects_more(&group, seen, waits) => {
+                    (waits, seen) = (waits + 1, group.len());
+                    wait(WAIT);
+                }
+                Err(_) => break,
             }
         }
         self.busy_for =
@@ -88,7 +98,10 @@ impl Gatherer {
 
 #[cfg(test)]
 mod tests {
+    use uuid::Uuid;
+
     use super::*;
+    use crate::model::{Batch, ExecutionKey, Write};
 
     #[test]
     fn only_small_groups_wait_and_only_under_load() {
@@ -107,5 +120,23 @@ mod tests {
         assert_eq!([1, LARGE - 1, 1, LARGE, LARGE].map(&mut waits), [false; 5]);
         assert!((0..BUSY_FOR).all(|_| waits(1)));
         assert!(!waits(1));
+    }
+
+    #[test]
+    fn a_group_waits_while_deletions_arrive_but_not_for_ever() {
+        let deletion = || {
+            let (namespace, run_id) = (Uuid::nil(), Uuid::nil());
+            let key = ExecutionKey { slot: 0, namespace, kind: 0, id: "id".into(), run_id };
+            let writes = vec![Write { delete: true, ..Write::new(key) }];
+            let batch = Batch { shard: 0, epoch: 1, writes, audit: Vec::new() };
+            Item::Commit { batch, reply: crate::item::reply().0 }
+        };
+        let gathered = |later: usize| {
+            let (sender, queue) = std::sync::mpsc::channel();
+            let mut later = std::iter::repeat_with(deletion).map(Request::Write).take(later);
+            let wait = |_| later.next().into_iter().for_each(|it| sender.send(it).unwrap());
+            Gatherer::default().gather(deletion(), &queue, wait).0.len()
+        };
+        assert_eq!([0, 2, 100].map(gathered), [1, 3, 1 + DELETION_WAITS_MAX as usize]);
     }
 }
