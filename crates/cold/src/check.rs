@@ -9,7 +9,7 @@ use store::packs::{ClosedQuery, Pack, PackQuery};
 use uuid::Uuid;
 
 use crate::catalogue::{ALL_SLOTS, Catalogue, ColdRun, RUNS_PAGE, may_be_named};
-use crate::cold::Failure;
+use crate::failure::Failure;
 use crate::steps::{LOST_MAX, Position, Walk};
 use crate::{Bucket, Cold, ColdError, Fault, FindingKind, Object, PackName, Step};
 

@@ -1,37 +1,16 @@
 //! The handle that a server holds (docs/internals/cold-store.md).
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use base::background::restarting;
 use base::clock::Clock;
-use base::error::WireError;
 use base::sync::{Mutex, lock};
 use store::packs::PackTotal;
 use store::{Store, StoreError};
-use tokio::task::JoinHandle;
 
 use crate::catalogue::Catalogue;
+use crate::failure::Failure;
 use crate::status::Health;
-use crate::{Buckets, ColdError, Host, Reader, Status, Tiered, keeper, lookout, mover};
-
-const DAY: Duration = Duration::from_secs(24 * 3600);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Settings {
-    /// How long a run has been closed when it moves.
-    pub after: Duration,
-    /// How long a retired pack stays, for backups.
-    pub keep: Duration,
-    /// Nothing is written to a bucket, or deleted in it.
-    pub is_read_only: bool,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self { after: DAY, keep: 35 * DAY, is_read_only: false }
-    }
-}
+use crate::{Buckets, Host, Reader, Settings, Status, Tiered};
 
 /// Moves closed runs to the buckets, and looks after the packs.
 pub struct Cold {
@@ -40,27 +19,6 @@ pub struct Cold {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) host: Arc<dyn Host>,
     pub(crate) health: Mutex<Health>,
-}
-
-/// Why work on packs has broken off.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum Failure {
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error(transparent)]
-    Bucket(#[from] ColdError),
-    #[error("{0}")]
-    Refused(String),
-}
-
-impl From<Failure> for WireError {
-    fn from(failure: Failure) -> Self {
-        match failure {
-            Failure::Store(error) => error.into(),
-            Failure::Bucket(error) => error.into(),
-            Failure::Refused(why) => Self::failed_precondition(why),
-        }
-    }
 }
 
 impl Cold {
@@ -73,16 +31,6 @@ impl Cold {
         let urls = tiered.reader().buckets().each().iter().map(|bucket| bucket.url().to_owned());
         let health = Mutex::new(Health::new(urls.collect()));
         Arc::new(Self { tiered, settings, clock, host, health })
-    }
-
-    /// Starts the loops. They may be aborted at any time.
-    pub fn start(self: &Arc<Self>) -> Vec<JoinHandle<()>> {
-        let [moving, keeping, looking] = [(); 3].map(|()| Arc::clone(self));
-        vec![
-            restarting("move closed runs", move || mover::run(Arc::clone(&moving))),
-            restarting("keep packs", move || keeper::run(Arc::clone(&keeping))),
-            restarting("watch the buckets", move || lookout::run(Arc::clone(&looking))),
-        ]
     }
 
     pub fn settings(&self) -> Settings {

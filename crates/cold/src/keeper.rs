@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::catalogue::{Catalogue, Note, entering};
-use crate::cold::Failure;
+use crate::failure::Failure;
 use crate::status::Witness;
 use crate::{Cold, PackName, rules};
 

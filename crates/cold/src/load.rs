@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::catalogue::{Catalogue, Note, RUNS_PAGE, entering};
-use crate::cold::Failure;
+use crate::failure::Failure;
 use crate::lane::{Reason, Span};
-use crate::mover::Source;
+use crate::source::Source;
 use crate::work::packing;
 use crate::{Builder, Cold, Object, rules};
 

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use crate::cold::Failure;
+use crate::failure::Failure;
 use crate::status::Witness;
 use crate::{Cold, ColdError};
 

@@ -1,7 +1,6 @@
 //! The loop of each node that moves the closed runs of its shards, or recalls them.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,14 +10,14 @@ use engine::Namespace;
 use engine::execution::COLD_KINDS;
 use engine::values::time::Timestamp;
 use store::Store;
-use store::packs::{ClosedCursor, ClosedQuery};
 use tokio::time::sleep;
 use uuid::Uuid;
 
 use crate::catalogue::before_all_at;
-use crate::cold::Failure;
+use crate::failure::Failure;
 use crate::lane::{Lane, Span};
 use crate::load::Load;
+use crate::source::{OwnShards, Source};
 use crate::status::Witness;
 use crate::{Cold, rules};
 
@@ -29,45 +28,6 @@ const CURSOR: &str = "cold/cursor/";
 const STORED_EVERY: Duration = Duration::from_secs(60);
 /// Spans that are further apart get packs of their own, because a pack is found by its close times.
 const DISTANCE_MAX: Duration = Duration::from_secs(3600);
-
-/// The shards of this node, each with its slots.
-#[derive(Clone, Default, PartialEq)]
-pub(crate) struct OwnShards(pub(crate) Vec<(u32, Range<u16>)>);
-
-impl OwnShards {
-    pub(crate) fn with(&self, slot: u16) -> Option<u32> {
-        self.0.iter().find(|(_, slots)| slots.contains(&slot)).map(|(shard, _)| *shard)
-    }
-
-    pub(crate) fn slots(&self) -> Vec<Range<u16>> {
-        let neighbours = self.0.chunk_by(|(_, one), (_, next)| one.end == next.start);
-        neighbours.filter_map(|it| Some(it.first()?.1.start..it.last()?.1.end)).collect()
-    }
-
-    pub(crate) fn has_all_of(&self, other: &Self) -> bool {
-        other.0.iter().all(|shard| self.0.contains(shard))
-    }
-}
-
-/// The closed runs that one lane follows.
-pub(crate) struct Source<'a> {
-    pub(crate) namespace: &'a Namespace,
-    pub(crate) division: Option<&'static str>,
-    pub(crate) shards: &'a OwnShards,
-}
-
-impl Source<'_> {
-    pub(crate) fn query(&self, after: ClosedCursor, before: i64, limit: usize) -> ClosedQuery {
-        ClosedQuery {
-            namespace: self.namespace.id,
-            division: self.division.map(str::to_owned),
-            slots: self.shards.slots(),
-            closed_before: before,
-            after: Some(after),
-            limit,
-        }
-    }
-}
 
 pub(crate) async fn run(cold: Arc<Cold>) {
     let mut mover = Mover::default();

@@ -8,7 +8,7 @@ use store::packs::{Pack, PackQuery, PackState};
 use uuid::Uuid;
 
 use crate::catalogue::{Catalogue, Note, entering};
-use crate::cold::Failure;
+use crate::failure::Failure;
 use crate::steps::Walk;
 use crate::{Cold, ColdError, Fault, FindingKind, Object, PackName, Step, Summary};
 

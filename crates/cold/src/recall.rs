@@ -12,8 +12,9 @@ use store::packs::{Pack, PackQuery, PackState, Recall};
 use tokio::time::{Instant, sleep};
 
 use crate::catalogue::{Catalogue, ColdRun, Note, RUNS_PAGE, before_all_at, may_be_named};
-use crate::cold::Failure;
-use crate::mover::{OwnShards, Source, TICK};
+use crate::failure::Failure;
+use crate::mover::TICK;
+use crate::source::{OwnShards, Source};
 use crate::status::Witness;
 use crate::steps::{LOST_MAX, Walk};
 use crate::{Cold, FindingKind, Step, rules};

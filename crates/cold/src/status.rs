@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine::values::time::Timestamp;
 use uuid::Uuid;
 
-use crate::cold::Failure;
+use crate::failure::Failure;
 use crate::{ColdError, Settings};
 
 const DAMAGED_MAX: usize = 20;

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::catalogue::Catalogue;
-use crate::cold::Failure;
+use crate::failure::Failure;
 use crate::Cold;
 
 /// A step begins no more work after this time, or with so many findings.

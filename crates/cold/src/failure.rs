@@ -1,0 +1,26 @@
+//! Why the mover, the keeper or a command has broken off.
+
+use base::error::WireError;
+use store::StoreError;
+
+use crate::ColdError;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Bucket(#[from] ColdError),
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl From<Failure> for WireError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Store(error) => error.into(),
+            Failure::Bucket(error) => error.into(),
+            Failure::Refused(why) => Self::failed_precondition(why),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+"""Which runs move, and when packs leave the bucket (docs/internals/cold-store.md)."""
+
+import shutil
+import sqlite3
+import threading
+from contextlib import closing
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+import pytest
+from client import HOUR, eventually
+from cold import SHORT_RETENTION, ColdServer, finished, history_bytes, run
+from scene import Scene
+
+NO_CACHE = ["--dynamic-config-value", "history.hostLevelCacheMaxSizeBytes=0"]
+LOOPBACK = ["--dynamic-config-value", 'callback.allowedAddresses=[{"Pattern":"127.0.0.1:*","AllowInsecure":true}]']
+
+
+def delete(server, scene):
+    server.client("DeleteWorkflowExecution", workflow_execution=scene.execution())
+
+
+def configure(server, **config):
+    server.client("UpdateNamespace", config=config)
+
+
+def catalogue_rows(server):
+    with closing(sqlite3.connect(f"{server.store.as_uri()}?mode=ro", uri=True)) as database:
+        return database.execute("SELECT count(*) FROM packs").fetchone()[0]
+
+
+@pytest.mark.parametrize("on_postgres", [False, True])
+def test_a_pack_goes_after_its_last_run_whatever_has_ended_it(tmp_path, request, on_postgres):
+    postgres = request.getfixturevalue("postgres") if on_postgres else None
+    store = postgres and postgres.url(postgres.create_database())
+    with ColdServer(tmp_path, *SHORT_RETENTION, *NO_CACHE, "--cold-keep", "1s", store=store) as server:
+        client, scenes = server.client, {}
+        for name in ("shortened", "removed", "emptied", "kept"):
+            client("RegisterNamespace", namespace=name, workflow_execution_retention_period={"seconds": HOUR})
+            client.namespace = name
+            scenes[name] = finished(client)
+        before = history_bytes(scenes["kept"])
+        server.await_cold(4)
+        foreign = server.packs()[0].with_name("notes.txt")
+        foreign.write_text("not ours")
+        client.namespace = "shortened"
+        configure(server, workflow_execution_retention_ttl={"seconds": 1})
+        client.namespace = "removed"
+        client("DeleteNamespace")
+        client.namespace = "emptied"
+        delete(server, scenes["emptied"])
+        eventually(lambda: len(server.packs()) == 2)
+        client.namespace = "kept"
+        assert foreign.exists() and history_bytes(scenes["kept"]) == before
+
+
+def test_packs_become_archives_without_the_runs_that_were_deleted_before(tmp_path):
+    with ColdServer(tmp_path, cold=False) as first:
+        deleted, archived = finished(first.client), finished(first.client)
+        with first.restarted(*SHORT_RETENTION, "--cold-keep", "1s") as server:
+            server.await_cold(2)
+            delete(server, deleted)
+            server.await_cold(1)
+            configure(server, history_archival_state="ARCHIVAL_STATE_ENABLED", workflow_execution_retention_ttl={"seconds": 1})
+            server.await_cold(0)
+            found = run("cold", "find", "--cold-store", server.buckets[0].as_uri())
+            assert archived.run_id in found and deleted.run_id not in found
+
+
+def test_a_run_moves_when_it_has_delivered_its_callback(tmp_path):
+    is_welcome = threading.Event()
+
+    class Receiver(BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers.get("content-length", 0)))
+            self.send_response(200 if is_welcome.is_set() else 503)
+            self.end_headers()
+
+    with HTTPServer(("127.0.0.1", 0), Receiver) as receiver, ColdServer(tmp_path, *LOOPBACK) as server:
+        threading.Thread(target=receiver.serve_forever, daemon=True).start()
+        calling = Scene(server.client)
+        calling.start(completion_callbacks=[{"nexus": {"url": f"http://127.0.0.1:{receiver.server_port}/"}}])
+        calling.terminate()
+        later = finished(server.client)
+        server.await_cold(1)
+        assert later.run_id in run("cold", "find", "--cold-store", server.buckets[0].as_uri())
+        is_welcome.set()
+        server.await_cold(2)
+        receiver.shutdown()
+
+
+def test_a_bucket_that_is_away_costs_one_row_and_one_warning(tmp_path):
+    with ColdServer(tmp_path, "--log-level", "info") as server:
+        finished(server.client)
+        server.await_cold(1)
+        away = server.buckets[0].rename(tmp_path / "away")
+        closed = []
+        eventually(lambda: closed.append(finished(server.client)) or len(closed) >= 8, every=0.25)
+        eventually(lambda: "a cold store fails" in server.logged())
+        assert catalogue_rows(server) == 2
+        away.rename(server.buckets[0])
+        server.await_cold(1 + len(closed))
+        eventually(lambda: "a cold store works again" in server.logged())
+        assert server.logged().count("a cold store fails") == 1
+
+
+def test_a_bucket_that_is_added_later_gets_the_older_packs(tmp_path):
+    with ColdServer(tmp_path) as server:
+        scene = finished(server.client)
+        before = history_bytes(scene)
+        server.await_cold(1)
+        server.stop()
+    with ColdServer(tmp_path, *NO_CACHE, buckets=2) as server:
+        assert "--repair" in server.run("cold", "check", code=2)
+        server.run("cold", "check", "--repair")
+        server.packs(0)[0].unlink()
+        assert history_bytes(scene, server.client) == before
+
+
+def test_a_copy_of_the_database_deletes_nothing_while_the_original_writes(tmp_path):
+    with ColdServer(tmp_path) as first:
+        scene = finished(first.client)
+        first.await_cold(1)
+        first.stop()
+    (pack,), file = first.packs(), shutil.copy(first.store, tmp_path / "copy.db")
+    with ColdServer(tmp_path) as original, ColdServer(tmp_path, "--cold-keep", "5s", store=file) as copy:
+        delete(copy, scene)
+
+        def is_held():
+            finished(original.client)
+            return "no pack is deleted" in copy.logged()
+
+        eventually(is_held, every=0.5)
+        assert pack.exists()
+        original.stop()
+        eventually(lambda: not pack.exists())
+        assert original.packs(), "the copy has deleted packs that it does not know"
