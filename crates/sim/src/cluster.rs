@@ -6,11 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::HeaderMap;
 use server::dynamic_config::Settings;
-use server::server::{Api, ClusterOptions, Options, Server, StartError, TransportError};
+use server::server::{Api, AppTransport, ClusterOptions, Options, Server, StartError, TransportError};
 use tokio::sync::watch;
 use tonic::Status;
 
 use crate::app_port::{App, AppPort};
+use crate::bucket::ColdStore;
 use crate::cluster_port::{ClusterPort, ClusterPorts};
 use crate::database::{Database, NodeStore};
 pub(crate) use crate::network::NODES;
@@ -28,6 +29,7 @@ pub(crate) struct Cluster {
     pub(crate) network: Network,
     pub(crate) database: Arc<Database>,
     pub(crate) app: Shared<App>,
+    pub(crate) cold_store: Option<ColdStore>,
     /// By how much the wall clock of a new process may be wrong.
     clock_offset_max: Millis,
     ports: ClusterPorts,
@@ -50,11 +52,12 @@ struct Node {
 }
 
 impl Cluster {
-    pub(crate) fn on(database: Arc<Database>) -> Arc<Self> {
+    pub(crate) fn on(database: Arc<Database>, cold_store: Option<ColdStore>) -> Arc<Self> {
         Arc::new(Self {
             network: database.network.clone(),
             database,
             app: Shared::default(),
+            cold_store,
             clock_offset_max: chance::one_of(&[0, 200]),
             ports: Shared::default(),
             only_node: Shared::default(),
@@ -215,13 +218,19 @@ impl Cluster {
             Options { cluster: Some(cluster), settings: settings()?, ..Options::default() };
         let (app, is_replaced) = (self.app.lock().clone(), self.is_replaced.clone());
         let app = AppPort { network: self.network.clone(), from: endpoint, app, is_replaced };
-        Ok((Server::start_with(options, store.clone(), Some(Arc::new(app))).await?, store))
+        let app: Option<Arc<dyn AppTransport>> = Some(Arc::new(app));
+        let server = match self.cold_store.as_ref().map(|it| it.options(endpoint)) {
+            Some(cold) => Server::start_with_cold_store(options, store.clone(), app, cold).await?,
+            None => Server::start_with(options, store.clone(), app).await?,
+        };
+        Ok((server, store))
     }
 }
 
 fn settings() -> Result<Settings, StartError> {
     let mut settings = Settings::default();
-    for (name, json) in crash::scenarios::SETTINGS {
+    let short_retention = ("system.namespaceMinRetentionLocal", r#""1s""#);
+    for (name, json) in crash::scenarios::SETTINGS.into_iter().chain([short_retention]) {
         let value = serde_json::from_str(json).unwrap_or_default();
         settings.set(name, &value).map_err(|error| StartError::Content(error.to_string()))?;
     }

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use crate::cluster::{Cluster, NODES};
 use crate::network::{Defect, Host, Route};
 use crate::scheduler::{self, Millis, sleep};
-use crate::{chance, trace};
+use crate::{ambush, chance, trace};
 
 /// How long clients begin requests and faults begin.
 pub(crate) const STORM: Millis = 12_000;
@@ -68,6 +68,16 @@ pub(crate) async fn cause(cluster: Arc<Cluster>, until: Millis) {
     };
     join_all((0..chance::within(1..4)).map(|_| one_after_another())).await;
     trace::outline("the faults are over");
+}
+
+/// Kills nodes at the steps in the life of a pack until a time, if the cluster has a cold store.
+pub(crate) async fn kill_at_steps(cluster: &Arc<Cluster>, until: Millis) {
+    while cluster.cold_store.is_some() && scheduler::now() < until {
+        if let Some(node) = ambush::catch().await {
+            happen(cluster, Fault::Crash, node, chance::within(1..1_000)).await;
+            sleep(chance::within(0..3_000)).await;
+        }
+    }
 }
 
 /// Restarts one node after the other until a time, and does no other harm.

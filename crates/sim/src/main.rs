@@ -4,16 +4,18 @@
 //! May depend on: everything. No other crate may depend on it.
 //!
 //! - [`simulation`]: one seed. [`seeds`]: many, each in a process of its own.
-//! - [`scheduler`], [`os`], [`network`], [`database`]: the world of the servers.
-//! - [`cluster`], [`cluster_port`], [`app_port`]: the nodes. [`faults`]: what happens to them. [`sites`]: two clusters.
+//! - [`scheduler`], [`os`], [`network`], [`database`], [`bucket`]: the world of the servers.
+//! - [`cluster`], [`cluster_port`], [`app_port`]: the nodes. [`faults`], [`ambush`]: what happens to them. [`sites`]: two clusters.
 //! - [`workload`]: clients and workers of workflows, and the checks of what they have seen. [`scenarios`]: the same for jobs,
-//!   functions and limit rules. [`connection`]: how both call the nodes.
+//!   functions and limit rules. [`connection`]: how both call the nodes. [`plant`]: mistakes that the checks must find.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
 #![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 
+mod ambush;
 mod app_port;
+mod bucket;
 mod chance;
 mod cluster;
 mod cluster_port;
@@ -22,6 +24,7 @@ mod database;
 mod faults;
 mod network;
 mod os;
+mod plant;
 mod scenarios;
 mod scheduler;
 mod seeds;
@@ -37,6 +40,7 @@ use std::time::Duration;
 
 use clap::Parser;
 
+use crate::plant::Plant;
 use crate::trace::Kind;
 
 /// A seed needs about a second without optimisation.
@@ -60,10 +64,14 @@ struct Arguments {
     /// Simulates two sites. Even seeds take over with a guard, and odd ones hand over.
     #[arg(long)]
     sites: bool,
+    /// With --seed: makes a mistake on purpose. Some seeds with a cold store must then fail.
+    #[arg(long, requires = "seed")]
+    plant: Option<Plant>,
 }
 
 fn main() -> ExitCode {
-    let Arguments { seeds, first, seed, outline, sites } = Arguments::parse();
+    let Arguments { seeds, first, seed, outline, sites, plant } = Arguments::parse();
+    plant.into_iter().for_each(Plant::set);
     let has_passed = match seed {
         Some(seed) => run_one(seed, sites, outline),
         None => seeds::run(first..first.saturating_add(seeds), sites),

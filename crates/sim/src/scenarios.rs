@@ -69,10 +69,8 @@ impl World for Simulated {
         POLL_TIME - 10_000
     }
 
-    /// A span may begin on a clock that is behind, and end on one that is ahead. Besides, a node that starts goes a second ahead if the
-    /// time that another one has stored is in its future, and the next one may do that again.
     fn clock_error(&self) -> Millis {
-        if self.clocks_agree() { 100 } else { 2 * scheduler::clock_offset_max() + 2_200 }
+        scheduler::clock_error()
     }
 
     fn clocks_agree(&self) -> bool {

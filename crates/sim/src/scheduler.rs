@@ -176,6 +176,21 @@ pub(crate) fn clock_offset_max() -> Millis {
     SCHEDULER.with_borrow(|scheduler| scheduler.clock_offset_max)
 }
 
+/// By how much a span that the servers measure may be too short. It may begin on a clock that is behind, and end on one that is ahead.
+/// Besides, a node that starts goes a second ahead if the time that another one has stored is in its future, and the next one may do
+/// that again.
+pub(crate) fn clock_error() -> Millis {
+    match clock_offset_max() {
+        0 => 100,
+        offset => 2 * offset + 2_200,
+    }
+}
+
+/// What a right wall clock shows.
+pub(crate) fn wall_time() -> Millis {
+    FIRST_WALL_TIME + now()
+}
+
 /// Runs all processes until `main` has ended, which is a task of [`OUTSIDE`].
 pub(crate) fn run(main: impl Future<Output = ()> + Send + 'static) {
     // A timer of a server is late by at most this much.

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use crash::scenarios::{Scenarios, Subject};
+use futures_util::future::join_all;
 use tokio::task::JoinHandle;
 
+use crate::bucket::ColdStore;
 use crate::cluster::{Cluster, NODES};
 use crate::database::Database;
 use crate::faults::{self, STORM};
@@ -12,7 +14,7 @@ use crate::scheduler::{self, Millis, timeout};
 use crate::shared::Shared;
 use crate::sites::Sites;
 use crate::trace::{self, Trace};
-use crate::workload::{Probe, Workload};
+use crate::workload::{Aging, Probe, Workload};
 use crate::{chance, os, scenarios};
 
 /// How long the new site gets new work after a take-over.
@@ -28,31 +30,52 @@ const GENTLE_EVERY: u64 = 8;
 const SUBJECTS: [&[Subject]; 5] =
     [&[], &[Subject::Jobs], &[Subject::Functions], &[Subject::Limits], &Subject::ALL];
 
+/// The seeds of one site have these in turn.
+const KEEPING: [Keeping; 3] = [Keeping::ForLong, Keeping::Cold, Keeping::Briefly];
+
+/// What becomes of closed runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Keeping {
+    ForLong,
+    /// Some expire.
+    Briefly,
+    /// Some expire, and all move to a cold store.
+    Cold,
+}
+
 /// Call this on a new thread, once in a process: tokio and `uuid` have counters for the whole process.
 pub(crate) fn run(seed: u64, has_sites: bool) -> Trace {
     os::seed(seed);
     chance::seed(seed);
     trace::begin();
     let subjects = SUBJECTS[(seed % SUBJECTS.len() as u64) as usize];
+    let keeping = KEEPING[(seed % KEEPING.len() as u64) as usize];
     match has_sites {
         true if seed.is_multiple_of(2) => scheduler::run(take_over(subjects)),
         true => scheduler::run(hand_over(subjects)),
-        false => scheduler::run(one_site(subjects, seed.is_multiple_of(GENTLE_EVERY))),
+        false => scheduler::run(one_site(subjects, keeping, seed.is_multiple_of(GENTLE_EVERY))),
     }
     trace::end()
 }
 
-async fn one_site(subjects: &'static [Subject], is_gentle: bool) {
-    let cluster = Cluster::on(Database::start(None));
+async fn one_site(subjects: &'static [Subject], keeping: Keeping, is_gentle: bool) {
+    let cluster = Cluster::on(Database::start(None), (keeping == Keeping::Cold).then(ColdStore::start));
     (0..NODES).for_each(|node| cluster.start(node));
     let storm = async {
         match is_gentle {
             true => faults::restart_in_turn(Arc::clone(&cluster), STORM).await,
-            false => faults::cause(Arc::clone(&cluster), STORM).await,
+            false => {
+                let faults = faults::cause(Arc::clone(&cluster), STORM);
+                tokio::join!(faults, faults::kill_at_steps(&cluster, STORM));
+            }
         }
+    };
+    let storm = async {
+        tokio::join!(storm, join_all(cluster.cold_store.iter().map(|it| it.disturb(STORM))));
         &cluster
     };
-    simulate(&cluster, subjects, is_gentle, storm).await;
+    let aging = (keeping != Keeping::ForLong).then(|| Aging::new(&cluster));
+    simulate(&cluster, subjects, is_gentle, aging, storm).await;
 }
 
 /// All checks hold as with one site, so a hand-over loses and doubles nothing.
@@ -60,7 +83,7 @@ async fn hand_over(subjects: &'static [Subject]) {
     let sites = Sites::start(chance::percent(50).then_some(store::site::GUARD_MIN));
     let [first, second] = &sites.clusters;
     first.share_clients_with(second);
-    simulate(first, subjects, false, sites.hand_over_under_faults()).await;
+    simulate(first, subjects, false, None, sites.hand_over_under_faults()).await;
 }
 
 /// A seed with a guarded take-over. The clients, workers and app of each site stay with it.
@@ -114,6 +137,7 @@ async fn simulate<'c>(
     cluster: &'c Arc<Cluster>,
     subjects: &'static [Subject],
     is_gentle: bool,
+    aging: Option<Arc<Aging>>,
     storm: impl Future<Output = &'c Arc<Cluster>>,
 ) {
     let workload = Workload::new(Arc::clone(cluster));
@@ -121,6 +145,7 @@ async fn simulate<'c>(
     let scenarios = scenarios::new(cluster, subjects, is_gentle);
     let workers = tokio::spawn(Arc::clone(&scenarios).work());
     let played = tokio::spawn(scenarios::play(Arc::clone(&scenarios), subjects, STORM));
+    let aged = aging.clone().map(|aging| tokio::spawn(aging.run(STORM)));
     let active = storm.await;
     let (ended, have_ended) =
         tokio::join!(timeout(RECOVERY_MAX, clients), finish(&scenarios, subjects, played));
@@ -131,12 +156,22 @@ async fn simulate<'c>(
         ));
     }
 
-    // The checks must only see what is durable.
     workload.stop_workers();
     workers.abort();
+    if let Some((aging, aged)) = aging.as_ref().zip(aged) {
+        if timeout(RECOVERY_MAX, aged).await.is_none() {
+            return trace::problem("the faults are over, but a call, a recall or a purge does not end");
+        }
+        aging.settle().await;
+    }
+
+    // The checks must only see what is durable.
     trace::outline("all nodes are killed, and one starts for the checks");
     active.start_alone(0);
     cluster.call_only(0);
+    if let Some(aging) = aging {
+        aging.verify().await;
+    }
     let verify = async { tokio::join!(workload.verify(is_gentle), scenarios.verify()) };
     if timeout(RECOVERY_MAX, verify).await.is_none() {
         trace::problem("the data cannot be read");

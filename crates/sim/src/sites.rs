@@ -20,7 +20,7 @@ impl Sites {
     /// Starts the nodes of both.
     pub(crate) fn start(guard: Option<Duration>) -> Self {
         let pair = Pair::start(guard);
-        let clusters = pair.databases.clone().map(Cluster::on);
+        let clusters = pair.databases.clone().map(|database| Cluster::on(database, None));
         for cluster in &clusters {
             (0..NODES).for_each(|node| cluster.start(node));
         }

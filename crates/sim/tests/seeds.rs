@@ -46,6 +46,17 @@ fn the_cluster_keeps_its_guarantees_under_faults() {
         "workflows under limit rules",
         "standalone activities under limit rules",
         "rates of limit rules",
+        "runs that have expired",
+        "archived runs that have expired",
+        "cold histories compared",
+        "recalled runs",
+        "purged runs",
+        "packs deleted",
+        "kills after a pack's row",
+        "kills after an upload",
+        "kills after a pack was read back",
+        "kills after a cut",
+        "starts while the buckets are cut off",
     ] {
         assert!(summary.contains(reached), "no {reached} in:\n{summary}");
     }
@@ -68,8 +79,23 @@ fn two_sites_never_work_together_and_a_hand_over_loses_nothing() {
 }
 
 #[test]
+fn the_checks_of_cold_runs_find_planted_mistakes() {
+    for (plant, problem) in
+        [("no-read-back", "cannot be read from"), ("blind-keeper", "is retired, and a pointer names it")]
+    {
+        let finds = |seed: u32| {
+            let mut command = Command::new(env!("CARGO_BIN_EXE_steadfast-sim"));
+            command.args(["--outline", "--plant", plant, "--seed", &seed.to_string()]);
+            let output = command.output().unwrap();
+            !output.status.success() && String::from_utf8_lossy(&output.stdout).contains(problem)
+        };
+        assert!((1..60).step_by(3).any(finds), "{plant}");
+    }
+}
+
+#[test]
 fn a_seed_repeats_exactly() {
-    // The first has all scenarios, and the second has many workflows.
+    // The first has all scenarios and a cold store, and the second has many workflows.
     let traces = ["4", "5"].map(|seed| {
         let [first, second] = [(); 2].map(|()| simulate(&["--seed", seed]));
         let difference = first.lines().zip(second.lines()).find(|(one, other)| one != other);

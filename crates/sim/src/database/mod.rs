@@ -1,12 +1,14 @@
 //! The database, and each node's store over it. The store follows the PostgreSQL store step by step, and has the same parts.
 //!
-//! - [`tables`]: what the database keeps.
+//! - [`tables`]: what the database keeps. [`closed_runs`]: what it checks when they move or expire.
 //! - [`node`]: a node's row, and its commits.
 //! - [`writer`]: the task that makes group commits.
-//! - [`node_store`]: what the server calls.
+//! - [`node_store`], [`node_packs`]: what the server calls.
 //! - [`pair`], [`standing`]: the databases of two sites, and what their nodes do besides.
 
+mod closed_runs;
 mod node;
+mod node_packs;
 mod node_store;
 mod pair;
 mod standing;
@@ -18,6 +20,7 @@ use std::sync::Arc;
 use server::server::TransportError;
 use store::site::SiteName;
 
+pub(crate) use self::closed_runs::{ARCHIVED, BRIEF, ClosedRuns, RETENTION};
 pub(crate) use self::node_store::NodeStore;
 pub(crate) use self::pair::Pair;
 use self::tables::Tables;
@@ -80,6 +83,15 @@ impl Database {
 
     pub(crate) fn check(&self) -> Result<store::Check, store::StoreError> {
         self.tables.lock().data(|data| data.check())
+    }
+
+    /// For checks, which no fault reaches.
+    pub(crate) fn data(&self) -> Arc<dyn store::Store> {
+        self.tables.lock().data.clone()
+    }
+
+    pub(crate) fn closed_runs(&self) -> ClosedRuns {
+        self.tables.lock().closed_runs.clone()
     }
 
     /// A connection is good as long as this process of the database lives.

@@ -36,6 +36,8 @@ pub(super) struct Status {
     /// Also if its site may not work any more.
     pub(super) is_fenced: watch::Sender<bool>,
     pub(super) standing: Standing,
+    /// How many it has tried to commit.
+    pub(super) batches: Shared<u64>,
 }
 
 pub(super) struct Node {
@@ -75,9 +77,9 @@ impl Node {
         });
         joined.await.map_err(unavailable)?.map_err(unavailable)?;
         let (lease, standing) = (Shared::new(Lease::new(now)), Standing::new(now));
-        let (view, is_fenced) = Default::default();
+        let (view, is_fenced, batches) = Default::default();
         Ok(Self {
-            status: Arc::new(Status { id, database, endpoint, lease, view, is_fenced, standing }),
+            status: Arc::new(Status { id, database, endpoint, lease, view, is_fenced, standing, batches }),
             commits: 0,
             connection: Some(connection),
             failing_since: None,

@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
+use store::expiry::{DeadlinePage, DeadlineQuery, ExpiredPage, ExpiredQuery};
+use store::packs::Packs;
+use store::usage::{Size, Usage};
 use store::{
     AuditEntry, AuditPage, AuditQuery, Batch, Changes, Check, Column, ExecutionKey, Filter,
     FoundRows, Loaded, Membership, OrderBy, Page, RecordRange, RowQuery, Stats, Store, StoreError,
@@ -16,12 +19,14 @@ use uuid::Uuid;
 
 use super::Database;
 use super::node::{Node, Status, unavailable};
+use super::node_packs::NodePacks;
 use super::tables::Change;
 use super::writer::{Item, Reply, Request, Writer};
 use crate::network::Endpoint;
 
+#[derive(Clone)]
 pub(crate) struct NodeStore {
-    status: Arc<Status>,
+    pub(super) status: Arc<Status>,
     writer: mpsc::UnboundedSender<(Request, Reply)>,
 }
 
@@ -55,7 +60,7 @@ impl NodeStore {
         let _ = self.status.is_fenced.subscribe().wait_for(|is_fenced| *is_fenced).await;
     }
 
-    fn read<T: Send + 'static>(
+    pub(super) fn read<T: Send + 'static>(
         &self,
         call: impl FnOnce(&dyn Store) -> StoreFuture<T> + Send + 'static,
     ) -> StoreFuture<T> {
@@ -70,7 +75,7 @@ impl NodeStore {
         })
     }
 
-    fn ask(&self, request: Request) -> StoreFuture<u64> {
+    pub(super) fn ask(&self, request: Request) -> StoreFuture<u64> {
         let (reply, replied) = oneshot::channel();
         drop(self.writer.send((request, reply)));
         Box::pin(async { replied.await.unwrap_or(Err(StoreError::Closed)) })
@@ -165,6 +170,14 @@ impl Store for NodeStore {
         self.read(move |data| data.wakes(slots, before, after, limit))
     }
 
+    fn deadlines(&self, query: DeadlineQuery) -> StoreFuture<DeadlinePage> {
+        self.read(|data| data.deadlines(query))
+    }
+
+    fn expired(&self, query: ExpiredQuery) -> StoreFuture<ExpiredPage> {
+        self.read(|data| data.expired(query))
+    }
+
     fn list(
         &self,
         namespace: Uuid,
@@ -240,7 +253,19 @@ impl Store for NodeStore {
     }
 
     fn stats(&self) -> Stats {
-        Stats::default()
+        Stats { batches: *self.status.batches.lock(), ..Stats::default() }
+    }
+
+    fn size(&self) -> StoreFuture<Option<Size>> {
+        self.read(|data| data.size())
+    }
+
+    fn usage(&self) -> StoreFuture<Usage> {
+        self.read(|data| data.usage())
+    }
+
+    fn packs(&self) -> Option<Arc<dyn Packs>> {
+        Some(Arc::new(NodePacks(self.clone())))
     }
 
     fn close(&self) -> StoreFuture<()> {

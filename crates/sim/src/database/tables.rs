@@ -1,6 +1,7 @@
 //! What the database keeps: a [`MemoryStore`], the members, and the owners of shards. Each method is part of one statement.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, TryFutureExt as _};
@@ -9,12 +10,14 @@ use store::{Batch, Bytes, Lease, Member, MemoryStore, Store, StoreError, StoreFu
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::ClosedRuns;
 use crate::scheduler::{self, Millis};
 use crate::trace;
 
 #[derive(Default)]
 pub(super) struct Tables {
-    data: MemoryStore,
+    pub(super) data: Arc<MemoryStore>,
+    pub(super) closed_runs: ClosedRuns,
     pub(super) members: BTreeMap<Uuid, MemberRow>,
     shards: BTreeMap<u32, ShardRow>,
     /// When the database last started again.
@@ -82,7 +85,7 @@ impl Tables {
         call: impl FnOnce(&dyn Store) -> StoreFuture<T>,
     ) -> Result<T, StoreError> {
         // The memory store answers at once.
-        call(&self.data).now_or_never().unwrap_or(Err(StoreError::Closed))
+        call(&*self.data).now_or_never().unwrap_or(Err(StoreError::Closed))
     }
 
     pub(super) fn change(&mut self, change: Change) -> Result<u64, StoreError> {
@@ -228,12 +231,20 @@ impl Tables {
         if self.shards.get(&shard).is_none_or(|row| row.owner != id) {
             trace::problem(format_args!("{name} writes shard {shard}, but does not own it"));
         }
+        batch.writes.iter().for_each(|write| self.closed_runs.see(write, &*self.data));
         let batch = Batch { epoch: DATA_EPOCH, ..batch };
         let committed =
             self.change(Box::new(move |data| Box::pin(data.commit(batch.clone()).map_ok(|()| 0))));
         committed
             .map(drop)
             .inspect_err(|error| trace::problem(format_args!("a commit of {name}: {error}")))
+    }
+
+    /// For a cut or a recall.
+    pub(super) fn check_owner(&self, id: Uuid, shards: &BTreeSet<u32>) {
+        if shards.iter().any(|shard| self.shards.get(shard).is_none_or(|row| row.owner != id)) {
+            trace::problem(format_args!("{} may cut in a shard that it does not own", self.name(id)));
+        }
     }
 
     fn name(&self, id: Uuid) -> &str {

@@ -34,6 +34,8 @@ pub(super) enum Request {
 pub(super) enum Item {
     OpenEpoch { shard: u32, last: Option<u64> },
     Commit(Batch),
+    /// It gets the shards in which the node may write.
+    InShards(Box<dyn FnOnce(BTreeSet<u32>) -> Statement + Send>),
     Other(Statement),
 }
 
@@ -125,7 +127,9 @@ impl Writer {
             Item::Commit(batch) => Some((batch.shard, batch.epoch)),
             _ => None,
         }));
-        let results = self.transact(items).await.unwrap_or_else(|error| {
+        let results = self.transact(items).await;
+        *self.node.status.batches.lock() += written.len() as u64;
+        let results = results.unwrap_or_else(|error| {
             for (number, epoch) in written {
                 if let Some(shard) =
                     self.shards.get_mut(&number).filter(|shard| shard.epoch == epoch)
@@ -193,6 +197,10 @@ impl Writer {
                 Some(error) => Err(error),
                 None => Ok(Box::new(move |tables| tables.commit(id, batch).map(|()| 0))),
             },
+            Item::InShards(statement) => {
+                let is_open = |shard: &u32| in_epoch(*shard, None).is_ok_and(|it| it.broken.is_none());
+                Ok(statement(self.shards.keys().copied().filter(is_open).collect()))
+            }
             Item::Other(statement) => Ok(statement),
         }
     }

@@ -3,7 +3,10 @@
 //! - [`sdk`]: calls. [`worker`]: tasks. [`plan`]: the code of the workflows.
 //! - [`shared_ids`]: requests that compete for a few workflow ids. [`probes`]: starts that show what a take-over loses.
 //! - [`ledger`]: what all of them have heard. [`verify`] compares it with the histories.
+//! - [`aging`]: runs that expire. [`cold_runs`]: the operator of a cold store, and its checks.
 
+mod aging;
+mod cold_runs;
 mod ledger;
 mod plan;
 mod probes;
@@ -21,6 +24,7 @@ use proto::temporal::api::workflowservice::v1::*;
 use tokio::task::JoinSet;
 use tonic::Code;
 
+pub(crate) use self::aging::Aging;
 use self::ledger::Ledger;
 pub(crate) use self::probes::Probe;
 use self::sdk::{Sdk, unexpected};

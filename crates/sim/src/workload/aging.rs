@@ -1,0 +1,149 @@
+//! Runs that close at once, in namespaces of their own, and then expire, move or are deleted
+//! (docs/internals/simulation.md#cold-runs-and-expiry).
+
+use std::sync::Arc;
+
+use client::{parts, payload};
+use proto::temporal::api::enums::v1::ArchivalState;
+use proto::temporal::api::workflowservice::v1::*;
+use tokio::task::JoinSet;
+use tonic::Code;
+
+use super::create;
+use super::sdk::{Sdk, unexpected};
+use crate::cluster::Cluster;
+use crate::database::{ARCHIVED, BRIEF, RETENTION};
+use crate::scheduler::{self, Millis, sleep, timeout};
+use crate::{chance, trace};
+
+/// The namespace whose runs stay, unless a client deletes them.
+pub(super) const LASTING: &str = "lasting";
+/// How the ids of those runs begin.
+pub(super) const ERASED: &str = "erased";
+/// After the last fault. A commit that was very late is only seen by the mover's last cursor.
+pub(super) const SETTLING_MAX: Millis = 200_000;
+
+pub(crate) struct Aging {
+    pub(super) cluster: Arc<Cluster>,
+}
+
+impl Aging {
+    pub(crate) fn new(cluster: &Arc<Cluster>) -> Arc<Self> {
+        Arc::new(Self { cluster: Arc::clone(cluster) })
+    }
+
+    /// Begins requests until a time. Returns when all have their answers.
+    pub(crate) async fn run(self: Arc<Self>, until: Millis) {
+        let mut kinds = vec![(BRIEF, BRIEF)];
+        let mut clients = JoinSet::new();
+        self.register(BRIEF, RETENTION).await;
+        if self.cluster.cold_store.is_some() {
+            tokio::join!(self.register(ARCHIVED, RETENTION), self.register(LASTING, 86_400_000));
+            kinds.extend([(ARCHIVED, ARCHIVED), (LASTING, LASTING), (LASTING, ERASED)]);
+            clients.spawn(Arc::clone(&self).operate(until));
+        }
+        // A node doubts the time before its first start, and keeps what has closed then for an hour.
+        sleep(2 * scheduler::clock_offset_max()).await;
+        for number in (0_u64..).take_while(|_| scheduler::now() < until) {
+            let ((namespace, prefix), aging) = (chance::one_of(&kinds), Arc::clone(&self));
+            clients.spawn(async move {
+                let id = format!("{prefix}-{number}");
+                aging.close_one(namespace, &id).await;
+                if prefix == ERASED {
+                    sleep(chance::within(0..3_000)).await;
+                    aging.delete(namespace, &id).await;
+                }
+            });
+            // Some close together, so that they expire in one group.
+            sleep(chance::one_of(&[0, 20, 300, 700])).await;
+        }
+        while clients.join_next().await.is_some() {}
+    }
+
+    /// The checks that need the nodes which have had the faults: a start would make up for what they have missed.
+    pub(crate) async fn settle(&self) {
+        self.await_none("have not expired", SETTLING_MAX, || async { self.unexpired() }).await;
+        if self.cluster.cold_store.is_some() {
+            self.settle_cold_runs().await;
+        }
+    }
+
+    /// The checks with a new node, which has nothing in memory.
+    pub(crate) async fn verify(&self) {
+        if let Some(cold_store) = &self.cluster.cold_store {
+            self.work_without(cold_store).await;
+            self.compare_histories(cold_store).await;
+        }
+    }
+
+    pub(super) fn unexpired(&self) -> Vec<String> {
+        let runs = self.cluster.database.closed_runs();
+        let existing = runs.journals.keys().filter(|key| !runs.archived.contains_key(key));
+        let ids = existing.map(|key| key.id.to_string());
+        ids.filter(|id| [BRIEF, ARCHIVED, ERASED].iter().any(|it| id.starts_with(it))).collect()
+    }
+
+    /// It is a problem if `find` still finds something after this time.
+    pub(super) async fn await_none<F: Future<Output = Vec<String>>>(&self, what: &str, time: Millis, find: impl Fn() -> F) {
+        let end = scheduler::now() + time;
+        while let found @ [_, ..] = &find().await[..] {
+            if scheduler::now() > end {
+                return trace::problem(format_args!("these {what}: {found:?}"));
+            }
+            sleep(250).await;
+        }
+    }
+
+    pub(super) async fn in_time(&self, what: &str, time: Millis, work: impl Future<Output = ()>) {
+        if timeout(time, work).await.is_none() {
+            trace::problem(format_args!("{what} takes more than {time} ms"));
+        }
+    }
+
+    pub(super) fn client(&self, namespace: &str) -> Sdk {
+        Sdk::new(&self.cluster, namespace, None)
+    }
+
+    async fn register(&self, namespace: &str, retention: Millis) {
+        let archival = if namespace == ARCHIVED { ArchivalState::Enabled } else { ArchivalState::Unspecified };
+        let request = RegisterNamespaceRequest {
+            namespace: namespace.to_owned(),
+            workflow_execution_retention_period: parts::millis_of(retention),
+            history_archival_state: archival.into(),
+            ..Default::default()
+        };
+        create(&self.client(namespace), namespace, &request).await;
+    }
+
+    /// Starts a run, and terminates it.
+    pub(super) async fn close_one(&self, namespace: &str, id: &str) {
+        let sdk = self.client(namespace);
+        let input = payload::of_bytes(id.repeat(chance::index(100)).into());
+        let start = StartWorkflowExecutionRequest {
+            namespace: namespace.to_owned(),
+            ..crash::api::start("unserved", id, Some(input))
+        };
+        sdk.must(id, &start).await;
+        let end = TerminateWorkflowExecutionRequest {
+            namespace: namespace.to_owned(),
+            workflow_execution: parts::execution(id, ""),
+            ..Default::default()
+        };
+        finish(&sdk, id, &end).await;
+    }
+
+    async fn delete(&self, namespace: &str, id: &str) {
+        let request = DeleteWorkflowExecutionRequest {
+            namespace: namespace.to_owned(),
+            workflow_execution: parts::execution(id, ""),
+        };
+        finish(&self.client(namespace), id, &request).await;
+    }
+}
+
+/// An earlier attempt may have ended the run.
+async fn finish<R: proto::Request>(sdk: &Sdk, id: &str, request: &R) {
+    if let Some(status) = sdk.call(id, request).await.err().filter(|it| it.code() != Code::NotFound) {
+        unexpected::<R>(id, &status);
+    }
+}
