@@ -77,6 +77,7 @@ fn namespace(record: &NamespaceRecord) -> Namespace {
         id: Uuid::from_slice(&record.id).unwrap_or_default(),
         name: record.name.as_str().into(),
         retention: Duration::from_secs(record.retention_s),
+        is_archived: record.is_archived(),
         search_attributes: BTreeMap::new(),
     }
 }

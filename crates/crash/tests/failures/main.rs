@@ -1,8 +1,10 @@
 //! Failures of the real server program: files and ports on which it cannot start, a full disk or log, stops, malformed
-//! requests, workflows that always fail, and the commands with which people examine failures.
+//! requests, workflows that always fail, kills while runs move to a bucket, and the commands with which people examine failures.
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
+mod bucket;
+mod cold_moves;
 mod damaged;
 mod disk_full;
 mod failed_sync;

@@ -1,0 +1,222 @@
+//! The server is killed at each step in the life of a pack. No history changes, and no object is left behind.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::{Client, payload};
+use http::Method;
+use prost::Message as _;
+use proto::steadfast::api::v1::{PurgeColdRunsRequest, RecallColdRunsRequest};
+use proto::temporal::api::workflowservice::v1::{
+    DeleteWorkflowExecutionRequest, TerminateWorkflowExecutionRequest,
+};
+use rusqlite::{Connection, OpenFlags};
+use steadfast_crash::api::{self, NAMESPACE};
+use steadfast_crash::process::{Server, Start};
+use test_postgres::Postgres;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::bucket::{Bucket, Moment};
+use crate::scene::QUEUE;
+
+const PATIENCE: Duration = Duration::from_secs(90);
+/// The runs of the pack in whose move the server is killed.
+const RUNS: usize = 5;
+
+#[tokio::test]
+async fn a_kill_at_any_step_of_a_pack_loses_nothing_on_sqlite() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("steadfast.db");
+    kill_at_each_step(Start::on(&file).unwrap(), Database::Sqlite(file)).await;
+}
+
+#[tokio::test]
+async fn a_kill_at_any_step_of_a_pack_loses_nothing_on_postgres() {
+    let postgres = Postgres::start();
+    kill_at_each_step(Start::on_postgres(&postgres.url()).unwrap(), Database::Postgres(postgres)).await;
+}
+
+async fn kill_at_each_step(start: Start, database: Database) {
+    let mut scene = Scene::new(start, database).await;
+    // The last kill races with the cut.
+    for (method, moment) in [
+        (Method::PUT, Moment::Before),
+        (Method::PUT, Moment::Unanswered),
+        (Method::GET, Moment::Unanswered),
+        (Method::GET, Moment::Answered),
+    ] {
+        scene.kill_in_move(method, moment).await;
+    }
+    scene.await_order().await;
+    for (method, moment) in [(Method::PUT, Moment::Unanswered), (Method::DELETE, Moment::Unanswered)] {
+        scene.kill_in_purge(method, moment).await;
+    }
+    scene.kill_in_recall().await;
+}
+
+enum Database {
+    Sqlite(PathBuf),
+    Postgres(Postgres),
+}
+
+impl Database {
+    fn cold_runs(&self) -> usize {
+        match self {
+            Self::Sqlite(_) => self.count("journal WHERE substr(bytes, 1, 5) = x'00636f6c64'"),
+            Self::Postgres(_) => self.count("journal WHERE substr(bytes, 1, 5) = '\\x00636f6c64'"),
+        }
+    }
+
+    fn count(&self, rows: &str) -> usize {
+        match self {
+            Self::Sqlite(file) => {
+                let database = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+                let count = database.query_row(&format!("SELECT count(*) FROM {rows}"), [], |it| it.get(0));
+                count.map(|count: u32| count as usize).unwrap()
+            }
+            Self::Postgres(postgres) => {
+                postgres.sql(&format!("SELECT count(*) FROM steadfast.{rows}")).parse().unwrap()
+            }
+        }
+    }
+}
+
+struct Scene {
+    bucket: Bucket,
+    database: Database,
+    start: Start,
+    server: Server,
+    client: Client,
+    /// By workflow id, as they were read from the database.
+    histories: BTreeMap<String, Vec<Vec<u8>>>,
+}
+
+impl Scene {
+    async fn new(start: Start, database: Database) -> Self {
+        let bucket = Bucket::start().await;
+        let start = start
+            .on_free_ports()
+            .with(["--cold-store", &bucket.url, "--cold-after", "0s", "--cold-keep", "1s"])
+            .with(["--dynamic-config-value", "history.hostLevelCacheMaxSizeBytes=0"])
+            .with_variable("AWS_ACCESS_KEY_ID", "key")
+            .with_variable("AWS_SECRET_ACCESS_KEY", "secret");
+        let server = start.serve().await.unwrap();
+        let client = server.client().await.unwrap();
+        Self { bucket, database, start, server, client, histories: BTreeMap::new() }
+    }
+
+    async fn kill_in_move(&mut self, method: Method, moment: Moment) {
+        // While the first pack waits for room, the runs of the second one close, and are read from the database.
+        self.bucket.fill();
+        let cold = self.histories.len();
+        self.close_one().await;
+        self.until("an upload", || self.bucket.has_refused()).await;
+        for _ in 0..RUNS {
+            self.close_one().await;
+        }
+        assert_eq!(self.database.cold_runs(), cold);
+        self.kill_in(self.bucket.trap(method, moment, 1)).await;
+        self.until("the moves", || self.database.cold_runs() == self.histories.len()).await;
+        self.compare_histories().await;
+    }
+
+    async fn kill_in_purge(&mut self, method: Method, moment: Moment) {
+        let (id, _) = self.histories.pop_last().unwrap();
+        let workflow_execution = api::execution(&id, "");
+        let delete = DeleteWorkflowExecutionRequest { namespace: NAMESPACE.to_owned(), workflow_execution };
+        self.client.call(delete).await.unwrap();
+        self.until("the deletion", || self.database.cold_runs() == self.histories.len()).await;
+        let trap = self.bucket.trap(method, moment, 0);
+        tokio::spawn(purge(self.client.clone()));
+        self.kill_in(trap).await;
+        self.compare_histories().await;
+        purge(self.client.clone()).await.unwrap();
+        assert_eq!(self.bucket.objects(), self.database.count("packs"), "an old generation is left");
+        self.compare_histories().await;
+    }
+
+    /// The recall goes on without its command. Then the keeper deletes the packs.
+    async fn kill_in_recall(&mut self) {
+        // So that the recall finds no pack in a cache.
+        self.restart().await;
+        let (trap, client) = (self.bucket.trap(Method::GET, Moment::Answered, 3), self.client.clone());
+        tokio::spawn(async move { client.call(RecallColdRunsRequest::default()).await });
+        self.kill_in(trap).await;
+        self.kill_in(self.bucket.trap(Method::DELETE, Moment::Unanswered, 0)).await;
+        self.until("the recall", || self.database.cold_runs() == 0).await;
+        self.until("an empty catalogue", || self.database.count("packs") == 0).await;
+        assert_eq!(self.bucket.objects(), 0);
+        self.compare_histories().await;
+    }
+
+    /// Waits until the keeper has removed what the kills have left.
+    async fn await_order(&self) {
+        // Each move has left two packs that runs need.
+        let needed = 2 * self.histories.len() / (1 + RUNS);
+        self.until("the keeper", || self.database.count("packs") == needed).await;
+        assert_eq!(self.bucket.objects(), needed);
+    }
+
+    async fn kill_in(&mut self, trap: oneshot::Receiver<()>) {
+        let sprung = timeout(PATIENCE, trap).await;
+        assert!(sprung.is_ok(), "the request does not come: {}", self.server.stderr());
+        self.server.kill().await.unwrap();
+        self.serve().await;
+    }
+
+    async fn restart(&mut self) {
+        self.server.terminate().unwrap();
+        self.server.ended().await.unwrap();
+        self.serve().await;
+    }
+
+    async fn serve(&mut self) {
+        self.server = self.start.serve().await.unwrap();
+        self.client = self.server.client().await.unwrap();
+    }
+
+    async fn close_one(&mut self) {
+        let id = format!("order-{:03}", self.histories.len());
+        let input = payload::of_bytes(api::request_id().repeat(100).into());
+        self.client.call(api::start(QUEUE, &id, Some(input))).await.unwrap();
+        self.client.call(api::signal(&id, "paid", None)).await.unwrap();
+        let (namespace, workflow_execution) = (NAMESPACE.to_owned(), api::execution(&id, ""));
+        let end = TerminateWorkflowExecutionRequest { namespace, workflow_execution, ..Default::default() };
+        self.client.call(end).await.unwrap();
+        let history = self.history(&id).await;
+        self.histories.insert(id, history);
+    }
+
+    async fn history(&self, id: &str) -> Vec<Vec<u8>> {
+        let events = api::whole_history(&self.client, id, "").await.unwrap();
+        events.iter().map(|event| event.encode_to_vec()).collect()
+    }
+
+    async fn compare_histories(&self) {
+        for (id, history) in &self.histories {
+            assert!(self.history(id).await == *history, "{id} has another history");
+        }
+    }
+
+    async fn until(&self, what: &str, condition: impl Fn() -> bool) {
+        let end = Instant::now() + PATIENCE;
+        while !condition() {
+            assert!(Instant::now() < end, "the test waits for {what}: {}", self.server.stderr());
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+}
+
+async fn purge(client: Client) -> Result<(), tonic::Status> {
+    let mut next_page_token = Bytes::new();
+    loop {
+        let answer = client.call(PurgeColdRunsRequest { next_page_token, ..Default::default() }).await?;
+        next_page_token = answer.step.unwrap().next_page_token;
+        if next_page_token.is_empty() {
+            return Ok(());
+        }
+    }
+}
