@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use maud::html;
-use proto::steadfast::api::v1::DescribeStorageRequest;
+use proto::steadfast::api::v1::{DescribeStorageRequest, StorageKind};
 use ui_kit::api::Failure;
 use ui_kit::component::form::{Typed, buttons, hidden};
 use ui_kit::view::View;
@@ -13,7 +13,7 @@ use crate::frame::{Page, Place};
 /// The field with the retention that the visitor has confirmed.
 const CONFIRMED: &str = "confirmed";
 
-/// `None` if the visitor has confirmed this retention, or if it removes nothing now.
+/// `None` if the visitor has confirmed this retention, or if it cannot remove anything now.
 pub(super) async fn question(
     view: &View,
     typed: &Typed,
@@ -25,7 +25,9 @@ pub(super) async fn question(
     }
     let request = DescribeStorageRequest { namespace: view.namespace.clone(), accept_old: true, retention: Some(retention), ..Default::default() };
     let report = view.call(request).await?;
-    if report.expired_runs == 0 {
+    let mut kinds = report.namespaces.iter().flat_map(|usage| &usage.kinds);
+    let has_events = kinds.any(|it| it.kind() == StorageKind::Events && it.count > 0);
+    if report.expired_runs == 0 && !has_events {
         return Ok(None);
     }
     let (runs, retention) = (counted(report.expired_runs, "closed run"), span_text(span(Some(&retention))));
@@ -37,8 +39,10 @@ pub(super) async fn question(
             form.box.flow method="post" action=(back) {
                 p.note.is-bad role="alert" {
                     b { "This removes " (runs) " at once." } " "
-                    @if is_archived { "They go to the archive. Lists and pages no longer show them." }
+                    @if report.expired_runs == 0 {}
+                    @else if is_archived { "They go to the archive. Lists and pages no longer show them." }
                     @else { "Their histories are deleted. This cannot be undone." }
+                    @if has_events { " Events that are older than " (retention) " are deleted for good." }
                 }
                 p { "The retention also applies to runs that have already closed: workflows, activities and function runs. Nothing has been changed yet." }
                 (typed.hidden(&["description", "owner", "retention", "archival"]))
