@@ -156,9 +156,8 @@ fn run(seed: u64) {
         }
     }
     (0..100).for_each(|_| rough.pass(3_600_000));
-    assert_eq!(
-        rough.stored.len(),
-        1,
+    assert!(
+        rough.stored.len() <= 1,
         "seed {seed} has left more than the head of the set: {:?}",
         rough.stored
     );

@@ -104,6 +104,11 @@ impl World {
     }
 
     pub(super) fn submit(&mut self, batch: Batch) -> Ticket {
+        // The shard deletes a set that has closed, and creates it again for the next request.
+        if self.set.driver.close_time.is_some() {
+            self.stored.clear();
+            self.crash();
+        }
         self.set.submit(batch, self.time)
     }
 

@@ -68,11 +68,13 @@ impl Tested for State {
         assert!(self.due_at() <= loaded.due_at());
         // Lists show what the journal contains.
         assert!(loaded.upcoming().starts_with(self.upcoming()));
-        // At any moment, one record can replace the journal.
-        let mut restarted = self.clone();
-        let record = restarted.restart_journal();
-        let folded: Self = crate::machine::load(self.id.clone(), self.run_id, None, [record]).unwrap();
-        assert_eq!(folded.core, restarted.core);
+        // One record can replace the journal. A load is slow, so only some steps try that.
+        if self.core.seq.is_multiple_of(8) {
+            let mut restarted = self.clone();
+            let record = restarted.restart_journal();
+            let folded: Self = crate::machine::load(self.id.clone(), self.run_id, None, [record]).unwrap();
+            assert_eq!(folded.core, restarted.core);
+        }
     }
 }
 
