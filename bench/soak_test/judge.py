@@ -62,16 +62,18 @@ def grows(levels: tuple[float, ...], unit: Unit) -> bool:
 
 def verdicts(samples: Iterable[dict[str, Any]]) -> list[Verdict]:
     """One for each figure that has enough samples."""
-    series: dict[tuple[str, str], list[float]] = defaultdict(list)
+    series: dict[tuple[str, str], list[tuple[float, float]]] = defaultdict(list)
     for sample in samples:
         for figure, value in sample.get("figures", {}).items():
-            series[sample["store"], figure].append(value)
+            series[sample["store"], figure].append((value, max(1, sample.get("load", 1))))
     found = []
     for (store, figure), values in sorted(series.items()):
         if len(values) >= SAMPLES_MIN:
             unit = UNITS[figure.partition(":")[0]]
-            levels = levels_of(values, unit)
-            found.append(Verdict(store, figure, levels, grows(levels, unit)))
+            levels = levels_of([value for value, _ in values], unit)
+            # With four threads for each core, a latency may be four times as long.
+            if_idle = levels_of([value / load for value, load in values], unit) if figure.startswith("p99") else levels
+            found.append(Verdict(store, figure, levels, grows(levels, unit) and grows(if_idle, unit)))
     return found
 
 

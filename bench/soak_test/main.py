@@ -6,6 +6,7 @@ It fails if work is lost, or if a size, the memory, the CPU or a latency has not
 import argparse
 import asyncio
 import json
+import os
 import shutil
 import signal
 import sys
@@ -103,7 +104,8 @@ class Soak:
                 return
             latencies = {f"p99: {kind}": p99 for kind, ledger in ledgers.items() if (p99 := ledger.take_p99()) is not None}
             ended = {kind: ledger.ended for kind, ledger in ledgers.items()}
-            self._record(ended=ended, figures=await asyncio.to_thread(server.figures) | latencies)
+            load = round(os.getloadavg()[0] / len(os.sched_getaffinity(0)), 2)
+            self._record(ended=ended, load=load, figures=await asyncio.to_thread(server.figures) | latencies)
 
 
 async def soak(chosen: argparse.Namespace) -> None:

@@ -35,6 +35,11 @@ class Judge(unittest.TestCase):
         self.assertEqual(problems_of("p99: jobs", [*ever_more_often]), [])
         self.assertEqual(problems_of("p99: jobs", [20 if minute < 85 else 400 for minute in MINUTES]), [])
 
+    def test_a_latency_may_follow_the_load_of_the_machine_but_a_size_may_not(self) -> None:
+        loads = [1 + minute / 20 for minute in MINUTES]
+        samples = [{"store": "sqlite", "load": it, "figures": {"p99: jobs": 50 * it, "rows: journal": 1000 * it}} for it in loads]
+        self.assertEqual([problem.split(" still")[0] for problem in problems(samples)], ["sqlite: rows: journal"])
+
     def test_a_latency_that_creeps_up_is_found_in_noise(self) -> None:
         chance = random.Random(1)
         self.assertTrue(problems_of("p99: jobs", [20 + 2 * minute + chance.choice([0, 900]) for minute in MINUTES]))
