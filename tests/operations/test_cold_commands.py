@@ -79,7 +79,7 @@ def test_runs_move_again_when_a_recall_is_stopped(tmp_path):
         finished(server.client)
         server.await_cold(1)
         recalled = json.loads(server.run("cold", "recall", "-o", "json"))
-        assert (recalled["state"], recalled["packs"], server.cold_runs()) == ("done", 1, 0)
+        assert (recalled["state"], recalled["needsAttention"], server.cold_runs()) == ("done", False, 0)
         assert "move again" in server.run("cold", "recall", "--stop")
         server.await_cold(1)
 

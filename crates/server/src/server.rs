@@ -40,6 +40,7 @@ pub use crate::alerts::AlertOptions;
 use crate::cluster::Cluster;
 pub use crate::cluster::ClusterOptions;
 pub use crate::cold_store::ColdOptions;
+use crate::cold_store::NotAdmitted;
 use crate::dynamic_config::Settings;
 
 /// How to run a server.
@@ -146,6 +147,15 @@ pub enum StartError {
     /// Access control cannot be set up.
     #[error("{0}")]
     Access(String),
+}
+
+impl From<NotAdmitted> for StartError {
+    fn from(error: NotAdmitted) -> Self {
+        match error {
+            NotAdmitted::Store(error) => Self::Store(error),
+            NotAdmitted::Refused(text) => Self::Content(text),
+        }
+    }
 }
 
 impl From<OpenError> for StartError {

@@ -10,17 +10,25 @@ use store::packs::{Pack, PackQuery, PackState, Packs};
 use store::{Member, StoreError};
 
 use super::COLD_STORE;
-use crate::server::StartError;
 
 /// What to do about cold runs without a cold store.
 pub(crate) const REMEDY: &str = "give --cold-store with the URL that the server had before; to do without it, start with it once \
     and run `steadfast cold recall`";
 
+/// Why a server cannot use a store.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotAdmitted {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("{0}")]
+    Refused(String),
+}
+
 /// Closes the store if the server must not start.
 ///
 /// # Errors
 /// The store has cold runs, or cannot be read.
-pub(super) async fn admit_without_cold_store(registries: &Registries) -> Result<(), StartError> {
+pub(super) async fn admit_without_cold_store(registries: &Registries) -> Result<(), NotAdmitted> {
     let (store, peers) = (registries.store(), registries.peers());
     let Some(packs) = store.packs() else { return Ok(()) };
     if peers.is_some() {
@@ -29,7 +37,7 @@ pub(super) async fn admit_without_cold_store(registries: &Registries) -> Result<
     if cold::packs_in_use(&*store).await? > 0 {
         // A node that does not leave its cluster would be reported as fenced.
         store.close().await?;
-        return Err(StartError::Content(format!(
+        return Err(NotAdmitted::Refused(format!(
             "the histories of some closed runs are in a cold store, and this server has none: {REMEDY} \
              (a program that embeds the server calls Server::start_with_cold_store)"
         )));

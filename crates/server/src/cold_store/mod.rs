@@ -22,11 +22,10 @@ use node::registry::namespaces::{Entry, Namespaces, SYSTEM_ID};
 use prose::duration::rounded;
 use store::Store;
 
-pub(crate) use self::admission::REMEDY;
+pub(crate) use self::admission::{NotAdmitted, REMEDY};
 use self::admission::admit_without_cold_store;
 pub(crate) use self::agreement::Stores;
 use self::host::NodeHost;
-use crate::server::StartError;
 
 /// One of the settings in a node's contact. Only a node with a cold store has it.
 pub(crate) const COLD_STORE: &str = "--cold-store";
@@ -61,7 +60,7 @@ pub(crate) async fn open(
     store: Arc<dyn Store>,
     peers: Option<Arc<Peers>>,
     options: Option<ColdOptions>,
-) -> Result<(Registries, Option<Wrapped>), StartError> {
+) -> Result<(Registries, Option<Wrapped>), NotAdmitted> {
     let Some(ColdOptions { buckets, settings }) = options else {
         let registries = Registries::new(store, peers);
         admit_without_cold_store(&registries).await?;
@@ -69,7 +68,7 @@ pub(crate) async fn open(
     };
     if store.packs().is_none() {
         let text = "this kind of store has no catalogue of packs, so it cannot have a cold store";
-        return Err(StartError::Content(text.to_owned()));
+        return Err(NotAdmitted::Refused(text.to_owned()));
     }
     let tiered = Arc::new(Tiered::new(store, Reader::new(buckets)));
     let registries = Registries::new(tiered.clone(), peers);

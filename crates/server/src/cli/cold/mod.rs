@@ -54,17 +54,16 @@ async fn recall(Recall { stop, asking }: &Recall) -> Result<ExitCode, String> {
     };
     let request = |next_page_token| RecallColdRunsRequest { stop: *stop, next_page_token };
     let sum = steps.take("Recalling packs", request, |answer| answer.step).await?;
-    let recalled = format!("Recalled the runs of {} ({})", counted(sum.packs, "pack"), sum.size());
+    // The text has no count: the keeper may retire a pack before a step sees it.
     let (state, text) = match sum.faults() {
         _ if *stop => ("stopped", "No recall runs now, so closed runs move again.".to_owned()),
         0 => (
             "done",
-            format!(
-                "{recalled}. No run is cold now, so the server starts without --cold-store.\n\
-                 Keep the buckets as long as older backups. `steadfast cold recall --stop` lets runs move again."
-            ),
+            "All runs are in the database now, so the server starts without --cold-store.\n\
+             Keep the buckets as long as older backups. `steadfast cold recall --stop` lets runs move again."
+                .to_owned(),
         ),
-        _ => ("incomplete", format!("{recalled}, but some runs are still cold. {RUNBOOK}")),
+        _ => ("incomplete", format!("Some runs cannot be read, so they are still cold. {RUNBOOK}")),
     };
     steps.report(&sum, &object! { "state": state }, &text, sum.faults() > 0)
 }
