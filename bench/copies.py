@@ -83,7 +83,7 @@ class SqliteCopies(Copies):
 class PostgresCopies(Copies):
     def __init__(self, url: str) -> None:
         super().__init__()
-        self.url = url
+        self.url = f"{url}?options=-csearch_path%3Dsteadfast"
 
     def execute(self, statements: str) -> None:
         servers.sql(self.url, statements)

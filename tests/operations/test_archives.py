@@ -92,6 +92,12 @@ def test_a_list_of_archived_runs_has_the_rows_and_the_filters_of_a_list(tmp_path
         for query, runs in expected.items():
             assert runs and archived(client, query) == runs == archived(client, query, page_size=2), query
         assert archived(client, "ExecutionStatus = 'Running'") == []
+        assert ids(archived(client, "WorkflowTypeName = 'Other'")) == [ended.id]
+        midnight = f"WorkflowId = 'order-2' AND CloseTime = '{closed[:10]}T00:00:00Z'"
+        assert ids(archived(client, f"{midnight} AND SearchPrecision = 'Day'")) == ["order-2"]
+        assert archived(client, midnight) == []
+        with refused("INVALID_ARGUMENT", contains="'Day', 'Hour'"):
+            archived(client, f"{midnight} AND SearchPrecision = 'Week'")
         for query, words in [("ORDER BY StartTime", "only one order"), ("SteadfastCron = true", "do not have"), ("Nope = 1", "Nope")]:
             with refused("INVALID_ARGUMENT", contains=words):
                 archived(client, query)

@@ -1,6 +1,7 @@
 """`steadfast cold check`, `recall`, `purge` and `find` (docs/operate/cold-store.md)."""
 
 import json
+import shutil
 
 from client import eventually, refused
 from cold import ColdServer, await_cold, cold_flags, finished, history_bytes, run
@@ -106,3 +107,30 @@ def test_only_an_admin_of_all_namespaces_may_and_the_audit_log_has_it(tmp_path):
         eventually(lambda: entries() == wanted)
     finally:
         server.kill()
+
+
+def test_a_copy_of_the_database_purges_nothing_while_the_original_writes(tmp_path):
+    with ColdServer(tmp_path) as first:
+        scene = finished(first.client)
+        first.await_cold(1)
+        first.stop()
+    (pack,), file = first.packs(), shutil.copy(first.store, tmp_path / "copy.db")
+    with ColdServer(tmp_path) as original, ColdServer(tmp_path, store=file) as copy:
+        finished(original.client)
+        original.await_cold(2)
+        copy.client("DeleteWorkflowExecution", workflow_execution=scene.execution())
+        copy.await_cold(0)
+        assert "Another copy" in copy.run("cold", "purge", "--yes", code=1)
+        assert pack.exists()
+
+
+def test_an_empty_folder_in_the_place_of_the_bucket_is_noticed_and_fails_a_purge(tmp_path):
+    with ColdServer(tmp_path) as server:
+        finished(server.client)
+        server.await_cold(1)
+        server.stop()
+    [pack] = server.packs()
+    server.buckets[0].rename(tmp_path / "unmounted")
+    with ColdServer(tmp_path) as server:
+        eventually(lambda: pack.name in server.logged())
+        assert pack.name in server.run("cold", "purge", "--yes", code=2)

@@ -116,6 +116,22 @@ def test_a_bucket_that_is_added_later_gets_the_older_packs(tmp_path):
         assert history_bytes(scene, server.client) == before
 
 
+def test_a_new_bucket_also_gets_the_packs_that_only_a_backup_needs(tmp_path):
+    with ColdServer(tmp_path) as server:
+        scene = finished(server.client)
+        server.await_cold(1)
+        server.stop()
+    backup = shutil.copy(server.store, tmp_path / "backup.db")
+    with ColdServer(tmp_path, buckets=2) as server:
+        before = history_bytes(scene, server.client)
+        server.run("cold", "recall")
+        assert server.cold_runs() == 0
+        server.run("cold", "check", "--repair")
+        server.packs(0)[0].unlink()
+    with ColdServer(tmp_path, "--cold-read-only", store=backup, buckets=2) as restored:
+        assert history_bytes(scene, restored.client) == before
+
+
 def test_a_copy_of_the_database_deletes_nothing_while_the_original_writes(tmp_path):
     with ColdServer(tmp_path) as first:
         scene = finished(first.client)

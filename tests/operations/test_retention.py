@@ -97,3 +97,15 @@ def test_without_its_cold_store_a_server_keeps_what_it_must_archive(tmp_path, st
             assert workflows(server) == 1
             configure(server, history_archival_state=DISABLED)
             eventually(lambda: workflows(server) == 0)
+
+
+def test_a_start_warns_of_a_retention_that_was_shortened_before_it(tmp_path, store):
+    # Archival without a cold store keeps the run over the restart, as an earlier version would.
+    with ColdServer(tmp_path, store=store) as first:
+        configure(first, history_archival_state=ENABLED)
+        with first.restarted(*SHORT_RETENTION, cold=False) as second:
+            finished(second.client)
+            keep_for(second, 1)
+            with second.restarted(*SHORT_RETENTION, cold=False) as server:
+                eventually(lambda: "the retention was shortened before this start" in server.logged())
+                assert "runs=1" in server.logged()

@@ -93,6 +93,7 @@ def test_a_user_of_one_namespace_sees_only_that(secured, ours, theirs):
     assert own.keys() == {"namespaces", "measureTime"} and [it["namespace"] for it in own["namespaces"]] == [ours.namespace]
     for path in ("storage", f"namespaces/{theirs.namespace}/storage"):
         assert reader.http("GET", f"/api/v1/{path}").status == 403
+    assert reader.rpc("DescribeStorage", namespace=theirs.namespace).status == 403
     said = reader.run("status", "-n", ours.namespace, "-o", "json").stdout
     assert json.loads(said)["storage"]["databaseBytes"] is None and theirs.namespace not in said
     assert secured.admin.http("GET", "/api/v1/storage", retention="1s").status == 400

@@ -91,7 +91,10 @@ pub(crate) fn soak(options: &[&str]) -> Result<(), String> {
     let mut soak = Command::new("bench/soak");
     soak.args(options);
     if std::env::var_os("STEADFAST_BINARY").is_none() {
-        step::run("build an optimised server", cargo(&["build", "--release", "--bin", "steadfast"]))?;
+        step::run(
+            "build an optimised server",
+            cargo(&["build", "--release", "--bin", "steadfast"]),
+        )?;
         soak.env("STEADFAST_BINARY", "target/release/steadfast");
     }
     step::run("the soak test", soak)

@@ -388,9 +388,8 @@ impl From<StoreError> for CallError {
     fn from(error: StoreError) -> Self {
         match error {
             StoreError::Fenced { shard, .. } => Self::ShardNotHere(shard),
-            error => {
-                lost_pack(&error).map_or_else(|| Self::Unavailable(error.to_string()), Self::DataLoss)
-            }
+            error => lost_pack(&error)
+                .map_or_else(|| Self::Unavailable(error.to_string()), Self::DataLoss),
         }
     }
 }

@@ -61,7 +61,9 @@ impl Archive {
         let closed = bounds::earliest_close(run_id)..=i64::MAX;
         let is_wanted = |entry: &&Entry| {
             let key = &entry.key;
-            key.run_id == run_id && *key.id == *workflow_id && Kind::of(key.kind) == Some(Kind::Workflow)
+            key.run_id == run_id
+                && *key.id == *workflow_id
+                && Kind::of(key.kind) == Some(Kind::Workflow)
         };
         let (mut after, mut failure) = (None, None);
         loop {
@@ -90,7 +92,10 @@ impl Archive {
 
     /// A page of runs, and the position for the next. The run that has closed last comes first. The work for a page is
     /// limited, so a page may be short or empty although there is a next one.
-    pub async fn list(&self, listing: Listing<'_>) -> Result<(Vec<Found>, Option<ClosedCursor>), StoreError> {
+    pub async fn list(
+        &self,
+        listing: Listing<'_>,
+    ) -> Result<(Vec<Found>, Option<ClosedCursor>), StoreError> {
         let Listing { filter, matches, after, limit } = listing;
         let (first, last) = bounds::close_times(filter).into_inner();
         let last = after.map_or(last, |after| last.min(after.close_time));
@@ -98,7 +103,8 @@ impl Archive {
             return Ok((Vec::new(), None));
         }
         let (candidates, covered_from) = self.candidates(filter, first..=last).await?;
-        let wants = |entry: &Entry| after.is_none_or(|after| entry.cursor() < after) && matches(entry);
+        let wants =
+            |entry: &Entry| after.is_none_or(|after| entry.cursor() < after) && matches(entry);
         // One more run than the page takes shows that there is a next page.
         let mut latest = Latest::new(limit + 1);
         let unread = self.read(&candidates, last, &mut latest, &wants).await?;
@@ -110,7 +116,8 @@ impl Archive {
             let next = runs.last().map(|run| run.entry.cursor());
             return Ok((runs, next));
         }
-        let rest = |close_time| ClosedCursor { close_time, start_time: i64::MAX, run_id: Uuid::max() };
+        let rest =
+            |close_time| ClosedCursor { close_time, start_time: i64::MAX, run_id: Uuid::max() };
         Ok((runs, (complete_from > first).then(|| rest(complete_from - 1))))
     }
 

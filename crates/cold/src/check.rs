@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base::error::WireError;
 use base::sync::lock;
 use engine::execution::COLD_KINDS;
-use store::packs::{ClosedQuery, Pack, PackQuery};
+use store::packs::{ClosedQuery, Pack, PackQuery, PackState};
 use uuid::Uuid;
 
 use crate::catalogue::{ALL_SLOTS, Catalogue, ColdRun, RUNS_PAGE, may_be_named};
@@ -84,13 +84,16 @@ impl Cold {
         repair: bool,
         walk: &mut Walk,
     ) -> Result<bool, Failure> {
-        let mut rows = catalogue.rows(PackQuery { after: walk.position.pack(), ..PackQuery::default() });
+        let mut rows =
+            catalogue.rows(PackQuery { after: walk.position.pack(), ..PackQuery::default() });
         while !walk.is_over() {
             let Some(row) = rows.next().await? else { return Ok(true) };
             if row.state.takes_pointers() {
                 self.check_pack(catalogue, &row, repair, walk).await?;
                 walk.step.packs += 1;
                 walk.step.bytes += row.bytes;
+            } else if repair && row.state == PackState::Retired {
+                self.repair_retired(catalogue, &row, walk).await?;
             }
             walk.position.pass_pack(row.id);
         }
@@ -104,22 +107,21 @@ impl Cold {
         repair: bool,
         walk: &mut Walk,
     ) -> Result<(), Failure> {
-        let Copies { name, intact, losses } = self.copies(row).await?;
+        let Copies { intact, losses, .. } = self.copies(row).await?;
         // It may have been retired and deleted meanwhile.
-        if losses.is_empty() || !catalogue.0.get(row.id).await?.is_some_and(|it| it.state.takes_pointers()) {
+        if losses.is_empty()
+            || !catalogue.0.get(row.id).await?.is_some_and(|it| it.state.takes_pointers())
+        {
             lock(&self.health).forget_damage(row.id);
             return Ok(());
         }
         for (bucket, error) in losses {
-            let kind = if error.fault == Fault::Missing { FindingKind::Missing } else { FindingKind::Damaged };
+            let kind = kind_of(&error);
             match &intact {
-                Some(object) if repair => {
-                    bucket.delete(name).await?;
-                    bucket.put(name, object.bytes()).await?;
-                    let (url, was) = (bucket.url_of(name), kind.name());
-                    walk.find(FindingKind::Repaired, format!("{url} was {was}, and is written anew"));
+                Some(object) if repair => write_anew(bucket, object, &error, walk).await?,
+                Some(_) => {
+                    walk.find(kind, format!("{error}; --repair copies it from another bucket"))
                 }
-                Some(_) => walk.find(kind, format!("{error}; --repair copies it from another bucket")),
                 None => walk.find(kind, error),
             }
         }
@@ -134,13 +136,41 @@ impl Cold {
         Ok(())
     }
 
+    /// Only a backup may need it, and it may never have had an object. So its loss is no fault.
+    async fn repair_retired(
+        &self,
+        catalogue: &Catalogue,
+        row: &Pack,
+        walk: &mut Walk,
+    ) -> Result<(), Failure> {
+        let Copies { name, intact, losses } = self.copies(row).await?;
+        lock(&self.health).forget_damage(row.id);
+        let Some(object) = intact else { return Ok(()) };
+        for (bucket, error) in losses {
+            write_anew(bucket, &object, &error, walk).await?;
+        }
+        // The keeper may have deleted it meanwhile.
+        if catalogue.0.get(row.id).await?.is_none() {
+            self.buckets().delete(name).await?;
+        }
+        Ok(())
+    }
+
     /// Follows one page of pointers.
-    async fn check_pointers(&self, catalogue: &Catalogue, walk: &mut Walk) -> Result<bool, Failure> {
+    async fn check_pointers(
+        &self,
+        catalogue: &Catalogue,
+        walk: &mut Walk,
+    ) -> Result<bool, Failure> {
         let (from, index) = (walk.position.namespace(), walk.position.index);
         let ids = self.host.namespaces().into_iter().map(|it| it.id);
         let Some(namespace) = ids.filter(|id| *id >= from).min() else { return Ok(true) };
         let Some(kind) = COLD_KINDS.get(index as usize).filter(|_| namespace == from) else {
-            let next = if namespace == from { from.as_u128().checked_add(1) } else { Some(namespace.as_u128()) };
+            let next = if namespace == from {
+                from.as_u128().checked_add(1)
+            } else {
+                Some(namespace.as_u128())
+            };
             let Some(next) = next else { return Ok(true) };
             walk.position = Position::at(POINTERS, Uuid::from_u128(next), 0);
             return Ok(false);
@@ -185,16 +215,22 @@ impl Cold {
                     Err(error) if error.fault.is_loss() => return Ok(()),
                     directory => directory?,
                 };
-                let lasts = BTreeMap::from_iter(directory.entries.iter().map(|it| (it.key.run_id, it.last)));
+                let lasts = BTreeMap::from_iter(
+                    directory.entries.iter().map(|it| (it.key.run_id, it.last)),
+                );
                 runs.retain(|run| lasts.get(&run.key.run_id) != Some(&run.last));
-                format!("it is not in {}; a purge may have dropped it after this database was backed up", directory.name)
+                format!(
+                    "it is not in {}; a purge may have dropped it after this database was backed up",
+                    directory.name
+                )
             }
         };
         if runs.is_empty() {
             return Ok(());
         }
         // They may have been deleted or recalled meanwhile.
-        let pointers = catalogue.0.pointers(runs.iter().map(|run| run.key.clone()).collect()).await?;
+        let pointers =
+            catalogue.0.pointers(runs.iter().map(|run| run.key.clone()).collect()).await?;
         for (run, pointer) in runs.iter().zip(pointers) {
             if pointer.is_some_and(|(_, pointer)| pointer.pack == pack) {
                 walk.find(FindingKind::Lost, self.lost(&run.key, &cause));
@@ -209,7 +245,8 @@ impl Cold {
         let namespace = walk.position.namespace();
         let last = walk.position.pack().map(|id| PackName { namespace, id, generation: u32::MAX });
         let folders = bucket.folders(None).await?;
-        for folder in folders.into_iter().filter(|it| last.is_none_or(|last| *it >= last.folder())) {
+        for folder in folders.into_iter().filter(|it| last.is_none_or(|last| *it >= last.folder()))
+        {
             let mut names = Vec::from_iter(bucket.list(folder).await?.into_iter().map(|it| it.0));
             names.retain(|name| last.is_none_or(|last| *name > last));
             for generations in names.chunk_by(|one, next| one.id == next.id) {
@@ -224,6 +261,24 @@ impl Cold {
     }
 }
 
+fn kind_of(loss: &ColdError) -> FindingKind {
+    if loss.fault == Fault::Missing { FindingKind::Missing } else { FindingKind::Damaged }
+}
+
+async fn write_anew(
+    bucket: &Bucket,
+    object: &Object,
+    loss: &ColdError,
+    walk: &mut Walk,
+) -> Result<(), Failure> {
+    let name = object.name();
+    bucket.delete(name).await?;
+    bucket.put(name, object.bytes()).await?;
+    let (url, was) = (bucket.url_of(name), kind_of(loss).name());
+    walk.find(FindingKind::Repaired, format!("{url} was {was}, and is written anew"));
+    Ok(())
+}
+
 async fn check_generations(
     catalogue: &Catalogue,
     bucket: &Bucket,
@@ -233,7 +288,10 @@ async fn check_generations(
     let Some((newest, older)) = generations.split_last() else { return Ok(()) };
     let (unnamed, why) = match catalogue.0.get(newest.id).await? {
         Some(_) => (older, "is left from a purge that broke off; run `steadfast cold purge` again"),
-        None => (generations, "is not in the catalogue, so this server never deletes it; a newer database may have written it"),
+        None => (
+            generations,
+            "is not in the catalogue, so this server never deletes it; a newer database may have written it",
+        ),
     };
     for name in unnamed {
         // The keeper may have deleted it since the listing.

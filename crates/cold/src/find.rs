@@ -148,14 +148,19 @@ impl Reader {
         let mut history = Vec::new();
         for record in self.all_records(run.packed()).await? {
             let cause = |error| format!("a record of run {} does not decode: {error}", key.run_id);
-            let events = history_of(key.kind, record).map_err(|error| self.lost(run.pack, cause(error)))?;
+            let events =
+                history_of(key.kind, record).map_err(|error| self.lost(run.pack, cause(error)))?;
             history.extend_from_slice(&events);
         }
         Ok(history.into())
     }
 
     /// As [`Store::records`](store::Store::records).
-    pub async fn records(&self, run: &Found, range: RecordRange) -> Result<Vec<(u64, Bytes)>, ColdError> {
+    pub async fn records(
+        &self,
+        run: &Found,
+        range: RecordRange,
+    ) -> Result<Vec<(u64, Bytes)>, ColdError> {
         let mut page = Page::new(range);
         self.fill(&mut page, run.packed()).await?;
         Ok(page.records)

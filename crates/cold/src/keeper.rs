@@ -16,7 +16,7 @@ use uuid::Uuid;
 use crate::catalogue::{Catalogue, Note, entering};
 use crate::failure::Failure;
 use crate::status::Witness;
-use crate::{Cold, PackName, rules};
+use crate::{Cold, Fault, PackName, rules};
 
 const TICK: Duration = Duration::from_millis(500);
 /// So many packs get a look in each round although their retention is not over: users may have deleted their runs.
@@ -27,7 +27,10 @@ const STRANGERS_COUNT_FOR: Duration = Duration::from_secs(24 * 3600);
 const NEWEST: usize = 64;
 
 pub(crate) async fn run(cold: Arc<Cold>) {
-    while !cold.settings.is_read_only {
+    if cold.settings.is_read_only {
+        return;
+    }
+    loop {
         if cold.host.is_leader() {
             lead(&cold).await;
             let mut health = lock(&cold.health);
@@ -148,7 +151,8 @@ impl Keeper {
     }
 
     async fn look_early(&mut self, cold: &Cold, catalogue: &Catalogue) -> Result<(), Failure> {
-        let query = PackQuery { after: self.looked_at, limit: EARLY_LOOKS, ..in_state(PackState::Used) };
+        let query =
+            PackQuery { after: self.looked_at, limit: EARLY_LOOKS, ..in_state(PackState::Used) };
         let rows = catalogue.0.list(query).await?;
         self.looked_at = rows.get(EARLY_LOOKS - 1).map(|last| last.id);
         for row in rows {
@@ -181,6 +185,7 @@ impl Keeper {
         namespace: Uuid,
     ) -> Result<(), Failure> {
         cold.may_write().await?;
+        may_erase(cold, catalogue, &BTreeSet::from([namespace])).await?;
         let query = PackQuery { namespace: Some(namespace), ..in_state(PackState::Used) };
         let mut rows = catalogue.rows(query);
         while let Some(row) = rows.next().await? {
@@ -234,8 +239,17 @@ impl Keeper {
 
 impl Cold {
     /// Deletes all generations of a retired pack, and then its row.
-    pub(crate) async fn delete_pack(&self, catalogue: &Catalogue, row: &Pack) -> Result<(), Failure> {
-        for generation in self.buckets().generations(row.namespace, row.id).await? {
+    pub(crate) async fn delete_pack(
+        &self,
+        catalogue: &Catalogue,
+        row: &Pack,
+    ) -> Result<(), Failure> {
+        let mut generations = self.buckets().generations(row.namespace, row.id).await?;
+        if generations.is_empty() {
+            // A killed upload may have left a part, which no list shows.
+            generations.push(PackName::of(row).generation);
+        }
+        for generation in generations {
             self.buckets().delete(PackName { generation, ..PackName::of(row) }).await?;
         }
         let is_removed = catalogue.0.remove(row.id, row.revision).await?;
@@ -257,15 +271,29 @@ async fn may_delete(
     namespaces: &BTreeSet<Uuid>,
 ) -> Result<bool, Failure> {
     cold.may_write().await?;
-    let why = stranger(cold, catalogue, namespaces).await?.map(|url| {
-        format!(
-            "{url} is new, and this database does not know it. Another copy of the database may use the bucket; start \
-             one of them with --cold-read-only. After a restore, this ends by itself within a day"
-        )
-    });
+    let why = stranger(cold, catalogue, namespaces).await?.as_deref().map(another_copy);
     let is_allowed = why.is_none();
     lock(&cold.health).hold_deletions(why, cold.clock.now());
     Ok(is_allowed)
+}
+
+/// Asked before runs are dropped from packs: a run that is gone here may live on in the original of this database.
+pub(crate) async fn may_erase(
+    cold: &Cold,
+    catalogue: &Catalogue,
+    namespaces: &BTreeSet<Uuid>,
+) -> Result<(), Failure> {
+    match stranger(cold, catalogue, namespaces).await? {
+        Some(url) => Err(Failure::Refused(format!("no run is erased now: {}", another_copy(&url)))),
+        None => Ok(()),
+    }
+}
+
+fn another_copy(url: &str) -> String {
+    format!(
+        "{url} is new, and this database does not know it. Another copy of the database may use the bucket; start \
+         one of them with --cold-read-only. After a restore, this ends by itself within a day"
+    )
 }
 
 /// The URL of a new pack of these namespaces that the catalogue does not name.
@@ -281,11 +309,16 @@ async fn stranger(
         for &namespace in namespaces {
             let first = PackName { namespace, id: oldest, generation: 1 }.folder();
             let mut names = Vec::new();
-            for folder in bucket.folders(Some(namespace)).await?.into_iter().filter(|it| *it >= first) {
+            for folder in
+                bucket.folders(Some(namespace)).await?.into_iter().filter(|it| *it >= first)
+            {
                 names.extend(bucket.list(folder).await?.into_iter().map(|(name, _)| name));
             }
             for name in names.into_iter().rev().take(NEWEST).filter(|name| name.id >= oldest) {
-                if catalogue.0.get(name.id).await?.is_none() {
+                // A purge may have deleted it since the listing.
+                if catalogue.0.get(name.id).await?.is_none()
+                    && !bucket.size(name).await.is_err_and(|it| it.fault == Fault::Missing)
+                {
                     return Ok(Some(bucket.url_of(name)));
                 }
             }

@@ -127,7 +127,8 @@ impl Lane {
         match alike.min_by_key(|span| span.distance(&new)) {
             // It keeps its time. Otherwise new spans could put it off for ever, or have a wide one read all the time.
             Some(span) if is_crowded || span.distance(&new).is_zero() => {
-                (span.after, span.before) = (span.after.min(new.after), span.before.max(new.before));
+                (span.after, span.before) =
+                    (span.after.min(new.after), span.before.max(new.before));
             }
             _ => self.spans.push(new),
         }

@@ -43,7 +43,8 @@ pub use self::cold::Cold;
 pub use self::error::{ColdError, Fault};
 pub use self::find::{Findings, Found, Search};
 pub use self::format::{
-    Builder, Directory, Entry, Folder, Object, PACK_BYTES_MAX, PACK_RUNS_MAX, PackName, Place, Summary,
+    Builder, Directory, Entry, Folder, Object, PACK_BYTES_MAX, PACK_RUNS_MAX, PackName, Place,
+    Summary,
 };
 pub use self::host::Host;
 pub use self::purge::Purge;

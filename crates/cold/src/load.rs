@@ -75,7 +75,11 @@ impl<'a> Load<'a> {
     }
 
     /// Returns how many of the runs are dealt with. The pack has no room for the others.
-    async fn add_all(&mut self, catalogue: &Catalogue, runs: &[ClosedRun]) -> Result<usize, Failure> {
+    async fn add_all(
+        &mut self,
+        catalogue: &Catalogue,
+        runs: &[ClosedRun],
+    ) -> Result<usize, Failure> {
         if let Some(first) = runs.first().filter(|_| !self.is_admitted) {
             let due = close_time(first).after(self.delay).after(rules::gathering(self.delay));
             lock(&self.cold.health).overdue_since = Some(due);
@@ -113,11 +117,12 @@ impl<'a> Load<'a> {
             self.cold.report_unreadable(key, &cause);
             None
         });
-        let cut = folded.zip(self.source.shards.with(key.slot)).and_then(|((stub, records), shard)| {
-            let place = self.builder.add(key.clone(), run.row.clone(), &records)?;
-            let (last, body) = (records.len() as u64, place.pointer_body(&stub));
-            Some(Cut { shard, key: key.clone(), last, body })
-        });
+        let cut =
+            folded.zip(self.source.shards.with(key.slot)).and_then(|((stub, records), shard)| {
+                let place = self.builder.add(key.clone(), run.row.clone(), &records)?;
+                let (last, body) = (records.len() as u64, place.pointer_body(&stub));
+                Some(Cut { shard, key: key.clone(), last, body })
+            });
         match cut {
             Some(cut) => self.cuts.push((cut, close_time(run))),
             None => self.stayed.push(close_time(run)),
@@ -206,7 +211,9 @@ impl Upload<'_> {
     async fn give_up(&self, is_uncut: bool) -> Result<(), Failure> {
         let now = self.cold.clock.now();
         let is_retired = match self.catalogue.0.get(self.row.id).await? {
-            Some(row) if row.state == PackState::Uploading => self.catalogue.retire(&row, now).await?,
+            Some(row) if row.state == PackState::Uploading => {
+                self.catalogue.retire(&row, now).await?
+            }
             Some(row) => row.state == PackState::Retired,
             None => self.catalogue.retire(&Pack { revision: 0, ..self.row.clone() }, now).await?,
         };

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use base::sync::lock;
 use futures_util::future::join_all;
+use store::packs::{PackQuery, PackState};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::failure::Failure;
 use crate::status::Witness;
-use crate::{Cold, ColdError};
+use crate::{Cold, ColdError, Fault, PackName};
 
 const TICK: Duration = Duration::from_millis(500);
 /// Between two looks while all is well.
@@ -34,6 +35,9 @@ pub(crate) async fn run(cold: Arc<Cold>) {
         }
         if probes.is_due() {
             let is_well = probe(&cold).await;
+            if is_well {
+                drop(sample(&cold).await);
+            }
             probes.wait(is_well, PAUSE_IN_TROUBLE_MAX);
         }
         let damaged = lock(&cold.health).damaged_packs();
@@ -91,6 +95,24 @@ async fn probe(cold: &Cold) -> bool {
         }
     }
     is_well
+}
+
+/// Looks for the oldest packs. A wrong bucket answers a probe, and so does the folder of a disk that is not mounted.
+async fn sample(cold: &Cold) -> Result<(), Failure> {
+    let catalogue = cold.catalogue()?;
+    for state in [PackState::Used, PackState::Archive] {
+        let query = PackQuery { state: Some(state), limit: 1, ..PackQuery::default() };
+        let Some(row) = catalogue.0.list(query).await?.pop() else { continue };
+        let mut is_missing = true;
+        for bucket in cold.buckets().each() {
+            let size = bucket.size(PackName::of(&row)).await;
+            is_missing &= size.is_err_and(|it| it.fault == Fault::Missing);
+        }
+        if is_missing {
+            examine(cold, row.id).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Notes whether a pack is still needed, and is missing or damaged.

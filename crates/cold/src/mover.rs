@@ -191,6 +191,7 @@ async fn close_beyond(
     source: &Source<'_>,
     horizon: Timestamp,
 ) -> Result<Option<Timestamp>, Failure> {
-    let runs = cold.catalogue()?.0.closed(source.query(before_all_at(horizon.0), i64::MAX, 1)).await?;
+    let runs =
+        cold.catalogue()?.0.closed(source.query(before_all_at(horizon.0), i64::MAX, 1)).await?;
     Ok(runs.first().and_then(|run| run.row.close_time).map(Timestamp))
 }

@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use crate::catalogue::{Catalogue, Note, entering};
 use crate::failure::Failure;
+use crate::keeper::may_erase;
 use crate::steps::Walk;
 use crate::{Cold, ColdError, Fault, FindingKind, Object, PackName, Step, Summary};
 
@@ -53,6 +54,12 @@ impl Cold {
         let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
         self.may_write().await?;
         let (namespace, after) = (what.namespace, walk.position.pack());
+        if after.is_none() {
+            let totals = catalogue.0.totals().await?;
+            let mut namespaces: BTreeSet<Uuid> = totals.iter().map(|it| it.namespace).collect();
+            namespaces.retain(|id| namespace.is_none_or(|wanted| wanted == *id));
+            may_erase(self, &catalogue, &namespaces).await?;
+        }
         let mut rows = catalogue.rows(PackQuery { namespace, after, ..PackQuery::default() });
         while !walk.is_over() {
             let Some(row) = rows.next().await? else { return Ok(walk.end(true)) };
@@ -83,8 +90,9 @@ impl Cold {
         }
         let id = what.workflow_id.as_deref();
         let dropped = match self.drop_gone_runs(catalogue, &row, id, what.is_dry_run).await {
-            // Then there is nothing to drop, and `cold check` tells if it is needed.
-            Err(Failure::Bucket(error)) if error.fault == Fault::Missing => return Ok(()),
+            Err(Failure::Bucket(error)) if error.fault == Fault::Missing => {
+                return self.purge_missing(catalogue, &row, what, &error, walk).await;
+            }
             Err(Failure::Bucket(error)) if error.fault == Fault::Damaged => {
                 self.purge_damaged(catalogue, &row, what, &error, walk).await?
             }
@@ -94,7 +102,32 @@ impl Cold {
         walk.step.runs += dropped.runs;
         walk.step.bytes += dropped.bytes;
         for key in dropped.kept {
-            walk.find(FindingKind::Kept, format!("{} still exists; delete it first", self.name_of(&key)));
+            walk.find(
+                FindingKind::Kept,
+                format!("{} still exists; delete it first", self.name_of(&key)),
+            );
+        }
+        Ok(())
+    }
+
+    /// A pack that should exist may be on a disk that is not mounted, so its runs do not count as erased.
+    async fn purge_missing(
+        &self,
+        catalogue: &Catalogue,
+        row: &Pack,
+        what: &Purge,
+        error: &ColdError,
+        walk: &mut Walk,
+    ) -> Result<(), Failure> {
+        // Another purge may have replaced or deleted it meanwhile.
+        if !self.buckets().generations(row.namespace, row.id).await?.is_empty() {
+            return Ok(());
+        }
+        if catalogue.0.get(row.id).await?.is_some_and(|it| it.state.takes_pointers()) {
+            walk.find(FindingKind::Missing, format!("{error}; nothing is dropped from it"));
+        } else if row.state == PackState::Retired && !what.is_dry_run {
+            // A killed upload may have left a part of it.
+            self.buckets().delete(PackName::of(row)).await?;
         }
         Ok(())
     }
@@ -132,13 +165,19 @@ impl Cold {
         let newest = generations.last().copied().unwrap_or(name.generation);
         let object = self.newest_intact(name, &generations).await?;
         let keys = object.entries().iter().map(|entry| &entry.key);
-        let mut keys = Vec::from_iter(keys.filter(|key| workflow_id.is_none_or(|id| *key.id == *id)).cloned());
+        let mut keys =
+            Vec::from_iter(keys.filter(|key| workflow_id.is_none_or(|id| *key.id == *id)).cloned());
         let gone = BTreeSet::from_iter(catalogue.gone_among(&keys).await?);
         keys.retain(|key| workflow_id.is_some() && !gone.contains(&key.run_id));
         let is_changed = !gone.is_empty() || generations.len() > 1;
         let mut dropped = Dropped { is_changed, runs: gone.len() as u64, bytes: 0, kept: keys };
         if is_dry_run {
             return Ok(dropped);
+        }
+        // Runs expire as soon as their pack is an archive. If that is news, those that are gone may be meant to stay in it.
+        let is_archive = |row: &Pack| row.state == PackState::Archive;
+        if !is_archive(row) && catalogue.0.get(row.id).await?.as_ref().is_some_and(is_archive) {
+            return Err(has_changed(row));
         }
         let before = object.bytes().len() as u64;
         if gone.len() == object.entries().len() {
@@ -155,7 +194,11 @@ impl Cold {
         Ok(dropped)
     }
 
-    async fn newest_intact(&self, name: PackName, generations: &[u32]) -> Result<Object, ColdError> {
+    async fn newest_intact(
+        &self,
+        name: PackName,
+        generations: &[u32],
+    ) -> Result<Object, ColdError> {
         let (oldest, newer) = generations.split_first().unwrap_or((&name.generation, &[]));
         for &generation in newer.iter().rev() {
             match self.buckets().get(PackName { generation, ..name }).await {
@@ -176,7 +219,9 @@ impl Cold {
                         bucket.delete(next.name()).await?;
                     }
                 }
-                return Err(Failure::Refused(format!("{error}; another purge may be running, so try again")));
+                return Err(Failure::Refused(format!(
+                    "{error}; another purge may be running, so try again"
+                )));
             }
             put => put?,
         }
@@ -204,9 +249,12 @@ impl Cold {
     async fn retire_and_delete(&self, catalogue: &Catalogue, row: &Pack) -> Result<(), Failure> {
         let retired = entering(row, PackState::Retired, self.clock.now());
         if !catalogue.0.put(retired.clone()).await? {
-            let changed = format!("the pack {} has changed during the purge; try again", row.id);
-            return Err(Failure::Refused(changed));
+            return Err(has_changed(row));
         }
         self.delete_pack(catalogue, &retired).await
     }
+}
+
+fn has_changed(row: &Pack) -> Failure {
+    Failure::Refused(format!("the pack {} has changed during the purge; try again", row.id))
 }

@@ -132,7 +132,10 @@ impl Reader {
                 Read::Done(blocks) => {
                     add_records(page, run, &blocks);
                     if page.wanted(run.last) == Some(seqs) {
-                        let cause = format!("it lacks records of run {}, perhaps after a purge", run.run_id);
+                        let cause = format!(
+                            "it lacks records of run {}, perhaps after a purge",
+                            run.run_id
+                        );
                         return Err(self.lost(run.pack, cause));
                     }
                 }
@@ -198,7 +201,8 @@ impl Reader {
         decode: impl Fn(&Index, &mut Bytes) -> Result<T, Damage> + Clone + Send + Sync + 'static,
     ) -> Result<Read<T>, ColdError> {
         let name = index.name;
-        let attempt = |bucket| read_part(bucket, index.clone(), range.clone(), size, decode.clone());
+        let attempt =
+            |bucket| read_part(bucket, index.clone(), range.clone(), size, decode.clone());
         self.source.read(name, &|bucket| attempt(bucket).boxed()).await
     }
 
@@ -217,7 +221,8 @@ fn add_records(page: &mut Page, run: Packed, blocks: &[Arc<Block>]) {
     let reverse = page.range.reverse;
     let records = blocks.iter().flat_map(|block| block.records(run.run_id));
     let add = |(seq, record): (u64, &Bytes)| {
-        let next = page.wanted(run.last).map(|seqs| if reverse { *seqs.end() } else { *seqs.start() });
+        let next =
+            page.wanted(run.last).map(|seqs| if reverse { *seqs.end() } else { *seqs.start() });
         if next == Some(seq) {
             page.push(seq, record);
         }

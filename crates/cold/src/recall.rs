@@ -93,14 +93,21 @@ impl Cold {
         let (mut runs, mut recalled) = (runs.into_iter(), 0);
         while !runs.as_slice().is_empty() {
             let (mut recalls, mut bytes) = (Vec::new(), 0);
-            while let Some(ColdRun { key, last, pointer }) = (bytes < WRITE_BYTES).then(|| runs.next()).flatten() {
+            while let Some(ColdRun { key, last, pointer }) =
+                (bytes < WRITE_BYTES).then(|| runs.next()).flatten()
+            {
                 let records = match self.reader().journal(&key, last, &pointer).await {
                     Err(error) if error.fault.is_loss() => continue,
                     records => records?,
                 };
                 bytes += records.iter().map(Bytes::len).sum::<usize>();
                 let shard = shards.with(key.slot);
-                recalls.extend(shard.map(|shard| Recall { shard, key, pack: pointer.pack, records }));
+                recalls.extend(shard.map(|shard| Recall {
+                    shard,
+                    key,
+                    pack: pointer.pack,
+                    records,
+                }));
             }
             let made = catalogue.0.recall(recalls).await?.into_iter().filter(|it| *it).count();
             lock(&self.health).recalled_runs += made as u64;
@@ -115,7 +122,8 @@ impl Cold {
     /// The store or a bucket does not answer, the token is invalid, or the mode is off.
     pub async fn recall(&self, token: &[u8]) -> Result<Step, WireError> {
         let (mut walk, catalogue) = (Walk::begin(token)?, self.catalogue()?);
-        let mut rows = catalogue.rows(PackQuery { after: walk.position.pack(), ..PackQuery::default() });
+        let mut rows =
+            catalogue.rows(PackQuery { after: walk.position.pack(), ..PackQuery::default() });
         while let Some(row) = rows.next().await? {
             let (id, mut row) = (row.id, Some(row));
             while let Some(present) = &row
@@ -137,7 +145,12 @@ impl Cold {
     }
 
     /// Returns whether there is nothing more to wait for.
-    async fn free(&self, catalogue: &Catalogue, row: &Pack, walk: &mut Walk) -> Result<bool, Failure> {
+    async fn free(
+        &self,
+        catalogue: &Catalogue,
+        row: &Pack,
+        walk: &mut Walk,
+    ) -> Result<bool, Failure> {
         if !self.host.is_recalling() {
             return Err(Failure::Refused("the recall has been stopped".to_owned()));
         }
@@ -156,14 +169,20 @@ impl Cold {
         }
         if naming.count > 0 {
             for text in naming.lost {
-                walk.find(FindingKind::Lost, format!("{text}; put the pack back, or delete the run"));
+                walk.find(
+                    FindingKind::Lost,
+                    format!("{text}; put the pack back, or delete the run"),
+                );
             }
             return Ok(true);
         }
         let is_freed = match row.state {
             PackState::Archive => {
                 let next = Pack { revision: row.revision + 1, ..row.clone() };
-                catalogue.0.put(Note { is_recalled: true, ..Note::of(row) }.written_to(next)).await?
+                catalogue
+                    .0
+                    .put(Note { is_recalled: true, ..Note::of(row) }.written_to(next))
+                    .await?
             }
             _ => catalogue.retire(row, self.clock.now()).await?,
         };
@@ -179,7 +198,8 @@ impl Cold {
         let totals = self.totals().await?;
         let archives = "of archives. Runs whose retention is over are only there, and need --cold-store to be read. Without it, \
                         nothing more is archived";
-        let retired = "for older backups. Only a server with --cold-store deletes them, after --cold-keep";
+        let retired =
+            "for older backups. Only a server with --cold-store deletes them, after --cold-keep";
         for (state, why) in [(PackState::Archive, archives), (PackState::Retired, retired)] {
             let own = totals.iter().filter(|total| total.state == state);
             let (packs, bytes) = own.fold((0, 0), |sum, it| (sum.0 + it.packs, sum.1 + it.bytes));

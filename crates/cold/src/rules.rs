@@ -84,7 +84,8 @@ mod tests {
         let retired = Timestamp(1_800_000_000_000_000_000);
         let (id, namespace, body) = Default::default();
         let (state, since, closed) = (PackState::Retired, retired.0, (0, 0));
-        let row = Pack { id, namespace, revision: 1, state, since, bytes: 0, runs: 0, closed, body };
+        let row =
+            Pack { id, namespace, revision: 1, state, since, bytes: 0, runs: 0, closed, body };
         let mut time = SteadyTime::of(retired);
         assert_eq!(deletable_at(&row, DAY, &time), retired.after(DAY));
         time.read(retired.after(40 * DAY), SECOND);

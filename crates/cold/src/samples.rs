@@ -17,7 +17,8 @@ pub(crate) const NAMESPACE: Uuid = Uuid::from_u128(0xA);
 
 /// The run `order-NUMBER`, which has closed at the time `number`.
 pub(crate) fn run(number: u32) -> (ExecutionKey, Row) {
-    let (id, run_id): (Arc<str>, _) = (format!("order-{number}").into(), Uuid::from_u128(number.into()));
+    let (id, run_id): (Arc<str>, _) =
+        (format!("order-{number}").into(), Uuid::from_u128(number.into()));
     let row = Row {
         current: false,
         status: 2,
@@ -51,7 +52,8 @@ pub(crate) fn records(number: u32, count: usize, size: usize) -> Vec<Bytes> {
 
 /// The id of a pack of 2026-01-02.
 pub(crate) fn pack_id(number: u32) -> Uuid {
-    uuid::Builder::from_unix_timestamp_millis(1_767_312_000_000 + u64::from(number), &[0; 10]).into_uuid()
+    uuid::Builder::from_unix_timestamp_millis(1_767_312_000_000 + u64::from(number), &[0; 10])
+        .into_uuid()
 }
 
 /// Each run is its number, the count of its records, and their size.
@@ -73,8 +75,11 @@ pub(crate) type Memory = Arc<ThrottledStore<InMemory>>;
 
 /// They are `memory://0` and so on.
 pub(crate) fn buckets<const COUNT: usize>() -> (Buckets, [Memory; COUNT]) {
-    let stores = [(); COUNT].map(|()| Arc::new(ThrottledStore::new(InMemory::new(), ThrottleConfig::default())));
-    let named = |(number, store): (usize, &Memory)| (format!("memory://{number}"), store.clone() as Arc<dyn ObjectStore>);
+    let stores = [(); COUNT]
+        .map(|()| Arc::new(ThrottledStore::new(InMemory::new(), ThrottleConfig::default())));
+    let named = |(number, store): (usize, &Memory)| {
+        (format!("memory://{number}"), store.clone() as Arc<dyn ObjectStore>)
+    };
     (Buckets::of(stores.iter().enumerate().map(named).collect()), stores)
 }
 

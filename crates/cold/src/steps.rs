@@ -10,9 +10,9 @@ use store::packs::{ClosedCursor, Pack};
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use crate::Cold;
 use crate::catalogue::Catalogue;
 use crate::failure::Failure;
-use crate::Cold;
 
 /// A step begins no more work after this time, or with so many findings.
 const STEP_TIME: Duration = Duration::from_secs(2);
@@ -182,7 +182,8 @@ impl Cold {
 
     pub(crate) fn name_of(&self, key: &ExecutionKey) -> String {
         let namespace = self.host.namespaces().into_iter().find(|it| it.id == key.namespace);
-        let namespace = namespace.map_or_else(|| key.namespace.to_string(), |it| it.name.to_string());
+        let namespace =
+            namespace.map_or_else(|| key.namespace.to_string(), |it| it.name.to_string());
         format!("run {} of {:?} in the namespace {namespace}", key.run_id, key.id)
     }
 }

@@ -101,7 +101,8 @@ impl Store for Tiered {
                 return Ok(later);
             };
             let (run, _) = reader.follow(&key, last, &pointer)?;
-            let (before, after) = if range.reverse { (later, Vec::new()) } else { (Vec::new(), later) };
+            let (before, after) =
+                if range.reverse { (later, Vec::new()) } else { (Vec::new(), later) };
             let mut page = reader::Page::new(range);
             before.iter().for_each(|(seq, record)| page.push(*seq, record));
             // Boxed, so that a read of a run that is not cold allocates little.
@@ -119,7 +120,13 @@ impl Store for Tiered {
         self.inner.commit(batch)
     }
 
-    fn current(&self, slot: u16, namespace: Uuid, kind: u8, id: &str) -> StoreFuture<Option<ExecutionKey>> {
+    fn current(
+        &self,
+        slot: u16,
+        namespace: Uuid,
+        kind: u8,
+        id: &str,
+    ) -> StoreFuture<Option<ExecutionKey>> {
         self.inner.current(slot, namespace, kind, id)
     }
 
@@ -127,11 +134,23 @@ impl Store for Tiered {
         self.inner.owned_rows(key, query)
     }
 
-    fn wakes(&self, slots: Range<u16>, before: i64, after: Option<WakeCursor>, limit: usize) -> StoreFuture<Vec<Wake>> {
+    fn wakes(
+        &self,
+        slots: Range<u16>,
+        before: i64,
+        after: Option<WakeCursor>,
+        limit: usize,
+    ) -> StoreFuture<Vec<Wake>> {
         self.inner.wakes(slots, before, after, limit)
     }
 
-    fn wakes_of(&self, slots: &[Range<u16>], before: i64, after: Option<WakeCursor>, limit: usize) -> StoreFuture<Vec<Wake>> {
+    fn wakes_of(
+        &self,
+        slots: &[Range<u16>],
+        before: i64,
+        after: Option<WakeCursor>,
+        limit: usize,
+    ) -> StoreFuture<Vec<Wake>> {
         self.inner.wakes_of(slots, before, after, limit)
     }
 
@@ -143,7 +162,14 @@ impl Store for Tiered {
         self.inner.expired(query)
     }
 
-    fn list(&self, namespace: Uuid, filter: &Filter, order: &[OrderBy], after: Option<&[u8]>, limit: usize) -> StoreFuture<Page> {
+    fn list(
+        &self,
+        namespace: Uuid,
+        filter: &Filter,
+        order: &[OrderBy],
+        after: Option<&[u8]>,
+        limit: usize,
+    ) -> StoreFuture<Page> {
         self.inner.list(namespace, filter, order, after, limit)
     }
 
@@ -151,7 +177,12 @@ impl Store for Tiered {
         self.inner.search_ids(search)
     }
 
-    fn count(&self, namespace: Uuid, filter: &Filter, group_by: &[Column]) -> StoreFuture<Vec<(Vec<Value>, u64)>> {
+    fn count(
+        &self,
+        namespace: Uuid,
+        filter: &Filter,
+        group_by: &[Column],
+    ) -> StoreFuture<Vec<(Vec<Value>, u64)>> {
         self.inner.count(namespace, filter, group_by)
     }
 
@@ -159,7 +190,13 @@ impl Store for Tiered {
         self.inner.registry_read(prefix, after)
     }
 
-    fn registry_write(&self, prefix: &str, known: u64, writes: Vec<(String, Option<Bytes>)>, audit: Vec<AuditEntry>) -> StoreFuture<u64> {
+    fn registry_write(
+        &self,
+        prefix: &str,
+        known: u64,
+        writes: Vec<(String, Option<Bytes>)>,
+        audit: Vec<AuditEntry>,
+    ) -> StoreFuture<u64> {
         self.inner.registry_write(prefix, known, writes, audit)
     }
 

@@ -52,7 +52,10 @@ pub(crate) struct ServerCost {
 }
 
 impl Meter {
-    pub(crate) fn start(processes: Option<Processes>, client: Option<&Connections>) -> Result<Self, Error> {
+    pub(crate) fn start(
+        processes: Option<Processes>,
+        client: Option<&Connections>,
+    ) -> Result<Self, Error> {
         Ok(Self {
             processes,
             server: processes.map(read).transpose()?,

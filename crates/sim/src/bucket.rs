@@ -9,8 +9,9 @@ use cold::Buckets;
 use cold::object_store::memory::InMemory;
 use cold::object_store::path::Path;
 use cold::object_store::{
-    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
-    ObjectStoreExt as _, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
+    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta,
+    ObjectStore, ObjectStoreExt as _, PutMultipartOptions, PutOptions, PutPayload, PutResult,
+    Result,
 };
 use futures_util::future::join_all;
 use futures_util::stream::{self, BoxStream};
@@ -67,7 +68,8 @@ impl ColdStore {
     pub(crate) fn start() -> Self {
         let bucket = |number| {
             let process = scheduler::start(&format!("bucket-{number}"), ClockError::default());
-            let (url, endpoint) = (format!("sim://bucket-{number}"), Endpoint { host: BUCKET, process });
+            let (url, endpoint) =
+                (format!("sim://bucket-{number}"), Endpoint { host: BUCKET, process });
             let (objects, fault, unread) = Default::default();
             Arc::new(Bucket { url, network: Network::new(), endpoint, objects, fault, unread })
         };
@@ -121,13 +123,20 @@ impl Bucket {
         *self.fault.lock() = Some(fault);
         let routes = (0..NODES).map(Host::Node).flat_map(|node| [(node, BUCKET), (BUCKET, node)]);
         match fault {
-            Fault::Network(defect) => self.network.damage(&Vec::from_iter(routes), defect, span).await,
+            Fault::Network(defect) => {
+                self.network.damage(&Vec::from_iter(routes), defect, span).await
+            }
             _ => sleep(span).await,
         }
         *self.fault.lock() = None;
     }
 
-    async fn put(&self, path: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
+    async fn put(
+        &self,
+        path: &Path,
+        payload: PutPayload,
+        options: PutOptions,
+    ) -> Result<PutResult> {
         let fault = *self.fault.lock();
         *self.unread.lock() = Some(path.clone());
         match fault {
@@ -167,7 +176,12 @@ impl Port {
 
 #[async_trait]
 impl ObjectStore for Port {
-    async fn put_opts(&self, path: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
+    async fn put_opts(
+        &self,
+        path: &Path,
+        payload: PutPayload,
+        options: PutOptions,
+    ) -> Result<PutResult> {
         if Plant::NoReadBack.is_set() {
             self.own_copies.put(path, payload.clone()).await?;
         }
@@ -194,8 +208,12 @@ impl ObjectStore for Port {
         self.ask(get).await
     }
 
-    fn delete_stream(&self, paths: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
-        let port = Self { bucket: Arc::clone(&self.bucket), from: self.from, own_copies: InMemory::new() };
+    fn delete_stream(
+        &self,
+        paths: BoxStream<'static, Result<Path>>,
+    ) -> BoxStream<'static, Result<Path>> {
+        let port =
+            Self { bucket: Arc::clone(&self.bucket), from: self.from, own_copies: InMemory::new() };
         let delete = move |path: Path| {
             port.ask(|bucket, by| async move {
                 trace::detail(format_args!("{by:?} deletes {path}"));
@@ -216,10 +234,17 @@ impl ObjectStore for Port {
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
         let prefix = prefix.cloned();
-        self.ask(|bucket, _| async move { bucket.objects.list_with_delimiter(prefix.as_ref()).await }).await
+        self.ask(
+            |bucket, _| async move { bucket.objects.list_with_delimiter(prefix.as_ref()).await },
+        )
+        .await
     }
 
-    async fn put_multipart_opts(&self, _: &Path, _: PutMultipartOptions) -> Result<Box<dyn MultipartUpload>> {
+    async fn put_multipart_opts(
+        &self,
+        _: &Path,
+        _: PutMultipartOptions,
+    ) -> Result<Box<dyn MultipartUpload>> {
         Err(failure("a pack is uploaded in one part"))
     }
 

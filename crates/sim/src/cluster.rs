@@ -6,7 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::HeaderMap;
 use server::dynamic_config::Settings;
-use server::server::{Api, AppTransport, ClusterOptions, Options, Server, StartError, TransportError};
+use server::server::{
+    Api, AppTransport, ClusterOptions, Options, Server, StartError, TransportError,
+};
 use tokio::sync::watch;
 use tonic::Status;
 

@@ -60,7 +60,9 @@ impl Connection {
         let call = format!("{} of {about} at node {node}, after {took} ms", method.name);
         match &answer {
             Ok(_) => trace::detail(format_args!("{call}: ok")),
-            Err(status) if matches!(status.code(), Code::Internal | Code::Unknown | Code::DataLoss) => {
+            Err(status)
+                if matches!(status.code(), Code::Internal | Code::Unknown | Code::DataLoss) =>
+            {
                 trace::problem(format_args!("{call}: {}", text(status)));
             }
             Err(status) => trace::detail(format_args!("{call}: {}", text(status))),

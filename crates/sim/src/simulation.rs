@@ -59,7 +59,8 @@ pub(crate) fn run(seed: u64, has_sites: bool) -> Trace {
 }
 
 async fn one_site(subjects: &'static [Subject], keeping: Keeping, is_gentle: bool) {
-    let cluster = Cluster::on(Database::start(None), (keeping == Keeping::Cold).then(ColdStore::start));
+    let cluster =
+        Cluster::on(Database::start(None), (keeping == Keeping::Cold).then(ColdStore::start));
     (0..NODES).for_each(|node| cluster.start(node));
     let storm = async {
         match is_gentle {
@@ -160,7 +161,9 @@ async fn simulate<'c>(
     workers.abort();
     if let Some((aging, aged)) = aging.as_ref().zip(aged) {
         if timeout(RECOVERY_MAX, aged).await.is_none() {
-            return trace::problem("the faults are over, but a call, a recall or a purge does not end");
+            return trace::problem(
+                "the faults are over, but a call, a recall or a purge does not end",
+            );
         }
         aging.settle().await;
     }

@@ -80,9 +80,10 @@ fn two_sites_never_work_together_and_a_hand_over_loses_nothing() {
 
 #[test]
 fn the_checks_of_cold_runs_find_planted_mistakes() {
-    for (plant, problem) in
-        [("no-read-back", "cannot be read from"), ("blind-keeper", "is retired, and a pointer names it")]
-    {
+    for (plant, problem) in [
+        ("no-read-back", "cannot be read from"),
+        ("blind-keeper", "is retired, and a pointer names it"),
+    ] {
         let finds = |seed: u32| {
             let mut command = Command::new(env!("CARGO_BIN_EXE_steadfast-sim"));
             command.args(["--outline", "--plant", plant, "--seed", &seed.to_string()]);

@@ -9,7 +9,7 @@
 
 #![allow(clippy::print_stdout, clippy::unwrap_used, reason = "a tool for developers")]
 
-#[path = "../tests/conformance/wait.rs"]
+#[path = "shared/wait.rs"]
 mod wait;
 
 use std::path::PathBuf;

@@ -41,8 +41,7 @@ pub struct Expired {
     /// Whether it is the current run of its id.
     pub current: bool,
     pub history_size: i64,
-    /// Its wake time [is an expiry](is_expiry). If not, only its journal says whether it has messages to deliver.
-    pub is_silent: bool,
+    pub wake_at: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -71,8 +70,14 @@ impl Expired {
             start_time: row.start_time,
             current: row.current,
             history_size: row.history_size,
-            is_silent: wake_at.is_some_and(|at| is_expiry(close_time, at)),
+            wake_at,
         })
+    }
+
+    /// Whether its wake time [is an expiry](is_expiry). If not, only its journal says whether it has messages to deliver.
+    #[must_use]
+    pub fn is_silent(&self) -> bool {
+        self.wake_at.is_some_and(|at| is_expiry(self.close_time, at))
     }
 
     #[must_use]

@@ -6,7 +6,7 @@
 //!
 //! [`Store`] is the interface, used as `dyn Store`. [`SqliteStore`] keeps everything in one file, [`PostgresStore`] in a
 //! schema of a database, and [`MemoryStore`] in maps. In all of them, `group` decides which batches are written.
-//! `tests/conformance` runs one suite on each, and then compares them on random work.
+//! The crate `conformance` runs one suite on each, and then compares them on random work.
 //!
 //! The store deliberately has no workflow rules, no encodings of records and no parser for list filters (they are in
 //! the engine), and no retries (the caller decides what a refused commit means).

@@ -134,7 +134,8 @@ pub struct ClosedCursor {
 
 impl ClosedCursor {
     /// No run has the nil id.
-    pub(crate) const BEFORE_ALL: Self = Self { close_time: i64::MIN, start_time: i64::MIN, run_id: Uuid::nil() };
+    pub(crate) const BEFORE_ALL: Self =
+        Self { close_time: i64::MIN, start_time: i64::MIN, run_id: Uuid::nil() };
 }
 
 /// A closed run, without its journal.

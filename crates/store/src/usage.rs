@@ -57,9 +57,15 @@ pub struct Share {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Content {
     /// Index rows, attributes, journals and snapshots.
-    Runs { division: Option<String>, is_open: bool },
+    Runs {
+        division: Option<String>,
+        is_open: bool,
+    },
     /// The rows whose keys begin with the byte `tag`, of owners of this kind.
-    OwnedRows { kind: u8, tag: u8 },
+    OwnedRows {
+        kind: u8,
+        tag: u8,
+    },
     Audit,
 }
 
@@ -223,7 +229,8 @@ mod tests {
 
     impl Rows {
         fn between(&self, first: i64, last: i64) -> &[(i64, u64)] {
-            &self.0[self.0.partition_point(|it| it.0 < first)..self.0.partition_point(|it| it.0 <= last)]
+            &self.0[self.0.partition_point(|it| it.0 < first)
+                ..self.0.partition_point(|it| it.0 <= last)]
         }
     }
 
@@ -244,7 +251,8 @@ mod tests {
 
         fn sample(&self, _: &Table, stratum: Stratum, limit: u64) -> StoreFuture<Sample> {
             let rows = self.between(stratum.first, stratum.last).iter().take(limit as usize);
-            let shares = Vec::from_iter(rows.map(|it| Share::exact(Uuid::nil(), Content::Audit, 1, it.1)));
+            let shares =
+                Vec::from_iter(rows.map(|it| Share::exact(Uuid::nil(), Content::Audit, 1, it.1)));
             self.1.fetch_add(shares.len() as u64, Relaxed);
             ready(Ok(Sample { rows: shares.len() as u64, shares }))
         }
@@ -261,7 +269,8 @@ mod tests {
     #[tokio::test]
     async fn a_small_table_is_read_whole() {
         for count in [1, 127, 128, 3000] {
-            let (part, is_estimate, _) = measured((0..count).map(|n| (n * n - 50, n as u64 + 1))).await;
+            let (part, is_estimate, _) =
+                measured((0..count).map(|n| (n * n - 50, n as u64 + 1))).await;
             assert_eq!((part, is_estimate), (1.0, false), "{count}");
         }
     }
@@ -272,7 +281,9 @@ mod tests {
         let even = measured((0..1_000_000).map(|n| (n, large_at_the_end(n)))).await;
         // Some rows stay for years, and the others for a day.
         let old = (0..500).map(|n| (n * 1_000_000, 100));
-        let gaps = measured(old.chain((0..1_000_000).map(|n| (n + 1_000_000_000, large_at_the_end(n))))).await;
+        let gaps =
+            measured(old.chain((0..1_000_000).map(|n| (n + 1_000_000_000, large_at_the_end(n)))))
+                .await;
         for (part, is_estimate, read) in [even, gaps] {
             assert!((0.85..1.15).contains(&part) && is_estimate && read < 60_000, "{part} {read}");
         }

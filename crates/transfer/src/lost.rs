@@ -194,7 +194,8 @@ impl Execution {
             // Later records cannot be read without the earlier ones.
             self.journal = None;
             let detail = "the old site has moved this closed run to the cold store; `steadfast cold find` reads it";
-            self.losses.push(Loss { must_repeat: is_lost, ..Loss::work("cold", "").saying(detail) });
+            self.losses
+                .push(Loss { must_repeat: is_lost, ..Loss::work("cold", "").saying(detail) });
             return;
         }
         match self.journal.as_mut().map(|journal| journal.next_record(bytes)) {

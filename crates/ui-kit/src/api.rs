@@ -166,10 +166,7 @@ pub struct Client {
 }
 
 impl Client {
-    pub async fn call<R: Request + Message>(
-        &self,
-        request: &R,
-    ) -> Result<R::Response, Failure> {
+    pub async fn call<R: Request + Message>(&self, request: &R) -> Result<R::Response, Failure> {
         let message = Bytes::from(request.encode_to_vec());
         let reply = self.server.0.call(&self.visitor, R::SERVICE, R::METHOD, message);
         let reply = timeout(ANSWER_MAX, reply).await.unwrap_or_else(|_| {

@@ -26,8 +26,7 @@ pub struct Budget {
 /// A page should appear soon, even without all payloads.
 pub const PAGE: Budget = Budget { bytes: 8 << 20, calls: 40, wait: Duration::from_secs(5) };
 /// A file or a form needs all its payloads.
-pub const WHOLE: Budget =
-    Budget { bytes: usize::MAX, calls: 1000, wait: Duration::from_secs(20) };
+pub const WHOLE: Budget = Budget { bytes: usize::MAX, calls: 1000, wait: Duration::from_secs(20) };
 
 /// Bytes of payloads in one call. As JSON, they are a third larger, and many servers accept at most 1 MB.
 const CALL_BYTES: usize = 700_000;

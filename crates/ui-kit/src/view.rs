@@ -154,10 +154,7 @@ impl View {
 
     /// Exchanges the payloads in messages that only the codec server can read for what it makes of them. What it does not
     /// decode stays as it is, and the page says so. The messages should be those that the page shows, and all of them.
-    pub async fn decode<'a>(
-        &self,
-        messages: impl IntoIterator<Item = &'a mut dyn AnyMessage>,
-    ) {
+    pub async fn decode<'a>(&self, messages: impl IntoIterator<Item = &'a mut dyn AnyMessage>) {
         let begin = Instant::now();
         let (missing, problem) = self.decode_within(messages, &PAGE).await;
         let mut decoding = self.decoding.lock().unwrap_or_else(PoisonError::into_inner);

@@ -7,15 +7,15 @@ use maud::{DOCTYPE, Markup, html};
 use proto::steadfast::api::v1::{ListProblemsResponse, Problem, Reason};
 use ui_kit::account::{READ, WRITE};
 use ui_kit::component::failed_call::full_stop;
-use ui_kit::component::problem::needs_attention;
 use ui_kit::component::icon;
+use ui_kit::component::problem::needs_attention;
+use ui_kit::forgery;
 use ui_kit::view::{Decoding, View};
 use ui_kit::words::{counted, number};
-use ui_kit::forgery;
 
 use crate::assets::{ICON, SCRIPT, STYLE, icons};
-use crate::routes::Declared;
 use crate::offers;
+use crate::routes::Declared;
 
 /// A place in the navigation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

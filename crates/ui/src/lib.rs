@@ -21,14 +21,14 @@ mod offers;
 mod pages;
 mod routes;
 
+pub use audit_export::AuditFormat;
+pub use headers::add_security_headers;
+pub use runbooks::Runbook;
 pub use ui_kit::api::sign_in::{
     Onward, Proof, SSO_CALLBACK, SignIn, SignedIn, SsoAnswer, has_bearer_token,
 };
 pub use ui_kit::api::{Api, Codec, CodecCall, Failure, Visitor};
-pub use audit_export::AuditFormat;
 pub use ui_kit::forgery::is_same_origin;
-pub use headers::add_security_headers;
-pub use runbooks::Runbook;
 pub use ui_kit::view::{REFRESH, segment};
 
 use std::sync::Arc;

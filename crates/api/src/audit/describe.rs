@@ -16,7 +16,8 @@ use proto::steadfast::api::v1 as own;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::deployment::v1::WorkerDeploymentVersion;
 use proto::temporal::api::enums::v1::{
-    ArchivalState, IndexedValueType, NamespaceState, WorkflowIdConflictPolicy, WorkflowIdReusePolicy,
+    ArchivalState, IndexedValueType, NamespaceState, WorkflowIdConflictPolicy,
+    WorkflowIdReusePolicy,
 };
 use proto::temporal::api::nexus::v1::{EndpointSpec, endpoint_target};
 use proto::temporal::api::operatorservice::v1 as operator;

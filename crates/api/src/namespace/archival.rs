@@ -15,7 +15,11 @@ pub(super) struct Wanted<'a>(pub(super) [(ArchivalState, &'a str); 2]);
 impl Wanted<'_> {
     /// Call this before a record with these settings is stored. Older programs would delete the runs without archiving them, so none
     /// may run, and none may open the store afterwards.
-    pub(super) async fn prepare(self, frontend: &Frontend, namespace: &str) -> Result<(), WireError> {
+    pub(super) async fn prepare(
+        self,
+        frontend: &Frontend,
+        namespace: &str,
+    ) -> Result<(), WireError> {
         if !self.0.iter().any(|(state, _)| *state == ArchivalState::Enabled) {
             return Ok(());
         }
@@ -74,8 +78,10 @@ fn next(
 
 /// Temporal's URIs have no endpoint or region, so these may be missing.
 fn names_bucket(uri: &str, url: &str) -> bool {
-    let place = |url: &str| url.split('?').next().unwrap_or_default().trim_end_matches('/').to_owned();
-    uri == url || uri.parse::<BucketUrl>().is_ok_and(|named| place(&named.to_string()) == place(url))
+    let place =
+        |url: &str| url.split('?').next().unwrap_or_default().trim_end_matches('/').to_owned();
+    uri == url
+        || uri.parse::<BucketUrl>().is_ok_and(|named| place(&named.to_string()) == place(url))
 }
 
 /// Warns of each namespace whose archival is on, if the server has no cold store.

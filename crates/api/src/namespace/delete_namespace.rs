@@ -38,6 +38,7 @@ pub(crate) async fn handle(
         return Err(WireError::failed_precondition(text));
     }
     let id = entry.namespace.id.to_string();
+    let is_archived = entry.namespace.is_archived;
     let deleted_namespace = format!("{name}-deleted-{}", id.get(..5).unwrap_or_default());
     let change = frontend.namespaces.change(name, |record| {
         record.delete(deleted_namespace.clone());
@@ -46,5 +47,11 @@ pub(crate) async fn handle(
     let entry = change.await?;
     frontend.node.delete_namespace(&frontend.namespaces, &entry.namespace);
     frontend.access.forget_namespace(entry.namespace.id).await;
+    if is_archived {
+        tracing::warn!(
+            namespace = name.as_str(),
+            "the archives of the deleted namespace stay; `steadfast cold purge --namespace {id} --archives` erases them"
+        );
+    }
     Ok(DeleteNamespaceResponse { deleted_namespace })
 }

@@ -66,7 +66,9 @@ async fn warn_of_deletions(frontend: &Frontend, before: &Entry, after: &Record) 
         Ok(Ok(0)) => return,
         Ok(Ok(1)) => "1 closed run that is".to_owned(),
         Ok(Ok(count)) => format!("{count} closed runs that are"),
-        Ok(Err(_)) | Err(_) => "all closed runs, which could not be counted in time, that are".to_owned(),
+        Ok(Err(_)) | Err(_) => {
+            "all closed runs, which could not be counted in time, that are".to_owned()
+        }
     };
     let what = if after.is_archived() { "archives and deletes" } else { "deletes" };
     tracing::warn!(

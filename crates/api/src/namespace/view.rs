@@ -63,7 +63,8 @@ pub(crate) fn config(record: &Record) -> NamespaceConfig {
     // Attributes have no other names, so each is its own alias.
     let aliases = record.search_attributes.keys().map(|name| (name.clone(), name.clone()));
     let [history, visibility] = Archived::BOTH.map(|of| record.archival(of));
-    let state = |is_enabled| if is_enabled { ArchivalState::Enabled } else { ArchivalState::Disabled };
+    let state =
+        |is_enabled| if is_enabled { ArchivalState::Enabled } else { ArchivalState::Disabled };
     NamespaceConfig {
         workflow_execution_retention_ttl: Some(wire(std::time::Duration::from_secs(
             record.retention_s,
@@ -74,7 +75,6 @@ pub(crate) fn config(record: &Record) -> NamespaceConfig {
         visibility_archival_state: state(visibility.is_enabled).into(),
         visibility_archival_uri: visibility.uri,
         custom_search_attribute_aliases: aliases.collect(),
-        ..Default::default()
     }
 }
 

@@ -49,7 +49,11 @@ impl Frontend {
 
 /// `age` is that of the node.
 fn shown(status: Status, node: &str, age: Duration) -> ColdStore {
-    let trouble = |Trouble { text, since }| ColdTrouble { text, since: Some(since.to_proto()), node: node.to_owned() };
+    let trouble = |Trouble { text, since }| ColdTrouble {
+        text,
+        since: Some(since.to_proto()),
+        node: node.to_owned(),
+    };
     let buckets = status.buckets.into_iter();
     let shall_move = !status.settings.is_read_only && !status.is_recalling;
     ColdStore {
@@ -57,11 +61,14 @@ fn shown(status: Status, node: &str, age: Duration) -> ColdStore {
         keep: Some(wire(status.settings.keep)),
         is_read_only: status.settings.is_read_only,
         is_recalling: status.is_recalling,
-        buckets: buckets.map(|it| ColdBucket { url: it.url, trouble: it.trouble.map(trouble) }).collect(),
+        buckets: buckets
+            .map(|it| ColdBucket { url: it.url, trouble: it.trouble.map(trouble) })
+            .collect(),
         unreadable_packs: status.damaged.into_iter().map(trouble).collect(),
         behind: Some(wire(status.behind)),
         stalled: Some(wire(status.stalled)),
-        is_far_behind: shall_move && (status.stalled >= STALLED_MAX || status.behind.min(age) >= BEHIND_MAX),
+        is_far_behind: shall_move
+            && (status.stalled >= STALLED_MAX || status.behind.min(age) >= BEHIND_MAX),
         obstacle: status.obstacle.map(trouble),
         deletions_held: status.deletions_held.map(trouble),
     }
@@ -109,7 +116,8 @@ mod tests {
     #[test]
     fn the_trouble_of_any_node_is_shown() {
         let node = |text: Option<&str>, behind| {
-            let trouble = text.map(|text| ColdTrouble { text: text.to_owned(), ..Default::default() });
+            let trouble =
+                text.map(|text| ColdTrouble { text: text.to_owned(), ..Default::default() });
             ColdStore {
                 buckets: vec![ColdBucket { url: "s3://a".to_owned(), trouble: trouble.clone() }],
                 unreadable_packs: Vec::from_iter(trouble),

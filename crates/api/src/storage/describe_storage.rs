@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use engine::values::time::{Timestamp, duration, is_negative};
 use node::registry::namespaces::Entry;
-use proto::steadfast::api::v1::{DatabaseSize, DescribeStorageRequest, DescribeStorageResponse, NamespaceUsage};
+use proto::steadfast::api::v1::{
+    DatabaseSize, DescribeStorageRequest, DescribeStorageResponse, NamespaceUsage,
+};
 
 use super::growth::Sizes;
 use super::usage::{self, Measured};
@@ -15,10 +17,13 @@ use crate::{Call, Frontend, WireError};
 pub(crate) async fn handle(
     Call { frontend, request, namespace, .. }: Call<DescribeStorageRequest, Option<Arc<Entry>>>,
 ) -> Result<DescribeStorageResponse, WireError> {
-    if is_negative(request.retention.as_ref()) || (request.retention.is_some() && namespace.is_none()) {
+    if is_negative(request.retention.as_ref())
+        || (request.retention.is_some() && namespace.is_none())
+    {
         return Err(WireError::invalid("A retention needs a namespace, and must not be negative."));
     }
-    let measuring = usage::latest(&frontend, if request.accept_old { usage::RECENT } else { usage::NEW });
+    let measuring =
+        usage::latest(&frontend, if request.accept_old { usage::RECENT } else { usage::NEW });
     let Some(entry) = namespace else {
         if request.skip_namespaces {
             return Ok(of_server(&frontend).await);
@@ -27,7 +32,13 @@ pub(crate) async fn handle(
         return Ok(with_namespaces(report, measured));
     };
     let expired_runs = match &request.retention {
-        Some(retention) => frontend.node.shards.count_expired(entry.namespace.id, duration(Some(retention))).await?,
+        Some(retention) => {
+            frontend
+                .node
+                .shards
+                .count_expired(entry.namespace.id, duration(Some(retention)))
+                .await?
+        }
         None => 0,
     };
     let measured = measuring.await;
@@ -36,7 +47,11 @@ pub(crate) async fn handle(
         namespaces: vec![NamespaceUsage { namespace: entry.record.name.clone(), ..usage }],
         measure_time: measured.time.map(Timestamp::to_proto),
         // The cause may name what only those may know who see the whole server.
-        error: if measured.error.is_empty() { String::new() } else { "the last measurement has failed".to_owned() },
+        error: if measured.error.is_empty() {
+            String::new()
+        } else {
+            "the last measurement has failed".to_owned()
+        },
         has_cold_store: frontend.cold.is_some(),
         expired_runs: signed(expired_runs),
         ..DescribeStorageResponse::default()
@@ -45,11 +60,14 @@ pub(crate) async fn handle(
 
 async fn of_server(frontend: &Frontend) -> DescribeStorageResponse {
     let (node, settings) = (&frontend.node, frontend.storage.settings());
-    let (sizes, disk, cold_store) = tokio::join!(Sizes::read(frontend), node.disk(), cold_store::of_all_nodes(frontend));
+    let (sizes, disk, cold_store) =
+        tokio::join!(Sizes::read(frontend), node.disk(), cold_store::of_all_nodes(frontend));
     let error = sizes.as_ref().err().cloned().unwrap_or_default();
     let sizes = sizes.unwrap_or_else(|_| Sizes::followed(frontend));
     let shown = sizes.map(|sizes| sizes.shown(disk.as_ref(), settings.disk_size, node.clock.now()));
-    let fills_up = shown.as_ref().and_then(|(size, growth)| problems::of_growth(size, growth, settings.warn_within));
+    let fills_up = shown
+        .as_ref()
+        .and_then(|(size, growth)| problems::of_growth(size, growth, settings.warn_within));
     let (database, growth) = shown.unzip();
     DescribeStorageResponse {
         error,
@@ -62,7 +80,10 @@ async fn of_server(frontend: &Frontend) -> DescribeStorageResponse {
     }
 }
 
-fn with_namespaces(mut report: DescribeStorageResponse, measured: Measured) -> DescribeStorageResponse {
+fn with_namespaces(
+    mut report: DescribeStorageResponse,
+    measured: Measured,
+) -> DescribeStorageResponse {
     report.namespaces = measured.namespaces.values().cloned().collect();
     report.namespaces.sort_by_key(|usage| Reverse(usage.database_bytes));
     let data: i64 = report.namespaces.iter().map(|usage| usage.database_bytes).sum();
@@ -71,7 +92,9 @@ fn with_namespaces(mut report: DescribeStorageResponse, measured: Measured) -> D
             database.reusable = (database.size - data).max(0);
         }
         // The data is in memory.
-        None if report.error.is_empty() => report.database = Some(DatabaseSize { size: data, ..Default::default() }),
+        None if report.error.is_empty() => {
+            report.database = Some(DatabaseSize { size: data, ..Default::default() })
+        }
         _ => {}
     }
     if report.error.is_empty() {

@@ -63,7 +63,8 @@ impl Sizes {
             Outlook::NotGrowing => (own::Outlook::NotGrowing, None),
             Outlook::Growing(rate) => (own::Outlook::Growing, Some(rate)),
         };
-        let sample = |it: &Sample| SizeSample { time: Some(it.time.to_proto()), used: signed(it.used) };
+        let sample =
+            |it: &Sample| SizeSample { time: Some(it.time.to_proto()), used: signed(it.used) };
         let growth = Growth {
             outlook: outlook.into(),
             bytes_per_day: rate.map_or(0, |rate| (rate.bytes_per_second * 86_400.0) as i64),
@@ -81,7 +82,9 @@ fn used(size: Size) -> u64 {
 
 /// The smaller one of what the disk has and what the operator allows. Free room inside the database counts.
 fn room(size: Size, disk: Option<&Disk>, disk_size: Option<u64>) -> Option<u64> {
-    let on_disk = disk.filter(|disk| disk.total > 0).map(|disk| disk.free.saturating_add(size.reusable.unwrap_or(0)));
+    let on_disk = disk
+        .filter(|disk| disk.total > 0)
+        .map(|disk| disk.free.saturating_add(size.reusable.unwrap_or(0)));
     on_disk.into_iter().chain(disk_size.map(|allowed| allowed.saturating_sub(used(size)))).min()
 }
 
@@ -147,11 +150,15 @@ mod tests {
 
     #[test]
     fn free_room_inside_the_database_counts() {
-        let (file, tables) = (Size { total: 100, reusable: Some(30) }, Size { total: 100, reusable: None });
+        let (file, tables) =
+            (Size { total: 100, reusable: Some(30) }, Size { total: 100, reusable: None });
         let disk = Disk { size: 110, free: 500, total: 1000 };
         assert_eq!(room(file, Some(&disk), None), Some(530));
         assert_eq!(room(file, Some(&disk), Some(200)), Some(130));
         assert_eq!(room(file, Some(&disk), Some(9000)), Some(530));
-        assert_eq!([None, Some(250), Some(50)].map(|named| room(tables, None, named)), [None, Some(150), Some(0)]);
+        assert_eq!(
+            [None, Some(250), Some(50)].map(|named| room(tables, None, named)),
+            [None, Some(150), Some(0)]
+        );
     }
 }

@@ -16,7 +16,8 @@ impl Frontend {
     pub async fn storage_metrics(self: &Arc<Self>) -> Exposition {
         let mut out = Exposition::default();
         if is_leader(&self.node) {
-            let (measured, disk) = tokio::join!(usage::latest(self, usage::RECENT), self.node.disk());
+            let (measured, disk) =
+                tokio::join!(usage::latest(self, usage::RECENT), self.node.disk());
             measured.namespaces.values().for_each(|usage| expose_namespace(usage, &mut out));
             expose_growth(self, disk.as_ref(), &mut out);
         }
@@ -48,7 +49,8 @@ fn expose_namespace(usage: &NamespaceUsage, out: &mut Exposition) {
 
 fn expose_growth(frontend: &Frontend, disk: Option<&store::Disk>, out: &mut Exposition) {
     let Some(sizes) = Sizes::followed(frontend) else { return };
-    let (database, growth) = sizes.shown(disk, frontend.storage.settings().disk_size, frontend.node.clock.now());
+    let (database, growth) =
+        sizes.shown(disk, frontend.storage.settings().disk_size, frontend.node.clock.now());
     out.add(&names::DATABASE_USED, &Labels::NONE, (database.size - database.reusable) as f64);
     if let Some(room) = database.room {
         out.add(&names::DATABASE_ROOM, &Labels::NONE, room as f64);
@@ -64,7 +66,11 @@ fn expose_growth(frontend: &Frontend, disk: Option<&store::Disk>, out: &mut Expo
 fn expose_cold_store(cold: &Cold, out: &mut Exposition) {
     let (status, reads, none) = (cold.status(), cold.reader().counts(), &Labels::NONE);
     for bucket in &status.buckets {
-        out.count(&names::COLD_BUCKET_WORKS, &none.with("bucket", &bucket.url), bucket.trouble.is_none().into());
+        out.count(
+            &names::COLD_BUCKET_WORKS,
+            &none.with("bucket", &bucket.url),
+            bucket.trouble.is_none().into(),
+        );
     }
     out.count(&names::COLD_PACKS_UNREADABLE, none, status.damaged.len() as u64);
     out.add(&names::COLD_BEHIND, none, status.behind.as_secs_f64());

@@ -5,7 +5,9 @@ use std::time::Duration;
 use engine::values::time::duration;
 use prose::duration::rounded;
 use prose::{counted, size};
-use proto::steadfast::api::v1::{ClusterProblem, ColdBucket, ColdStore, ColdTrouble, DatabaseSize, Growth};
+use proto::steadfast::api::v1::{
+    ClusterProblem, ColdBucket, ColdStore, ColdTrouble, DatabaseSize, Growth,
+};
 use store::Disk;
 
 use super::growth::Sizes;
@@ -16,14 +18,19 @@ const BUCKET_FAILS: &str = "BucketFails";
 const PACK_UNREADABLE: &str = "PackUnreadable";
 const MOVER_BEHIND: &str = "MoverBehind";
 const PACKS_NOT_DELETED: &str = "PacksNotDeleted";
-pub const REASONS: [&str; 5] = [DISK_FILLS_UP, BUCKET_FAILS, PACK_UNREADABLE, MOVER_BEHIND, PACKS_NOT_DELETED];
+pub const REASONS: [&str; 5] =
+    [DISK_FILLS_UP, BUCKET_FAILS, PACK_UNREADABLE, MOVER_BEHIND, PACKS_NOT_DELETED];
+
+/// A growth is only a problem if the disk is full within so many times the span that shows it. A burst must wake nobody.
+const REACH: u32 = 200;
 
 impl Frontend {
     /// Those that this node knows without a query. Only the leader knows of the growth.
     pub fn own_storage_problems(&self, disk: Option<&Disk>) -> Vec<ClusterProblem> {
         let (settings, now) = (self.storage.settings(), self.node.clock.now());
         let shown = Sizes::followed(self).map(|sizes| sizes.shown(disk, settings.disk_size, now));
-        let fills_up = shown.and_then(|(size, growth)| of_growth(&size, &growth, settings.warn_within));
+        let fills_up =
+            shown.and_then(|(size, growth)| of_growth(&size, &growth, settings.warn_within));
         self.own_storage().cold_store.iter().flat_map(of_cold_store).chain(fills_up).collect()
     }
 }
@@ -32,15 +39,24 @@ fn problem(reason: &str, summary: String, advice: String) -> ClusterProblem {
     ClusterProblem { reason: reason.to_owned(), summary, advice, ..ClusterProblem::default() }
 }
 
-pub(super) fn of_growth(database: &DatabaseSize, growth: &Growth, warn_within: Duration) -> Option<ClusterProblem> {
+pub(super) fn of_growth(
+    database: &DatabaseSize,
+    growth: &Growth,
+    warn_within: Duration,
+) -> Option<ClusterProblem> {
+    let basis = duration(growth.basis.as_ref());
+    let warn_within = warn_within.min(basis.saturating_mul(REACH));
     let full_in = Some(duration(Some(growth.full_in.as_ref()?))).filter(|it| *it < warn_within)?;
     let summary = match full_in.is_zero() {
         true => "The database has used up its room, and still grows.".to_owned(),
-        false => format!("The disk is full in about {}, if the database goes on growing.", rounded(full_in)),
+        false => format!(
+            "The disk is full in about {}, if the database goes on growing.",
+            rounded(full_in)
+        ),
     };
     let advice = format!(
         "In the last {} it has grown at {} a day, and {} are left. Shorten a retention, or add room.",
-        rounded(duration(growth.basis.as_ref())),
+        rounded(basis),
         size(growth.bytes_per_day.unsigned_abs()),
         size(database.room().unsigned_abs()),
     );
@@ -54,7 +70,11 @@ pub(super) fn of_cold_store(cold: &ColdStore) -> Vec<ClusterProblem> {
     let behind = (cold.is_far_behind && buckets.is_empty()).then(|| of_mover(cold));
     let held = cold.deletions_held.as_ref().map(|held| ClusterProblem {
         since: held.since,
-        ..problem(PACKS_NOT_DELETED, "The server deletes no packs, so the buckets grow.".to_owned(), sentence(held))
+        ..problem(
+            PACKS_NOT_DELETED,
+            "The server deletes no packs, so the buckets grow.".to_owned(),
+            sentence(held),
+        )
     });
     of_packs(&cold.unreadable_packs).into_iter().chain(buckets).chain(behind).chain(held).collect()
 }
@@ -66,28 +86,46 @@ fn of_bucket(ColdBucket { url, trouble }: &ColdBucket) -> Option<ClusterProblem>
         sentence(trouble)
     );
     let summary = format!("The server cannot use the bucket {url}.");
-    Some(ClusterProblem { subject: url.clone(), since: trouble.since, ..problem(BUCKET_FAILS, summary, advice) })
+    Some(ClusterProblem {
+        subject: url.clone(),
+        since: trouble.since,
+        ..problem(BUCKET_FAILS, summary, advice)
+    })
 }
 
 fn of_packs(packs: &[ColdTrouble]) -> Option<ClusterProblem> {
     let first = packs.first()?;
     let verb = if packs.len() == 1 { "is" } else { "are" };
-    let summary = format!("{} of the cold store {verb} missing or damaged.", counted(packs.len(), "pack"));
-    let advice = format!("{} Run `steadfast cold check` to find all that is affected.", sentence(first));
-    Some(ClusterProblem { is_critical: true, since: first.since, ..problem(PACK_UNREADABLE, summary, advice) })
+    let summary =
+        format!("{} of the cold store {verb} missing or damaged.", counted(packs.len(), "pack"));
+    let advice =
+        format!("{} Run `steadfast cold check` to find all that is affected.", sentence(first));
+    Some(ClusterProblem {
+        is_critical: true,
+        since: first.since,
+        ..problem(PACK_UNREADABLE, summary, advice)
+    })
 }
 
 fn of_mover(cold: &ColdStore) -> ClusterProblem {
     let behind = rounded(duration(cold.behind.as_ref()));
     let summary = format!("Closed runs should have moved to the cold store {behind} ago.");
-    let cause = cold.obstacle.as_ref().map_or("They move more slowly than they close.".to_owned(), sentence);
-    problem(MOVER_BEHIND, summary, format!("{cause} They are safe in the database, which grows meanwhile."))
+    let cause = cold
+        .obstacle
+        .as_ref()
+        .map_or("They move more slowly than they close.".to_owned(), sentence);
+    problem(
+        MOVER_BEHIND,
+        summary,
+        format!("{cause} They are safe in the database, which grows meanwhile."),
+    )
 }
 
 fn sentence(trouble: &ColdTrouble) -> String {
     let mut letters = trouble.text.trim_end_matches('.').chars();
     // A URL keeps its letters.
-    let is_word = trouble.text.split(' ').next().is_some_and(|word| word.chars().all(char::is_alphabetic));
+    let is_word =
+        trouble.text.split(' ').next().is_some_and(|word| word.chars().all(char::is_alphabetic));
     let first = letters.next().map(|it| if is_word { it.to_ascii_uppercase() } else { it });
     first.into_iter().chain(letters).chain(['.']).collect()
 }
@@ -103,21 +141,49 @@ mod tests {
     #[test]
     fn only_a_near_end_is_a_problem() {
         let said = |days: Option<u32>, warn_within| {
-            let growth = Growth { full_in: days.map(|days| wire(DAY * days)), ..Growth::default() };
+            let (full_in, basis) = (days.map(|days| wire(DAY * days)), Some(wire(DAY)));
+            let growth = Growth { full_in, basis, ..Growth::default() };
             of_growth(&DatabaseSize::default(), &growth, warn_within).map(|it| it.summary)
         };
         assert!(said(Some(6), DAY * 7).unwrap().starts_with("The disk is full in about 6 days"));
         assert!(said(Some(0), DAY * 7).unwrap().contains("used up"));
-        assert_eq!([said(Some(8), DAY * 7), said(None, DAY * 7), said(Some(0), Duration::ZERO)], [None, None, None]);
+        assert_eq!(
+            [said(Some(8), DAY * 7), said(None, DAY * 7), said(Some(0), Duration::ZERO)],
+            [None, None, None]
+        );
     }
 
     #[test]
     fn a_mover_that_waits_for_a_bucket_is_no_second_problem() {
-        let trouble = Some(ColdTrouble { text: "node b runs an older version".to_owned(), ..Default::default() });
-        let mut cold = ColdStore { is_far_behind: true, obstacle: trouble.clone(), ..ColdStore::default() };
+        let trouble = Some(ColdTrouble {
+            text: "node b runs an older version".to_owned(),
+            ..Default::default()
+        });
+        let mut cold =
+            ColdStore { is_far_behind: true, obstacle: trouble.clone(), ..ColdStore::default() };
         let [behind] = &of_cold_store(&cold)[..] else { panic!("not one problem") };
-        assert!(behind.reason == MOVER_BEHIND && behind.advice.starts_with("Node b runs an older version. "));
+        assert!(
+            behind.reason == MOVER_BEHIND
+                && behind.advice.starts_with("Node b runs an older version. ")
+        );
         cold.buckets.push(ColdBucket { url: "s3://a".to_owned(), trouble });
-        assert_eq!(Vec::from_iter(of_cold_store(&cold).into_iter().map(|it| it.reason)), [BUCKET_FAILS]);
+        assert_eq!(
+            Vec::from_iter(of_cold_store(&cold).into_iter().map(|it| it.reason)),
+            [BUCKET_FAILS]
+        );
+    }
+
+    #[test]
+    fn a_short_growth_is_only_a_problem_if_the_disk_is_soon_full() {
+        let is_problem = |basis_minutes: u64, full_in_hours: u64| {
+            let growth = Growth {
+                basis: Duration::from_secs(basis_minutes * 60).try_into().ok(),
+                full_in: Duration::from_secs(full_in_hours * 3600).try_into().ok(),
+                ..Growth::default()
+            };
+            of_growth(&DatabaseSize::default(), &growth, Duration::from_secs(7 * 86_400)).is_some()
+        };
+        assert!(is_problem(2, 6) && !is_problem(2, 7));
+        assert!(is_problem(120, 167) && !is_problem(120, 169));
     }
 }

@@ -10,10 +10,16 @@ const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
 /// Up to each age, one sample is kept for so many seconds. A sixth of each window is a multiple of the step for its age.
-const KEPT: [(u64, u64); 5] =
-    [(10 * MINUTE, 10), (2 * HOUR, 2 * MINUTE), (DAY, 30 * MINUTE), (8 * DAY, 4 * HOUR), (90 * DAY, DAY)];
+const KEPT: [(u64, u64); 5] = [
+    (10 * MINUTE, 10),
+    (2 * HOUR, 2 * MINUTE),
+    (DAY, 30 * MINUTE),
+    (8 * DAY, 4 * HOUR),
+    (90 * DAY, DAY),
+];
 /// The spans before now in which growth may show, in seconds. Only the longest one sees a job that runs once a day.
-const WINDOWS: [u64; 7] = [6 * DAY, 2 * DAY, 12 * HOUR, 2 * HOUR, 24 * MINUTE, 6 * MINUTE, 2 * MINUTE];
+const WINDOWS: [u64; 7] =
+    [6 * DAY, 2 * DAY, 12 * HOUR, 2 * HOUR, 24 * MINUTE, 6 * MINUTE, 2 * MINUTE];
 /// Each window has so many equal parts.
 const PARTS: usize = 6;
 /// Rates that differ by less than this factor are the same growth, at a busy and at a quiet time.
@@ -97,7 +103,8 @@ impl Trend {
     /// The longest window with steady growth gives the rate, unless a shorter one shows a much higher one.
     pub(super) fn outlook(&self, now: Timestamp) -> Outlook {
         let windows = WINDOWS.into_iter().map(Duration::from_secs);
-        let mut covered = windows.filter(|window| self.used_at(now.before(*window)).is_some()).peekable();
+        let mut covered =
+            windows.filter(|window| self.used_at(now.before(*window)).is_some()).peekable();
         if covered.peek().is_none() {
             return Outlook::TooEarly;
         }
@@ -124,8 +131,10 @@ impl Trend {
         let median = f64::midpoint(lower, upper);
         let is_steady = lower > 0.0 && last * VARIATION >= median && sizes[PARTS] > sizes[0];
         // Both the ups and the downs of a cycle are within the long windows.
-        let is_cycle = window < CYCLES_WITHIN && self.is_in_cycle(sizes[PARTS].abs_diff(sizes[0]) / 2, now);
-        (is_steady && !is_cycle).then(|| Rate { bytes_per_second: median / part.as_secs_f64(), basis: window })
+        let is_cycle =
+            window < CYCLES_WITHIN && self.is_in_cycle(sizes[PARTS].abs_diff(sizes[0]) / 2, now);
+        (is_steady && !is_cycle)
+            .then(|| Rate { bytes_per_second: median / part.as_secs_f64(), basis: window })
     }
 
     /// Whether the database has lately shrunk by `depth` twice, and is not well above the size from which it did. Once is a clean-up.
@@ -163,7 +172,8 @@ mod tests {
     /// As the leader samples: not while nothing changes. Older times have fewer samples, because few of them stay.
     fn sampled(end: u64, size: impl Fn(u64) -> u64) -> Trend {
         let mut trend = Trend::default();
-        let seconds = (0..=end).step_by(10).filter(|second| second % 600 == 0 || second + 3 * HOUR > end);
+        let seconds =
+            (0..=end).step_by(10).filter(|second| second % 600 == 0 || second + 3 * HOUR > end);
         for sample in seconds.map(|second| Sample { time: at(second), used: size(second) }) {
             if trend.0.last().is_none_or(|last| last.used != sample.used) {
                 trend.add(sample);
@@ -195,7 +205,10 @@ mod tests {
         assert_eq!(outlook(HOUR, |_| GB), Outlook::NotGrowing);
         assert_eq!(outlook(HOUR, |second| GB - second * 1000), Outlook::NotGrowing);
         for (growth, rest) in [(3 * MINUTE, 30), (3 * HOUR, 25 * MINUTE), (30 * DAY, DAY)] {
-            assert_eq!(outlook(growth + rest, |second| second.min(growth) * 1000), Outlook::NotGrowing);
+            assert_eq!(
+                outlook(growth + rest, |second| second.min(growth) * 1000),
+                Outlook::NotGrowing
+            );
         }
     }
 

@@ -106,9 +106,10 @@ async fn count_jobs(
     now: Timestamp,
 ) -> Result<u64, crate::WireError> {
     let queues = frontend.node.shards.all_job_queues(namespace, now).await?;
-    let all = |Counts { waiting, prioritized, delayed, waiting_children, active, completed, failed }| {
-        waiting + prioritized + delayed + waiting_children + active + completed + failed
-    };
+    let all =
+        |Counts { waiting, prioritized, delayed, waiting_children, active, completed, failed }| {
+            waiting + prioritized + delayed + waiting_children + active + completed + failed
+        };
     Ok(queues.iter().filter_map(|queue| queue.counts).map(all).sum())
 }
 
@@ -127,7 +128,8 @@ fn by_namespace(
         sum.is_estimate |= share.is_estimate;
     }
     let mut purposes = BTreeMap::<_, PackUsage>::new();
-    for (total, purpose) in packs.iter().filter_map(|total| Some((total, purpose_of(total.state)?))) {
+    for (total, purpose) in packs.iter().filter_map(|total| Some((total, purpose_of(total.state)?)))
+    {
         let sum = purposes.entry((known(total.namespace), purpose)).or_default();
         sum.packs += signed(total.packs);
         sum.runs += signed(total.runs);
@@ -167,7 +169,9 @@ fn kind_of(content: &Content) -> (StorageKind, bool) {
         Some(Kind::Schedule) => (StorageKind::Schedules, is_open),
         Some(Kind::QueueSet) => (StorageKind::Jobs, false),
         Some(Kind::EventBus) => (StorageKind::Events, tag == Some(EVENT_TAG)),
-        Some(Kind::NexusOperation | Kind::BatchOperation) | None => (StorageKind::Other, tag.is_none()),
+        Some(Kind::NexusOperation | Kind::BatchOperation) | None => {
+            (StorageKind::Other, tag.is_none())
+        }
     }
 }
 
@@ -187,8 +191,17 @@ mod tests {
     #[test]
     fn a_bus_counts_its_events_and_a_deleted_namespace_loses_its_name() {
         let [shop, deleted] = [1, 2].map(Uuid::from_u128);
-        let share = |namespace, content| Share { namespace, content, count: 3, bytes: 10, is_estimate: false };
-        let runs = |kind: Kind| Content::Runs { division: kind.division().map(str::to_owned), is_open: true };
+        let share = |namespace, content| Share {
+            namespace,
+            content,
+            count: 3,
+            bytes: 10,
+            is_estimate: false,
+        };
+        let runs = |kind: Kind| Content::Runs {
+            division: kind.division().map(str::to_owned),
+            is_open: true,
+        };
         let rows = |tag| Content::OwnedRows { kind: Kind::EventBus.number(), tag };
         let shares = [
             share(shop, runs(Kind::EventBus)),
@@ -198,8 +211,12 @@ mod tests {
             share(Uuid::nil(), Content::Audit),
         ];
         let all = by_namespace(&shares, &[], |id| (id == shop).then(|| "shop".to_owned()));
-        let events = KindUsage { kind: StorageKind::Events.into(), count: 3, bytes: 30, is_estimate: true };
+        let events =
+            KindUsage { kind: StorageKind::Events.into(), count: 3, bytes: 30, is_estimate: true };
         assert_eq!((&*all[&shop].namespace, &all[&shop].kinds[..]), ("shop", &[events][..]));
-        assert_eq!((all.len(), &*all[&Uuid::nil()].namespace, all[&Uuid::nil()].database_bytes), (2, "", 20));
+        assert_eq!(
+            (all.len(), &*all[&Uuid::nil()].namespace, all[&Uuid::nil()].database_bytes),
+            (2, "", 20)
+        );
     }
 }

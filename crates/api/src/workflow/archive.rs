@@ -1,6 +1,8 @@
 //! The runs that a namespace's archives keep beyond the retention: ListArchivedWorkflowExecutions, and their histories
 //! (docs/operate/archives.md).
 
+mod words;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -35,7 +37,7 @@ pub(super) async fn list(
     let archive = to_list(&frontend, &namespace, request.page_size)?;
     let (query, token) = (&mut request.query, &mut request.next_page_token);
     let first_page = FirstPage::fix_times(query, token, &namespace, frontend.node.clock.now());
-    let (filter, order) = visibility::filter_and_order(&request.query, &namespace)?;
+    let (filter, order) = words::filter_and_order(&request.query, &namespace)?;
     filter.check().map_err(StoreError::from)?;
     let mut named = Attributes::new();
     add_attributes(&filter, &mut named);
@@ -83,10 +85,17 @@ fn archive(frontend: &Frontend, namespace: &Namespace) -> Option<Archive> {
 }
 
 /// The refusals are those of Temporal's server.
-fn to_list(frontend: &Frontend, namespace: &Namespace, page_size: i32) -> Result<Archive, WireError> {
-    let refused = |who| WireError::invalid(format!("{who} is not configured for visibility archival."));
+fn to_list(
+    frontend: &Frontend,
+    namespace: &Namespace,
+    page_size: i32,
+) -> Result<Archive, WireError> {
+    let refused =
+        |who| WireError::invalid(format!("{who} is not configured for visibility archival."));
     if page_size > PAGE_SIZE_ALLOWED {
-        return Err(WireError::invalid(format!("PageSize is larger than allowed {PAGE_SIZE_ALLOWED}.")));
+        return Err(WireError::invalid(format!(
+            "PageSize is larger than allowed {PAGE_SIZE_ALLOWED}."
+        )));
     }
     let archive = archive(frontend, namespace).ok_or_else(|| refused("Cluster"))?;
     // Either setting keeps both the histories and the rows.
@@ -107,7 +116,9 @@ fn check_supported(named: &Attributes, order: &[OrderBy]) -> Result<(), WireErro
 
 fn add_attributes(filter: &Filter, named: &mut Attributes) {
     match filter {
-        Filter::And(parts) | Filter::Or(parts) => parts.iter().for_each(|it| add_attributes(it, named)),
+        Filter::And(parts) | Filter::Or(parts) => {
+            parts.iter().for_each(|it| add_attributes(it, named))
+        }
         Filter::Not(part) => add_attributes(part, named),
         part => {
             if let Some(Column::Attribute(name, kind)) = part.column() {

@@ -40,7 +40,8 @@ pub(crate) async fn handle(call: Call<Request>) -> Result<Reply<Response>, WireE
     match (answer, from.map(|from| from.run_id).or(execution.run_id)) {
         (Err(gone), Some(run_id)) if gone.code == Code::NotFound && !call.request.skip_archival => {
             // Boxed, so that other calls do not carry its size.
-            let archived = Box::pin(archived(&call, (&execution.workflow_id, run_id), &tokens, from));
+            let archived =
+                Box::pin(archived(&call, (&execution.workflow_id, run_id), &tokens, from));
             archived.await?.ok_or(gone)
         }
         (answer, _) => answer,
@@ -67,7 +68,8 @@ async fn events(
         transient: !metadata.shows_stored_events_only(),
         wait_until,
     };
-    let page = frontend.node.shards.history(namespace, execution.workflow_id.as_str(), read).await?;
+    let page =
+        frontend.node.shards.history(namespace, execution.workflow_id.as_str(), read).await?;
     let goes_on = page.more || (wait && page.open);
     let next_page_token =
         if goes_on { token(tokens, &page.next, Kind::Forward) } else { Bytes::new() };
@@ -112,14 +114,14 @@ async fn close_event(
         let core = &state.core;
         (state.run_id, core.close.clone(), core.pause.is_some())
     };
-    let (run_id, close, paused) =
-        shards.read(namespace, workflow_id, run_id, look).await?;
+    let (run_id, close, paused) = shards.read(namespace, workflow_id, run_id, look).await?;
     // Temporal's server waits here even if the client does not ask for it. Only for a paused run, it returns the newest
     // event, with which the command line describes such a run.
     let close = match close {
         Some(close) => Some(close),
         None if paused && !request.wait_new_event => {
-            first_event(&shards.history(namespace, workflow_id, newest(run_id)).await?)?.map(Arc::new)
+            first_event(&shards.history(namespace, workflow_id, newest(run_id)).await?)?
+                .map(Arc::new)
         }
         None => {
             let until = frontend.waits_until(metadata);
@@ -149,7 +151,12 @@ async fn close_event(
 
 /// Asks for a page that begins with the newest event.
 fn newest(run_id: Uuid) -> HistoryRequest {
-    HistoryRequest { run_id: Some(run_id), page_size: 1, reverse: true, ..HistoryRequest::default() }
+    HistoryRequest {
+        run_id: Some(run_id),
+        page_size: 1,
+        reverse: true,
+        ..HistoryRequest::default()
+    }
 }
 
 fn first_event(page: &HistoryPage) -> Result<Option<HistoryEvent>, WireError> {

@@ -33,10 +33,16 @@ pub(super) fn close_times(filter: &Filter) -> RangeInclusive<i64> {
             Le | Lt => i64::MIN..=*time,
             Comparison::Ne => ALL_TIMES,
         },
-        Filter::Between { column: Column::CloseTime, low: Value::Int(low), high: Value::Int(high) } => {
-            *low..=*high
+        Filter::Between {
+            column: Column::CloseTime,
+            low: Value::Int(low),
+            high: Value::Int(high),
+        } => *low..=*high,
+        Filter::Compare {
+            column: Column::StartTime,
+            op: Eq | Ge | Gt,
+            value: Value::Int(time),
         }
-        Filter::Compare { column: Column::StartTime, op: Eq | Ge | Gt, value: Value::Int(time) }
         | Filter::Between { column: Column::StartTime, low: Value::Int(time), .. } => {
             time.saturating_sub(CLOCKS_APART_MAX)..=i64::MAX
         }

@@ -5,7 +5,11 @@ use crate::samples::{Memory, NAMESPACE, buckets, hang, overwrite, pack, run};
 
 async fn archive_of(packs: impl IntoIterator<Item = Vec<u32>>) -> (Archive, Memory) {
     let (buckets, [memory]) = buckets();
-    let archive = Archive { packs: MemoryStore::new().packs().unwrap(), reader: Reader::new(buckets), namespace: NAMESPACE };
+    let archive = Archive {
+        packs: MemoryStore::new().packs().unwrap(),
+        reader: Reader::new(buckets),
+        namespace: NAMESPACE,
+    };
     archive.packs.prepare().await.unwrap();
     for (number, runs) in (0..).zip(packs) {
         add(&archive, number, &runs, PackState::Archive).await;
@@ -21,11 +25,16 @@ async fn add(archive: &Archive, number: u32, runs: &[u32], state: PackState) -> 
 }
 
 /// The numbers of the runs on each page.
-async fn pages(archive: &Archive, filter: &Filter, limit: usize) -> Result<Vec<Vec<u32>>, StoreError> {
+async fn pages(
+    archive: &Archive,
+    filter: &Filter,
+    limit: usize,
+) -> Result<Vec<Vec<u32>>, StoreError> {
     let matches = |run: &Entry| store::is_listed(filter, &run.key, &run.row, Vec::new());
     let (mut pages, mut after) = (Vec::new(), None);
     loop {
-        let (runs, next) = archive.list(Listing { filter, matches: &matches, after, limit }).await?;
+        let (runs, next) =
+            archive.list(Listing { filter, matches: &matches, after, limit }).await?;
         pages.push(runs.iter().map(|run| run.entry.key.run_id.as_u128() as u32).collect());
         assert!(pages.len() < 1000 && runs.len() <= limit);
         after = next;
@@ -97,7 +106,10 @@ async fn a_damaged_pack_fails_only_what_needs_it() {
     add(&archive, 2, &[2, 3], PackState::Archive).await;
     overwrite(&bucket, damaged, "nonsense").await;
     assert!(archive.run("order-2", Uuid::from_u128(2)).await.unwrap().is_some());
-    assert!(matches!(archive.run("order-1", Uuid::from_u128(1)).await, Err(StoreError::Corrupt { .. })));
+    assert!(matches!(
+        archive.run("order-1", Uuid::from_u128(1)).await,
+        Err(StoreError::Corrupt { .. })
+    ));
     assert!(matches!(pages(&archive, &Filter::True, 9).await, Err(StoreError::Corrupt { .. })));
     assert_eq!(pages(&archive, &closed(Comparison::Ge, 3), 9).await, Ok(vec![vec![3]]));
 }

@@ -96,8 +96,9 @@ fn read(path: &Path, profile: &str) -> Result<AwsCredential, String> {
     let file = path.display();
     let text = std::fs::read_to_string(path)
         .map_err(|error| format!("the credentials file {file} cannot be read: {error}"))?;
-    keys(&|name| setting(&text, profile, name))
-        .map_err(|why| format!("in the credentials file {file}, for the profile `{profile}`, {why}"))
+    keys(&|name| setting(&text, profile, name)).map_err(|why| {
+        format!("in the credentials file {file}, for the profile `{profile}`, {why}")
+    })
 }
 
 /// The last value of a name in the section of the profile, or before all sections.

@@ -12,7 +12,8 @@ use crate::format::CUT_SHORT;
 pub(super) type Failure = (Fault, String);
 
 const NO_OBJECT: &str = "the bucket has no such object";
-const OTHER_REGION: &str = "the server redirects to another region: set AWS_REGION, or ?region= in the URL";
+const OTHER_REGION: &str =
+    "the server redirects to another region: set AWS_REGION, or ?region= in the URL";
 
 pub(super) fn of(error: &object_store::Error) -> Failure {
     let text = error.to_string();
@@ -57,7 +58,8 @@ pub(super) fn of_answer(answer: &str) -> Failure {
     let (status, body) = answer.split_once(':').unwrap_or((answer, ""));
     let code = element(body, "Code").unwrap_or_default();
     let is_full = ["Quota", "Full", "Insufficient"].iter().any(|word| code.contains(word));
-    let is_about_keys = ["Token", "Authorization", "AccessKey"].iter().any(|word| code.contains(word));
+    let is_about_keys =
+        ["Token", "Authorization", "AccessKey"].iter().any(|word| code.contains(word));
     let fault = match (status.get(..3).unwrap_or_default(), code) {
         // Any other 404 may be from a proxy or a wrong endpoint, and says nothing about the object.
         (_, "NoSuchKey") => return (Fault::Missing, NO_OBJECT.to_owned()),
@@ -69,7 +71,10 @@ pub(super) fn of_answer(answer: &str) -> Failure {
         _ => Fault::Away,
     };
     let said = [Some(status), element(body, "Code"), element(body, "Message")];
-    (fault, format!("its server answers {}", said.into_iter().flatten().collect::<Vec<_>>().join(": ")))
+    (
+        fault,
+        format!("its server answers {}", said.into_iter().flatten().collect::<Vec<_>>().join(": ")),
+    )
 }
 
 fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {

@@ -32,15 +32,20 @@ pub(super) async fn open(root: PathBuf) -> Result<Arc<dyn ObjectStore>, Failure>
     opened.map_err(|error| (Fault::Away, error.to_string()))?
 }
 
-/// Removes what killed uploads of an object have left, and makes the removal of the object durable. The library does neither.
+/// Removes what killed uploads of an object or of its next generation have left, and makes the removal of the object durable. The
+/// library does neither.
 pub(super) async fn finish_deletion(root: &Path, name: PackName) -> object_store::Result<()> {
-    let (folder, object) = (root.join(name.folder().to_string()), root.join(name.to_string()));
+    let next = PackName { generation: name.generation.saturating_add(1), ..name };
+    let folder = root.join(name.folder().to_string());
+    let objects = [name, next].map(|it| root.join(it.to_string()));
     let finish = move || {
-        for number in 1.. {
-            let mut staged = object.clone().into_os_string();
-            staged.push(format!("#{number}"));
-            if std::fs::remove_file(staged).is_err() {
-                break;
+        for object in objects {
+            for number in 1.. {
+                let mut staged = object.clone().into_os_string();
+                staged.push(format!("#{number}"));
+                if std::fs::remove_file(staged).is_err() {
+                    break;
+                }
             }
         }
         match std::fs::File::open(folder) {

@@ -90,7 +90,8 @@ impl Bucket {
         self.ask(None, with_transfer(OTHER_TIME, size), put).await.map_err(|mut error| {
             // S3 has no code for this, so many servers only say that they fail.
             if error.fault != Fault::Full && matches!(self.objects, Objects::Other(_)) {
-                error.cause += " (it can be listed but not written, so it may be full or read-only)";
+                error.cause +=
+                    " (it can be listed but not written, so it may be full or read-only)";
             }
             error
         })?;
@@ -157,7 +158,8 @@ impl Bucket {
     /// The packs in a folder with their sizes, in ascending order. Other objects are left out.
     pub async fn list(&self, folder: Folder) -> Result<Vec<(PackName, u64)>, ColdError> {
         let objects = self.children(Some(folder.to_string()), OTHER_TIME).await?.objects;
-        let packs = objects.iter().filter_map(|it| Some((PackName::parse(it.location.as_ref())?, it.size)));
+        let packs =
+            objects.iter().filter_map(|it| Some((PackName::parse(it.location.as_ref())?, it.size)));
         let mut packs: Vec<_> = packs.collect();
         packs.sort_unstable();
         Ok(packs)
@@ -213,7 +215,11 @@ impl Bucket {
         self.ask(Some(name), time, read).await
     }
 
-    async fn children(&self, prefix: Option<String>, time: Duration) -> Result<ListResult, ColdError> {
+    async fn children(
+        &self,
+        prefix: Option<String>,
+        time: Duration,
+    ) -> Result<ListResult, ColdError> {
         let list = move |objects: Arc<dyn ObjectStore>| async move {
             objects.list_with_delimiter(prefix.map(Path::from).as_ref()).await
         };
@@ -243,7 +249,9 @@ impl Bucket {
     fn error(&self, name: Option<PackName>, (fault, cause): failure::Failure) -> ColdError {
         match name {
             Some(name) if fault.is_loss() => ColdError { fault, url: self.url_of(name), cause },
-            None if fault.is_loss() => ColdError { fault: Fault::Away, url: self.url.clone(), cause },
+            None if fault.is_loss() => {
+                ColdError { fault: Fault::Away, url: self.url.clone(), cause }
+            }
             _ => ColdError { fault, url: self.url.clone(), cause },
         }
     }

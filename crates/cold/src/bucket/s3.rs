@@ -58,7 +58,8 @@ pub(super) fn open(
 
 /// Where requests go. The URL's parameters count before the environment.
 pub(super) fn address(url: &S3Url, variables: Variables<'_>) -> Result<AmazonS3Builder, String> {
-    let first = |names: &[&'static str]| names.iter().find_map(|name| Some((*name, variables(name)?)));
+    let first =
+        |names: &[&'static str]| names.iter().find_map(|name| Some((*name, variables(name)?)));
     let region = match (&url.region, first(&["AWS_REGION", "AWS_DEFAULT_REGION"])) {
         (Some(region), _) => region.clone(),
         (None, Some((_, region))) if is_name(region.trim()) => region.trim().to_owned(),
@@ -72,7 +73,8 @@ pub(super) fn address(url: &S3Url, variables: Variables<'_>) -> Result<AmazonS3B
     };
     // Amazon prefers the name in the host, but its certificates cover only names without a dot.
     let fits_host = url.bucket.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-    let is_virtual = url.style.as_deref().map_or(server.is_none() && fits_host, |it| it == "virtual");
+    let is_virtual =
+        url.style.as_deref().map_or(server.is_none() && fits_host, |it| it == "virtual");
     let mut server = server.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));
     if is_virtual {
         server = server.replacen("://", &format!("://{}.", url.bucket), 1);
@@ -102,7 +104,9 @@ impl HttpService for Web {
         let request = http::Request::from_parts(head, Full::new(body.collect().await?.to_bytes()));
         match self.0.try_fetch(request, OBJECT_BYTES_MAX as usize).await {
             Ok(response) => Ok(response.map(|body| body.to_bytes().into())),
-            Err(error @ SendError::NotSent(_)) => Err(HttpError::new(HttpErrorKind::Connect, error)),
+            Err(error @ SendError::NotSent(_)) => {
+                Err(HttpError::new(HttpErrorKind::Connect, error))
+            }
             // The library repeats this kind. That is safe for a put, too, because no object is overwritten.
             Err(error @ SendError::Broken(_)) => Err(HttpError::new(HttpErrorKind::Request, error)),
         }

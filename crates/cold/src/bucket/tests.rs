@@ -35,7 +35,10 @@ fn urls_have_a_normal_form() {
         (" S3://b/ ", "s3://b"),
         ("s3://b.c//old runs/a%3Fb/", "s3://b.c/old runs/a%3Fb"),
         ("s3://b/team@2?style=path&Region=eu-1&", "s3://b/team@2?region=eu-1&style=path"),
-        ("s3://b?endpoint=HTTP%3A%2F%2FStore:9000/&profile=far", "s3://b?endpoint=http://store:9000&profile=far"),
+        (
+            "s3://b?endpoint=HTTP%3A%2F%2FStore:9000/&profile=far",
+            "s3://b?endpoint=http://store:9000&profile=far",
+        ),
         ("file:///var/cold/", "file:///var/cold"),
         ("FILE:/var//cold", "file:///var/cold"),
         ("file://localhost/var/cold", "file:///var/cold"),
@@ -91,11 +94,24 @@ fn parameters_count_before_the_environment() {
     };
     let set = &[("AWS_ENDPOINT_URL", "http://all/"), ("AWS_ENDPOINT_URL_S3", "http://s3/")];
     assert_eq!(endpoint("s3://b", &[]).unwrap(), "https://b.s3.us-east-1.amazonaws.com");
-    assert_eq!(endpoint("s3://b.c", &[("AWS_REGION", "eu-1")]).unwrap(), "https://s3.eu-1.amazonaws.com");
-    assert_eq!(endpoint("s3://b?region=r", &[("AWS_REGION", "eu-1")]).unwrap(), "https://b.s3.r.amazonaws.com");
+    assert_eq!(
+        endpoint("s3://b.c", &[("AWS_REGION", "eu-1")]).unwrap(),
+        "https://s3.eu-1.amazonaws.com"
+    );
+    assert_eq!(
+        endpoint("s3://b?region=r", &[("AWS_REGION", "eu-1")]).unwrap(),
+        "https://b.s3.r.amazonaws.com"
+    );
     assert_eq!(endpoint("s3://b", set).unwrap(), "http://s3");
-    assert_eq!(endpoint("s3://b?endpoint=https://far&style=virtual", set).unwrap(), "https://b.far");
-    assert!(endpoint("s3://b", &[("AWS_ENDPOINT_URL", "host:1")]).unwrap_err().starts_with("AWS_ENDPOINT_URL must"));
+    assert_eq!(
+        endpoint("s3://b?endpoint=https://far&style=virtual", set).unwrap(),
+        "https://b.far"
+    );
+    assert!(
+        endpoint("s3://b", &[("AWS_ENDPOINT_URL", "host:1")])
+            .unwrap_err()
+            .starts_with("AWS_ENDPOINT_URL must")
+    );
 }
 
 #[test]
@@ -125,7 +141,8 @@ async fn a_file_of_keys_is_read_again_and_may_break_meanwhile() {
     std::fs::write(&file, profiles).unwrap();
     assert!(open(Some("far")).unwrap_err().contains("`far`, AWS_SECRET_ACCESS_KEY is not set"));
     let provider = open(None).unwrap().unwrap();
-    let variables = "export AWS_ACCESS_KEY_ID='d'\n# AWS_ACCESS_KEY_ID=old\nAWS_SECRET_ACCESS_KEY=\"e\"\n";
+    let variables =
+        "export AWS_ACCESS_KEY_ID='d'\n# AWS_ACCESS_KEY_ID=old\nAWS_SECRET_ACCESS_KEY=\"e\"\n";
     for (text, expected) in [(profiles, ("a", "b/=")), (variables, ("d", "e")), ("", ("d", "e"))] {
         std::fs::write(&file, text).unwrap();
         let keys = provider.get_credential().await.unwrap();
@@ -147,7 +164,9 @@ fn the_answer_of_a_server_names_the_fault() {
         ("503 Service Unavailable", "SlowDown", Fault::Away),
     ];
     for (status, code, fault) in table {
-        let answer = format!("{status}: <Error><Code>{code}</Code><CanonicalRequest>hush</CanonicalRequest></Error>");
+        let answer = format!(
+            "{status}: <Error><Code>{code}</Code><CanonicalRequest>hush</CanonicalRequest></Error>"
+        );
         let (found, cause) = failure::of_answer(&answer);
         assert!(found == fault && !cause.contains("hush"), "{answer}: {found:?}, {cause}");
     }
@@ -163,7 +182,10 @@ async fn a_put_may_be_repeated_and_replaces_nothing() {
     }
     overwrite(&second, object.name(), [&object.bytes()[..], b"more"].concat()).await;
     let refused = buckets.put(object.name(), object.bytes()).await.unwrap_err();
-    assert_eq!((refused.fault, refused.url), (Fault::Damaged, format!("memory://1/{}", object.name())));
+    assert_eq!(
+        (refused.fault, refused.url),
+        (Fault::Damaged, format!("memory://1/{}", object.name()))
+    );
     assert_eq!(buckets.each()[1].size(object.name()).await, Ok(object.bytes().len() as u64 + 4));
 }
 
@@ -183,6 +205,11 @@ async fn a_folder_is_never_created_and_a_deletion_leaves_no_upload_behind() {
     buckets.delete(name).await.unwrap();
     buckets.put(name, object.bytes()).await.unwrap();
     let day = root.join(name.folder().to_string());
+    std::fs::write(
+        root.join(format!("{}#1", name.to_string().replace(".1.pack", ".2.pack"))),
+        "other",
+    )
+    .unwrap();
     for other in [root.join(format!("{name}#1")), day.join("notes"), root.join("notes")] {
         std::fs::write(other, "other").unwrap();
     }

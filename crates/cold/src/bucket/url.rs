@@ -63,7 +63,8 @@ impl fmt::Display for BucketUrl {
         let Location::S3(S3Url { endpoint, region, profile, style, .. }) = &self.0 else {
             return Ok(());
         };
-        let all = [("endpoint", endpoint), ("region", region), ("profile", profile), ("style", style)];
+        let all =
+            [("endpoint", endpoint), ("region", region), ("profile", profile), ("style", style)];
         let given = all.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
         for (at, (name, value)) in given.enumerate() {
             write!(out, "{}{name}={value}", if at == 0 { '?' } else { '&' })?;
@@ -144,7 +145,9 @@ impl S3Url {
                 return Err(NO_SECRET.to_owned());
             }
             _ => {
-                return Err("the only parameters of s3:// are endpoint, region, profile and style".into());
+                return Err(
+                    "the only parameters of s3:// are endpoint, region, profile and style".into()
+                );
             }
         };
         field.replace(value).map_or(Ok(()), |_| Err(wrong("is given twice")))
@@ -165,7 +168,8 @@ pub(super) fn endpoint(text: &str) -> Result<String, &'static str> {
 }
 
 pub(super) fn is_name(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte))
+    !text.is_empty()
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte))
 }
 
 /// Finds `KEY:SECRET@`, also if the secret has a slash.
@@ -179,5 +183,7 @@ fn refuse_keys(after_scheme: &str) -> Result<(), String> {
 
 fn decoded(text: &str) -> Result<String, String> {
     let decoded = percent_decode_str(text).decode_utf8();
-    decoded.map(String::from).map_err(|_| "the URL is not UTF-8; write %25 for a percent sign".into())
+    decoded
+        .map(String::from)
+        .map_err(|_| "the URL is not UTF-8; write %25 for a percent sign".into())
 }

@@ -52,7 +52,8 @@ impl Block {
 
     /// What it needs in memory beyond its bytes.
     pub(crate) fn overhead(&self) -> usize {
-        let size = |piece: &Piece| size_of::<Piece>() + piece.records.capacity() * size_of::<Bytes>();
+        let size =
+            |piece: &Piece| size_of::<Piece>() + piece.records.capacity() * size_of::<Bytes>();
         self.pieces.iter().map(size).sum()
     }
 

@@ -149,7 +149,8 @@ impl Index {
         for part in [&head.directory].into_iter().chain(&head.blocks) {
             // Deflate adds a few bytes to what it cannot compress.
             let length_max = u64::from(part.inflated_length) * 2 + 1024;
-            if part.inflated_length as usize > PART_BYTES_MAX || u64::from(part.length) > length_max {
+            if part.inflated_length as usize > PART_BYTES_MAX || u64::from(part.length) > length_max
+            {
                 return Err("a part of it is too long");
             }
             end += u64::from(part.length);

@@ -22,7 +22,8 @@ fn records_in(object: &Object, entry: &Entry) -> Vec<Bytes> {
     let index = Index::decode(object.name(), &object.bytes()).unwrap();
     let start = index.block_bytes(entry.place.blocks()).0.start as usize;
     let mut rest = object.bytes().slice(start..);
-    let blocks: Vec<_> = entry.place.blocks().map(|at| index.block(at, &mut rest).unwrap()).collect();
+    let blocks: Vec<_> =
+        entry.place.blocks().map(|at| index.block(at, &mut rest).unwrap()).collect();
     let records = blocks.iter().flat_map(|block| block.records(entry.key.run_id));
     records.map(|(_, record)| record.clone()).collect()
 }
@@ -45,7 +46,9 @@ async fn names_pointers_and_catalogue_rows_keep_their_bytes() {
     let text = "00000000-0000-0000-0000-00000000000a/2026-01-02/019b7c01-0401-7000-8000-000000000000.1.pack";
     assert_eq!(name().to_string(), text);
     assert_eq!(PackName::parse(text), Some(name()));
-    for (right, wrong) in [("01-02", "01-03"), (".1.", ".01."), (".pack", ".pack#1"), ("00a/", "00A/")] {
+    for (right, wrong) in
+        [("01-02", "01-03"), (".1.", ".01."), (".pack", ".pack#1"), ("00a/", "00A/")]
+    {
         assert_eq!(PackName::parse(&text.replace(right, wrong)), None, "{wrong}");
     }
     let object = pack(1, &RUNS).await;
@@ -72,7 +75,10 @@ fn each_wrong_byte_and_each_wrong_length_is_noticed() {
     }
     assert!(Object::decode(name(), [FIXTURE, b"x"].concat().into()).is_err());
     let other = PackName { generation: 2, ..name() };
-    assert_eq!(Object::decode(other, FIXTURE.into()).err(), Some("it has the content of another pack"));
+    assert_eq!(
+        Object::decode(other, FIXTURE.into()).err(),
+        Some("it has the content of another pack")
+    );
 }
 
 #[tokio::test]
@@ -81,14 +87,20 @@ async fn nonsense_with_right_checksums_is_refused() {
     let forged = |entries: &[Entry], block: &[u8]| {
         let mut writer = Writer::default();
         writer.add(block, 1);
-        let directory = Directory { name: name(), namespace_name: String::new(), entries: entries.to_vec() };
+        let directory =
+            Directory { name: name(), namespace_name: String::new(), entries: entries.to_vec() };
         Object::decode(name(), writer.finish(&directory, (0, 0))).map(drop)
     };
     let piece = |rest: &[u8]| [&Uuid::from_u128(1).as_bytes()[..], rest].concat();
     assert_eq!(forged(&entries, &piece(b"\x01\x01\x01x")), Ok(()));
     let huge = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01";
     let many = [&b"\x01\x80\x80\x08"[..], &vec![0; 1 << 17]].concat();
-    let tails = [[&huge[..], b"\x01\x00"].concat(), [&b"\x01"[..], huge].concat(), [&b"\x01\x01"[..], huge].concat(), many];
+    let tails = [
+        [&huge[..], b"\x01\x00"].concat(),
+        [&b"\x01"[..], huge].concat(),
+        [&b"\x01\x01"[..], huge].concat(),
+        many,
+    ];
     for tail in tails {
         assert_eq!(forged(&entries, &piece(&tail)), Err("a block does not decode"));
     }
@@ -114,7 +126,10 @@ async fn the_next_generation_has_nothing_of_the_dropped_runs_and_keeps_all_place
         flate2::read::DeflateDecoder::new(&part[..]).read_to_end(&mut all).unwrap();
     }
     let has = |text| String::from_utf8_lossy(&all).contains(text);
-    assert_eq!(["run 1", "order-1", "run 3", "run 2", "order-2"].map(has), [false, false, false, true, true]);
+    assert_eq!(
+        ["run 1", "order-1", "run 3", "run 2", "order-2"].map(has),
+        [false, false, false, true, true]
+    );
     let empty = next.without(BTreeSet::from([2, 4].map(Uuid::from_u128)), 3).await.unwrap();
     assert_eq!(Object::decode(empty.name(), empty.bytes()).unwrap().entries(), []);
 }
@@ -140,13 +155,17 @@ async fn a_summary_has_all_its_runs_and_few_others() {
     let row = pack(1, &runs).await.row(PackState::Archive, 0);
     let summary = Summary::of(&row);
     let passing = |offsets: std::ops::Range<u32>| {
-        let keys = (0..20_000).filter(|number| offsets.contains(&(number % 20))).map(|it| run(it).0);
-        let passes = keys.flat_map(|key| [summary.may_have_id(&key.id), summary.may_have_run(key.run_id)]);
+        let keys =
+            (0..20_000).filter(|number| offsets.contains(&(number % 20))).map(|it| run(it).0);
+        let passes =
+            keys.flat_map(|key| [summary.may_have_id(&key.id), summary.may_have_run(key.run_id)]);
         passes.filter(|passes| *passes).count()
     };
     assert_eq!(passing(0..1), 2000);
     assert!(passing(1..20) < 40, "{} of 38,000", passing(1..20));
     assert!(row.body.len() < 4100);
     let damaged = Summary::of(&Pack { body: "\x07".into(), ..row });
-    assert!(damaged.generation == 1 && damaged.may_have_id("any") && damaged.may_have_run(Uuid::max()));
+    assert!(
+        damaged.generation == 1 && damaged.may_have_id("any") && damaged.may_have_run(Uuid::max())
+    );
 }

@@ -39,7 +39,8 @@ pub(super) enum Read<T> {
 }
 
 /// One try at one bucket.
-pub(super) type Attempt<'a, T> = dyn Fn(&'a Bucket) -> BoxFuture<'a, Result<T, ColdError>> + Sync + 'a;
+pub(super) type Attempt<'a, T> =
+    dyn Fn(&'a Bucket) -> BoxFuture<'a, Result<T, ColdError>> + Sync + 'a;
 
 #[derive(Debug)]
 pub(super) struct Source {

@@ -38,7 +38,10 @@ async fn runs_of_one_block_need_two_requests_until_the_cache_forgets() {
     reader.buckets().delete(object.name()).await.unwrap();
     advance(cache::AGE_MAX).await;
     let missing = journal(&reader, &object, 0).await.unwrap_err();
-    assert_eq!((missing.fault, &missing.url), (Fault::Missing, &format!("memory://cold/{}", object.name())));
+    assert_eq!(
+        (missing.fault, &missing.url),
+        (Fault::Missing, &format!("memory://cold/{}", object.name()))
+    );
     assert_eq!(reader.counts().last_failure, Some(missing));
 }
 
@@ -55,7 +58,8 @@ async fn a_page_of_a_history_of_50_megabytes_reads_only_its_blocks() {
     assert_eq!(reader.counts().reads, 2);
     assert!(journal(&reader, &object, 0).await == Ok(all));
     let index = reader.index(object.name()).await.unwrap();
-    let cached = (0..index.block_count()).filter(|at| reader.cached(Key::Block(index.name, *at)).is_some());
+    let cached =
+        (0..index.block_count()).filter(|at| reader.cached(Key::Block(index.name, *at)).is_some());
     assert!(cached.count() * 100_000 <= cache::BYTES_MAX);
 }
 
@@ -65,7 +69,13 @@ async fn the_next_bucket_stands_in_for_a_missing_or_damaged_copy() {
     let object = stored(&buckets, 1, &RUNS).await;
     let (name, whole) = (object.name(), object.bytes());
     let other = pack(2, &RUNS).await.bytes();
-    let wrong = [with_wrong_last_byte(&object).into(), whole.slice(..200), whole.slice(..9), Bytes::new(), other];
+    let wrong = [
+        with_wrong_last_byte(&object).into(),
+        whole.slice(..200),
+        whole.slice(..9),
+        Bytes::new(),
+        other,
+    ];
     for bytes in wrong.into_iter().map(Some).chain([None]) {
         let fault = if bytes.is_some() { Fault::Damaged } else { Fault::Missing };
         match bytes {
@@ -81,7 +91,10 @@ async fn the_next_bucket_stands_in_for_a_missing_or_damaged_copy() {
     }
     overwrite(&second, name, with_wrong_last_byte(&object)).await;
     let lost = journal(&Reader::new(buckets.clone()), &object, 2).await.unwrap_err();
-    assert_eq!(lost.to_string(), format!("the cold store's pack memory://1/{name} is damaged: a checksum is wrong"));
+    assert_eq!(
+        lost.to_string(),
+        format!("the cold store's pack memory://1/{name} is damaged: a checksum is wrong")
+    );
     // A bucket that is away may still have it.
     hang(&first);
     assert_eq!(journal(&Reader::new(buckets), &object, 2).await.unwrap_err().fault, Fault::Away);
@@ -110,7 +123,8 @@ async fn reads_wait_for_their_turn_and_fail_at_once_behind_one_that_has_hung() {
     let object = stored(&buckets, 1, &RUNS).await;
     let (reader, began) = (Reader::new(buckets), Instant::now());
     only.config_mut(|config| config.wait_get_per_call = Duration::from_secs(1));
-    let reads = join_all((0..=READS_MAX).map(|_| reader.source.read(object.name(), &slow_read))).await;
+    let reads =
+        join_all((0..=READS_MAX).map(|_| reader.source.read(object.name(), &slow_read))).await;
     assert!(reads.iter().all(Result::is_ok));
     assert_eq!(began.elapsed().as_secs(), 2);
     hang(&only);
@@ -125,7 +139,11 @@ async fn reads_wait_for_their_turn_and_fail_at_once_behind_one_that_has_hung() {
 }
 
 fn slow_read(bucket: &Bucket) -> futures_util::future::BoxFuture<'_, Result<u64, ColdError>> {
-    let name = PackName { namespace: crate::samples::NAMESPACE, id: crate::samples::pack_id(1), generation: 1 };
+    let name = PackName {
+        namespace: crate::samples::NAMESPACE,
+        id: crate::samples::pack_id(1),
+        generation: 1,
+    };
     bucket.size(name).boxed()
 }
 
@@ -164,17 +182,26 @@ async fn find_shows_each_run_once_and_names_what_it_cannot_read() {
     let reader = Reader::new(buckets);
     let find = async |search| {
         let found = reader.find(&search).await.unwrap();
-        assert_eq!(found.unreadable.iter().map(|it| it.fault).collect::<Vec<_>>(), [Fault::Damaged]);
-        (found.runs.iter().map(|run| run.entry.key.run_id.as_u128()).collect::<Vec<_>>(), found.more)
+        assert_eq!(
+            found.unreadable.iter().map(|it| it.fault).collect::<Vec<_>>(),
+            [Fault::Damaged]
+        );
+        (
+            found.runs.iter().map(|run| run.entry.key.run_id.as_u128()).collect::<Vec<_>>(),
+            found.more,
+        )
     };
     let all = Search::default;
     assert_eq!(find(all()).await, (vec![5, 3, 2], false));
     assert_eq!(find(Search { limit: 2, ..all() }).await, (vec![5, 3], true));
     assert_eq!(find(Search { closed: Some(3..5), ..all() }).await.0, [3]);
     assert_eq!(find(Search { run_id: Some(Uuid::from_u128(5)), ..all() }).await.0, [5]);
-    for (namespace, count) in [("shop".to_owned(), 3), (broken.namespace.to_string(), 3), ("other".to_owned(), 0)] {
+    for (namespace, count) in
+        [("shop".to_owned(), 3), (broken.namespace.to_string(), 3), ("other".to_owned(), 0)]
+    {
         assert_eq!(find(Search { namespace: Some(namespace), ..all() }).await.0.len(), count);
     }
-    let twice = reader.find(&Search { workflow_id: Some("order-2".into()), ..all() }).await.unwrap();
+    let twice =
+        reader.find(&Search { workflow_id: Some("order-2".into()), ..all() }).await.unwrap();
     assert_eq!(twice.runs.iter().map(|run| run.pack).collect::<Vec<_>>(), [new.name()]);
 }

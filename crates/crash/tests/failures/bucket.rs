@@ -47,7 +47,8 @@ impl Bucket {
         let url = format!("s3://bucket?endpoint=http://{}", port.local_addr().unwrap());
         let state = Arc::<Mutex<State>>::default();
         let shared = Arc::clone(&state);
-        let router = axum::Router::new().fallback(move |request| serve(Arc::clone(&shared), request));
+        let router =
+            axum::Router::new().fallback(move |request| serve(Arc::clone(&shared), request));
         tokio::spawn(axum::serve(port, router).into_future());
         Self { url, state }
     }
@@ -67,7 +68,12 @@ impl Bucket {
     }
 
     /// For a request about an object. The result ends when the trap has sprung.
-    pub(crate) fn trap(&self, method: Method, moment: Moment, spared: usize) -> oneshot::Receiver<()> {
+    pub(crate) fn trap(
+        &self,
+        method: Method,
+        moment: Moment,
+        spared: usize,
+    ) -> oneshot::Receiver<()> {
         let (sprung, receiver) = oneshot::channel();
         let mut state = self.state.lock().unwrap();
         (state.is_full, state.trap) = (false, Some(Trap { method, moment, spared, sprung }));
@@ -78,17 +84,20 @@ impl Bucket {
 async fn serve(state: Arc<Mutex<State>>, request: Request) -> Response {
     let (head, body) = request.into_parts();
     let Ok(body) = to_bytes(body, usize::MAX).await else { return error(400, "IncompleteBody") };
-    let Some(name) = head.uri.path().strip_prefix("/bucket/").filter(|name| !name.is_empty()) else {
+    let Some(name) = head.uri.path().strip_prefix("/bucket/").filter(|name| !name.is_empty())
+    else {
         return state.lock().unwrap().list(head.uri.query().unwrap_or_default());
     };
     let response = {
         let mut state = state.lock().unwrap();
         let trap = state.trap.take_if(|trap| {
-            trap.method == head.method && trap.spared.checked_sub(1).map(|it| trap.spared = it).is_none()
+            trap.method == head.method
+                && trap.spared.checked_sub(1).map(|it| trap.spared = it).is_none()
         });
         let moment = trap.as_ref().map_or(Moment::Answered, |trap| trap.moment);
         let range = head.headers.get(header::RANGE).map(|range| range.to_str().unwrap());
-        let response = (moment != Moment::Before).then(|| state.answer(&head.method, name, range, body));
+        let response =
+            (moment != Moment::Before).then(|| state.answer(&head.method, name, range, body));
         trap.into_iter().for_each(|trap| trap.sprung.send(()).unwrap());
         response.filter(|_| moment == Moment::Answered)
     };
@@ -99,7 +108,13 @@ async fn serve(state: Arc<Mutex<State>>, request: Request) -> Response {
 }
 
 impl State {
-    fn answer(&mut self, method: &Method, name: &str, range: Option<&str>, body: Bytes) -> Response {
+    fn answer(
+        &mut self,
+        method: &Method,
+        name: &str,
+        range: Option<&str>,
+        body: Bytes,
+    ) -> Response {
         let ok = Response::builder().header(header::ETAG, "\"1\"");
         match (method.as_str(), self.objects.get(name)) {
             ("PUT", _) if self.is_full => {
@@ -117,7 +132,8 @@ impl State {
             }
             (_, None) => error(404, "NoSuchKey"),
             (_, Some(object)) => {
-                let (first, last) = range.unwrap().trim_start_matches("bytes=").split_once('-').unwrap();
+                let (first, last) =
+                    range.unwrap().trim_start_matches("bytes=").split_once('-').unwrap();
                 let first: usize = first.parse().unwrap();
                 let last = last.parse::<usize>().unwrap().min(object.len() - 1);
                 ok.status(StatusCode::PARTIAL_CONTENT)
@@ -138,7 +154,9 @@ impl State {
         let entry = |(name, object): (&String, &Bytes)| {
             let rest = name.strip_prefix(&prefix).filter(|_| *name > after)?;
             Some(match rest.split_once('/').filter(|_| query.contains("delimiter=")) {
-                Some((folder, _)) => format!("<CommonPrefixes><Prefix>{prefix}{folder}/</Prefix></CommonPrefixes>"),
+                Some((folder, _)) => {
+                    format!("<CommonPrefixes><Prefix>{prefix}{folder}/</Prefix></CommonPrefixes>")
+                }
                 None => format!(
                     "<Contents><Key>{name}</Key><Size>{}</Size><LastModified>2030-01-01T00:00:00Z</LastModified></Contents>",
                     object.len()

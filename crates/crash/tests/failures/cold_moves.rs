@@ -36,7 +36,8 @@ async fn a_kill_at_any_step_of_a_pack_loses_nothing_on_sqlite() {
 #[tokio::test]
 async fn a_kill_at_any_step_of_a_pack_loses_nothing_on_postgres() {
     let postgres = Postgres::start();
-    kill_at_each_step(Start::on_postgres(&postgres.url()).unwrap(), Database::Postgres(postgres)).await;
+    kill_at_each_step(Start::on_postgres(&postgres.url()).unwrap(), Database::Postgres(postgres))
+        .await;
 }
 
 async fn kill_at_each_step(start: Start, database: Database) {
@@ -51,7 +52,9 @@ async fn kill_at_each_step(start: Start, database: Database) {
         scene.kill_in_move(method, moment).await;
     }
     scene.await_order().await;
-    for (method, moment) in [(Method::PUT, Moment::Unanswered), (Method::DELETE, Moment::Unanswered)] {
+    for (method, moment) in
+        [(Method::PUT, Moment::Unanswered), (Method::DELETE, Moment::Unanswered)]
+    {
         scene.kill_in_purge(method, moment).await;
     }
     scene.kill_in_recall().await;
@@ -73,8 +76,10 @@ impl Database {
     fn count(&self, rows: &str) -> usize {
         match self {
             Self::Sqlite(file) => {
-                let database = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
-                let count = database.query_row(&format!("SELECT count(*) FROM {rows}"), [], |it| it.get(0));
+                let database =
+                    Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+                let count =
+                    database.query_row(&format!("SELECT count(*) FROM {rows}"), [], |it| it.get(0));
                 count.map(|count: u32| count as usize).unwrap()
             }
             Self::Postgres(postgres) => {
@@ -126,7 +131,8 @@ impl Scene {
     async fn kill_in_purge(&mut self, method: Method, moment: Moment) {
         let (id, _) = self.histories.pop_last().unwrap();
         let workflow_execution = api::execution(&id, "");
-        let delete = DeleteWorkflowExecutionRequest { namespace: NAMESPACE.to_owned(), workflow_execution };
+        let delete =
+            DeleteWorkflowExecutionRequest { namespace: NAMESPACE.to_owned(), workflow_execution };
         self.client.call(delete).await.unwrap();
         self.until("the deletion", || self.database.cold_runs() == self.histories.len()).await;
         let trap = self.bucket.trap(method, moment, 0);
@@ -134,7 +140,11 @@ impl Scene {
         self.kill_in(trap).await;
         self.compare_histories().await;
         purge(self.client.clone()).await.unwrap();
-        assert_eq!(self.bucket.objects(), self.database.count("packs"), "an old generation is left");
+        assert_eq!(
+            self.bucket.objects(),
+            self.database.count("packs"),
+            "an old generation is left"
+        );
         self.compare_histories().await;
     }
 
@@ -142,7 +152,8 @@ impl Scene {
     async fn kill_in_recall(&mut self) {
         // So that the recall finds no pack in a cache.
         self.restart().await;
-        let (trap, client) = (self.bucket.trap(Method::GET, Moment::Answered, 3), self.client.clone());
+        let (trap, client) =
+            (self.bucket.trap(Method::GET, Moment::Answered, 3), self.client.clone());
         tokio::spawn(async move { client.call(RecallColdRunsRequest::default()).await });
         self.kill_in(trap).await;
         self.kill_in(self.bucket.trap(Method::DELETE, Moment::Unanswered, 0)).await;
@@ -184,7 +195,11 @@ impl Scene {
         self.client.call(api::start(QUEUE, &id, Some(input))).await.unwrap();
         self.client.call(api::signal(&id, "paid", None)).await.unwrap();
         let (namespace, workflow_execution) = (NAMESPACE.to_owned(), api::execution(&id, ""));
-        let end = TerminateWorkflowExecutionRequest { namespace, workflow_execution, ..Default::default() };
+        let end = TerminateWorkflowExecutionRequest {
+            namespace,
+            workflow_execution,
+            ..Default::default()
+        };
         self.client.call(end).await.unwrap();
         let history = self.history(&id).await;
         self.histories.insert(id, history);
@@ -213,7 +228,8 @@ impl Scene {
 async fn purge(client: Client) -> Result<(), tonic::Status> {
     let mut next_page_token = Bytes::new();
     loop {
-        let answer = client.call(PurgeColdRunsRequest { next_page_token, ..Default::default() }).await?;
+        let answer =
+            client.call(PurgeColdRunsRequest { next_page_token, ..Default::default() }).await?;
         next_page_token = answer.step.unwrap().next_page_token;
         if next_page_token.is_empty() {
             return Ok(());

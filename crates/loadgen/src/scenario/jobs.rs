@@ -16,7 +16,8 @@ pub(crate) async fn run(context: &Arc<Context>) -> Result<Vec<Phase>, Error> {
     let _worker = Worker::start(context);
     let options = &context.options;
     let once = |context: Arc<Context>, _| async move { run_job(&context).await };
-    let (costs, latencies) = measure(options, options.processes(), &context.client, context, once).await?;
+    let (costs, latencies) =
+        measure(options, options.processes(), &context.client, context, once).await?;
     Ok(vec![costs.timed_phase("start to result", "job", &latencies)])
 }
 

@@ -25,7 +25,8 @@ pub(crate) async fn run(context: &Arc<Context>) -> Result<Vec<Phase>, Error> {
         }
     };
     let options = &context.options;
-    let (costs, latencies) = measure(options, options.processes(), &context.client, context, once).await?;
+    let (costs, latencies) =
+        measure(options, options.processes(), &context.client, context, once).await?;
     Ok(vec![costs.timed_phase("query to answer", "query", &latencies)])
 }
 

@@ -17,6 +17,7 @@ pub(crate) async fn run(context: &Arc<Context>, script: Script) -> Result<Vec<Ph
         let worker = Arc::clone(&worker);
         async move { run_workflow(&context, &worker, script).await }
     };
-    let (costs, latencies) = measure(options, options.processes(), &context.client, context, once).await?;
+    let (costs, latencies) =
+        measure(options, options.processes(), &context.client, context, once).await?;
     Ok(vec![costs.timed_phase("start to result", "workflow", &latencies)])
 }

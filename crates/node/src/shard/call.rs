@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use engine::Namespace;
 use engine::execution::{
-    Execution, Input, Message, MessageAnswer, Reply, Reset, RowAnswer, RowRequest, StartInput, StartReply,
-    UpdateStage, missing,
+    Execution, Input, Message, MessageAnswer, Reply, Reset, RowAnswer, RowRequest, StartInput,
+    StartReply, UpdateStage, missing,
 };
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;

@@ -86,7 +86,8 @@ impl Shards {
             let range = RecordRange { from, to: last, count_max, bytes_max, reverse: false };
             let page = self.store().records(&key, range).await?;
             // Without records, it has been deleted meanwhile.
-            let (seq, _) = page.last().ok_or_else(|| missing(key.kind, &key.id, Some(key.run_id)))?;
+            let (seq, _) =
+                page.last().ok_or_else(|| missing(key.kind, &key.id, Some(key.run_id)))?;
             from = seq + 1;
             records.extend(page.into_iter().map(|(_, record)| record));
         }
@@ -94,7 +95,8 @@ impl Shards {
         match Execution::load(key.kind, id, key.run_id, None, records) {
             Ok(whole) if whole.seq() == last => Ok(Box::new(whole)),
             folded => {
-                let cause = folded.map_or_else(|it| it.to_string(), |_| "records are missing".into());
+                let cause =
+                    folded.map_or_else(|it| it.to_string(), |_| "records are missing".into());
                 tracing::error!(?key, cause, "the journal of a cold run cannot be read");
                 Err(Rejection::Quarantined.into())
             }

@@ -17,9 +17,10 @@ use engine::values::time::Timestamp;
 use futures_util::future::join_all;
 use store::expiry::{Expired, ExpiredQuery, Rest, before};
 use store::packs::PackState;
-use store::{ExecutionKey, Store, StoreError};
+use store::{Column, Comparison, ExecutionKey, Filter, Store, StoreError, Value};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until};
+use uuid::Uuid;
 
 use super::NamespaceById;
 use super::call::{Call, InboxEntry, Target};
@@ -46,7 +47,7 @@ const REST_MAX: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// The kinds whose closed runs are stored. Those that own rows never close in the store.
-pub(super) const KINDS: [Kind; 6] = [
+const KINDS: [Kind; 6] = [
     Kind::Workflow,
     Kind::Activity,
     Kind::Schedule,
@@ -125,11 +126,17 @@ impl Task {
             let began = Instant::now();
             match self.read(namespace).await {
                 Ok(runs) => {
-                    found.extend(runs.into_iter().map(|run| Due { run, namespace: namespace.clone() }));
+                    found.extend(
+                        runs.into_iter().map(|run| Due { run, namespace: namespace.clone() }),
+                    );
                 }
                 Err(error) => {
                     warn(&error);
-                    self.lanes.hold(namespace.id, Timestamp::MIN, self.clock.now().after(RETRY_AFTER));
+                    self.lanes.hold(
+                        namespace.id,
+                        Timestamp::MIN,
+                        self.clock.now().after(RETRY_AFTER),
+                    );
                 }
             }
             rest_after(began).await;
@@ -186,9 +193,12 @@ impl Task {
             limit: PAGE,
         };
         let mut page = self.store.expired(query).await?;
-        let certain_at = |run: &Expired| {
-            time.certain_at(Timestamp(run.close_time), retention, Duration::ZERO)
-        };
+        let goes_early = |run: &Expired| run.is_silent() && run.wake_at > Some(time.time().0);
+        if page.runs.iter().any(goes_early) && self.lanes.take_announcement(id) {
+            self.announce(namespace).await;
+        }
+        let certain_at =
+            |run: &Expired| time.certain_at(Timestamp(run.close_time), retention, Duration::ZERO);
         // A deletion cannot be undone. The doubt is about all runs from this one up to the last jump of the clock.
         if let Some(first) = page.runs.iter().position(|run| certain_at(run) > time.time()) {
             let run = &page.runs[first];
@@ -197,7 +207,23 @@ impl Task {
             page.rest = Rest::After(before(time.last_jump().0.saturating_add(1)));
         }
         self.lanes.end_page(id, page.rest);
-        if namespace.is_archived { self.archived(namespace, page.runs).await } else { Ok(page.runs) }
+        if namespace.is_archived {
+            self.archived(namespace, page.runs).await
+        } else {
+            Ok(page.runs)
+        }
+    }
+
+    /// Warns of runs that go earlier than their wake times say. An earlier version would have kept them until then.
+    async fn announce(&self, namespace: &Namespace) {
+        let until = self.clock.now().before(namespace.retention);
+        let runs = count_closed(&*self.store, namespace.id, until).await.ok();
+        tracing::warn!(
+            namespace = %namespace.name,
+            retention = ?namespace.retention,
+            runs,
+            "the retention was shortened before this start: the server removes the closed runs that are older; a longer one saves what is left"
+        );
     }
 
     /// Leaves out the runs that an archive must have first.
@@ -222,7 +248,8 @@ impl Task {
             }
             let (mut pointers, now) = (pointers.into_iter(), self.clock.now());
             for run in runs {
-                match pointers.next().flatten().and_then(|(_, pointer)| archives.get(&pointer.pack)) {
+                match pointers.next().flatten().and_then(|(_, pointer)| archives.get(&pointer.pack))
+                {
                     Some(true) => free.push(run.clone()),
                     _ => self.lanes.await_archive(namespace.id, Timestamp(run.close_time), now),
                 }
@@ -252,6 +279,28 @@ impl Task {
         // A shard that gives no answer opens again, here or elsewhere. Then all of its runs are read again.
         answers.into_iter().filter_map(|answer| answer.ok()?.ok()).flatten().collect()
     }
+}
+
+/// How many runs of all kinds have closed at this time or earlier.
+pub(super) async fn count_closed(
+    store: &dyn Store,
+    namespace: Uuid,
+    until: Timestamp,
+) -> Result<u64, StoreError> {
+    let value = Value::Int(until.0);
+    let is_old = Filter::Compare { column: Column::CloseTime, op: Comparison::Le, value };
+    let mut count = 0;
+    for kind in KINDS {
+        let division = kind.division().map(|division| Filter::Compare {
+            column: Column::Division,
+            op: Comparison::Eq,
+            value: Value::Text(division.to_owned()),
+        });
+        let filter = Filter::all(division.into_iter().chain([is_old.clone()]).collect());
+        let groups = store.count(namespace, &filter, &[]).await?;
+        count += groups.iter().map(|(_, count)| count).sum::<u64>();
+    }
+    Ok(count)
 }
 
 fn warn(error: &StoreError) {

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use store::{Column, Comparison, Filter, StoreError, Value};
+use store::StoreError;
 use uuid::Uuid;
 
-use super::expiry::KINDS;
+use super::expiry::count_closed;
 use super::shards::Shards;
 
 impl Shards {
@@ -18,19 +18,7 @@ impl Shards {
         namespace: Uuid,
         retention: Duration,
     ) -> Result<u64, StoreError> {
-        let value = Value::Int(self.clock().now().before(retention).0);
-        let is_old = Filter::Compare { column: Column::CloseTime, op: Comparison::Le, value };
-        let mut count = 0;
-        for kind in KINDS {
-            let division = kind.division().map(|division| Filter::Compare {
-                column: Column::Division,
-                op: Comparison::Eq,
-                value: Value::Text(division.to_owned()),
-            });
-            let filter = Filter::all(division.into_iter().chain([is_old.clone()]).collect());
-            let groups = self.store().count(namespace, &filter, &[]).await?;
-            count += groups.iter().map(|(_, count)| count).sum::<u64>();
-        }
-        Ok(count)
+        let until = self.clock().now().before(retention);
+        count_closed(self.store(), namespace, until).await
     }
 }

@@ -50,7 +50,7 @@ impl Shard {
             self.delete_unread(&run.clone());
             return Verdict::Done;
         }
-        let needs_journal = !run.is_silent || broken.is_some();
+        let needs_journal = !run.is_silent() || broken.is_some();
         let id = ExecutionIdRef { namespace: key.namespace, kind: key.kind, id: &key.id };
         // A load that has begun before the deletion would bring the run back into memory.
         if self.loads.is_loading(id) {

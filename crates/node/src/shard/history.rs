@@ -157,8 +157,15 @@ impl View {
                 Part { fragments: Vec::new(), next: start, more: false }
             }
             None => {
-                read_forward(records, &self.key, start, self.last_seq, self.last_event_id, page_size)
-                    .await?
+                read_forward(
+                    records,
+                    &self.key,
+                    start,
+                    self.last_seq,
+                    self.last_event_id,
+                    page_size,
+                )
+                .await?
             }
         };
         let Part { mut fragments, mut next, more } = part;

@@ -41,8 +41,8 @@ use super::running_attempts::RunningAttempts;
 use super::shard::{Parts, Shard};
 use super::wake_ups::{Note, WakeUps};
 use super::{
-    CallError, HistoryPage, HistoryRequest, NamespaceById, Started, Stepped,
-    TaskHistory, When, remote_messages,
+    CallError, HistoryPage, HistoryRequest, NamespaceById, Started, Stepped, TaskHistory, When,
+    remote_messages,
 };
 use crate::matching::Matching;
 use crate::peers::Peers;

@@ -431,7 +431,12 @@ impl Shard {
 
     /// Until when a run stays although its [deletion](Cell::deletion_at) is due. While the clock is in doubt, no run expires, because
     /// a deletion cannot be undone.
-    fn kept_until(&self, namespace: &Namespace, due: Timestamp, now: Timestamp) -> Option<Timestamp> {
+    fn kept_until(
+        &self,
+        namespace: &Namespace,
+        due: Timestamp,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
         // A caller asked for its deletion.
         if due == Timestamp::MIN {
             return None;

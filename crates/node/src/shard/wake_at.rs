@@ -36,7 +36,8 @@ impl Cell {
     /// When the store's index must lead to this run: when it has work, or when its retention ends.
     fn wake_at(&self, retention: Duration) -> Option<i64> {
         let own = self.state.wake_at();
-        let (Some(closed), Some(listed)) = (self.state.close_time(), self.listed_close_time()) else {
+        let (Some(closed), Some(listed)) = (self.state.close_time(), self.listed_close_time())
+        else {
             return own.map(|at| at.0);
         };
         let work = [own, self.deletion_at(retention)].into_iter().flatten().min();

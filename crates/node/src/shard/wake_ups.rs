@@ -279,9 +279,9 @@ impl Task {
         }
         let beyond = self.store.wakes_of(&self.slots(&pass), i64::MAX, Some(before(end)), 1);
         // If the store fails, the task asks again at the horizon.
-        let beyond = beyond.await.map_or(Some(pass.horizon), |wakes| {
-            wakes.first().map(|wake| Timestamp(wake.wake_at))
-        });
+        let beyond = beyond
+            .await
+            .map_or(Some(pass.horizon), |wakes| wakes.first().map(|wake| Timestamp(wake.wake_at)));
         self.times.expect_beyond(beyond);
         None
     }

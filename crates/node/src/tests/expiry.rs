@@ -214,8 +214,17 @@ async fn cut(env: &TestEnv, workflow_id: &str, state: PackState) {
     let last = env.store.load(&key).await.unwrap().unwrap().records.len() as u64;
     let (id, body) = (Uuid::now_v7(), Bytes::new());
     let cut = Cut { shard: env.shard_of(workflow_id), key, last, body: body.clone() };
-    let pack =
-        Pack { id, namespace, revision: 1, state, since: 0, bytes: 0, runs: 1, closed: (0, 0), body };
+    let pack = Pack {
+        id,
+        namespace,
+        revision: 1,
+        state,
+        since: 0,
+        bytes: 0,
+        runs: 1,
+        closed: (0, 0),
+        body,
+    };
     let packs = env.store.packs().unwrap();
     packs.prepare().await.unwrap();
     assert_eq!(packs.cut(pack, vec![cut]).await, Ok(Some(vec![true])));

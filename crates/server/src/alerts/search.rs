@@ -258,7 +258,8 @@ impl InServer {
             .into_iter()
             .map(|(kind, validity)| conditions::certificate(kind, validity, now));
         let found = found.into_iter().chain(certificates).flatten();
-        let found = found.chain(of_storage.iter().map(|problem| conditions::of_storage(problem, now)));
+        let found =
+            found.chain(of_storage.iter().map(|problem| conditions::of_storage(problem, now)));
         found.chain(self.in_cluster(node, is_idle, window).await).collect()
     }
 

@@ -9,8 +9,9 @@ use engine::values::time::duration;
 use jiff::tz::TimeZone;
 use prose::duration::rounded;
 use proto::steadfast::api::v1::{
-    ClusterProblem, DescribeClusterRequest, DescribeClusterResponse, DescribeServerRequest, DescribeServerResponse,
-    GetStatisticsRequest, Level, ListProblemsRequest, ListProblemsResponse, Problem, Sites, Text,
+    ClusterProblem, DescribeClusterRequest, DescribeClusterResponse, DescribeServerRequest,
+    DescribeServerResponse, GetStatisticsRequest, Level, ListProblemsRequest, ListProblemsResponse,
+    Problem, Sites, Text,
 };
 use ui::Runbook;
 

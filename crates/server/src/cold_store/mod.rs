@@ -22,8 +22,8 @@ use node::registry::namespaces::{Entry, Namespaces, SYSTEM_ID};
 use prose::duration::rounded;
 use store::Store;
 
-pub(crate) use self::admission::{NotAdmitted, REMEDY};
 use self::admission::admit_without_cold_store;
+pub(crate) use self::admission::{NotAdmitted, REMEDY};
 pub(crate) use self::agreement::Stores;
 use self::host::NodeHost;
 

@@ -45,7 +45,8 @@ impl BucketFlags {
     /// # Errors
     /// In words that do not repeat a wrong URL, because it may have a secret.
     pub(crate) fn urls(&self) -> Result<Vec<BucketUrl>, String> {
-        let parse = |url: &Secret| url.expose().parse().map_err(|why| format!("{COLD_STORE}: {why}"));
+        let parse =
+            |url: &Secret| url.expose().parse().map_err(|why| format!("{COLD_STORE}: {why}"));
         self.cold_store.iter().map(parse).collect()
     }
 

@@ -79,7 +79,16 @@ impl Node {
         let (lease, standing) = (Shared::new(Lease::new(now)), Standing::new(now));
         let (view, is_fenced, batches) = Default::default();
         Ok(Self {
-            status: Arc::new(Status { id, database, endpoint, lease, view, is_fenced, standing, batches }),
+            status: Arc::new(Status {
+                id,
+                database,
+                endpoint,
+                lease,
+                view,
+                is_fenced,
+                standing,
+                batches,
+            }),
             commits: 0,
             connection: Some(connection),
             failing_since: None,

@@ -56,8 +56,11 @@ impl NodePacks {
                 step.into_iter().for_each(|step| ambush::reach(step, host));
                 tables.check_owner(id, &shards);
                 let changed = tables.change(Box::new(move |data| {
-                    let (result, kept) = (with_packs(data, |packs| call(packs, &shards)), kept.clone());
-                    Box::pin(result.map_ok(move |result| *kept.lock() = Some(result)).map_ok(|()| 0))
+                    let (result, kept) =
+                        (with_packs(data, |packs| call(packs, &shards)), kept.clone());
+                    Box::pin(
+                        result.map_ok(move |result| *kept.lock() = Some(result)).map_ok(|()| 0),
+                    )
                 }));
                 if tables.data(|data| data.check()).is_ok_and(|check| check.gaps > 0) {
                     trace::problem("a pack is retired, and a pointer names it");
@@ -92,7 +95,10 @@ impl Packs for NodePacks {
 
     fn put(&self, pack: Pack) -> StoreFuture<bool> {
         self.write((pack.state == PackState::Uploading).then_some(Step::Row), move |packs, _| {
-            trace::detail(format_args!("{} is {:?} in revision {}", pack.id, pack.state, pack.revision));
+            trace::detail(format_args!(
+                "{} is {:?} in revision {}",
+                pack.id, pack.state, pack.revision
+            ));
             packs.put(pack.clone())
         })
     }

@@ -243,7 +243,10 @@ impl Tables {
     /// For a cut or a recall.
     pub(super) fn check_owner(&self, id: Uuid, shards: &BTreeSet<u32>) {
         if shards.iter().any(|shard| self.shards.get(shard).is_none_or(|row| row.owner != id)) {
-            trace::problem(format_args!("{} may cut in a shard that it does not own", self.name(id)));
+            trace::problem(format_args!(
+                "{} may cut in a shard that it does not own",
+                self.name(id)
+            ));
         }
     }
 

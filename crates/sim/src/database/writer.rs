@@ -32,7 +32,10 @@ pub(super) enum Request {
 
 /// A part of a group commit.
 pub(super) enum Item {
-    OpenEpoch { shard: u32, last: Option<u64> },
+    OpenEpoch {
+        shard: u32,
+        last: Option<u64>,
+    },
     Commit(Batch),
     /// It gets the shards in which the node may write.
     InShards(Box<dyn FnOnce(BTreeSet<u32>) -> Statement + Send>),
@@ -198,7 +201,8 @@ impl Writer {
                 None => Ok(Box::new(move |tables| tables.commit(id, batch).map(|()| 0))),
             },
             Item::InShards(statement) => {
-                let is_open = |shard: &u32| in_epoch(*shard, None).is_ok_and(|it| it.broken.is_none());
+                let is_open =
+                    |shard: &u32| in_epoch(*shard, None).is_ok_and(|it| it.broken.is_none());
                 Ok(statement(self.shards.keys().copied().filter(is_open).collect()))
             }
             Item::Other(statement) => Ok(statement),

@@ -84,7 +84,12 @@ impl Aging {
     }
 
     /// It is a problem if `find` still finds something after this time.
-    pub(super) async fn await_none<F: Future<Output = Vec<String>>>(&self, what: &str, time: Millis, find: impl Fn() -> F) {
+    pub(super) async fn await_none<F: Future<Output = Vec<String>>>(
+        &self,
+        what: &str,
+        time: Millis,
+        find: impl Fn() -> F,
+    ) {
         let end = scheduler::now() + time;
         while let found @ [_, ..] = &find().await[..] {
             if scheduler::now() > end {
@@ -105,7 +110,8 @@ impl Aging {
     }
 
     async fn register(&self, namespace: &str, retention: Millis) {
-        let archival = if namespace == ARCHIVED { ArchivalState::Enabled } else { ArchivalState::Unspecified };
+        let archival =
+            if namespace == ARCHIVED { ArchivalState::Enabled } else { ArchivalState::Unspecified };
         let request = RegisterNamespaceRequest {
             namespace: namespace.to_owned(),
             workflow_execution_retention_period: parts::millis_of(retention),
@@ -143,7 +149,8 @@ impl Aging {
 
 /// An earlier attempt may have ended the run.
 async fn finish<R: proto::Request>(sdk: &Sdk, id: &str, request: &R) {
-    if let Some(status) = sdk.call(id, request).await.err().filter(|it| it.code() != Code::NotFound) {
+    if let Some(status) = sdk.call(id, request).await.err().filter(|it| it.code() != Code::NotFound)
+    {
         unexpected::<R>(id, &status);
     }
 }

@@ -25,8 +25,13 @@ use crate::{chance, trace};
 const CUT_OFF: Millis = 20_000;
 const COMMAND_TIME: Millis = 30_000;
 const EVERY_SLOT: std::ops::Range<u16> = 0..u16::MAX;
-const ALL: RecordRange =
-    RecordRange { from: 1, to: u64::MAX, count_max: usize::MAX, bytes_max: usize::MAX, reverse: false };
+const ALL: RecordRange = RecordRange {
+    from: 1,
+    to: u64::MAX,
+    count_max: usize::MAX,
+    bytes_max: usize::MAX,
+    reverse: false,
+};
 
 impl Aging {
     /// Recalls and purges until a time.
@@ -47,14 +52,17 @@ impl Aging {
         let faults = self.command(request, |answer| answer.step).await;
         let cold = self.closed(true).await;
         if !faults.is_empty() || !cold.is_empty() {
-            trace::problem(format_args!("a recall has ended with {faults:?}, and these are cold: {cold:?}"));
+            trace::problem(format_args!(
+                "a recall has ended with {faults:?}, and these are cold: {cold:?}"
+            ));
         }
         let stop = RecallColdRunsRequest { stop: true, ..Default::default() };
         self.client(LASTING).must("a recall", &stop).await;
     }
 
     async fn purge(&self) -> Vec<String> {
-        let request = |next_page_token| PurgeColdRunsRequest { next_page_token, ..Default::default() };
+        let request =
+            |next_page_token| PurgeColdRunsRequest { next_page_token, ..Default::default() };
         let count = |step: &ColdStep| (0..step.runs).for_each(|_| trace::count("purged runs"));
         self.command(request, |answer| answer.step.inspect(count)).await
     }
@@ -67,7 +75,8 @@ impl Aging {
     ) -> Vec<String> {
         let (sdk, mut token, mut faults) = (self.client(LASTING), Bytes::new(), Vec::new());
         loop {
-            let Ok(answer) = sdk.call("the cold store", &request(std::mem::take(&mut token))).await else {
+            let Ok(answer) = sdk.call("the cold store", &request(std::mem::take(&mut token))).await
+            else {
                 sleep(chance::within(100..1_000)).await;
                 continue;
             };
@@ -87,7 +96,9 @@ impl Aging {
             let mut faults = self.purge().await;
             let check = |next_page_token| CheckColdStoreRequest { repair: false, next_page_token };
             faults.extend(self.command(check, |answer| answer.step).await);
-            faults.into_iter().for_each(|fault| trace::problem(format_args!("a command finds: {fault}")));
+            faults
+                .into_iter()
+                .for_each(|fault| trace::problem(format_args!("a command finds: {fault}")));
         };
         if chance::percent(50) {
             self.in_time("a purge with a check", COMMAND_TIME, commands).await;
@@ -119,7 +130,10 @@ impl Aging {
             trace::count("starts while the buckets are cut off");
             self.await_none("have not expired", CUT_OFF, || async { self.unexpired() }).await;
         };
-        tokio::join!(cold_store.cut_off(CUT_OFF), self.in_time("work without buckets", CUT_OFF, work));
+        tokio::join!(
+            cold_store.cut_off(CUT_OFF),
+            self.in_time("work without buckets", CUT_OFF, work)
+        );
     }
 
     /// Each bucket alone must give each journal as it was committed.
@@ -131,14 +145,24 @@ impl Aging {
             let tiered = Tiered::new(Arc::clone(&data), reader.clone());
             for (key, committed) in &runs.journals {
                 let read = match runs.archived.get(key) {
-                    Some((last, pointer)) => reader.journal(key, *last, pointer).await.map_err(Into::into),
-                    None => tiered.records(key, ALL).await.map(|all| all.into_iter().map(|it| it.1).collect()),
+                    Some((last, pointer)) => {
+                        reader.journal(key, *last, pointer).await.map_err(Into::into)
+                    }
+                    None => tiered
+                        .records(key, ALL)
+                        .await
+                        .map(|all| all.into_iter().map(|it| it.1).collect()),
                 };
                 trace::count("cold histories compared");
                 match read {
                     Ok(records) if records == *committed => {}
-                    Ok(_) => trace::problem(format_args!("{} has another history in {url}", key.id)),
-                    Err(error) => trace::problem(format_args!("{} cannot be read from {url}: {error}", key.id)),
+                    Ok(_) => {
+                        trace::problem(format_args!("{} has another history in {url}", key.id))
+                    }
+                    Err(error) => trace::problem(format_args!(
+                        "{} cannot be read from {url}: {error}",
+                        key.id
+                    )),
                 }
             }
         }
@@ -148,14 +172,26 @@ impl Aging {
     async fn closed(&self, is_cold: bool) -> Vec<String> {
         let Some(packs) = self.cluster.database.data().packs() else { return Vec::new() };
         let keys = self.cluster.database.closed_runs().journals.into_keys();
-        let namespaces = std::collections::BTreeSet::<Uuid>::from_iter(keys.map(|key| key.namespace));
+        let namespaces =
+            std::collections::BTreeSet::<Uuid>::from_iter(keys.map(|key| key.namespace));
         let mut ids = Vec::new();
         for namespace in namespaces {
             for division in COLD_KINDS.iter().map(|kind| kind.division().map(str::to_owned)) {
                 let (slots, closed_before) = (Vec::from([EVERY_SLOT]), i64::MAX);
-                let query = ClosedQuery { namespace, division, slots, closed_before, after: None, limit: 10_000 };
+                let query = ClosedQuery {
+                    namespace,
+                    division,
+                    slots,
+                    closed_before,
+                    after: None,
+                    limit: 10_000,
+                };
                 let runs = packs.closed(query).await.unwrap_or_default();
-                ids.extend(runs.iter().filter(|run| run.is_cold == is_cold).map(|run| run.key.id.to_string()));
+                ids.extend(
+                    runs.iter()
+                        .filter(|run| run.is_cold == is_cold)
+                        .map(|run| run.key.id.to_string()),
+                );
             }
         }
         ids
@@ -175,7 +211,10 @@ impl Aging {
     /// Uploads that nobody has given up, and objects that the catalogue does not name.
     async fn leftovers(&self) -> Vec<String> {
         let Some(packs) = self.cluster.database.data().packs() else { return Vec::new() };
-        let rows = packs.list(PackQuery { limit: 10_000, ..PackQuery::default() }).await.unwrap_or_default();
+        let rows = packs
+            .list(PackQuery { limit: 10_000, ..PackQuery::default() })
+            .await
+            .unwrap_or_default();
         let uploads = rows.iter().filter(|row| row.state == PackState::Uploading).map(PackName::of);
         let names = self.objects().await.into_iter().map(|(_, name)| name);
         let unnamed = names.filter(|name| rows.iter().all(|row| row.id != name.id));

@@ -33,7 +33,8 @@ impl Tables {
         let due = self.wakes.range((after, Unbounded)).take_while(|(at, _)| *at < query.before);
         let Ok(page) = query.page(due.map(|&(wake_at, run_id)| {
             let run = self.executions.get(&run_id);
-            let run = run.filter(|run| !run.row.close_time.is_some_and(|at| is_expiry(at, wake_at)));
+            let run =
+                run.filter(|run| !run.row.close_time.is_some_and(|at| is_expiry(at, wake_at)));
             let wake = run.map(|run| Wake {
                 key: run.key.clone(),
                 wake_at,

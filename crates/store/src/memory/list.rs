@@ -194,7 +194,12 @@ fn order_values(a: &Value, b: &Value, descending: bool) -> Ordering {
 }
 
 /// What an execution has in a column.
-fn value<'a>(key: &ExecutionKey, row: &Row, attributes: &'a Attributes, column: &Column) -> Option<Cow<'a, RowValue>> {
+fn value<'a>(
+    key: &ExecutionKey,
+    row: &Row,
+    attributes: &'a Attributes,
+    column: &Column,
+) -> Option<Cow<'a, RowValue>> {
     let text = |text: &str| Value::Text(text.to_owned());
     let value = match column {
         Column::WorkflowId => text(&key.id),
@@ -232,10 +237,16 @@ fn matches(execution: &Execution, filter: &Filter) -> bool {
 
 /// Whether a list with this filter would show an execution that no store has.
 #[must_use]
-pub fn is_listed(filter: &Filter, key: &ExecutionKey, row: &Row, attributes: Vec<(Arc<str>, AttributeValue)>) -> bool {
+pub fn is_listed(
+    filter: &Filter,
+    key: &ExecutionKey,
+    row: &Row,
+    attributes: Vec<(Arc<str>, AttributeValue)>,
+) -> bool {
     shows(filter, key, row, &Attributes::new(attributes))
 }
 
 fn shows(filter: &Filter, key: &ExecutionKey, row: &Row, attributes: &Attributes) -> bool {
-    (row.division.is_none() || filter.names_division()) && filter.matches(&|column| value(key, row, attributes, column))
+    (row.division.is_none() || filter.names_division())
+        && filter.matches(&|column| value(key, row, attributes, column))
 }

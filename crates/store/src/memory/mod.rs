@@ -8,8 +8,8 @@ mod audit;
 mod commit;
 mod expiry;
 mod list;
-mod usage;
 mod packs;
+mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
@@ -166,7 +166,8 @@ impl Store for MemoryStore {
         self.read(|tables| {
             Ok(tables.execution(key).map(|execution| {
                 let folded = execution.snapshot.as_ref().map_or(0, |snapshot| snapshot.seq);
-                let records = (execution.cut + 1..).zip(&execution.records).filter(|(seq, _)| *seq > folded);
+                let records =
+                    (execution.cut + 1..).zip(&execution.records).filter(|(seq, _)| *seq > folded);
                 Loaded {
                     key: execution.key.clone(),
                     snapshot: execution.snapshot.clone(),

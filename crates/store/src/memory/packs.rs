@@ -10,7 +10,9 @@ use super::{Execution, Listing, MemoryStore, Tables};
 use crate::error::StoreError;
 use crate::model::ExecutionKey;
 use crate::packs::change::{Extent, Made, PackChange, PackWriter, admitted, no_catalogue};
-use crate::packs::{ClosedQuery, ClosedRun, Cut, Pack, PackQuery, PackTotal, Packs, Pointer, Recall};
+use crate::packs::{
+    ClosedQuery, ClosedRun, Cut, Pack, PackQuery, PackTotal, Packs, Pointer, Recall,
+};
 use crate::{StoreFuture, ready};
 
 pub(super) struct MemoryPacks {
@@ -85,7 +87,9 @@ impl Packs for MemoryPacks {
     }
 
     fn journals(&self, keys: Vec<ExecutionKey>) -> StoreFuture<Vec<Vec<(u64, Bytes)>>> {
-        self.of_runs(&keys, |execution| (execution.cut + 1..).zip(execution.records.clone()).collect())
+        self.of_runs(&keys, |execution| {
+            (execution.cut + 1..).zip(execution.records.clone()).collect()
+        })
     }
 
     fn pointers(&self, keys: Vec<ExecutionKey>) -> StoreFuture<Vec<Option<(u64, Pointer)>>> {
@@ -105,8 +109,13 @@ fn matches(pack: &Pack, query: &PackQuery) -> bool {
     let (first, last) = pack.closed;
     query.namespace.is_none_or(|namespace| namespace == pack.namespace)
         && query.state.is_none_or(|state| state == pack.state)
-        && query.closed.as_ref().is_none_or(|it| !it.is_empty() && it.start <= last && first < it.end)
-        && query.after.is_none_or(|after| if query.newest_first { pack.id < after } else { pack.id > after })
+        && query
+            .closed
+            .as_ref()
+            .is_none_or(|it| !it.is_empty() && it.start <= last && first < it.end)
+        && query
+            .after
+            .is_none_or(|after| if query.newest_first { pack.id < after } else { pack.id > after })
 }
 
 impl Execution {
@@ -141,18 +150,27 @@ impl Tables {
 
     fn closed_runs(&self, query: &ClosedQuery) -> Vec<ClosedRun> {
         let namespace = query.namespace;
-        let at = |close_time, start_time, run_id| Listing { namespace, open: false, close_time, start_time, run_id };
+        let at = |close_time, start_time, run_id| Listing {
+            namespace,
+            open: false,
+            close_time,
+            start_time,
+            run_id,
+        };
         let from = match query.after {
             Some(after) => Excluded(at(after.close_time, after.start_time, after.run_id)),
             None => Included(at(i64::MIN, i64::MIN, Uuid::nil())),
         };
-        let is_due = |it: &&Listing| it.namespace == namespace && !it.open && it.close_time < query.closed_before;
+        let is_due = |it: &&Listing| {
+            it.namespace == namespace && !it.open && it.close_time < query.closed_before
+        };
         let due = self.listing.range((from, Unbounded)).take_while(is_due);
-        let found = due.filter_map(|listing| self.executions.get(&listing.run_id)).filter(|execution| {
-            execution.row.division.as_deref() == query.division.as_deref()
-                && query.slots.iter().any(|slots| slots.contains(&execution.key.slot))
-                && execution.owned_rows.is_empty()
-        });
+        let found =
+            due.filter_map(|listing| self.executions.get(&listing.run_id)).filter(|execution| {
+                execution.row.division.as_deref() == query.division.as_deref()
+                    && query.slots.iter().any(|slots| slots.contains(&execution.key.slot))
+                    && execution.owned_rows.is_empty()
+            });
         let run = |execution: &Execution| ClosedRun {
             key: execution.key.clone(),
             row: execution.row.clone(),
@@ -163,7 +181,8 @@ impl Tables {
     }
 
     fn change_packs(&mut self, change: &PackChange) -> Result<Made, StoreError> {
-        let extents = change.keys().into_iter().map(|key| self.execution(key).map(Execution::extent));
+        let extents =
+            change.keys().into_iter().map(|key| self.execution(key).map(Execution::extent));
         let made = change.admit(&Vec::from_iter(extents), &self.shards);
         match change {
             PackChange::Prepare => _ = self.packs.get_or_insert_default(),

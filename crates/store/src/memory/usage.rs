@@ -20,7 +20,11 @@ impl Tables {
             add(key.namespace, runs, bytes_of(execution));
             for (name, value) in &execution.owned_rows {
                 let tag = name.first().copied().unwrap_or_default();
-                add(key.namespace, Content::OwnedRows { kind: key.kind, tag }, name.len() + value.len());
+                add(
+                    key.namespace,
+                    Content::OwnedRows { kind: key.kind, tag },
+                    name.len() + value.len(),
+                );
             }
         }
         for entry in self.audit.entries.values() {

@@ -55,7 +55,8 @@ impl PackChange {
     pub(crate) fn admit(&self, extents: &[Option<Extent>], shards: &Shards) -> Vec<bool> {
         let mut changed = HashSet::new();
         let admit = |(index, (key, extent)): (usize, (&ExecutionKey, &Option<Extent>))| {
-            extent.is_some_and(|extent| self.fits(index, extent, shards)) && changed.insert(key.run_id)
+            extent.is_some_and(|extent| self.fits(index, extent, shards))
+                && changed.insert(key.run_id)
         };
         self.keys().into_iter().zip(extents).enumerate().map(admit).collect()
     }
@@ -65,11 +66,15 @@ impl PackChange {
             Self::Put { pack, cuts } => {
                 let Cut { shard, last, .. } = &cuts[index];
                 let is_whole = (run.first, run.last, run.pack) == (1, *last, None);
-                pack.state.takes_pointers() && shards.is_writable(*shard) && run.may_move && is_whole
+                pack.state.takes_pointers()
+                    && shards.is_writable(*shard)
+                    && run.may_move
+                    && is_whole
             }
             Self::Recall(recalls) => {
                 let Recall { shard, pack, records, .. } = &recalls[index];
-                shards.is_writable(*shard) && (run.pack, run.first) == (Some(*pack), records.len() as u64)
+                shards.is_writable(*shard)
+                    && (run.pack, run.first) == (Some(*pack), records.len() as u64)
             }
             Self::Prepare | Self::Remove { .. } => false,
         }
@@ -90,7 +95,9 @@ pub(crate) fn no_catalogue() -> StoreError {
 pub(crate) struct PackWriter(Arc<dyn Fn(PackChange) -> StoreFuture<Made> + Send + Sync>);
 
 impl PackWriter {
-    pub(crate) fn new(queue: impl Fn(PackChange) -> StoreFuture<Made> + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(
+        queue: impl Fn(PackChange) -> StoreFuture<Made> + Send + Sync + 'static,
+    ) -> Self {
         Self(Arc::new(queue))
     }
 
@@ -113,13 +120,17 @@ impl PackWriter {
     pub(crate) fn cut(&self, mut pack: Pack, cuts: Vec<Cut>) -> StoreFuture<Made> {
         let (queue, count) = (Arc::clone(&self.0), cuts.len());
         let size = pack.bytes / pack.runs.max(1);
-        let mut parts = split(cuts, |cut| cut.last.saturating_mul(RECORD_WORK).saturating_add(size));
-        let first = queue(PackChange::Put { pack: pack.clone(), cuts: parts.next().unwrap_or_default() });
+        let mut parts =
+            split(cuts, |cut| cut.last.saturating_mul(RECORD_WORK).saturating_add(size));
+        let first =
+            queue(PackChange::Put { pack: pack.clone(), cuts: parts.next().unwrap_or_default() });
         Box::pin(async move {
             let Some(mut made) = first.await? else { return Ok(None) };
             for cuts in parts {
                 pack.revision += 1;
-                let Some(more) = queue(PackChange::Put { pack: pack.clone(), cuts }).await? else { break };
+                let Some(more) = queue(PackChange::Put { pack: pack.clone(), cuts }).await? else {
+                    break;
+                };
                 made.extend(more);
             }
             made.resize(count, false);

@@ -7,7 +7,8 @@ use uuid::Uuid;
 use super::{PackQuery, PackState};
 
 /// The columns of `packs`.
-pub(crate) const PACK: &str = "id, namespace, revision, state, since, bytes, runs, first_closed, last_closed, body";
+pub(crate) const PACK: &str =
+    "id, namespace, revision, state, since, bytes, runs, first_closed, last_closed, body";
 
 pub(crate) const TOTALS: &str = "SELECT namespace, state, count(*), CAST(sum(runs) AS bigint), CAST(sum(bytes) AS bigint) \
     FROM packs GROUP BY namespace, state ORDER BY namespace, state";

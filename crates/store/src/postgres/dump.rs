@@ -57,7 +57,8 @@ impl PostgresStore {
     pub async fn clear(address: &PostgresAddress, kept: &str) -> Result<(), PostgresError> {
         let Some(mut connection) = visit(address).await? else { return Ok(()) };
         connection.begin().await?;
-        let has_packs = schema::inspect(&mut connection, &address.schema).await? == Found::Ours(PACKS_VERSION);
+        let has_packs =
+            schema::inspect(&mut connection, &address.schema).await? == Found::Ours(PACKS_VERSION);
         let tables = Vec::from_iter(TABLES.into_iter().chain(has_packs.then_some("packs")));
         let truncate = format!("SET LOCAL statement_timeout = 0; TRUNCATE {}", tables.join(", "));
         connection.execute(&truncate).await?;

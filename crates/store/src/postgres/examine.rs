@@ -123,13 +123,19 @@ impl PostgresStore {
     ///
     /// # Errors
     /// Why the database cannot be used.
-    pub async fn list_packs(address: &PostgresAddress, query: &PackQuery) -> Result<Vec<Pack>, PostgresError> {
+    pub async fn list_packs(
+        address: &PostgresAddress,
+        query: &PackQuery,
+    ) -> Result<Vec<Pack>, PostgresError> {
         of_catalogue(address, packs::list(query)).await
     }
 }
 
 /// It also reads a standby on which nodes would wait.
-async fn of_catalogue<T>(address: &PostgresAddress, read: Read<Vec<T>>) -> Result<Vec<T>, PostgresError> {
+async fn of_catalogue<T>(
+    address: &PostgresAddress,
+    read: Read<Vec<T>>,
+) -> Result<Vec<T>, PostgresError> {
     let mut connection = connect(address, Purpose::List).await?;
     let found = schema::inspect(&mut connection, &address.schema).await?;
     open::version(found, &address.schema)?;
@@ -172,7 +178,8 @@ async fn running_or_damage(
     }
     connection.close();
     let mut lists = connect(address, Purpose::List).await?;
-    let check = async { point::check(packs::exists().run(&mut lists).await?).run(&mut lists).await };
+    let check =
+        async { point::check(packs::exists().run(&mut lists).await?).run(&mut lists).await };
     Ok(Tables::Read(check.await.map(|check| check.damage())))
 }
 

@@ -4,7 +4,7 @@ use super::encoding::escape;
 use super::pool::Read;
 use super::row::{KEY, KEY_COUNT, read_key};
 use super::statement::{Parameters, bigint};
-use crate::expiry::{Expired, ExpiredPage, ExpiredQuery, before, is_expiry};
+use crate::expiry::{Expired, ExpiredPage, ExpiredQuery, before};
 use crate::packs::ClosedCursor;
 use crate::sql::OPEN;
 
@@ -14,7 +14,8 @@ pub(super) fn expired(query: ExpiredQuery) -> Read<ExpiredPage> {
     let mut parameters = Parameters::default();
     let namespace = parameters.bind(query.namespace);
     let mut after = |cursor: ClosedCursor| {
-        let [closed, started] = [cursor.close_time, cursor.start_time].map(|it| parameters.bind(it));
+        let [closed, started] =
+            [cursor.close_time, cursor.start_time].map(|it| parameters.bind(it));
         let run_id = parameters.bind(cursor.run_id);
         format!("(close_time, start_time, run_id) > ({closed}, {started}, {run_id})")
     };
@@ -54,6 +55,6 @@ fn read(row: &tokio_postgres::Row) -> Result<Expired, tokio_postgres::Error> {
         start_time: row.try_get(KEY_COUNT + 1)?,
         current: row.try_get(KEY_COUNT + 2)?,
         history_size: row.try_get(KEY_COUNT + 3)?,
-        is_silent: wake_at.is_some_and(|at| is_expiry(close_time, at)),
+        wake_at,
     })
 }

@@ -116,9 +116,14 @@ impl PostgresStore {
         let writer = writer.map_err(|error| PostgresError::Refused(error.to_string()))?;
         let (sender, queue) = unbounded_channel();
         tokio::spawn(writer.run(queue));
-        let [points, lists] = [Purpose::Point, Purpose::List].map(|it| Pool::new(address, it, &status.generation));
+        let [points, lists] =
+            [Purpose::Point, Purpose::List].map(|it| Pool::new(address, it, &status.generation));
         Ok(Self {
-            packs: Arc::new(PostgresPacks::new(address, [&points, &lists], pack_writer(&sender, &counters))),
+            packs: Arc::new(PostgresPacks::new(
+                address,
+                [&points, &lists],
+                pack_writer(&sender, &counters),
+            )),
             writer: sender,
             points,
             lists,

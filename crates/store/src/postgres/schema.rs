@@ -341,7 +341,9 @@ pub(super) async fn has_sites(connection: &mut Connection) -> Result<bool, Failu
 
 /// An expression that says whether there is a table `site`.
 pub(super) fn sites_exist() -> String {
-    format!("(SELECT version >= {SITES_VERSION} AND to_regclass('site') IS NOT NULL FROM steadfast)")
+    format!(
+        "(SELECT version >= {SITES_VERSION} AND to_regclass('site') IS NOT NULL FROM steadfast)"
+    )
 }
 
 pub(super) async fn add_sites(connection: &mut Connection) -> Result<(), Failure> {

@@ -76,15 +76,22 @@ fn rows_of(
 
 impl Reads {
     fn look_at_pages(&self, range: RangeInclusive<i64>) -> StoreFuture<Option<Stratum>> {
-        const PAGES: &str = "SELECT pg_relation_size('owned_rows') / current_setting('block_size')::bigint";
+        const PAGES: &str =
+            "SELECT pg_relation_size('owned_rows') / current_setting('block_size')::bigint";
         let stratum = |first: i64, last: i64| {
             let seen = (last.abs_diff(first) + 1).min(LOOK);
-            (first <= last).then(|| Stratum { first, last, seen, reached: first + seen.cast_signed() - 1 })
+            (first <= last).then(|| Stratum {
+                first,
+                last,
+                seen,
+                reached: first + seen.cast_signed() - 1,
+            })
         };
         if *range.start() >= 0 {
             return crate::ready(Ok(stratum(*range.start(), *range.end())));
         }
-        let pages = query(&self.0, PAGES.to_owned(), Parameters::default(), |row| row.try_get::<_, i64>(0));
+        let pages =
+            query(&self.0, PAGES.to_owned(), Parameters::default(), |row| row.try_get::<_, i64>(0));
         Box::pin(async move { Ok(pages.await?.pop().and_then(|pages| stratum(0, pages - 1))) })
     }
 
@@ -134,7 +141,8 @@ impl Source for Reads {
             Table::Runs(group) => (Some(group.clone()), bytes_of_run()),
             Table::OwnedRows => return self.sample_pages(stratum, limit),
             Table::Audit => {
-                let texts = "octet_length(principal) + octet_length(action) + octet_length(subject)";
+                let texts =
+                    "octet_length(principal) + octet_length(action) + octet_length(subject)";
                 (None, format!("{AUDIT_ENTRY} + {texts} + pg_column_size(rest)"))
             }
         };

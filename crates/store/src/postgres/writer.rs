@@ -44,12 +44,17 @@ pub(super) enum Request {
 }
 
 /// It does not keep the writer alive, which must end with the store.
-pub(super) fn pack_writer(sender: &UnboundedSender<Request>, counters: &Arc<Counters>) -> PackWriter {
+pub(super) fn pack_writer(
+    sender: &UnboundedSender<Request>,
+    counters: &Arc<Counters>,
+) -> PackWriter {
     let (sender, counters) = (sender.downgrade(), Arc::clone(counters));
     PackWriter::new(move |change| {
         let (reply, answer) = reply();
         counters.queue();
-        drop(sender.upgrade().map(|sender| sender.send(Request::Write(Item::Packs { change, reply }))));
+        if let Some(sender) = sender.upgrade() {
+            drop(sender.send(Request::Write(Item::Packs { change, reply })));
+        }
         answer
     })
 }
@@ -192,7 +197,9 @@ impl Writer {
 
     async fn transact(&mut self, items: &[Item]) -> Result<Vec<Verdict>, WriteError> {
         if let [Item::Packs { change, .. }] = items {
-            return Ok(vec![Verdict::Made(packs::carry_out(&mut self.node, change, &self.shards).await?)]);
+            return Ok(vec![Verdict::Made(
+                packs::carry_out(&mut self.node, change, &self.shards).await?,
+            )]);
         }
         self.take_shards(items).await?;
         self.learn_runs(items).await?;

@@ -29,7 +29,10 @@ pub(super) struct Access {
 
 impl Access {
     /// Queues a request at once, and returns its result.
-    pub(super) fn send<T: Send + 'static>(&self, request: impl FnOnce(Reply<T>) -> Request) -> StoreFuture<T> {
+    pub(super) fn send<T: Send + 'static>(
+        &self,
+        request: impl FnOnce(Reply<T>) -> Request,
+    ) -> StoreFuture<T> {
         let (reply, answer) = reply();
         // If the writer is gone, the request is dropped, and with it the reply.
         drop(self.writer.send(request(reply)));
@@ -37,7 +40,10 @@ impl Access {
     }
 
     /// As [`send`](Self::send), for an item that becomes part of a transaction.
-    pub(super) fn queue<T: Send + 'static>(&self, item: impl FnOnce(Reply<T>) -> Item) -> StoreFuture<T> {
+    pub(super) fn queue<T: Send + 'static>(
+        &self,
+        item: impl FnOnce(Reply<T>) -> Item,
+    ) -> StoreFuture<T> {
         self.counters.queue();
         self.send(|reply| Request::Write(item(reply)))
     }

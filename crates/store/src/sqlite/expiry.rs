@@ -47,7 +47,7 @@ fn read_expired(row: &rusqlite::Row<'_>) -> rusqlite::Result<Expired> {
         start_time: row.get(6)?,
         current: row.get(7).unwrap_or_default(),
         history_size: row.get(8).unwrap_or_default(),
-        is_silent: row.get(9).is_ok_and(|wake_at| is_expiry(close_time, wake_at)),
+        wake_at: row.get(9).ok(),
     })
 }
 

@@ -213,11 +213,14 @@ impl Store for SqliteStore {
     fn owned_rows(&self, key: &ExecutionKey, query: RowQuery) -> StoreFuture<FoundRows> {
         let unchanged = self.access.unapplied.unchanged_rows(key, &query.ranges);
         let (needs_redo, key) = (unchanged != query.ranges, key.clone());
-        if needs_redo && let Some(found) = self.access.rows_before_changes(&key, &query, unchanged) {
+        if needs_redo && let Some(found) = self.access.rows_before_changes(&key, &query, unchanged)
+        {
             return ready(Ok(found));
         }
         if query.is_short() {
-            return self.access.point(needs_redo, move |conn| point::owned_rows(conn, &key, &query));
+            return self
+                .access
+                .point(needs_redo, move |conn| point::owned_rows(conn, &key, &query));
         }
         self.access.scan(needs_redo, Lane::Lists(key.namespace), move |conn| {
             Ok(point::owned_rows(conn, &key, &query)?)
@@ -268,7 +271,8 @@ impl Store for SqliteStore {
 
     fn search_ids(&self, search: IdSearch) -> StoreFuture<Searched> {
         let (namespace, unreadable) = (search.namespace, self.access.unreadable.clone());
-        self.access.scan_namespace(namespace, move |conn| id_search::run(conn, &search, &unreadable))
+        self.access
+            .scan_namespace(namespace, move |conn| id_search::run(conn, &search, &unreadable))
     }
 
     fn count(
@@ -348,7 +352,10 @@ impl Store for SqliteStore {
     }
 
     fn usage(&self) -> StoreFuture<Usage> {
-        usage::read(self.access.scan_namespace(Uuid::nil(), usage::groups), Arc::clone(&self.access.readers))
+        usage::read(
+            self.access.scan_namespace(Uuid::nil(), usage::groups),
+            Arc::clone(&self.access.readers),
+        )
     }
 
     fn packs(&self) -> Option<Arc<dyn Packs>> {

@@ -304,7 +304,8 @@ pub(super) fn known_version(
     let path = path.into();
     let found = version(conn)?;
     // A later version without a catalogue is none that this program writes.
-    let has_packs = matches!(found, Found::Ours(schema::PACKS_VERSION..)) && schema::has_packs(conn)?;
+    let has_packs =
+        matches!(found, Found::Ours(schema::PACKS_VERSION..)) && schema::has_packs(conn)?;
     let known = if has_packs { schema::PACKS_VERSION } else { schema::VERSION };
     Ok(match found {
         Found::Ours(found) if found > known => Err(StoreError::Newer { path, found, known }),

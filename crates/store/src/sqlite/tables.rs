@@ -249,7 +249,9 @@ impl Tables {
             Item::RegistryWrite { prefix, known, writes, .. } => {
                 registry::write(conn, prefix, *known, writes)?.map(Verdict::Numbered)
             }
-            Item::Packs { change, .. } => packs::carry_out(conn, change, shards)?.map(Verdict::Made),
+            Item::Packs { change, .. } => {
+                packs::carry_out(conn, change, shards)?.map(Verdict::Made)
+            }
             Item::AuditAppend { .. } => Ok(Verdict::Done),
             Item::AuditTrim { before, count_max, .. } => {
                 audit::trim(conn, *before, *count_max)?;

@@ -92,8 +92,13 @@ impl<'a> Writer<'a> {
     /// Reads only one record, because a closed run has no snapshot.
     pub(super) async fn has(&self, key: &ExecutionKey) -> Result<bool, StoreError> {
         // The journal of a cold run begins with a later number.
-        let first =
-            RecordRange { from: 1, to: u64::MAX, count_max: 1, bytes_max: usize::MAX, reverse: false };
+        let first = RecordRange {
+            from: 1,
+            to: u64::MAX,
+            count_max: 1,
+            bytes_max: usize::MAX,
+            reverse: false,
+        };
         Ok(!self.target.store.records(key, first).await?.is_empty())
     }
 

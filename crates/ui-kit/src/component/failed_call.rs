@@ -99,7 +99,9 @@ pub fn kind_of(failure: &Failure) -> Kind {
 pub fn names_the_cold_store(failure: &Failure) -> bool {
     match failure.code {
         Failure::UNAVAILABLE => failure.message.contains("cold store"),
-        Failure::DATA_LOSS => ["cold store", "the pack "].iter().any(|words| failure.message.contains(words)),
+        Failure::DATA_LOSS => {
+            ["cold store", "the pack "].iter().any(|words| failure.message.contains(words))
+        }
         _ => false,
     }
 }

@@ -165,12 +165,7 @@ pub fn looked_at(view: &View, progress: &SearchProgress, noun: &str) -> Markup {
 }
 
 /// How far a search has got, if it goes on at the address `more`.
-pub fn progress(
-    view: &View,
-    progress: &SearchProgress,
-    noun: &str,
-    more: Option<&str>,
-) -> Markup {
+pub fn progress(view: &View, progress: &SearchProgress, noun: &str, more: Option<&str>) -> Markup {
     html! {
         p.row.pad id="progress" hidden[more.is_none()] {
             @if let Some(more) = more {

@@ -12,7 +12,9 @@ use proto::temporal::api::workflowservice::v1::{DescribeNamespaceRequest, ListNa
 use runbooks::Runbook;
 use ui_kit::account::{Need, SERVER_READ};
 use ui_kit::api::{FailedCalls, Failure, Server};
-use ui_kit::component::failed_call::{Kind, is_harmless, kind, kind_of, names_the_cold_store, names_the_store};
+use ui_kit::component::failed_call::{
+    Kind, is_harmless, kind, kind_of, names_the_cold_store, names_the_store,
+};
 use ui_kit::component::{coloured_icon, icon, runbook};
 use ui_kit::view::{View, segment};
 use ui_kit::words::{size, time};

@@ -7,8 +7,8 @@ use futures_util::future::join4;
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{
-    ClusterProblem, Level, GetStatisticsRequest, GetStatisticsResponse, ListProblemsResponse, ListTaskQueuesRequest,
-    Problem, Reason, StatisticsPoint, WorkflowTypeStatistics,
+    ClusterProblem, GetStatisticsRequest, GetStatisticsResponse, Level, ListProblemsResponse,
+    ListTaskQueuesRequest, Problem, Reason, StatisticsPoint, WorkflowTypeStatistics,
 };
 use proto::temporal::api::workflowservice::v1::list_worker_deployments_response::WorkerDeploymentSummary;
 use proto::temporal::api::workflowservice::v1::{
@@ -57,8 +57,13 @@ async fn overview(view: View) -> Result<Response, Failure> {
         view.call(ListTaskQueuesRequest { namespace: namespace(), ..Default::default() }),
         view.call(ListWorkerDeploymentsRequest { namespace: namespace(), ..Default::default() }),
     );
-    let ((found, statistics, listed, deployments), others, of_sites, of_storage) =
-        join4(of_workflows, OtherKinds::read(&view), sites::problems(&view), storage::problems(&view)).await;
+    let ((found, statistics, listed, deployments), others, of_sites, of_storage) = join4(
+        of_workflows,
+        OtherKinds::read(&view),
+        sites::problems(&view),
+        storage::problems(&view),
+    )
+    .await;
     let found = found?;
     let (problems, notes): (Vec<_>, Vec<_>) =
         found.problems.iter().partition(|it| problem::needs_attention(it));
@@ -80,7 +85,8 @@ async fn overview(view: View) -> Result<Response, Failure> {
     let has_workflows = !has_no_workflows
         || others.is_empty()
         || statistics.points.iter().any(|it| it.started_count > 0);
-    let (title, rest) = (title(problems.len() + of_sites.len() + of_storage.len()), rest(found, has_workflows));
+    let (title, rest) =
+        (title(problems.len() + of_sites.len() + of_storage.len()), rest(found, has_workflows));
     let new_build = new_build(&view, &deployments.unwrap_or_default().worker_deployments);
     let main = html! {
         div.row id="title" data-live { h1 { (title) } " " span.soft { (rest) @if let Some(at) = old { " As of " (view.when(at)) "." } } }
@@ -119,7 +125,11 @@ async fn overview(view: View) -> Result<Response, Failure> {
 }
 
 /// Problems of the whole server. `page` has the details.
-fn of_server(problems: &[ClusterProblem], page: &str, help: fn(&ClusterProblem) -> Runbook) -> Markup {
+fn of_server(
+    problems: &[ClusterProblem],
+    page: &str,
+    help: fn(&ClusterProblem) -> Runbook,
+) -> Markup {
     html! {
         @if !problems.is_empty() {
             ul.prob {

@@ -74,7 +74,9 @@ impl Execution {
             snapshot => return Self::load(kind, id, run_id, snapshot, records),
         };
         let inner = match Kind::of(kind) {
-            Some(Kind::Workflow) => Self::Workflow(workflow::stub::load(id, run_id, stub, records)?),
+            Some(Kind::Workflow) => {
+                Self::Workflow(workflow::stub::load(id, run_id, stub, records)?)
+            }
             _ => Self::load(kind, id, run_id, Some(stub), records)?,
         };
         Ok(Self::Stub(Box::new(Stub(inner))))

@@ -12,7 +12,8 @@ const MINUTE: u64 = 60_000;
 fn complete(world: &mut World, id: &str, keep: &Value) {
     world.call(&format!("q add {}", json!({"id": id, "data": "payload"})));
     world.call(r#"q take {"token": "t"}"#);
-    let ended = world.call(&format!("q complete {}", json!({"id": id, "token": "t", "keep": keep})));
+    let ended =
+        world.call(&format!("q complete {}", json!({"id": id, "token": "t", "keep": keep})));
     assert_eq!(ended["state"], "completed", "{ended}");
 }
 
@@ -57,7 +58,11 @@ fn what_a_job_gets_after_its_end_goes_with_it() {
 #[test]
 fn a_set_closes_when_its_last_queue_and_session_are_gone() {
     let mut world = World::new();
-    world.submit(Batch { operations: vec![operation("q add")], session: "s".into(), ..Batch::default() });
+    world.submit(Batch {
+        operations: vec![operation("q add")],
+        session: "s".into(),
+        ..Batch::default()
+    });
     world.call("other add");
     world.call("q obliterate");
     (0..120).for_each(|_| world.pass(MINUTE));

@@ -14,7 +14,8 @@ impl State {
         let core = Core { seq: 0, ..self.core.clone() };
         self.core.seq = 1;
         let (time, imported) = (core.changed_time, Box::new(imported(&core)));
-        let changes = [ChangeKind::Created(Box::new(created(core))), ChangeKind::Imported(imported)];
+        let changes =
+            [ChangeKind::Created(Box::new(created(core))), ChangeKind::Imported(imported)];
         Record { changes: changes.map(Change::from).into(), time }.encode_to_vec().into()
     }
 }

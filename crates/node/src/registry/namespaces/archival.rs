@@ -48,7 +48,8 @@ impl Record {
     }
 
     pub fn set_archival(&mut self, of: Archived, Archival { is_enabled, uri }: Archival) {
-        let values = [("enabled", is_enabled.then(String::new)), ("uri", (!uri.is_empty()).then_some(uri))];
+        let values =
+            [("enabled", is_enabled.then(String::new)), ("uri", (!uri.is_empty()).then_some(uri))];
         for (field, value) in values {
             self.data.remove(&of.key(field));
             self.data.extend(value.map(|value| (of.key(field), value)));

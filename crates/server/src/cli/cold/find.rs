@@ -82,7 +82,8 @@ async fn history(reader: &Reader, found: &Findings) -> Result<String, String> {
         remark(&format!("This is the last of {count} runs, {id}. --run-id names another.\n"));
     }
     let bytes = reader.history(last).await.map_err(|error| error.to_string())?;
-    let history = History::decode(bytes).map_err(|error| format!("the history is damaged: {error}"));
+    let history =
+        History::decode(bytes).map_err(|error| format!("the history is damaged: {error}"));
     crate::cli::print::json(&history?)
 }
 

@@ -18,6 +18,8 @@ use super::words::counted;
 use crate::config::cold::{Check, ColdCommand, Purge, Recall};
 
 const RUNBOOK: &str = "`steadfast runbook cold-store` says what to do.";
+const BY_NAME: &str =
+    " For a deleted namespace of that name, give the id that `steadfast cold find -o json` shows.";
 
 pub(super) async fn cold(command: &ColdCommand, look: Look) -> Result<ExitCode, String> {
     match command {
@@ -91,7 +93,10 @@ async fn purge(asked: &Purge) -> Result<ExitCode, String> {
         let more = object! { "dryRun": asked.dry_run };
         steps.report(sum, &more, &printable(&text), is_kept || sum.faults() > 0)
     };
-    let nothing = || format!("The buckets have nothing to erase {}.", scope(&what));
+    // A new namespace may have the name of a deleted one.
+    let is_name = !what.namespace.is_empty() && uuid::Uuid::try_parse(&what.namespace).is_err();
+    let hint = if is_name { BY_NAME } else { "" };
+    let nothing = || format!("The buckets have nothing to erase {}.{hint}", scope(&what));
     if asked.dry_run || !asked.yes {
         let sum = pass("Counting packs", true).await?;
         let found = format!("A purge would erase {}.", erased(&sum, &what));

@@ -64,8 +64,12 @@ async fn catalogue(place: &Place) -> Result<Catalogue, MoveError> {
     }
     for state in [PackState::Used, PackState::Archive] {
         for newest_first in [false, true] {
-            let query =
-                PackQuery { state: Some(state), newest_first, limit: SAMPLED, ..Default::default() };
+            let query = PackQuery {
+                state: Some(state),
+                newest_first,
+                limit: SAMPLED,
+                ..Default::default()
+            };
             catalogue.sample.extend(place.list_packs(&query).await?);
         }
     }
@@ -78,7 +82,8 @@ fn without_cold_store(catalogue: &Catalogue, server: &Answers) -> Option<Finding
     if !catalogue.sample.iter().any(cold::may_be_named) {
         return None;
     }
-    let text = "The histories of some closed runs are in a cold store, but there is no --cold-store.";
+    let text =
+        "The histories of some closed runs are in a cold store, but there is no --cold-store.";
     Some(match server {
         // It would not run without one.
         Answers::Steadfast(_) | Answers::Refuses(_) => Finding::note(

@@ -3,8 +3,8 @@
 use engine::values::time::duration;
 use prose::duration::rounded;
 use proto::steadfast::api::v1::{
-    ColdStore, DescribeStorageRequest, DescribeStorageResponse, Growth, KindUsage, NamespaceUsage, Outlook, PackPurpose,
-    PackUsage,
+    ColdStore, DescribeStorageRequest, DescribeStorageResponse, Growth, KindUsage, NamespaceUsage,
+    Outlook, PackPurpose, PackUsage,
 };
 
 use crate::cli::json::{Json, given, object};
@@ -15,7 +15,10 @@ use crate::cli::words::{counted, of_wire, rfc_3339, word};
 const KINDS_MAX: usize = 3;
 
 /// `None` if the server is older than the report, or cannot give it. The other lines say more about such a server.
-pub(super) async fn read(session: &Session<'_>, may_read_server: bool) -> Option<DescribeStorageResponse> {
+pub(super) async fn read(
+    session: &Session<'_>,
+    may_read_server: bool,
+) -> Option<DescribeStorageResponse> {
     let namespace = if may_read_server { String::new() } else { session.namespace.clone() };
     session.call(DescribeStorageRequest { namespace, ..Default::default() }).await.ok()
 }
@@ -84,9 +87,11 @@ pub(super) fn database(report: &DescribeStorageResponse) -> String {
 }
 
 fn outlook(growth: &Growth) -> String {
-    let full = growth.full_in.map_or("; --database-disk-size would give a forecast".to_owned(), |full_in| {
-        format!(", full in about {}", rounded(duration(Some(&full_in))))
-    });
+    let full = growth
+        .full_in
+        .map_or("; --database-disk-size would give a forecast".to_owned(), |full_in| {
+            format!(", full in about {}", rounded(duration(Some(&full_in))))
+        });
     match growth.outlook() {
         Outlook::Growing => format!("grows by {} a day{full}", size(growth.bytes_per_day)),
         Outlook::NotGrowing => "not growing".to_owned(),
@@ -101,17 +106,22 @@ pub(super) fn namespace(report: &DescribeStorageResponse, name: &str) -> String 
     let mut kinds = usage.kinds.clone();
     kinds.sort_by_key(|kind| std::cmp::Reverse(kind.bytes));
     let about = if kinds.iter().any(|kind| kind.is_estimate) { "about " } else { "" };
-    let largest = kinds.iter().take(KINDS_MAX).map(|it| format!("{} {}", kind(it).replace(['_', '-'], " "), size(it.bytes)));
+    let largest = kinds
+        .iter()
+        .take(KINDS_MAX)
+        .map(|it| format!("{} {}", kind(it).replace(['_', '-'], " "), size(it.bytes)));
     format!("{about}{}: {}", size(usage.database_bytes), Vec::from_iter(largest).join(", "))
 }
 
 pub(super) fn cold_store(report: &DescribeStorageResponse) -> String {
     let Some(cold) = &report.cold_store else { return String::new() };
     let all = || report.namespaces.iter().flat_map(|usage| &usage.packs);
-    let (bytes, packs) = all().fold((0, 0), |(bytes, packs), it| (bytes + it.bytes, packs + it.packs));
+    let (bytes, packs) =
+        all().fold((0, 0), |(bytes, packs), it| (bytes + it.bytes, packs + it.packs));
     let is_archive = |it: &&PackUsage| it.purpose() == PackPurpose::Archive;
     let archived: i64 = all().filter(is_archive).map(|it| it.bytes).sum();
-    let archived = if archived > 0 { format!(" ({} of archives)", size(archived)) } else { String::new() };
+    let archived =
+        if archived > 0 { format!(" ({} of archives)", size(archived)) } else { String::new() };
     let behind = duration(cold.behind.as_ref());
     let mover = match cold.buckets.iter().find(|bucket| bucket.trouble.is_some()) {
         Some(bucket) => format!("{} fails", bucket.url),

@@ -25,7 +25,8 @@ use crate::error::StoreError;
 use crate::model::ExecutionKey;
 use crate::packs::change::PackWriter;
 use crate::packs::{
-    ClosedQuery, ClosedRun, Cut, FEW_POINTERS, Pack, PackQuery, PackTotal, Packs, Pointer, Recall, TURN,
+    ClosedQuery, ClosedRun, Cut, FEW_POINTERS, Pack, PackQuery, PackTotal, Packs, Pointer, Recall,
+    TURN,
 };
 
 /// How long a node waits for the creation of the tables.
@@ -81,7 +82,8 @@ impl PostgresPacks {
 impl Packs for PostgresPacks {
     /// It has a connection of its own, because it may wait for a vacuum. Commits go on meanwhile.
     fn prepare(&self) -> StoreFuture<()> {
-        let (has_catalogue, runtime, address) = (self.has_catalogue(), self.runtime.clone(), self.address.clone());
+        let (has_catalogue, runtime, address) =
+            (self.has_catalogue(), self.runtime.clone(), self.address.clone());
         let add = async move {
             let mut connection = Connection::open(&address, Purpose::Write).await?;
             within(PREPARE_TIME, schema::add_packs(&mut connection, &address.schema)).await?;
@@ -92,7 +94,11 @@ impl Packs for PostgresPacks {
             if has_catalogue.await? {
                 return Ok(());
             }
-            runtime.spawn(add).await.map_err(StoreError::unavailable)?.map_err(StoreError::unavailable)
+            runtime
+                .spawn(add)
+                .await
+                .map_err(StoreError::unavailable)?
+                .map_err(StoreError::unavailable)
         })
     }
 

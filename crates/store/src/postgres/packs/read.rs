@@ -12,7 +12,9 @@ use super::super::statement::{Parameters, bigint};
 use crate::model::ExecutionKey;
 use crate::packs::change::Extent;
 use crate::packs::sql::{self, PACK, TAKES_POINTERS};
-use crate::packs::{ClosedCursor, ClosedQuery, ClosedRun, Pack, PackQuery, PackState, PackTotal, Pointer};
+use crate::packs::{
+    ClosedCursor, ClosedQuery, ClosedRun, Pack, PackQuery, PackState, PackTotal, Pointer,
+};
 use crate::sql::OPEN;
 
 /// The pack that a [pointer](IS_POINTER) names.
@@ -20,8 +22,7 @@ const NAMED_PACK: &str = "encode(substring(j.bytes, 6, 16), 'hex')::uuid";
 /// What follows a `SELECT` of the first record of `executions AS e`.
 const OF_FIRST: &str = "FROM journal AS j WHERE j.run_id = e.run_id ORDER BY j.seq LIMIT 1";
 /// The order makes the database use the index. A few runs own all rows, so it would expect a scan of the table to find one at once.
-const OWNS_NO_ROWS: &str =
-    "NOT EXISTS (SELECT FROM (SELECT FROM owned_rows WHERE run_id = e.run_id ORDER BY key LIMIT 1) AS r OFFSET 0)";
+const OWNS_NO_ROWS: &str = "NOT EXISTS (SELECT FROM (SELECT FROM owned_rows WHERE run_id = e.run_id ORDER BY key LIMIT 1) AS r OFFSET 0)";
 
 /// Whether there is a catalogue.
 pub(in crate::postgres) fn exists() -> Read<bool> {
@@ -43,7 +44,11 @@ fn pack(row: &Row) -> Result<Pack, Error> {
     })
 }
 
-fn each_row<T: 'static>(text: String, parameters: Parameters<'static>, read: fn(&Row) -> Result<T, Error>) -> Read<Vec<T>> {
+fn each_row<T: 'static>(
+    text: String,
+    parameters: Parameters<'static>,
+    read: fn(&Row) -> Result<T, Error>,
+) -> Read<Vec<T>> {
     Read::new(text, parameters, move |rows| rows.iter().map(|row| Ok(read(row)?)).collect())
 }
 
@@ -70,7 +75,8 @@ pub(in crate::postgres) fn totals() -> Read<Vec<PackTotal>> {
 }
 
 pub(super) fn closed(query: &ClosedQuery) -> Read<Vec<ClosedRun>> {
-    let ClosedCursor { close_time, start_time, run_id } = query.after.unwrap_or(ClosedCursor::BEFORE_ALL);
+    let ClosedCursor { close_time, start_time, run_id } =
+        query.after.unwrap_or(ClosedCursor::BEFORE_ALL);
     let mut parameters = Parameters::default();
     let division = match &query.division {
         Some(division) => format!("= {}", parameters.bind(escape_owned(division))),
@@ -113,7 +119,11 @@ fn of_runs(keys: &[&ExecutionKey], rows: &str) -> (String, Parameters<'static>) 
 }
 
 /// Turns the rows of [`of_runs`] into one value for each key.
-fn by_place<T: Default>(count: usize, rows: &[Row], add: fn(&mut T, &Row) -> Result<(), Error>) -> Result<Vec<T>, Error> {
+fn by_place<T: Default>(
+    count: usize,
+    rows: &[Row],
+    add: fn(&mut T, &Row) -> Result<(), Error>,
+) -> Result<Vec<T>, Error> {
     let mut found = Vec::from_iter((0..count).map(|_| T::default()));
     for row in rows {
         let index = usize::try_from(unsigned(row, 0)? - 1).unwrap_or(usize::MAX);
@@ -169,8 +179,12 @@ pub(super) fn read_extents(count: usize, rows: &[Row]) -> Result<Vec<Option<Exte
 /// The condition that the journal of `executions AS e` begins neither with record 1, nor with a pointer to a pack that is kept.
 pub(in crate::postgres) fn lacks_beginning(has_catalogue: bool) -> String {
     let has_pack = match has_catalogue {
-        true => format!("EXISTS (SELECT FROM packs WHERE id = {NAMED_PACK} AND {TAKES_POINTERS} OFFSET 0)"),
+        true => format!(
+            "EXISTS (SELECT FROM packs WHERE id = {NAMED_PACK} AND {TAKES_POINTERS} OFFSET 0)"
+        ),
         false => "false".to_owned(),
     };
-    format!("(SELECT CASE WHEN {IS_POINTER} THEN NOT {has_pack} ELSE j.seq <> 1 END FROM (SELECT j.seq, j.bytes {OF_FIRST}) AS j)")
+    format!(
+        "(SELECT CASE WHEN {IS_POINTER} THEN NOT {has_pack} ELSE j.seq <> 1 END FROM (SELECT j.seq, j.bytes {OF_FIRST}) AS j)"
+    )
 }

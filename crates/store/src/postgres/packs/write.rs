@@ -43,8 +43,12 @@ fn statement<'a>(change: &'a PackChange, made: &[bool]) -> CommitStatement<'a> {
             cut(&mut commit, pack, &admitted(cuts, made));
         }
         PackChange::Remove { id, revision } => {
-            let (id, revision) = (commit.parameters.bind(*id), commit.parameters.bind(bigint(*revision)));
-            change_row(&mut commit, &format!("DELETE FROM packs WHERE id = {id} AND revision = {revision}"));
+            let (id, revision) =
+                (commit.parameters.bind(*id), commit.parameters.bind(bigint(*revision)));
+            change_row(
+                &mut commit,
+                &format!("DELETE FROM packs WHERE id = {id} AND revision = {revision}"),
+            );
         }
         PackChange::Recall(recalls) => recall(&mut commit, &admitted(recalls, made)),
         // It does not need the writer.
@@ -73,7 +77,9 @@ fn put<'a>(commit: &mut CommitStatement<'a>, pack: &'a Pack) {
     );
     let statement = match pack.revision {
         1 => format!("INSERT INTO packs ({PACK}) VALUES {values} ON CONFLICT DO NOTHING"),
-        _ => format!("UPDATE packs SET ({PACK}) = {values} WHERE id = {id} AND revision + 1 = {revision}"),
+        _ => format!(
+            "UPDATE packs SET ({PACK}) = {values} WHERE id = {id} AND revision + 1 = {revision}"
+        ),
     };
     change_row(commit, &statement);
 }

@@ -134,7 +134,8 @@ impl Host {
         waiting: &str,
     ) -> Result<Database, Failure> {
         let mut has_tables = self.has_sites;
-        if !has_tables && let Found::Ours(_) = schema::inspect(&mut self.connection, schema).await? {
+        if !has_tables && let Found::Ours(_) = schema::inspect(&mut self.connection, schema).await?
+        {
             (has_tables, self.has_sites) = (true, schema::has_sites(&mut self.connection).await?);
         }
         let site = if self.has_sites { row::SITE } else { "NULL::text[]" };

@@ -21,7 +21,8 @@ use crate::item::Item;
 use crate::model::ExecutionKey;
 use crate::packs::change::PackWriter;
 use crate::packs::{
-    ClosedQuery, ClosedRun, Cut, FEW_POINTERS, Pack, PackQuery, PackTotal, Packs, Pointer, Recall, TURN,
+    ClosedQuery, ClosedRun, Cut, FEW_POINTERS, Pack, PackQuery, PackTotal, Packs, Pointer, Recall,
+    TURN,
 };
 
 pub(super) struct SqlitePacks {
@@ -32,7 +33,8 @@ pub(super) struct SqlitePacks {
 impl SqlitePacks {
     pub(super) fn new(access: &Access) -> Self {
         let written = access.clone();
-        let writer = PackWriter::new(move |change| written.queue(|reply| Item::Packs { change, reply }));
+        let writer =
+            PackWriter::new(move |change| written.queue(|reply| Item::Packs { change, reply }));
         Self { access: access.clone(), writer }
     }
 
@@ -51,7 +53,8 @@ impl SqlitePacks {
         few: usize,
         read: fn(&Connection, &ExecutionKey) -> rusqlite::Result<T>,
     ) -> StoreFuture<Vec<T>> {
-        let needs_redo = keys.iter().any(|key| self.access.unapplied.has_id(key.namespace, &key.id));
+        let needs_redo =
+            keys.iter().any(|key| self.access.unapplied.has_id(key.namespace, &key.id));
         let is_short = keys.len() <= few;
         let all = move |conn: &Connection| -> rusqlite::Result<Vec<T>> {
             keys.iter().map(|key| read(conn, key)).collect()
@@ -87,7 +90,9 @@ impl Packs for SqlitePacks {
 
     fn closed(&self, query: ClosedQuery) -> StoreFuture<Vec<ClosedRun>> {
         let unreadable = self.access.unreadable.clone();
-        self.scan(self.access.unapplied.has_any(), move |conn| read::closed(conn, &query, &unreadable))
+        self.scan(self.access.unapplied.has_any(), move |conn| {
+            read::closed(conn, &query, &unreadable)
+        })
     }
 
     fn journals(&self, keys: Vec<ExecutionKey>) -> StoreFuture<Vec<Vec<(u64, Bytes)>>> {

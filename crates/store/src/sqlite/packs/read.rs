@@ -11,7 +11,9 @@ use super::super::unreadable::Unreadable;
 use crate::model::{ExecutionKey, RecordRange};
 use crate::packs::change::Extent;
 use crate::packs::sql::{self, PACK, TAKES_POINTERS};
-use crate::packs::{ClosedCursor, ClosedQuery, ClosedRun, Pack, PackQuery, PackState, PackTotal, Pointer};
+use crate::packs::{
+    ClosedCursor, ClosedQuery, ClosedRun, Pack, PackQuery, PackState, PackTotal, Pointer,
+};
 use crate::sql::OPEN;
 
 /// The condition that a row of `journal` has the [mark](crate::packs::POINTER_MARK) of a pointer, and the pack that it names then.
@@ -76,15 +78,24 @@ pub(super) fn closed(
     query: &ClosedQuery,
     unreadable: &Unreadable,
 ) -> rusqlite::Result<Vec<ClosedRun>> {
-    let ClosedCursor { close_time, start_time, run_id } = query.after.unwrap_or(ClosedCursor::BEFORE_ALL);
+    let ClosedCursor { close_time, start_time, run_id } =
+        query.after.unwrap_or(ClosedCursor::BEFORE_ALL);
     let mut statement = conn.prepare_cached(&format!(
         "SELECT {COLUMNS}, (SELECT {IS_POINTER} {OF_FIRST}) IS TRUE FROM executions AS e INDEXED BY executions_list \
          WHERE e.namespace = ?1 AND e.division IS ?2 AND (e.close_time, e.start_time, e.run_id) > (?3, ?4, ?5) \
          AND e.close_time < ?6 AND {} AND {OWNS_NO_ROWS} ORDER BY e.close_time, e.start_time, e.run_id",
         sql::of_slots(&query.slots)
     ))?;
-    let (namespace, division, before) = (query.namespace.as_bytes(), &query.division, query.closed_before);
-    let mut rows = statement.query(params![namespace, division, close_time, start_time, run_id.as_bytes(), before])?;
+    let (namespace, division, before) =
+        (query.namespace.as_bytes(), &query.division, query.closed_before);
+    let mut rows = statement.query(params![
+        namespace,
+        division,
+        close_time,
+        start_time,
+        run_id.as_bytes(),
+        before
+    ])?;
     let run = |found: &Row<'_>| {
         let (key, row, wake_at) = read(found, None)?;
         Ok(ClosedRun { key, row, wake_at, is_cold: found.get(COLUMN_COUNT)? })
@@ -98,20 +109,34 @@ pub(super) fn closed(
     Ok(runs)
 }
 
-const ALL: RecordRange =
-    RecordRange { from: 1, to: u64::MAX, count_max: usize::MAX, bytes_max: usize::MAX, reverse: false };
+const ALL: RecordRange = RecordRange {
+    from: 1,
+    to: u64::MAX,
+    count_max: usize::MAX,
+    bytes_max: usize::MAX,
+    reverse: false,
+};
 
-pub(super) fn journal(conn: &Connection, key: &ExecutionKey) -> rusqlite::Result<Vec<(u64, Bytes)>> {
+pub(super) fn journal(
+    conn: &Connection,
+    key: &ExecutionKey,
+) -> rusqlite::Result<Vec<(u64, Bytes)>> {
     records(conn, key, ALL)
 }
 
-pub(super) fn pointer(conn: &Connection, key: &ExecutionKey) -> rusqlite::Result<Option<(u64, Pointer)>> {
+pub(super) fn pointer(
+    conn: &Connection,
+    key: &ExecutionKey,
+) -> rusqlite::Result<Option<(u64, Pointer)>> {
     let first = records(conn, key, RecordRange { count_max: 1, ..ALL })?.pop();
     Ok(first.and_then(|(seq, record)| Some((seq, Pointer::decode(&record)?))))
 }
 
 /// The number of the run, and its extent.
-pub(super) fn extent(conn: &Connection, key: &ExecutionKey) -> rusqlite::Result<Option<(i64, Extent)>> {
+pub(super) fn extent(
+    conn: &Connection,
+    key: &ExecutionKey,
+) -> rusqlite::Result<Option<(i64, Extent)>> {
     let Some(number) = number_of(conn, key)? else { return Ok(None) };
     let mut statement = conn.prepare_cached(&format!(
         "SELECT j.seq, (SELECT max(seq) FROM journal WHERE execution = ?1), CASE WHEN {IS_POINTER} THEN {NAMED_PACK} END, \
@@ -128,8 +153,12 @@ pub(super) fn extent(conn: &Connection, key: &ExecutionKey) -> rusqlite::Result<
 /// The condition that the journal of `executions AS e` begins neither with record 1, nor with a pointer to a pack that is kept.
 pub(in crate::sqlite) fn lacks_beginning(conn: &Connection) -> rusqlite::Result<String> {
     let has_pack = match has_packs(conn)? {
-        true => format!("EXISTS (SELECT 1 FROM packs WHERE packs.id = {NAMED_PACK} AND {TAKES_POINTERS})"),
+        true => format!(
+            "EXISTS (SELECT 1 FROM packs WHERE packs.id = {NAMED_PACK} AND {TAKES_POINTERS})"
+        ),
         false => "false".to_owned(),
     };
-    Ok(format!("(SELECT CASE WHEN {IS_POINTER} THEN NOT {has_pack} ELSE j.seq <> 1 END {OF_FIRST})"))
+    Ok(format!(
+        "(SELECT CASE WHEN {IS_POINTER} THEN NOT {has_pack} ELSE j.seq <> 1 END {OF_FIRST})"
+    ))
 }

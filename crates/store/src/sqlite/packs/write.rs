@@ -52,7 +52,11 @@ fn put(conn: &Connection, pack: &Pack) -> rusqlite::Result<bool> {
     Ok(written > 0)
 }
 
-fn change_journals(conn: &Connection, change: &PackChange, shards: &Shards) -> rusqlite::Result<Vec<bool>> {
+fn change_journals(
+    conn: &Connection,
+    change: &PackChange,
+    shards: &Shards,
+) -> rusqlite::Result<Vec<bool>> {
     let found = change.keys().into_iter().map(|key| extent(conn, key));
     let found = found.collect::<rusqlite::Result<Vec<_>>>()?;
     let extents = Vec::from_iter(found.iter().map(|found| found.map(|(_, extent)| extent)));
@@ -64,7 +68,9 @@ fn change_journals(conn: &Connection, change: &PackChange, shards: &Shards) -> r
                 let pointer = Pointer { pack: pack.id, body: cuts[index].body.clone() };
                 replace_records(conn, number, run.last, &[pointer.encode()])?;
             }
-            PackChange::Recall(recalls) => replace_records(conn, number, run.first, &recalls[index].records)?,
+            PackChange::Recall(recalls) => {
+                replace_records(conn, number, run.first, &recalls[index].records)?
+            }
             PackChange::Prepare | PackChange::Remove { .. } => {}
         }
     }
@@ -73,11 +79,18 @@ fn change_journals(conn: &Connection, change: &PackChange, shards: &Shards) -> r
 
 /// Replaces the snapshot and all records up to `last` by `records`, which end there. They get new rows at the end of the table: a
 /// pointer in the row of the last record would keep its page from becoming free.
-fn replace_records(conn: &Connection, number: i64, last: u64, records: &[Bytes]) -> rusqlite::Result<()> {
+fn replace_records(
+    conn: &Connection,
+    number: i64,
+    last: u64,
+    records: &[Bytes],
+) -> rusqlite::Result<()> {
     let last = last.cast_signed();
     conn.prepare_cached("DELETE FROM snapshots WHERE execution = ?1")?.execute([number])?;
-    conn.prepare_cached("DELETE FROM journal WHERE execution = ?1 AND seq <= ?2")?.execute([number, last])?;
-    let mut insert = conn.prepare_cached("INSERT INTO journal (execution, seq, bytes) VALUES (?1, ?2, ?3)")?;
+    conn.prepare_cached("DELETE FROM journal WHERE execution = ?1 AND seq <= ?2")?
+        .execute([number, last])?;
+    let mut insert =
+        conn.prepare_cached("INSERT INTO journal (execution, seq, bytes) VALUES (?1, ?2, ?3)")?;
     for (seq, record) in (last + 1 - records.len() as i64..).zip(records) {
         insert.execute(params![number, seq, &record[..]])?;
     }

@@ -9,11 +9,11 @@ use axum::response::Response;
 
 pub(super) use self::act::Asked;
 pub(super) use self::page::{form, start};
+use crate::pages::action::Action;
+use crate::routes::Routes;
 use ui_kit::account::WRITE;
 use ui_kit::api::Failure;
 pub(crate) use ui_kit::component::bulk_link::{for_jobs, for_runs};
-use crate::pages::action::Action;
-use crate::routes::Routes;
 use ui_kit::values::Values;
 use ui_kit::view::View;
 

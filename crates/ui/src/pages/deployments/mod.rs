@@ -13,17 +13,17 @@ use proto::temporal::api::workflowservice::v1::{
 };
 
 pub(crate) use self::builds::{Actions, Build, table};
+use crate::frame::{Page, Place};
+use crate::pages::failed_call::not_found;
+use crate::routes::Routes;
+use prose::mistyped::similar;
 use ui_kit::account::{READ, WRITE};
 use ui_kit::api::Failure;
 use ui_kit::component::form::Typed;
 use ui_kit::component::{address, level_icon, none, text};
-use crate::frame::{Page, Place};
 use ui_kit::listing::{from_hex, next_page};
-use crate::pages::failed_call::not_found;
-use crate::routes::Routes;
 use ui_kit::view::View;
 use ui_kit::words::time;
-use prose::mistyped::similar;
 
 const PAGE_SIZE: i32 = 20;
 

@@ -22,7 +22,8 @@ use crate::frame::{Page, Place};
 use crate::routes::Routes;
 
 const PAGE_SIZE: i32 = 100;
-const RETENTION: &str = "A change also applies to those that have already closed. Running ones are always kept.";
+const RETENTION: &str =
+    "A change also applies to those that have already closed. Running ones are always kept.";
 
 pub(crate) fn routes() -> Routes {
     let settings = "/namespaces/{namespace}/settings";

@@ -23,14 +23,20 @@ pub(super) async fn question(
     if typed.get(CONFIRMED) == typed.get("retention") {
         return Ok(None);
     }
-    let request = DescribeStorageRequest { namespace: view.namespace.clone(), accept_old: true, retention: Some(retention), ..Default::default() };
+    let request = DescribeStorageRequest {
+        namespace: view.namespace.clone(),
+        accept_old: true,
+        retention: Some(retention),
+        ..Default::default()
+    };
     let report = view.call(request).await?;
     let mut kinds = report.namespaces.iter().flat_map(|usage| &usage.kinds);
     let has_events = kinds.any(|it| it.kind() == StorageKind::Events && it.count > 0);
     if report.expired_runs == 0 && !has_events {
         return Ok(None);
     }
-    let (runs, retention) = (counted(report.expired_runs, "closed run"), span_text(span(Some(&retention))));
+    let (runs, retention) =
+        (counted(report.expired_runs, "closed run"), span_text(span(Some(&retention))));
     let (is_archived, back) = (is_archived && report.has_cold_store, view.link(["settings"]));
     let main = html! {
         p.crumb { a href="/namespaces" { "Namespaces" } " / " a.id href=(back) { (view.namespace) } }
@@ -51,5 +57,9 @@ pub(super) async fn question(
             }
         }
     };
-    Ok(Some(Page::new(Place::Namespaces, format!("Shorten the retention of {}?", view.namespace), main).show(view).await))
+    Ok(Some(
+        Page::new(Place::Namespaces, format!("Shorten the retention of {}?", view.namespace), main)
+            .show(view)
+            .await,
+    ))
 }

@@ -35,12 +35,19 @@ async fn describe(view: &View) -> Result<DescribeNamespaceResponse, Failure> {
 
 /// Whether the namespace asks for its runs to be archived.
 pub(crate) fn is_archived(config: &NamespaceConfig) -> bool {
-    [config.history_archival_state(), config.visibility_archival_state()].contains(&ArchivalState::Enabled)
+    [config.history_archival_state(), config.visibility_archival_state()]
+        .contains(&ArchivalState::Enabled)
+}
+
+/// [`is_archived`] for a hint, which a page can do without.
+pub(crate) async fn has_archival(view: &View) -> bool {
+    describe(view).await.is_ok_and(|described| is_archived(&described.config.unwrap_or_default()))
 }
 
 pub(super) async fn show(view: View) -> Result<Response, Failure> {
     let described = describe(&view).await?;
-    let (info, config) = (described.namespace_info.unwrap_or_default(), described.config.unwrap_or_default());
+    let (info, config) =
+        (described.namespace_info.unwrap_or_default(), described.config.unwrap_or_default());
     let typed = Typed::new([
         ("description", info.description),
         ("owner", info.owner_email),
@@ -51,16 +58,21 @@ pub(super) async fn show(view: View) -> Result<Response, Failure> {
 }
 
 pub(super) async fn save(view: View, mut typed: Typed) -> Result<Response, Failure> {
-    let (retention, before) = (typed.span("retention"), describe(&view).await?.config.unwrap_or_default());
+    let (retention, before) =
+        (typed.span("retention"), describe(&view).await?.config.unwrap_or_default());
     let archival = match (typed.get("archival"), is_archived(&before)) {
         ("on", false) => ArchivalState::Enabled,
         ("off", true) => ArchivalState::Disabled,
         _ => ArchivalState::Unspecified,
     };
-    let is_shorter = |new: &proto::Duration| span(Some(new)) < span(before.workflow_execution_retention_ttl.as_ref());
-    let is_archived = if typed.has("archival") { typed.get("archival") == "on" } else { is_archived(&before) };
+    let is_shorter = |new: &proto::Duration| {
+        span(Some(new)) < span(before.workflow_execution_retention_ttl.as_ref())
+    };
+    let is_archived =
+        if typed.has("archival") { typed.get("archival") == "on" } else { is_archived(&before) };
     if let Some(shorter) = retention.filter(is_shorter)
-        && let Some(question) = super::retention::question(&view, &typed, shorter, is_archived).await?
+        && let Some(question) =
+            super::retention::question(&view, &typed, shorter, is_archived).await?
     {
         return Ok(question);
     }
@@ -87,10 +99,16 @@ pub(super) async fn save(view: View, mut typed: Typed) -> Result<Response, Failu
 
 /// Without a cold store, there is nothing to choose, unless the namespace still asks for an archive.
 async fn archival(view: &View, typed: &Typed) -> Markup {
-    let request = DescribeStorageRequest { namespace: view.namespace.clone(), accept_old: true, ..Default::default() };
+    let request = DescribeStorageRequest {
+        namespace: view.namespace.clone(),
+        accept_old: true,
+        ..Default::default()
+    };
     let has_cold_store = view.call(request).await.is_ok_and(|report| report.has_cold_store);
     let help = match has_cold_store {
-        true => "The archive is in the cold store. Deleting a workflow does not remove it from there.",
+        true => {
+            "The archive is in the cold store. Deleting a workflow does not remove it from there."
+        }
         false => "The server has no cold store, so it archives nothing.",
     };
     let options = [("off", "Delete them"), ("on", "Keep them in the archive")];

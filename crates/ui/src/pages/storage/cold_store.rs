@@ -73,8 +73,14 @@ fn trouble(view: &View, trouble: &ColdTrouble) -> Markup {
 
 fn packs(cold: &ColdStore, report: &DescribeStorageResponse) -> Markup {
     let sums = |wanted: PackPurpose| {
-        let all = report.namespaces.iter().flat_map(|usage| &usage.packs).filter(|it| it.purpose() == wanted);
-        all.fold([0; 3], |[packs, runs, size], it| [packs + it.packs, runs + it.runs, size + it.bytes])
+        let all = report
+            .namespaces
+            .iter()
+            .flat_map(|usage| &usage.packs)
+            .filter(|it| it.purpose() == wanted);
+        all.fold([0; 3], |[packs, runs, size], it| {
+            [packs + it.packs, runs + it.runs, size + it.bytes]
+        })
     };
     html! {
         dl.list {

@@ -86,7 +86,10 @@ fn points(samples: &[SizeSample], now: Timestamp) -> (Timestamp, Vec<f64>) {
     let length = now.as_millisecond() - begin.as_millisecond();
     let used_at = |point: i64| {
         let at = begin.as_millisecond() + length * point / POINTS;
-        samples.iter().rfind(|sample| time_of(sample).as_millisecond() <= at).map(|it| it.used as f64)
+        samples
+            .iter()
+            .rfind(|sample| time_of(sample).as_millisecond() <= at)
+            .map(|it| it.used as f64)
     };
     (begin, (0..=POINTS).filter_map(used_at).collect())
 }
@@ -97,10 +100,14 @@ mod tests {
 
     #[test]
     fn a_sample_holds_until_the_next() {
-        let sample = |seconds, used| SizeSample { time: Some(proto::Timestamp { seconds, nanos: 0 }), used };
+        let sample =
+            |seconds, used| SizeSample { time: Some(proto::Timestamp { seconds, nanos: 0 }), used };
         let now = Timestamp::from_second(1120).unwrap();
         let (begin, values) = points(&[sample(1000, 1), sample(1100, 5), sample(1121, 7)], now);
-        assert_eq!((begin.as_second(), values[99], values[100], values[120]), (1000, 1.0, 5.0, 7.0));
+        assert_eq!(
+            (begin.as_second(), values[99], values[100], values[120]),
+            (1000, 1.0, 5.0, 7.0)
+        );
         assert!(points(&[], now).1.is_empty());
     }
 }

@@ -22,12 +22,19 @@ use crate::frame::{Page, Place};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
-    Routes::new().page("/storage", SERVER_READ, show).page("/namespaces/{namespace}/storage", READ, show)
+    Routes::new().page("/storage", SERVER_READ, show).page(
+        "/namespaces/{namespace}/storage",
+        READ,
+        show,
+    )
 }
 
 async fn show(view: View) -> Result<Response, Failure> {
     let namespace = view.namespace.clone();
-    let config = view.call(DescribeNamespaceRequest { namespace: namespace.clone(), ..Default::default() }).await?.config;
+    let config = view
+        .call(DescribeNamespaceRequest { namespace: namespace.clone(), ..Default::default() })
+        .await?
+        .config;
     let is_whole = view.may(SERVER_READ);
     let request = DescribeStorageRequest {
         namespace: if is_whole { String::new() } else { namespace },
@@ -63,7 +70,8 @@ pub(crate) async fn problems(view: &View) -> Vec<ClusterProblem> {
 }
 
 fn problem(problem: &ClusterProblem) -> Markup {
-    let (class, shape) = if problem.is_critical { ("is-bad", "s-bad") } else { ("is-warn", "s-stuck") };
+    let (class, shape) =
+        if problem.is_critical { ("is-bad", "s-bad") } else { ("is-warn", "s-stuck") };
     html! {
         section class={ "why " (class) } {
             p.why-say { (icon(shape)) b { (problem.summary) } }

@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
-use proto::steadfast::api::v1::{DescribeStorageResponse, KindUsage, NamespaceUsage, PackPurpose, StorageKind};
+use proto::steadfast::api::v1::{
+    DescribeStorageResponse, KindUsage, NamespaceUsage, PackPurpose, StorageKind,
+};
 use proto::temporal::api::namespace::v1::NamespaceConfig;
 use ui_kit::component::chart::bar;
 use ui_kit::view::{View, segment};
@@ -15,9 +17,14 @@ use crate::pages::namespaces::settings::is_archived;
 /// The others are one row.
 const NAMESPACES_MAX: usize = 20;
 
-pub(super) fn of_namespace(view: &View, report: &DescribeStorageResponse, config: &NamespaceConfig) -> Markup {
+pub(super) fn of_namespace(
+    view: &View,
+    report: &DescribeStorageResponse,
+    config: &NamespaceConfig,
+) -> Markup {
     let usage = report.namespaces.iter().find(|usage| usage.namespace == view.namespace);
-    let NamespaceUsage { mut kinds, packs, database_bytes, .. } = usage.cloned().unwrap_or_default();
+    let NamespaceUsage { mut kinds, packs, database_bytes, .. } =
+        usage.cloned().unwrap_or_default();
     kinds.sort_by_key(|kind| Reverse(kind.bytes));
     let retention = span_text(span(config.workflow_execution_retention_ttl.as_ref()));
     html! {
@@ -35,10 +42,21 @@ pub(super) fn of_namespace(view: &View, report: &DescribeStorageResponse, config
                 p { (purpose(it.purpose())) ": " b { (bytes(it.bytes)) } " in each bucket, with " (counted(it.runs, "run")) "." }
             }
             p.soft {
-                "Closed runs are " @if report.has_cold_store && is_archived(config) { "only in the archive" } @else { "deleted" }
-                " after " (retention) ". " a href=(view.link(["settings"])) { "Settings" }
+                (fate(is_archived(config), report.has_cold_store, &retention))
+                " " a href=(view.link(["settings"])) { "Settings" }
             }
         }
+    }
+}
+
+/// What becomes of closed runs at the end of their retention.
+fn fate(is_archived: bool, has_cold_store: bool, retention: &str) -> String {
+    match (is_archived, has_cold_store) {
+        (false, _) => format!("Closed runs are deleted after {retention}."),
+        (true, true) => format!("Closed runs are only in the archive after {retention}."),
+        (true, false) => format!(
+            "Closed runs stay beyond their retention of {retention}, because archival is on and the server has no cold store."
+        ),
     }
 }
 
@@ -96,7 +114,8 @@ pub(super) fn of_all(view: &View, report: &DescribeStorageResponse) -> Markup {
     let (shown, rest) = report.namespaces.split_at(report.namespaces.len().min(NAMESPACES_MAX));
     let sums = |usages: &[NamespaceUsage]| {
         let is_estimate = usages.iter().flat_map(|usage| &usage.kinds).any(|kind| kind.is_estimate);
-        let in_buckets: i64 = usages.iter().flat_map(|usage| &usage.packs).map(|packs| packs.bytes).sum();
+        let in_buckets: i64 =
+            usages.iter().flat_map(|usage| &usage.packs).map(|packs| packs.bytes).sum();
         html! {
             @if report.has_cold_store { td.r.nw { @if in_buckets > 0 { (bytes(in_buckets)) } } }
             (share(usages.iter().map(|usage| usage.database_bytes).sum(), all, is_estimate))
@@ -123,5 +142,17 @@ fn name(view: &View, namespace: &str) -> Markup {
         @if namespace.is_empty() { span.soft { "The server's own, and deleted namespaces" } }
         @else if namespace == view.namespace { b.id { (namespace) } }
         @else { a.id href={ "/namespaces/" (segment(namespace)) "/storage" } { (namespace) } }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::fate;
+
+    #[test]
+    fn runs_that_wait_for_an_archive_are_not_called_deleted() {
+        assert!(fate(false, false, "3 days").contains("deleted after 3 days"));
+        assert!(fate(true, true, "3 days").contains("in the archive after 3 days"));
+        assert!(fate(true, false, "3 days").contains("stay beyond their retention"));
     }
 }

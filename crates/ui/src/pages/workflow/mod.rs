@@ -179,8 +179,12 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
 }
 
 async fn missing(view: &View, target: &Target) -> Response {
+    let has_archival = crate::pages::namespaces::settings::has_archival(view).await;
     let explanation = html! {
         "Closed workflows are deleted after some time. "
+        @if has_archival {
+            "This namespace has an archive, which " code { "temporal workflow list --archived" } " searches. "
+        }
         a href=(view.link(["workflows"])) { "Show all workflows" }
     };
     let title = format!("No workflow “{}”", prose::cut(&target.id, timeline::NAME_MAX));

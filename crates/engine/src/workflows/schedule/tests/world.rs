@@ -72,7 +72,8 @@ impl Tested for State {
         if self.core.seq.is_multiple_of(8) {
             let mut restarted = self.clone();
             let record = restarted.restart_journal();
-            let folded: Self = crate::machine::load(self.id.clone(), self.run_id, None, [record]).unwrap();
+            let folded: Self =
+                crate::machine::load(self.id.clone(), self.run_id, None, [record]).unwrap();
             assert_eq!(folded.core, restarted.core);
         }
     }

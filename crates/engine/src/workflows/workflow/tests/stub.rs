@@ -57,7 +57,8 @@ pub(super) fn starts_alike(
     env: Env<'_>,
 ) -> Result<(), Broken> {
     let Some((whole, bytes)) = current.zip(current.and_then(encoded)) else { return Ok(()) };
-    let start = |mut run: State| workflow::start(Some(&mut run), input.clone(), &mut now.clone(), env);
+    let start =
+        |mut run: State| workflow::start(Some(&mut run), input.clone(), &mut now.clone(), env);
     alike(&start(whole.clone()), &start(loaded(whole, bytes, None)?))
 }
 

@@ -46,7 +46,8 @@ impl Comparison<'_> {
 }
 
 fn closed(row: &Row) -> Result<(Uuid, Closed), tokio_postgres::Error> {
-    let closed = Closed { close_time: row.try_get(1)?, cut: row.try_get(2)?, is_late: row.try_get(3)? };
+    let closed =
+        Closed { close_time: row.try_get(1)?, cut: row.try_get(2)?, is_late: row.try_get(3)? };
     Ok((row.try_get(0)?, closed))
 }
 
