@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use base::page_token::{PageTokens, page_size};
-use node::workers::filter::WorkerFilter;
 use prost::Message;
 use proto::temporal::api::worker::v1::{WorkerHeartbeat, WorkerInfo, WorkerListInfo};
 use uuid::Uuid;
 
+use super::filter::WorkerFilter;
 use crate::{Call, Frontend, WireError, api};
 
 /// The largest page, and the size of a page if the request sets none.

@@ -2,6 +2,7 @@
 //!
 //! May use the node, `access`, and what the RPCs share.
 
+mod filter;
 pub(crate) mod list_workers;
 pub(crate) mod record_worker_heartbeat;
 pub(crate) mod shutdown_worker;

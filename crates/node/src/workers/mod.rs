@@ -1,12 +1,10 @@
 //! What workers report about themselves: the last heartbeat of each worker, in memory, until it is some minutes old.
 //! Each namespace has its own room. When that is full, the worker that has been silent for the longest time is removed.
 //!
-//! - [`filter`]: the queries of ListWorkers and CountWorkers.
 //! - `gather`: adds the workers of the other nodes.
 //!
 //! May use `peers`.
 
-pub mod filter;
 mod gather;
 
 use std::collections::BTreeMap;

@@ -28,14 +28,14 @@ const FIELDS: [(&str, SearchAttributeType); 13] = [
 ];
 
 /// A parsed query for workers.
-pub struct WorkerFilter(Filter);
+pub(super) struct WorkerFilter(Filter);
 
 impl WorkerFilter {
     /// Parses a query. An empty one matches all workers.
     ///
     /// # Errors
     /// INVALID_ARGUMENT for a malformed query, or one with fields that workers do not have.
-    pub fn parse(query: &str) -> Result<Self, WireError> {
+    pub(super) fn parse(query: &str) -> Result<Self, WireError> {
         let parsed = visibility::parse(query, &kind, Options::default()).map_err(refusal)?;
         // The parser also accepts fields that only workflows have.
         match parsed.names.iter().find(|name| kind(name).is_none()) {
@@ -44,7 +44,7 @@ impl WorkerFilter {
         }
     }
 
-    pub fn matches(&self, worker: &WorkerHeartbeat) -> bool {
+    pub(super) fn matches(&self, worker: &WorkerHeartbeat) -> bool {
         let value = |column: &_| Some(Cow::Owned(RowValue::One(value(worker, column)?)));
         self.0.matches(&value)
     }
