@@ -18,7 +18,10 @@ impl Frontend {
         if is_leader(&self.node) {
             let (measured, disk) =
                 tokio::join!(usage::latest(self, usage::RECENT), self.node.disk());
-            measured.namespaces.values().for_each(|usage| expose_namespace(usage, &mut out));
+            // A namespace may have been deleted since the measurement.
+            let exists = |id| self.namespaces.by_id(id).is_some_and(|it| !it.is_deleted());
+            let shown = measured.namespaces.iter().filter(|(id, _)| id.is_nil() || exists(**id));
+            shown.for_each(|(_, usage)| expose_namespace(usage, &mut out));
             expose_growth(self, disk.as_ref(), &mut out);
         }
         if let Some(cold) = &self.cold {
