@@ -11,7 +11,7 @@ use rusqlite::{Connection, OpenFlags};
 use super::open::{beside, check_place, check_unused, known_version, open_error};
 use super::{audit, check, packs, point, redo, schema};
 use crate::error::StoreError;
-use crate::packs::PackTotal;
+use crate::packs::{Pack, PackQuery, PackTotal};
 
 /// How many kinds of damage are listed. They usually have one cause.
 const DAMAGE_MAX: u32 = 5;
@@ -57,6 +57,14 @@ impl Examination {
     /// When the file cannot be read.
     pub fn pack_totals(&self) -> Result<Vec<PackTotal>, StoreError> {
         packs::totals(&self.conn).map_err(|cause| open_error(&self.path, &cause))
+    }
+
+    /// As [`Packs::list`](crate::packs::Packs::list).
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    pub fn list_packs(&self, query: &PackQuery) -> Result<Vec<Pack>, StoreError> {
+        packs::list(&self.conn, query).map_err(|cause| open_error(&self.path, &cause))
     }
 
     /// Reads the whole file and its redo log, and describes what is damaged.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use cold::{Bucket, Builder, ColdError, PackName, Settings};
 use prose::counted;
 use prose::duration::rounded;
+use store::SqliteStore;
 use store::packs::{Pack, PackQuery, PackState};
 use tokio::time::timeout;
 use transfer::{InBuckets, MoveError, Place};
@@ -27,6 +28,15 @@ const SAMPLED: usize = 2;
 struct Catalogue {
     in_buckets: InBuckets,
     sample: Vec<Pack>,
+}
+
+impl Catalogue {
+    fn new(in_buckets: InBuckets, pages: Vec<Vec<Pack>>) -> Self {
+        let mut sample = pages.concat();
+        sample.sort_by_key(|pack| pack.id);
+        sample.dedup_by_key(|pack| pack.id);
+        Self { in_buckets, sample }
+    }
 }
 
 pub(super) async fn findings(dev: &Dev, facts: &Facts) -> Vec<Finding> {
@@ -58,24 +68,33 @@ fn place(dev: &Dev, facts: &Facts) -> Option<Place> {
 }
 
 async fn catalogue(place: &Place) -> Result<Catalogue, MoveError> {
-    let mut catalogue = Catalogue { in_buckets: place.in_buckets().await?, sample: Vec::new() };
-    if catalogue.in_buckets.packs() == 0 {
-        return Ok(catalogue);
+    // If no server has the file, only an examination leaves it as it is.
+    if let Place::File(path) = place
+        && let Ok(Some(file)) = SqliteStore::examine(path)
+    {
+        let pages = sample_queries().map(|query| file.list_packs(&query));
+        return Ok(Catalogue::new(
+            InBuckets::of(&file.pack_totals()?),
+            pages.collect::<Result<_, _>>()?,
+        ));
     }
-    for state in [PackState::Used, PackState::Archive] {
-        for newest_first in [false, true] {
-            let query = PackQuery {
-                state: Some(state),
-                newest_first,
-                limit: SAMPLED,
-                ..Default::default()
-            };
-            catalogue.sample.extend(place.list_packs(&query).await?);
-        }
+    let (in_buckets, mut pages) = (place.in_buckets().await?, Vec::new());
+    for query in Vec::from_iter(sample_queries().filter(|_| in_buckets.packs() > 0)) {
+        pages.push(place.list_packs(&query).await?);
     }
-    catalogue.sample.sort_by_key(|pack| pack.id);
-    catalogue.sample.dedup_by_key(|pack| pack.id);
-    Ok(catalogue)
+    Ok(Catalogue::new(in_buckets, pages))
+}
+
+fn sample_queries() -> impl Iterator<Item = PackQuery> {
+    [PackState::Used, PackState::Archive].into_iter().flat_map(|state| {
+        let state = Some(state);
+        [false, true].map(|newest_first| PackQuery {
+            state,
+            newest_first,
+            limit: SAMPLED,
+            ..PackQuery::default()
+        })
+    })
 }
 
 fn without_cold_store(catalogue: &Catalogue, server: &Answers) -> Option<Finding> {

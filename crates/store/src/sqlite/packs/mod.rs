@@ -9,7 +9,7 @@ use bytes::Bytes;
 use rusqlite::Connection;
 use uuid::Uuid;
 
-pub(super) use self::read::{lacks_beginning, totals};
+pub(super) use self::read::{lacks_beginning, list, totals};
 pub(super) use self::write::carry_out;
 use super::SqliteStore;
 use super::access::Access;
@@ -73,7 +73,7 @@ impl Packs for SqlitePacks {
     }
 
     fn list(&self, query: PackQuery) -> StoreFuture<Vec<Pack>> {
-        self.scan(false, move |conn| read::list(conn, &query))
+        self.scan(false, move |conn| list(conn, &query))
     }
 
     fn totals(&self) -> StoreFuture<Vec<PackTotal>> {
@@ -126,7 +126,7 @@ impl SqliteStore {
     /// # Errors
     /// Those of [`open`](Self::open).
     pub fn list_packs(path: &Path, query: &PackQuery) -> Result<Vec<Pack>, StoreError> {
-        visit(path, |conn| read::list(conn, query))
+        visit(path, |conn| list(conn, query))
     }
 }
 

@@ -57,7 +57,7 @@ pub(super) fn get(conn: &Connection, id: Uuid) -> rusqlite::Result<Option<Pack>>
     Ok(of_catalogue(conn, &query, pack)?.pop())
 }
 
-pub(super) fn list(conn: &Connection, query: &PackQuery) -> rusqlite::Result<Vec<Pack>> {
+pub(in crate::sqlite) fn list(conn: &Connection, query: &PackQuery) -> rusqlite::Result<Vec<Pack>> {
     of_catalogue(conn, &sql::list(query, literal), pack)
 }
 
