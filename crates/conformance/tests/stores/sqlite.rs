@@ -355,13 +355,13 @@ fn a_run_id_that_is_taken_refuses_its_batch_alone() {
 fn many_deletions_do_not_make_one_long_transaction() {
     let folder = Folder::new();
     let store = folder.open();
-    begin_many(&store, 1000);
+    begin_many(&store, 2000);
     let shard = Shard::open(&store);
     let before = store.stats();
     let holder = Connection::open(folder.file()).unwrap();
     holder.execute_batch("BEGIN IMMEDIATE").unwrap();
     let delete = |number| store.commit(shard.batch(vec![delete(&key("a", number))]));
-    let answers: Vec<_> = (1..=1000).map(delete).collect();
+    let answers: Vec<_> = (1..=2000).map(delete).collect();
     holder.execute_batch("ROLLBACK").unwrap();
     for answer in answers {
         assert_eq!(wait(answer), Ok(()));
