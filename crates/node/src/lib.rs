@@ -3,12 +3,12 @@
 //! - [`shard`]: the single writers of executions. [`matching`]: brings tasks to workers. `calls`: what waits for both.
 //! - [`outbound`]: calls to Nexus handlers and apps.
 //! - [`registry`]: namespaces and other settings that all nodes share. [`deployments`], [`quotas`]: two of them, with their rules.
-//! - [`peers`]: requests to other nodes. [`cluster`]: reports on them.
-//! - `diagnosis`: counts what is stuck. [`statistics`], [`visibility`], [`workers`]: what lists and charts read.
+//! - [`cluster`]: reports on the other nodes.
+//! - `diagnosis`: counts what is stuck. [`statistics`], [`visibility`]: what lists and charts read.
 //! - `health`: whether the node accepts work. `delete_namespace`: deletes all that a deleted namespace has.
 //! - [`time_skipping`]: a clock for tests of workflows.
 //!
-//! May use `telemetry` and all below it. It knows no credential, route or flag.
+//! May use `peers`, `telemetry`, `chunks` and all below them. It knows no credential, route or flag.
 
 // Deprecated fields of the API are still part of it.
 #![allow(deprecated)]
@@ -21,7 +21,6 @@ pub mod diagnosis;
 mod health;
 pub mod matching;
 pub mod outbound;
-pub mod peers;
 pub mod quotas;
 pub mod registry;
 pub mod shard;
@@ -30,7 +29,6 @@ pub mod statistics;
 pub mod tests;
 pub mod time_skipping;
 pub mod visibility;
-pub mod workers;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,6 +43,7 @@ use bytes::Bytes;
 use engine::values::limits::Limits;
 use engine::values::time::Timestamp;
 use net::web_client::AppTransport;
+pub use peers;
 use proto::steadfast::api::v1::Quota;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
 use store::{ExecutionKey, Store, StoreError};
@@ -73,7 +72,7 @@ use crate::outbound::functions::{DRAIN_TIMEOUT, Functions, Offers};
 use crate::outbound::nexus::{
     Breakers, CallLimits, Endpoints, HttpClient, NexusTasks, OutsideCalls,
 };
-use crate::peers::{Contact, Peers};
+use peers::{Contact, Peers};
 use crate::quotas::Quotas;
 use crate::registry::Registries;
 use crate::registry::namespaces::NamespaceById;

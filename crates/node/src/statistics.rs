@@ -23,7 +23,7 @@ use store::{Store, StoreError};
 use tokio::sync::Notify;
 use uuid::Uuid;
 
-use crate::peers::{Kind, PeerRequest, Peers, id_of};
+use peers::{Kind, PeerRequest, Peers, id_of};
 
 const PREFIX: &str = "statistics";
 /// Entries are read and deleted by days.

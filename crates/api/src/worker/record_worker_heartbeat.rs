@@ -1,6 +1,6 @@
 //! RecordWorkerHeartbeat: workers report on themselves.
 
-use node::workers;
+use crate::workers;
 use proto::temporal::api::worker::v1::WorkerHeartbeat;
 use uuid::Uuid;
 

@@ -12,7 +12,7 @@ use proto::steadfast::api::v1::{
 
 use super::problem::{LAG_MAX, critical, problem};
 use super::sites;
-use crate::peers::{AUTH, Contact};
+use peers::{AUTH, Contact};
 
 const NODE_FENCED: &str = "NodeFenced";
 const NODE_UNREACHABLE: &str = "NodeUnreachable";

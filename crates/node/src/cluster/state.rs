@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use crate::Node;
 use crate::cluster::problems;
-use crate::peers::{Contact, Link};
+use peers::{Contact, Link};
 use crate::shard::SHARD_COUNT;
 
 /// Those who ask about the cluster need an answer most when the database gives none.

@@ -25,7 +25,7 @@ use uuid::Uuid;
 
 use super::diagnostician::Diagnosed;
 use crate::Node;
-use crate::peers::{LEADER_SHARD, Peers};
+use peers::{LEADER_SHARD, Peers};
 use crate::visibility::{closed_recently, count_groups, kind_is, open, stuck};
 
 /// A count is fresh for so many times longer than it took. So scrapes use at most a fiftieth of a core for it.

@@ -25,7 +25,7 @@ use super::stranded::{
 };
 use crate::Node;
 use crate::matching::{ListedQueue, Matching, Part, QueueKind, Survey};
-use crate::peers::id_of;
+use peers::id_of;
 use crate::shard::{RunningAttempts, Shards};
 use crate::visibility::stuck;
 

@@ -25,7 +25,7 @@ use uuid::Uuid;
 
 use super::queue::{Announcer, Due, Queue};
 use super::{Matching, QueueKey, QueueKind, Shared};
-use crate::peers::{Kind, PeerRequest, Peers, Riders, id_of};
+use peers::{Kind, PeerRequest, Peers, Riders, id_of};
 
 /// More announcements get a call of their own, because they would delay a ping.
 const RIDERS_MAX: usize = 256;

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::reports::{Part, REPORT_BYTES_MAX, ReportedStats};
 use super::{Matching, QueueKind};
-use crate::peers::{Kind, PeerRequest, id_of};
+use peers::{Kind, PeerRequest, id_of};
 use crate::registry::task_queues::rate_of;
 
 #[derive(Debug, Clone, Default)]

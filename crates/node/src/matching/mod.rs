@@ -75,7 +75,7 @@ pub use self::survey::{ListedQueue, Survey};
 pub(crate) use self::task::{NexusRequest, NexusTask, Query, QueryTask, Task, TaskRef};
 use self::waiting::{Location, WaitingTasks};
 use self::worker_shutdown::ShutDown;
-use crate::peers::Peers;
+use peers::Peers;
 use crate::registry::routes::Routes;
 use crate::registry::task_queues::TaskQueueConfigs;
 use crate::statistics::Statistics;

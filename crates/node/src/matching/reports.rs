@@ -11,7 +11,7 @@ use proto::temporal::api::common::v1::WorkerVersionCapabilities;
 use proto::temporal::api::deployment::v1::{WorkerDeploymentOptions, WorkerDeploymentVersion};
 
 use super::QueueKind;
-use crate::peers::{Kind, PeerRequest};
+use peers::{Kind, PeerRequest};
 
 /// When a report has so many bytes, each further queue in it has only one worker.
 pub(super) const REPORT_BYTES_MAX: usize = 8 << 20;

@@ -20,7 +20,7 @@ use super::reports::{
     REPORT_BYTES_MAX, ReportedPart, ReportedQueue,
 };
 use super::{Matching, QueueKind};
-use crate::peers::{PeerRequest, id_of};
+use peers::{PeerRequest, id_of};
 
 pub struct Survey {
     matching: Matching,

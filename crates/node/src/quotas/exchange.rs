@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::ledger::{Holder, Ledger};
 use super::meter::Used;
-use crate::peers::{Kind, PeerRequest, Peers};
+use peers::{Kind, PeerRequest, Peers};
 
 /// How long a node collects calls before it tells the others, unless a call waits.
 const COLLECT_FOR: Duration = Duration::from_millis(20);

@@ -29,7 +29,7 @@ use store::{Store, StoreError};
 use telemetry::call_context::CallContext;
 use tokio::time::Instant;
 
-use crate::peers::Peers;
+use peers::Peers;
 
 /// A kind of entry, as it is in memory.
 pub trait Entry:

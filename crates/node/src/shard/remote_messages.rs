@@ -18,7 +18,7 @@ use super::call::{MessageCall, ReplyTo, Target};
 use super::hash_slot::{shard_of, slot_of};
 use super::inboxes::Inboxes;
 use super::release::{Outside, deliver, reply};
-use crate::peers::{Kind, PeerRequest, Peers, id_of};
+use peers::{Kind, PeerRequest, Peers, id_of};
 
 /// The most new messages in the requests that are made at one time.
 const MESSAGES_MAX: usize = 64;

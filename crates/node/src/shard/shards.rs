@@ -45,7 +45,7 @@ use super::{
     remote_messages,
 };
 use crate::matching::Matching;
-use crate::peers::Peers;
+use peers::Peers;
 use crate::registry::catalogs::Catalogs;
 use crate::registry::routes::Routes;
 use crate::statistics::Statistics;

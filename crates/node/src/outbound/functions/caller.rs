@@ -17,7 +17,7 @@ use super::outages::Callee;
 use super::over_http::Invocation;
 use super::{Functions, connect, fetch, over_http};
 use crate::outbound::calls::{CallsMax, Executions, Permits, guarded, make_all};
-use crate::peers::Peers;
+use peers::Peers;
 use crate::shard::shard_of;
 
 /// A destination is a function.

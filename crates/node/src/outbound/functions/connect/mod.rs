@@ -21,7 +21,7 @@ pub(crate) use self::replies::{Expected, Replies};
 use self::wire::{Frame, Reply, Request};
 use super::Drain;
 use super::over_http::Invocation;
-use crate::peers::{Kind, PeerRequest, Peers, TransportError, id_of};
+use peers::{Kind, PeerRequest, Peers, TransportError, id_of};
 
 /// How often a worker extends the lease of a call.
 pub const EXTEND_EVERY: Duration = Duration::from_secs(3);

@@ -1,13 +1,13 @@
 //! How a node reaches the other nodes of its cluster (docs/operate/cluster.md).
 //!
-//! This module knows no request but the two about the nodes themselves. All others are defined beside the code that sends them,
+//! This crate knows no request but the two about the nodes themselves. All others are defined beside the code that sends them,
 //! and `cluster/serve.rs` passes each to the code that answers it.
 //!
 //! - [`request`]: the kinds of requests, and their frame.
 //! - [`riders`]: news that travel with requests and responses, and need no call of their own.
 //! - [`transport`]: what carries them. [`network`]: the transport over TCP. [`keys`]: its mutual TLS.
 //!
-//! May use the store, and no other part of the node.
+//! May use `net` and all below it.
 
 mod departures;
 mod isolation;
@@ -32,10 +32,10 @@ use uuid::Uuid;
 use self::departures::Departures;
 pub use self::network::{
     AUTH, BULK_LEVEL, COLD_LEVEL, Contact, ENDPOINTS_LEVEL, EVENTS_LEVEL, Endpoint, JOBS_LEVEL,
-    SITES_LEVEL,
+    SITES_LEVEL, STREAMS_LEVEL,
 };
 pub use self::request::{Kind, Look, Looked, PeerRequest, Received, Status, id_of, refusal};
-pub(crate) use self::riders::Riders;
+pub use self::riders::Riders;
 use self::riders::WithRiders;
 pub use self::transport::{PeerHandler, Transport, TransportError};
 
@@ -136,7 +136,7 @@ impl Peers {
     }
 
     /// Only the first call has an effect.
-    pub(crate) fn carry(&self, riders: impl Riders + 'static) {
+    pub fn carry(&self, riders: impl Riders + 'static) {
         self.riders.get_or_init(|| Box::new(riders));
     }
 
@@ -157,7 +157,7 @@ impl Peers {
     }
 
     /// When this node last noticed that another one has left or was fenced.
-    pub(crate) fn last_departure(&self) -> Option<Instant> {
+    pub fn last_departure(&self) -> Option<Instant> {
         lock(&self.departures).update(&self.view())
     }
 
@@ -210,7 +210,7 @@ impl Peers {
 
     /// Waits a moment for the calls in progress. Peers close their connections to a node that has left, which would lose a task
     /// on its way to a worker.
-    pub(crate) async fn finish_calls(&self) {
+    pub async fn finish_calls(&self) {
         let _ = timeout(LAST_CALLS_TIME, self.calls.closed()).await;
     }
 
@@ -366,7 +366,7 @@ impl Peers {
 
     /// Tells all other members that the registry has changed. The caller relies on the change, such as a new limit or a revoked key, so
     /// each is told until it has read it, has left or is silent, for a few seconds at most.
-    pub(crate) async fn announce_registry_change(&self) {
+    pub async fn announce_registry_change(&self) {
         let tell = async |peer: Member| {
             while !matches!(self.ask(&peer, &Look {}).await, Ok(Looked { has_failed: false }))
                 && self.view().member(peer.id).is_some()

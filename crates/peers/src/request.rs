@@ -10,12 +10,12 @@ use uuid::Uuid;
 
 use super::transport::TransportError;
 
-pub(super) const ANSWERED: u8 = 0;
+pub(crate) const ANSWERED: u8 = 0;
 const REFUSED: u8 = 1;
 /// The bytes before the message of a request.
-pub(super) const HEAD: usize = 17;
+pub(crate) const HEAD: usize = 17;
 /// The number of each [`Kind`] is below this.
-pub(super) const KINDS_MAX: usize = 64;
+pub(crate) const KINDS_MAX: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
@@ -66,7 +66,7 @@ pub enum Kind {
 
 impl Kind {
     /// The name in metrics.
-    pub(super) fn label(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Ping => "ping",
             Self::Look => "look",
@@ -136,7 +136,7 @@ pub fn id_of(bytes: &[u8]) -> Uuid {
     Uuid::from_slice(bytes).unwrap_or_default()
 }
 
-pub(super) fn frame<R: PeerRequest>(from: Uuid, request: &R) -> Bytes {
+pub(crate) fn frame<R: PeerRequest>(from: Uuid, request: &R) -> Bytes {
     let mut bytes = Vec::with_capacity(HEAD + request.encoded_len());
     bytes.put_u128(from.as_u128());
     bytes.put_u8(R::KIND as u8);
@@ -144,7 +144,7 @@ pub(super) fn frame<R: PeerRequest>(from: Uuid, request: &R) -> Bytes {
     bytes.into()
 }
 
-pub(super) fn read_response<M: Message + Default>(
+pub(crate) fn read_response<M: Message + Default>(
     mut response: Bytes,
 ) -> Result<M, TransportError> {
     match response.try_get_u8() {

@@ -18,16 +18,16 @@ use super::transport::{PeerHandler, Transport, TransportError};
 const KEY: [u8; 2] = [0xfa, 0x7f];
 
 /// Where riders come from, and who gets them. They can be lost, and overtake each other.
-pub(crate) trait Riders: Send + Sync {
+pub trait Riders: Send + Sync {
     /// What waits for this peer. Empty if nothing does.
     fn take(&self, peer: Uuid) -> Vec<u8>;
 
     fn receive(&self, peer: Uuid, rider: &[u8]);
 }
 
-pub(super) struct WithRiders {
-    pub(super) transport: Arc<dyn Transport>,
-    pub(super) riders: Arc<OnceLock<Box<dyn Riders>>>,
+pub(crate) struct WithRiders {
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) riders: Arc<OnceLock<Box<dyn Riders>>>,
 }
 
 impl Transport for WithRiders {
@@ -111,8 +111,8 @@ mod tests {
     use prost::Message as _;
 
     use super::*;
-    use crate::peers::Status;
-    use crate::peers::request::frame;
+    use crate::Status;
+    use crate::request::frame;
 
     #[test]
     fn a_node_that_knows_no_riders_reads_the_message_as_before() {

@@ -9,7 +9,7 @@ use proto::temporal::api::worker::v1::WorkerHeartbeat;
 use uuid::Uuid;
 
 use super::{Heard, Workers};
-use crate::peers::{Kind, PeerRequest, Peers, id_of};
+use node::peers::{Kind, PeerRequest, Peers, id_of};
 
 /// A report ends when it has so many bytes.
 const REPORT_BYTES_MAX: usize = 1 << 20;

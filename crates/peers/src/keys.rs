@@ -23,9 +23,9 @@ use rustls::{
 };
 
 /// This node's key.
-pub(super) struct Key {
+pub(crate) struct Key {
     /// As a DER `SubjectPublicKeyInfo`.
-    pub(super) public: Bytes,
+    pub(crate) public: Bytes,
     own: Arc<CertifiedKey>,
     provider: Arc<CryptoProvider>,
 }
@@ -33,7 +33,7 @@ pub(super) struct Key {
 impl Key {
     /// # Errors
     /// The operating system gives no random numbers.
-    pub(super) fn generate() -> Result<Self, Error> {
+    pub(crate) fn generate() -> Result<Self, Error> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let pair = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new());
         let pair = pair.map_err(|_| Error::FailedToGetRandomBytes)?;
@@ -45,7 +45,7 @@ impl Key {
     }
 
     /// Accepts each client that has the private part of the key that it shows. The caller must check whose key that is.
-    pub(super) fn server_config(&self) -> Result<ServerConfig, Error> {
+    pub(crate) fn server_config(&self) -> Result<ServerConfig, Error> {
         let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&TLS13])?
             .with_client_cert_verifier(self.verifier(None))
@@ -59,7 +59,7 @@ impl Key {
     }
 
     /// Accepts only the server with this public key.
-    pub(super) fn client_config(&self, server: Bytes) -> Result<ClientConfig, Error> {
+    pub(crate) fn client_config(&self, server: Bytes) -> Result<ClientConfig, Error> {
         Ok(ClientConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&TLS13])?
             .dangerous()

@@ -78,6 +78,8 @@ pub const BULK_LEVEL: u32 = 4;
 pub const SITES_LEVEL: u32 = 5;
 /// The level of a node that also knows pointers and stubs.
 pub const COLD_LEVEL: u32 = 6;
+/// The level of a node that also knows streams and chunks.
+pub const STREAMS_LEVEL: u32 = 7;
 
 impl Contact {
     /// Whether the member can own shards, and has a lower level.
@@ -118,7 +120,7 @@ impl Endpoint {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: Some(wall_time().0),
             settings,
-            level: COLD_LEVEL,
+            level: STREAMS_LEVEL,
         }
         .encode_to_vec()
         .into()

@@ -7,14 +7,14 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 #[derive(Default)]
-pub(super) struct Departures {
+pub(crate) struct Departures {
     nodes: BTreeSet<Uuid>,
     last: Option<Instant>,
 }
 
 impl Departures {
     /// Compares the view with the one before. Returns when a node was last found missing.
-    pub(super) fn update(&mut self, view: &View) -> Option<Instant> {
+    pub(crate) fn update(&mut self, view: &View) -> Option<Instant> {
         if self.nodes.iter().any(|id| view.member(*id).is_none()) {
             self.last = Some(Instant::now());
         }
