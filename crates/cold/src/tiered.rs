@@ -264,6 +264,10 @@ impl Store for Tiered {
         self.inner.packs()
     }
 
+    fn raise_format(&self) -> StoreFuture<()> {
+        self.inner.raise_format()
+    }
+
     fn close(&self) -> StoreFuture<()> {
         self.inner.close()
     }

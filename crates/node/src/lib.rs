@@ -3,7 +3,7 @@
 //! - [`shard`]: the single writers of executions. [`matching`]: brings tasks to workers. `calls`: what waits for both.
 //! - [`outbound`]: calls to Nexus handlers and apps.
 //! - [`registry`]: namespaces and other settings that all nodes share. [`deployments`], [`quotas`]: two of them, with their rules.
-//! - [`cluster`]: reports on the other nodes.
+//! - [`cluster`]: reports on the other nodes. [`formats`]: whether the store may have streams and chunks.
 //! - `diagnosis`: counts what is stuck. [`statistics`], [`visibility`]: what lists and charts read.
 //! - `health`: whether the node accepts work. `delete_namespace`: deletes all that a deleted namespace has.
 //! - [`time_skipping`]: a clock for tests of workflows.
@@ -18,6 +18,7 @@ pub mod cluster;
 mod delete_namespace;
 pub mod deployments;
 pub mod diagnosis;
+pub mod formats;
 mod health;
 pub mod matching;
 pub mod outbound;
@@ -65,14 +66,16 @@ use self::diagnosis::unserved::Unserved;
 pub use self::health::Fault;
 use self::health::Liveness;
 use crate::deployments::Deployments;
+use crate::formats::Formats;
 use crate::matching::{Matching, PendingRequests, Query};
 use crate::outbound::callback_tokens::CallbackTokens;
 use crate::outbound::calls::Executions;
 use crate::outbound::functions::{DRAIN_TIMEOUT, Functions, Offers};
+use crate::outbound::nexus::system::SystemEndpoint;
 use crate::outbound::nexus::{
     Breakers, CallLimits, Endpoints, HttpClient, NexusTasks, OutsideCalls,
 };
-use peers::{Contact, Peers};
+use peers::Peers;
 use crate::quotas::Quotas;
 use crate::registry::Registries;
 use crate::registry::namespaces::NamespaceById;
@@ -143,6 +146,7 @@ pub struct Node {
     /// `None` unless the node is a member of a cluster.
     pub peers: Option<Arc<Peers>>,
     pub registries: Registries,
+    pub formats: Formats,
     /// The namespaces whose deletion has begun here.
     deleting: Mutex<BTreeSet<Uuid>>,
     pub task_queue_configs: Arc<TaskQueueConfigs>,
@@ -192,6 +196,7 @@ pub struct Nexus {
     pub tasks: Arc<NexusTasks>,
     /// Pause calls to destinations that fail.
     pub breakers: Arc<Breakers>,
+    pub system: SystemEndpoint,
 }
 
 impl Node {
@@ -207,6 +212,7 @@ impl Node {
         let (store, peers, vital) = (registries.store(), registries.peers(), Vital::default());
         let endpoints = Arc::new(Endpoints::open(registries).await?);
         let configs = Arc::new(TaskQueueConfigs::open(registries, options.clock.now()).await?);
+        let formats = Formats::open(registries).await?;
         let saved_views = SavedViews::open(registries).await?;
         let functions =
             Functions::open(registries, options.app_transport.clone(), options.drain_timeout)
@@ -244,10 +250,11 @@ impl Node {
             namespaces: Arc::clone(&namespaces),
             vital: vital.clone(),
             recovering,
+            formats: formats.clone(),
             peers: peers.clone(),
         });
         release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
-        let nexus = Nexus { endpoints, tasks: Arc::default(), breakers: Arc::default() };
+        let nexus = Nexus { endpoints, tasks: Arc::default(), breakers: Arc::default(), system: SystemEndpoint::default() };
         let started = options.clock.now();
         let diagnostician = DiagnosticianSlot::default();
         let unserved = Unserved::new(&shards, &matching, &diagnostician, started);
@@ -257,6 +264,7 @@ impl Node {
             executions: Executions { shards: shards.clone(), namespaces },
             matching: matching.clone(),
             endpoints: Arc::clone(&nexus.endpoints),
+            system: nexus.system.clone(),
             tasks: Arc::clone(&nexus.tasks),
             breakers: Arc::clone(&nexus.breakers),
             limits: CallLimits::default(),
@@ -270,6 +278,7 @@ impl Node {
             matching,
             peers,
             registries: registries.clone(),
+            formats,
             deleting: Mutex::default(),
             task_queue_configs: configs,
             deployments,
@@ -309,14 +318,7 @@ impl Node {
     /// # Errors
     /// UNAVAILABLE with the node that lacks the `capability`.
     pub fn check_level(&self, level: u32, capability: &str) -> Result<(), WireError> {
-        let Some(view) = self.peers.as_ref().map(|peers| peers.view()) else { return Ok(()) };
-        match view.members.iter().find(|member| Contact::of(member).is_below(level)) {
-            Some(old) => Err(WireError::unavailable(format!(
-                "the node {} has no {capability} yet; finish the upgrade",
-                old.name
-            ))),
-            None => Ok(()),
-        }
+        formats::check_level(self.peers.as_deref(), level, capability)
     }
 
     fn id_for_tokens(&self) -> Bytes {

@@ -47,6 +47,9 @@ pub(crate) enum Item {
     Probe {
         reply: Reply<()>,
     },
+    RaiseFormat {
+        reply: Reply<()>,
+    },
     RegistryWrite {
         prefix: String,
         known: u64,
@@ -101,7 +104,7 @@ impl Item {
 
     /// Whether it shares its transaction with no other item. Its failure then stops no shard.
     pub(crate) fn is_alone(&self) -> bool {
-        matches!(self, Self::Packs { .. })
+        matches!(self, Self::Packs { .. } | Self::RaiseFormat { .. })
     }
 
     /// What the audit log gets if the item is not refused.
@@ -133,6 +136,7 @@ impl Item {
             }
             Self::MetaPut { reply, .. }
             | Self::Probe { reply }
+            | Self::RaiseFormat { reply }
             | Self::AuditAppend { reply, .. }
             | Self::AuditTrim { reply, .. } => drop(reply.send(result.map(drop))),
         }

@@ -295,6 +295,11 @@ pub trait Store: Send + Sync {
         None
     }
 
+    /// Gives the store the format that may have streams and chunks, unless it has it. Older programs refuse it from then on. It changes no table.
+    fn raise_format(&self) -> StoreFuture<()> {
+        ready(Ok(()))
+    }
+
     /// Finishes what is queued, and closes the store. Every later call gets [`StoreError::Closed`].
     fn close(&self) -> StoreFuture<()>;
 }

@@ -278,6 +278,10 @@ impl Store for FaultyStore {
         self.inner.packs()
     }
 
+    fn raise_format(&self) -> StoreFuture<()> {
+        self.inner.raise_format()
+    }
+
     fn close(&self) -> StoreFuture<()> {
         self.inner.close()
     }

@@ -208,6 +208,11 @@ impl Method {
         Self { counts: Counts::AsStart, ..self }
     }
 
+    /// For methods of workers that quotas count as changes, because clients use them, too.
+    pub(crate) fn counted(self) -> Self {
+        Self { counts: Counts::AsChange, ..self }
+    }
+
     /// For methods that no quota may refuse. The operator must be able to change a quota, a worker describes its namespace
     /// before it polls, and each page describes its visitor.
     pub(crate) fn no_quota(self) -> Self {
@@ -263,11 +268,11 @@ impl Method {
         Self { asks_worker: true, counts, ..self.waits() }
     }
 
-    pub(crate) fn receive_max(&self) -> usize {
+    pub(crate) fn receive_max(&self, blob_size_max: usize) -> usize {
         match self.requests {
-            Requests::Any => wire::RECEIVE_MAX,
+            Requests::Any => wire::receive_max(blob_size_max),
             Requests::Small => SMALL_RECEIVE_MAX,
-            Requests::Large | Requests::Reports => wire::REPORT_RECEIVE_MAX,
+            Requests::Large | Requests::Reports => wire::report_receive_max(blob_size_max),
         }
     }
 

@@ -24,6 +24,22 @@ use crate::rule::{Access, Rule};
 /// Requests with fewer bytes than this never wait for others.
 const LARGE: usize = 1 << 20;
 
+/// The methods whose payloads enter the journal of a workflow. A large job or query is no reason to shut older programs out.
+const FILL_HISTORIES: [&str; 12] = [
+    "StartWorkflowExecution",
+    "SignalWorkflowExecution",
+    "SignalWithStartWorkflowExecution",
+    "UpdateWorkflowExecution",
+    "ExecuteMultiOperation",
+    "RespondWorkflowTaskCompleted",
+    "RespondActivityTaskCompleted",
+    "RespondActivityTaskCompletedById",
+    "RespondActivityTaskFailed",
+    "RespondActivityTaskFailedById",
+    "RecordActivityTaskHeartbeat",
+    "RecordActivityTaskHeartbeatById",
+];
+
 type Answering = BoxFuture<'static, Result<Bytes, WireError>>;
 
 /// A framed answer, and the namespace that the call was for.
@@ -172,10 +188,11 @@ impl<'c> Stages<'c> {
         }
         let answering = self.traced(answering);
         let entry = entry.as_deref();
+        let has_raised = self.raise_formats().await;
         let large_write = self.permit_for_size(entry).await;
         let change = self.permit_for_change(entry).await;
         // A caller can make its own call wait, until after its revocation.
-        let has_waited = large_write.is_some() || change.is_some();
+        let has_waited = has_raised || large_write.is_some() || change.is_some();
         if has_waited && !frontend.is_still_admitted(metadata, method.rule, entry) {
             return Err(frontend.refuse_revoked(metadata, method.rule, entry, &About::Nothing));
         }
@@ -190,6 +207,19 @@ impl<'c> Stages<'c> {
             None => answering,
             trace => Box::pin(CallContext { trace, ..CallContext::default() }.scope(answering)),
         }
+    }
+
+    /// Lets the shard store a large payload as chunks. After a refusal, it stores the payload as it is. Returns whether the call has waited.
+    async fn raise_formats(&self) -> bool {
+        let formats = &self.frontend.node.formats;
+        let is_needed = self.size >= chunks::LARGE
+            && !formats.is_raised()
+            && FILL_HISTORIES.contains(&self.method.rule.method);
+        if is_needed {
+            // Boxed, so that other calls do not carry this future.
+            drop(Box::pin(formats.raise()).await);
+        }
+        is_needed
     }
 
     /// Large changes wait for their namespace's turn, because all callers wait for the commit that contains them.

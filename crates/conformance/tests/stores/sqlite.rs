@@ -254,10 +254,9 @@ fn a_newer_schema_is_refused() {
     let folder = Folder::new();
     drop(folder.open());
     let conn = Connection::open(folder.file()).unwrap();
-    let known: u32 = conn.pragma_query_value(None, "user_version", |row| row.get(0)).unwrap();
-    conn.pragma_update(None, "user_version", known + 3).unwrap();
+    conn.pragma_update(None, "user_version", 12).unwrap();
     conn.close().unwrap();
-    let newer = StoreError::Newer { path: folder.file(), found: known + 3, known };
+    let newer = StoreError::Newer { path: folder.file(), found: 12, known: 11 };
     assert_eq!(refusal(&folder.file()), newer);
 }
 

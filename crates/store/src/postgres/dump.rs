@@ -13,7 +13,7 @@ use super::encoding::escape_owned;
 use super::failure::Failure;
 use super::open::{self, PostgresError};
 use super::row::{COLUMN_COUNT, COLUMNS, bytes, read, text, unsigned};
-use super::schema::{self, Found, PACKS_VERSION, VERSION};
+use super::schema::{self, VERSION};
 use super::statement::Parameters;
 use super::view::Views;
 use crate::audit::AuditEntry;
@@ -57,8 +57,7 @@ impl PostgresStore {
     pub async fn clear(address: &PostgresAddress, kept: &str) -> Result<(), PostgresError> {
         let Some(mut connection) = visit(address).await? else { return Ok(()) };
         connection.begin().await?;
-        let has_packs =
-            schema::inspect(&mut connection, &address.schema).await? == Found::Ours(PACKS_VERSION);
+        let has_packs = schema::has_packs(&mut connection).await?;
         let tables = Vec::from_iter(TABLES.into_iter().chain(has_packs.then_some("packs")));
         let truncate = format!("SET LOCAL statement_timeout = 0; TRUNCATE {}", tables.join(", "));
         connection.execute(&truncate).await?;

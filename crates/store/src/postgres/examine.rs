@@ -5,7 +5,7 @@ use super::connection::{Connection, Purpose};
 use super::failure::Failure;
 use super::open::{self, Durability, PostgresError};
 use super::pool::Read;
-use super::schema::{self, Found, PACKS_VERSION, VERSION};
+use super::schema::{self, VERSION};
 use super::view::Views;
 use super::{PostgresStore, packs, point, pool, standbys};
 use crate::error::StoreError;
@@ -138,11 +138,9 @@ async fn of_catalogue<T>(
 ) -> Result<Vec<T>, PostgresError> {
     let mut connection = connect(address, Purpose::List).await?;
     let found = schema::inspect(&mut connection, &address.schema).await?;
-    open::version(found, &address.schema)?;
-    let rows = match found {
-        Found::Ours(PACKS_VERSION) => read.run(&mut connection).await,
-        _ => Ok(Vec::new()),
-    };
+    let has_packs =
+        open::version(found, &address.schema)? > 0 && schema::has_packs(&mut connection).await?;
+    let rows = if has_packs { read.run(&mut connection).await } else { Ok(Vec::new()) };
     connection.close();
     rows.map_err(|error| PostgresError::Refused(error.to_string()))
 }

@@ -426,6 +426,10 @@ impl Store for PostgresStore {
         Some(self.packs.clone())
     }
 
+    fn raise_format(&self) -> StoreFuture<()> {
+        self.queue(|reply| Item::RaiseFormat { reply })
+    }
+
     fn close(&self) -> StoreFuture<()> {
         self.points.close();
         self.lists.close();

@@ -5,7 +5,7 @@ use tokio_postgres::types::Type;
 use super::address::PostgresAddress;
 use super::connection::{Connection, Purpose};
 use super::failure::Failure;
-use super::schema::{self, Found, PACKS_VERSION, SITES_VERSION, VERSION};
+use super::schema::{self, Found, SITES_VERSION, STREAMS_VERSION, VERSION};
 
 /// The oldest version of PostgreSQL that is tested, as in `server_version_num`.
 const POSTGRES_MIN: i32 = 15_0000;
@@ -25,7 +25,7 @@ pub enum PostgresError {
     #[error("the schema {0} has tables of another program; name another one with ?schema=NAME")]
     Foreign(String),
     #[error(
-        "the tables have version {0}, but this program knows only up to {PACKS_VERSION}; use a newer one"
+        "the tables have version {0}, but this program knows only up to {STREAMS_VERSION}; use a newer one"
     )]
     Newer(u32),
     #[error("the tables have version {0}; `steadfast migrate` brings them to version {VERSION}")]
@@ -132,16 +132,16 @@ pub(super) async fn migrate(
     schema: &str,
 ) -> Result<Migration, PostgresError> {
     Ok(match schema::migrate(connection, schema).await? {
-        Found::Ours(same @ (SITES_VERSION | PACKS_VERSION)) => Migration { from: same, to: same },
+        Found::Ours(same @ SITES_VERSION..=STREAMS_VERSION) => Migration { from: same, to: same },
         found => Migration { from: version(found, schema)?, to: VERSION },
     })
 }
 
-/// The version of the tables that all clusters have. The tables for sites and packs change none of them.
+/// The version of the tables that all clusters have. The later versions change none of them.
 pub(super) fn version(found: Found, schema: &str) -> Result<u32, PostgresError> {
     match found {
         Found::Missing | Found::Empty => Ok(0),
-        Found::Ours(version) if version <= PACKS_VERSION => Ok(version.min(VERSION)),
+        Found::Ours(version) if version <= STREAMS_VERSION => Ok(version.min(VERSION)),
         Found::Ours(version) => Err(PostgresError::Newer(version)),
         Found::Foreign => Err(PostgresError::Foreign(schema.to_owned())),
     }

@@ -19,9 +19,12 @@ pub(super) const VERSION: u32 = MIGRATIONS.len() as u32;
 /// The version with the table `site`. Only `site init` makes it, because it shuts older programs out.
 pub(super) const SITES_VERSION: u32 = 3;
 
-/// The version with the tables `packs` and `pointers`, with or without `site`. For the same reason, only the first pack makes it. The
-/// next migration must lead to 5, from all three.
+/// The version with the tables `packs` and `pointers`, with or without `site`. For the same reason, only the first pack makes it.
 pub(super) const PACKS_VERSION: u32 = 4;
+
+/// The version that may have streams and chunks, with or without the tables for sites and packs. Only the first of them makes it. It has no
+/// table of its own, so a role that may only write rows can make it. The next migration must lead to 6, from all four.
+pub(super) const STREAMS_VERSION: u32 = 5;
 
 /// How many bytes of a value the index `attributes_value` has. An entry of an index may have only 2,704 bytes.
 pub(super) const INDEXED_BYTES: usize = 256;
@@ -346,9 +349,25 @@ pub(super) fn sites_exist() -> String {
     )
 }
 
+pub(super) async fn has_packs(connection: &mut Connection) -> Result<bool, Failure> {
+    Ok(!connection.query(&if_packs_exist(), &[]).await?.is_empty())
+}
+
+/// A query that has a row if there is a catalogue.
+pub(super) fn if_packs_exist() -> String {
+    format!(
+        "SELECT FROM steadfast WHERE version >= {PACKS_VERSION} AND to_regclass('packs') IS NOT NULL"
+    )
+}
+
+/// A statement that never lowers the version.
+pub(super) fn raise(to: u32) -> String {
+    format!("UPDATE steadfast SET version = greatest(version, {to})")
+}
+
 pub(super) async fn add_sites(connection: &mut Connection) -> Result<(), Failure> {
     let grants = granted_like("site", "nodes");
-    let raise = format!("UPDATE steadfast SET version = greatest(version, {SITES_VERSION})");
+    let raise = raise(SITES_VERSION);
     let added = connection.execute(&format!("{SITE} {grants} {raise}")).await;
     added.map_err(|failure| match failure.is_refusal() {
         true => {
@@ -362,9 +381,11 @@ pub(super) async fn add_sites(connection: &mut Connection) -> Result<(), Failure
 pub(super) async fn add_packs(connection: &mut Connection, schema: &str) -> Result<(), Failure> {
     connection.begin().await?;
     connection.execute(&lock(schema)).await?;
-    if let Found::Ours(VERSION..PACKS_VERSION) = inspect(connection, schema).await? {
+    if let Found::Ours(VERSION..=STREAMS_VERSION) = inspect(connection, schema).await?
+        && !has_packs(connection).await?
+    {
         let grants = granted_like("packs", "journal") + &granted_like("pointers", "journal");
-        let raise = format!("UPDATE steadfast SET version = {PACKS_VERSION}");
+        let raise = raise(PACKS_VERSION);
         let added = connection.execute(&format!("{PACKS}{INDEXES} {grants} {raise}")).await;
         added.map_err(|failure| match failure.is_of_permission() {
             true => Failure::Other(format!(

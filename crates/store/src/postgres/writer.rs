@@ -320,9 +320,15 @@ impl Writer {
                 others.audit_trim = Some((*count_max, *before))
             }
             Item::Probe { .. } => self.probe().await?,
+            Item::RaiseFormat { .. } => self.raise_format().await?,
             Item::AuditAppend { .. } | Item::Packs { .. } => {}
         }
         Ok(Ok(Verdict::Done))
+    }
+
+    async fn raise_format(&mut self) -> Result<(), WriteError> {
+        let parts = format!(", raised AS ({})", super::schema::raise(super::schema::STREAMS_VERSION));
+        self.node.commit(&CommitStatement { parts, ..CommitStatement::default() }).await.map(drop)
     }
 
     /// Fills some pages of the journal, with records of a run that never exists, and deletes them in the same transaction. A small

@@ -362,6 +362,10 @@ impl Store for SqliteStore {
         Some(Arc::new(packs::SqlitePacks::new(&self.access)))
     }
 
+    fn raise_format(&self) -> StoreFuture<()> {
+        self.access.queue(|reply| Item::RaiseFormat { reply })
+    }
+
     fn close(&self) -> StoreFuture<()> {
         let readers = self.access.readers.close();
         self.access.send(|reply| Request::Close { readers, reply })

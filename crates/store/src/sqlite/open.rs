@@ -303,10 +303,10 @@ pub(super) fn known_version(
 ) -> rusqlite::Result<Result<u32, StoreError>> {
     let path = path.into();
     let found = version(conn)?;
-    // A later version without a catalogue is none that this program writes.
-    let has_packs =
-        matches!(found, Found::Ours(schema::PACKS_VERSION..)) && schema::has_packs(conn)?;
-    let known = if has_packs { schema::PACKS_VERSION } else { schema::VERSION };
+    // This program does not write that version without a catalogue.
+    let lacks_packs =
+        matches!(found, Found::Ours(schema::PACKS_VERSION)) && !schema::has_packs(conn)?;
+    let known = if lacks_packs { schema::VERSION } else { schema::STREAMS_VERSION };
     Ok(match found {
         Found::Ours(found) if found > known => Err(StoreError::Newer { path, found, known }),
         Found::Ours(version) => Ok(version),

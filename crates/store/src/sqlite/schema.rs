@@ -30,9 +30,12 @@ const MIGRATIONS: &[&str] = &[V1, V2, V3, V4, V5, V6, V7, V8, V9];
 /// The version to which a start brings a file.
 pub(super) const VERSION: u32 = MIGRATIONS.len() as u32;
 
-/// The version with the table `packs`. Only the first pack makes it, because it shuts older programs out. The next migration must
-/// lead to 11, from both.
+/// The version with the table `packs`. Only the first pack makes it, because it shuts older programs out.
 pub(super) const PACKS_VERSION: u32 = 10;
+
+/// The version that may have streams and chunks, with or without `packs`. For the same reason, only the first of them makes it. The next
+/// migration must lead to 12, from all three.
+pub(super) const STREAMS_VERSION: u32 = 11;
 
 // `executions_list` has the default order. `executions_type`, `_queue` and `_status` have the same order among the rows
 // with one value. Because of the columns after the run id, common filters need only the index, and not the row. A query
@@ -244,7 +247,14 @@ pub(super) fn has_packs(conn: &Connection) -> rusqlite::Result<bool> {
 
 /// Inside the caller's transaction.
 pub(super) fn add_packs(conn: &Connection) -> rusqlite::Result<()> {
-    conn.execute_batch(&format!("{PACKS}{INDEXES}PRAGMA user_version = {PACKS_VERSION};"))
+    conn.execute_batch(&format!("{PACKS}{INDEXES}"))?;
+    raise(conn, PACKS_VERSION)
+}
+
+/// Inside the caller's transaction. It never lowers the version.
+pub(super) fn raise(conn: &Connection, to: u32) -> rusqlite::Result<()> {
+    let found: u32 = conn.pragma_query_value(None, "user_version", |row| row.get(0))?;
+    conn.pragma_update(None, "user_version", found.max(to))
 }
 
 /// Upgrades the tables from version `found` to the newest. Each step has its own transaction.

@@ -252,6 +252,10 @@ impl Tables {
             Item::Packs { change, .. } => {
                 packs::carry_out(conn, change, shards)?.map(Verdict::Made)
             }
+            Item::RaiseFormat { .. } => {
+                super::schema::raise(conn, super::schema::STREAMS_VERSION)?;
+                Ok(Verdict::Done)
+            }
             Item::AuditAppend { .. } => Ok(Verdict::Done),
             Item::AuditTrim { before, count_max, .. } => {
                 audit::trim(conn, *before, *count_max)?;

@@ -60,7 +60,23 @@ fn sites_and_packs_raise_the_format_in_any_order() {
 }
 
 #[test]
-fn a_role_that_may_not_create_tables_needs_a_migration() {
+fn the_format_of_streams_needs_neither_packs_nor_sites_and_takes_both() {
+    let (schema, url, address) = place();
+    let store = open(&url);
+    assert_eq!([(); 2].map(|()| wait(store.raise_format())), [Ok(()), Ok(())]);
+    assert_eq!(wait(store.packs().unwrap().totals()), Ok(vec![]));
+    assert!(wait(store.check()).is_ok());
+    drop(store);
+    assert_eq!(RUNTIME.block_on(PostgresStore::pack_totals(&address)), Ok(vec![]));
+    assert_eq!(RUNTIME.block_on(PostgresStore::clear(&address, "")), Ok(()));
+    a_cut_and_a_recall_keep_the_later_records(&open(&url));
+    init_sites(&address);
+    let migration = RUNTIME.block_on(PostgresStore::migrate_for_packs(&address));
+    assert_eq!((migration, version(&schema)), (Ok(Migration { from: 5, to: 5 }), "5".into()));
+}
+
+#[test]
+fn a_role_that_may_not_create_tables_needs_a_migration_only_for_packs() {
     let (name, _, address) = place();
     RUNTIME.block_on(PostgresStore::migrate(&address)).unwrap();
     SHARED.sql(&format!(
@@ -70,6 +86,7 @@ fn a_role_that_may_not_create_tables_needs_a_migration() {
     let url =
         format!("postgres://{name}:secret@127.0.0.1:{}/postgres?schema={name}", SHARED.port());
     let store = open(&url);
+    assert_eq!((wait(store.raise_format()), version(&name)), (Ok(()), "5".into()));
     let refusal = wait(store.packs().unwrap().prepare()).unwrap_err().to_string();
     assert!(refusal.contains("steadfast migrate --cold-store"), "{refusal}");
     RUNTIME.block_on(PostgresStore::migrate_for_packs(&address)).unwrap();

@@ -15,7 +15,7 @@ fn number(folder: &Folder, pragma: &str) -> i64 {
 }
 
 #[test]
-fn only_the_catalogue_raises_the_format() {
+fn the_catalogue_raises_the_format() {
     let folder = Folder::new();
     assert_eq!(SqliteStore::pack_totals(&folder.file()), Ok(vec![]));
     let store = folder.open();
@@ -26,9 +26,31 @@ fn only_the_catalogue_raises_the_format() {
     prepared(&folder.open());
     drop(folder.open());
     assert_eq!(number(&folder, "user_version"), 10);
+}
 
-    Connection::open(folder.file()).unwrap().pragma_update(None, "user_version", 11).unwrap();
-    let newer = StoreError::Newer { path: folder.file(), found: 11, known: 10 };
+#[test]
+fn streams_and_packs_raise_the_format_in_any_order() {
+    for packs_come_first in [true, false] {
+        let folder = Folder::new();
+        let store = folder.open_with_redo();
+        if packs_come_first {
+            prepared(&store);
+        }
+        assert_eq!([(); 2].map(|()| wait(store.raise_format())), [Ok(()), Ok(())]);
+        assert_eq!(number(&folder.crashed(), "user_version"), 11);
+        drop(store);
+        assert_eq!(SqliteStore::pack_totals(&folder.file()), Ok(vec![]));
+        a_cut_and_a_recall_keep_the_later_records(&folder.open());
+        assert_eq!(number(&folder, "user_version"), 11);
+    }
+}
+
+#[test]
+fn the_format_of_packs_is_refused_without_a_catalogue() {
+    let folder = Folder::new();
+    drop(folder.open());
+    Connection::open(folder.file()).unwrap().pragma_update(None, "user_version", 10).unwrap();
+    let newer = StoreError::Newer { path: folder.file(), found: 10, known: 9 };
     assert_eq!(SqliteStore::open(folder.file()).err(), Some(newer));
 }
 

@@ -152,6 +152,6 @@ impl PostgresStore {
         let (mut connection, _) = open::connect(address).await?;
         let Migration { from, .. } = open::migrate(&mut connection, &address.schema).await?;
         schema::add_packs(&mut connection, &address.schema).await?;
-        Ok(Migration { from, to: PACKS_VERSION })
+        Ok(Migration { from, to: from.max(PACKS_VERSION) })
     }
 }

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use super::super::encoding::escape_owned;
 use super::super::pool::Read;
 use super::super::row::{self, COLUMN_COUNT, COLUMNS, IS_POINTER, bytes, unsigned};
-use super::super::schema::PACKS_VERSION;
+use super::super::schema::if_packs_exist;
 use super::super::statement::{Parameters, bigint};
 use crate::model::ExecutionKey;
 use crate::packs::change::Extent;
@@ -26,8 +26,7 @@ const OWNS_NO_ROWS: &str = "NOT EXISTS (SELECT FROM (SELECT FROM owned_rows WHER
 
 /// Whether there is a catalogue.
 pub(in crate::postgres) fn exists() -> Read<bool> {
-    let text = format!("SELECT FROM steadfast WHERE version >= {PACKS_VERSION}");
-    Read::new(text, Parameters::default(), |rows| Ok(!rows.is_empty()))
+    Read::new(if_packs_exist(), Parameters::default(), |rows| Ok(!rows.is_empty()))
 }
 
 fn pack(row: &Row) -> Result<Pack, Error> {
