@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use engine::execution::history_of;
 use futures_util::future::join_all;
 use store::RecordRange;
 use store::packs::ClosedCursor;
@@ -140,19 +139,6 @@ impl Reader {
         let more = runs.len() > limit;
         runs.truncate(limit);
         Ok(Findings { runs, more, unreadable })
-    }
-
-    /// The events of a run, as an encoded `History`. Only a workflow has any.
-    pub async fn history(&self, run: &Found) -> Result<Bytes, ColdError> {
-        let key = &run.entry.key;
-        let mut history = Vec::new();
-        for record in self.all_records(run.packed()).await? {
-            let cause = |error| format!("a record of run {} does not decode: {error}", key.run_id);
-            let events =
-                history_of(key.kind, record).map_err(|error| self.lost(run.pack, cause(error)))?;
-            history.extend_from_slice(&events);
-        }
-        Ok(history.into())
     }
 
     /// As [`Store::records`](store::Store::records).

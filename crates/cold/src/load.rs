@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use base::sync::lock;
 use bytes::Bytes;
-use engine::execution::stub_of;
 use engine::values::time::Timestamp;
 use store::packs::{ClosedRun, Cut, Pack, PackState, Pointer};
 use store::{ExecutionKey, StoreError};
@@ -237,7 +236,7 @@ fn close_time(run: &ClosedRun) -> Timestamp {
     Timestamp(run.row.close_time.unwrap_or_default())
 }
 
-/// The first runs, and at least one.
+/// The first runs, and at least one. A journal with chunks is smaller than its history, so it is at worst read alone.
 fn one_read_of(runs: &[ClosedRun]) -> &[ClosedRun] {
     let mut bytes = 0;
     let count = runs.iter().take_while(|run| {
@@ -276,11 +275,12 @@ fn records_of(journal: Journal) -> Result<Vec<Bytes>, String> {
 
 /// `None` if the run must stay for now.
 async fn stub(key: &ExecutionKey, records: &[Bytes]) -> Result<Option<Bytes>, String> {
-    let (key, records) = (key.clone(), records.to_vec());
-    let bytes = records.iter().map(Bytes::len).sum();
+    let (key, journal) = (key.clone(), Journal::from_iter((1..).zip(records.iter().cloned())));
+    // An envelope of a few bytes may take long to fold.
+    let bytes = records.iter().map(|record| chunks::size_of(record, chunks::View::Lean)).sum();
     // A journal that makes the engine panic must not stop the runs behind it.
     let fold = move || {
-        let fold = || stub_of(key.kind, key.id, key.run_id, &mut records.into_iter());
+        let fold = || chunks::fold(&key, None, &journal).map(|state| state.stub());
         let stub = catch_unwind(AssertUnwindSafe(fold)).map_err(|_| "it causes a panic")?;
         stub.map_err(|error| error.to_string())
     };

@@ -33,6 +33,11 @@ impl Counts {
         self.executions.get(&kind.number()).copied().unwrap_or_default()
     }
 
+    pub fn streams(&self) -> u64 {
+        let (open, closed) = self.of(Kind::Stream);
+        open + closed
+    }
+
     pub fn add(&mut self, part: &Part) {
         match part {
             Part::Note(..) | Part::Epoch(..) => {}
@@ -82,6 +87,10 @@ impl fmt::Display for Counts {
                 }
                 Some(Kind::EventBus) => {
                     line("events", &self.events)?;
+                    continue;
+                }
+                Some(Kind::Stream) => {
+                    line("streams", &self.streams())?;
                     continue;
                 }
                 Some(Kind::FunctionRun) => "function runs",

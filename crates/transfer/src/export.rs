@@ -6,20 +6,22 @@ use std::path::Path;
 
 use cold::Buckets;
 use engine::execution::is_stub;
+use node::formats::RAISED;
 use store::packs::Pointer;
-use store::{ExecutionKey, NewRecord, Part};
+use store::{ExecutionKey, NewRecord, Part, Sink};
 
 use super::cold_runs::Journals;
 use super::counts::Counts;
 use super::error::MoveError;
-use super::format::Writer;
+use super::format::{Writer, needs_raised_format};
 use super::new_file::NewFile;
 use super::notes::UNFINISHED;
 use super::place::Place;
 use super::progress::{Progress, Watched};
 
-/// How the keys of the notes and registry entries begin that only hold for one database: how far its runs have moved, and how it grows.
-const OF_ONE_DATABASE: [&str; 2] = ["cold/", "storage/"];
+/// How the keys of the notes and registry entries begin that only hold for one database: how far its runs have moved, how it grows, and
+/// which format it has.
+const OF_ONE_DATABASE: [&str; 3] = ["cold/", "storage/", RAISED];
 
 /// What to export.
 pub struct Source<'a> {
@@ -57,10 +59,12 @@ async fn write(
         return Err(MoveError::NoColdStore(place.to_string()));
     }
     progress.begin("Exporting", place.size());
+    let is_raised = is_raised(place, is_live).await?;
     let mut export = Export {
         place,
+        is_raised,
         cold: buckets.map(Journals::start).transpose()?,
-        writer: Writer::new(Watched::new(out, |bytes| progress.reach(bytes))),
+        writer: Writer::new(Watched::new(out, |bytes| progress.reach(bytes)), is_raised),
         counts: Counts::default(),
         journal: Journal::default(),
     };
@@ -69,21 +73,45 @@ async fn write(
         written = export.take(part);
         if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
-    let dumped =
-        if is_live { place.dump_live(&mut sink).await } else { place.dump(&mut sink).await };
-    match dumped {
-        Ok(true) => written?,
-        Ok(false) => return Err(MoveError::NoStore(place.to_string())),
-        Err(MoveError::InUse(place)) => return Err(MoveError::Live(place)),
-        Err(error) => return Err(error),
-    }
+    dump(place, is_live, &mut sink).await?;
+    written?;
     export.journal.check_begun()?;
     export.writer.finish().map_err(MoveError::Output)?;
     Ok(export.counts)
 }
 
+async fn dump(place: &Place, is_live: bool, sink: Sink<'_>) -> Result<(), MoveError> {
+    match if is_live { place.dump_live(sink).await } else { place.dump(sink).await } {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(MoveError::NoStore(place.to_string())),
+        Err(MoveError::InUse(place)) => Err(MoveError::Live(place)),
+        Err(error) => Err(error),
+    }
+}
+
+/// Whether the export needs the format for streams and chunks. Its first line must say so, so this reads ahead until it knows.
+async fn is_raised(place: &Place, is_live: bool) -> Result<bool, MoveError> {
+    let (mut may_have_any, mut is_needed) = (false, false);
+    let mut look = |part: Part| {
+        match &part {
+            Part::Entry(key, _) => may_have_any |= key == RAISED,
+            Part::Note(..) | Part::Epoch(..) => {}
+            _ if !may_have_any => return ControlFlow::Break(()),
+            // Its pack may have chunks.
+            Part::Record(record) if Pointer::decode(&record.bytes).is_some() => is_needed = true,
+            _ => is_needed = needs_raised_format(&part),
+        }
+        // A server may write the next stream at any time.
+        is_needed |= may_have_any && is_live;
+        if is_needed { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
+    dump(place, is_live, &mut look).await?;
+    Ok(is_needed)
+}
+
 struct Export<'a, W> {
     place: &'a Place,
+    is_raised: bool,
     cold: Option<Journals>,
     writer: Writer<W>,
     counts: Counts,
@@ -123,6 +151,10 @@ impl<W: Write> Export<'_, W> {
     }
 
     fn add(&mut self, part: Part) -> Result<(), MoveError> {
+        if !self.is_raised && needs_raised_format(&part) {
+            let cause = "the store has got its first stream or large payload just now; export again";
+            return Err(MoveError::Refused(cause.to_owned()));
+        }
         self.journal.follow(&part)?;
         self.counts.add(&part);
         self.writer.add(part).map_err(MoveError::Output)

@@ -7,6 +7,7 @@
 use std::io::{self, BufRead, ErrorKind, Read, Write};
 
 use bytes::Bytes;
+use engine::execution::Kind;
 use prost::{Message, Oneof};
 use ring::digest::{Context, SHA256};
 use store::{AuditEntry, Dumped, ExecutionKey, NewRecord, Part, Row, Snapshot};
@@ -14,7 +15,9 @@ use uuid::Uuid;
 
 const NAME: &str = "steadfast export ";
 /// Grows when older programs would misread an export. A new field that they may ignore needs no new version.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
+/// The version of an export without streams and chunks, which older programs can import.
+const PLAIN_VERSION: u32 = 2;
 
 /// A block ends with the part that passes this size.
 const BLOCK_BYTES: usize = 1 << 20;
@@ -41,8 +44,21 @@ pub enum FormatError {
     Read(#[from] io::Error),
 }
 
+/// Whether a part is a stream or has chunks.
+pub(crate) fn needs_raised_format(part: &Part) -> bool {
+    match part {
+        Part::Execution(dumped) => {
+            dumped.key.kind == Kind::Stream.number()
+                || dumped.snapshot.as_ref().is_some_and(|it| chunks::is_envelope(&it.bytes))
+        }
+        Part::Record(record) => chunks::is_envelope(&record.bytes),
+        _ => false,
+    }
+}
+
 pub(crate) struct Writer<W> {
     out: W,
+    version: u32,
     block: Block,
     bytes: usize,
     sum: Vec<u8>,
@@ -51,8 +67,10 @@ pub(crate) struct Writer<W> {
 
 impl<W: Write> Writer<W> {
     /// Writes nothing before the first block is full, so an export that is refused has no output.
-    pub(crate) fn new(out: W) -> Self {
-        Self { out, block: Block::default(), bytes: 0, sum: Vec::new(), has_begun: false }
+    pub(crate) fn new(out: W, is_raised: bool) -> Self {
+        let version = if is_raised { VERSION } else { PLAIN_VERSION };
+        let sum = first_sum(version);
+        Self { out, version, block: Block::default(), bytes: 0, sum, has_begun: false }
     }
 
     pub(crate) fn add(&mut self, part: Part) -> io::Result<()> {
@@ -71,7 +89,7 @@ impl<W: Write> Writer<W> {
 
     fn write_block(&mut self) -> io::Result<()> {
         if !std::mem::replace(&mut self.has_begun, true) {
-            writeln!(self.out, "{NAME}{VERSION}")?;
+            writeln!(self.out, "{NAME}{}", self.version)?;
         }
         let block = std::mem::take(&mut self.block).encode_to_vec();
         let length = u32::try_from(block.len()).ok().filter(|length| *length <= BLOCK_BYTES_MAX);
@@ -102,8 +120,9 @@ impl<R: BufRead> Reader<R> {
             .ok()
             .and_then(|line| line.strip_prefix(NAME)?.strip_suffix('\n')?.parse().ok());
         match version {
-            Some(1..=VERSION) => {
-                Ok(Self { input, position: line.len() as u64, sum: Vec::new(), has_ended: false })
+            Some(version @ 1..=VERSION) => {
+                let (position, sum) = (line.len() as u64, first_sum(version));
+                Ok(Self { input, position, sum, has_ended: false })
             }
             Some(newer) if newer > VERSION => Err(FormatError::Newer(newer)),
             _ => Err(FormatError::Foreign),
@@ -140,6 +159,11 @@ impl<R: BufRead> Reader<R> {
         self.position += found;
         if found == count { Ok(bytes) } else { Err(FormatError::Cut(self.position)) }
     }
+}
+
+/// What the checksum of the first block covers besides. From version 3 on, a changed first line is damage, too.
+fn first_sum(version: u32) -> Vec<u8> {
+    if version > PLAIN_VERSION { version.to_be_bytes().to_vec() } else { Vec::new() }
 }
 
 fn checksum(before: &[u8], block: &[u8]) -> Vec<u8> {
@@ -419,9 +443,9 @@ fn id_bytes(id: Uuid) -> Bytes {
 mod tests {
     use super::*;
 
-    fn write(parts: &[Part]) -> Vec<u8> {
+    fn write(parts: &[Part], is_raised: bool) -> Vec<u8> {
         let mut bytes = Vec::new();
-        let mut writer = Writer::new(&mut bytes);
+        let mut writer = Writer::new(&mut bytes, is_raised);
         for part in parts {
             writer.add(part.clone()).unwrap();
             // One block for each.
@@ -441,8 +465,13 @@ mod tests {
 
     #[test]
     fn every_cut_and_every_changed_bit_is_refused() {
+        check_damage(false);
+        check_damage(true);
+    }
+
+    fn check_damage(is_raised: bool) {
         let parts = [Part::Note("a".into(), "b".into()), Part::Epoch(3, 7), Part::Epoch(4, 7)];
-        let whole = write(&parts);
+        let whole = write(&parts, is_raised);
         assert_eq!(read(&whole).unwrap(), parts);
         for length in 0..whole.len() {
             assert!(read(&whole[..length]).is_err(), "{length}");
@@ -454,7 +483,7 @@ mod tests {
         }
         assert!(read(&[&whole[..], b"\n"].concat()).is_err());
         // A block that is left out.
-        let end_of = |count: usize| write(&parts[..count]).len() - (4 + 2 + 32);
+        let end_of = |count: usize| write(&parts[..count], is_raised).len() - (4 + 2 + 32);
         assert!(matches!(read(&whole[..end_of(2)]), Err(FormatError::Cut(_))));
         let gap = [&whole[..end_of(1)], &whole[end_of(2)..]].concat();
         assert!(matches!(read(&gap), Err(FormatError::Damaged(_))));

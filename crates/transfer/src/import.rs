@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::Namespace;
-use engine::execution::Execution;
+use engine::execution::Kind;
 use node::registry::namespaces::CLUSTER_ID;
 use node::registry::{Entry as _, namespaces};
 use node::shard;
@@ -21,7 +21,7 @@ use uuid::Uuid;
 
 use super::counts::Counts;
 use super::error::MoveError;
-use super::format::{FormatError, Reader};
+use super::format::{FormatError, Reader, needs_raised_format};
 use super::notes::{OF_EXPORT, UNFINISHED};
 use super::place::Place;
 use super::progress::{Progress, Total, Watched};
@@ -132,8 +132,8 @@ struct Import<'a> {
 
 struct Unfinished {
     dumped: Dumped,
-    /// The records after its snapshot.
-    tail: Vec<Bytes>,
+    /// Those after its snapshot. A workflow keeps all, because its chunks may be in any.
+    records: Vec<(u64, Bytes)>,
     last: u64,
 }
 
@@ -168,6 +168,9 @@ impl<'a> Import<'a> {
 
     async fn take(&mut self, part: Part) -> Result<(), MoveError> {
         self.counts.add(&part);
+        if needs_raised_format(&part) {
+            self.target.raise_format().await?;
+        }
         match part {
             Part::Note(key, bytes) => self.gathered.notes.push((key, Some(bytes))),
             Part::Epoch(shard, epoch) => drop(self.gathered.epochs.insert(shard, epoch)),
@@ -179,7 +182,7 @@ impl<'a> Import<'a> {
             Part::Audit(entry) => self.gathered.audit.push(entry),
             Part::Execution(dumped) => {
                 self.end_execution().await?;
-                self.execution = Some(Unfinished { dumped: *dumped, tail: Vec::new(), last: 0 });
+                self.execution = Some(Unfinished { dumped: *dumped, records: Vec::new(), last: 0 });
             }
             Part::Record(record) => self.take_record(record),
             Part::OwnedRow(key, value) => self.take_owned_row(key, value),
@@ -188,10 +191,11 @@ impl<'a> Import<'a> {
     }
 
     fn take_record(&mut self, record: NewRecord) {
-        let Some(Unfinished { dumped, tail, last }) = &mut self.execution else { return };
+        let Some(Unfinished { dumped, records, last }) = &mut self.execution else { return };
         *last = record.seq;
-        if dumped.snapshot.as_ref().is_none_or(|snapshot| snapshot.seq < record.seq) {
-            tail.push(record.bytes.clone());
+        let is_workflow = dumped.key.kind == Kind::Workflow.number();
+        if is_workflow || dumped.snapshot.as_ref().is_none_or(|it| it.seq < record.seq) {
+            records.push((record.seq, record.bytes.clone()));
         }
         let row = (record.seq == 1).then(|| dumped.row.clone());
         self.gathered.writes.push(Write {
@@ -212,20 +216,9 @@ impl<'a> Import<'a> {
 
     /// Adds what needs the whole journal. Filters use attributes that only the state has, so this folds it.
     async fn end_execution(&mut self) -> Result<(), MoveError> {
-        let Some(Unfinished { dumped, tail, last }) = self.execution.take() else { return Ok(()) };
-        let Dumped { key, mut row, wake_at, snapshot } = dumped;
-        let fold = |snapshot: Option<Bytes>, records: Vec<Bytes>| {
-            Execution::load(
-                key.kind,
-                key.id.clone(),
-                key.run_id,
-                snapshot,
-                &mut records.into_iter(),
-            )
-            .ok()
-        };
-        let mut state = fold(snapshot.as_ref().map(|snapshot| snapshot.bytes.clone()), tail);
-        let mut snapshot = snapshot;
+        let Some(Unfinished { dumped, records, last }) = self.execution.take() else { return Ok(()) };
+        let Dumped { key, mut row, wake_at, mut snapshot } = dumped;
+        let mut state = chunks::fold(&key, snapshot.as_ref(), &records).ok();
         if snapshot
             .take_if(|snapshot| state.is_none() || !(1..=last).contains(&snapshot.seq))
             .is_some()
@@ -234,9 +227,7 @@ impl<'a> Import<'a> {
             self.write().await?;
             self.wait().await?;
             let loaded = self.target.store.load(&key).await?;
-            state = loaded.and_then(|loaded| {
-                fold(None, loaded.records.into_iter().map(|(_, bytes)| bytes).collect())
-            });
+            state = loaded.and_then(|loaded| chunks::fold(&key, None, &loaded.records).ok());
         }
         // An execution that cannot be read moves as it is. The server reports it, as the last one did.
         if let Some((state, namespace)) = state.zip(self.namespaces.get(&key.namespace)) {

@@ -78,6 +78,9 @@ struct Execution {
     /// `None` if this version does not know it.
     kind: Option<Kind>,
     journal: Option<LossReader>,
+    /// The records of a workflow, because its chunks may be in any; and the first one that is lost.
+    stored: Vec<(u64, Bytes)>,
+    first_lost: u64,
     rows: LostRows,
     losses: Vec<Loss>,
 }
@@ -96,7 +99,8 @@ impl Reader {
                 let (journal, rows) = (kind.map(LossReader::new), LostRows::new());
                 let losses =
                     Vec::from_iter(kind.is_none().then(|| unreadable("it is of a newer version")));
-                self.execution = Some(Execution { key, kind, journal, rows, losses });
+                let (stored, first_lost) = (Vec::new(), u64::MAX);
+                self.execution = Some(Execution { key, kind, journal, stored, first_lost, rows, losses });
             }
             Found::Record { bytes, is_lost } => {
                 if let Some(execution) = &mut self.execution {
@@ -154,9 +158,9 @@ impl Reader {
     }
 
     fn end_execution(&mut self) {
-        let Some(Execution { key, kind, rows, mut losses, .. }) = self.execution.take() else {
-            return;
-        };
+        let Some(mut execution) = self.execution.take() else { return };
+        execution.read_stored();
+        let Execution { key, kind, rows, mut losses, .. } = execution;
         losses.extend(of_set(&rows).unwrap_or_else(|error| vec![unreadable(error)]));
         let owns_rows = kind.is_some_and(Kind::owns_rows);
         for loss in losses {
@@ -198,6 +202,29 @@ impl Execution {
                 .push(Loss { must_repeat: is_lost, ..Loss::work("cold", "").saying(detail) });
             return;
         }
+        if self.kind != Some(Kind::Workflow) {
+            return self.read(bytes, is_lost);
+        }
+        let seq = self.stored.len() as u64 + 1;
+        self.stored.push((seq, bytes));
+        if is_lost {
+            self.first_lost = self.first_lost.min(seq);
+        }
+    }
+
+    /// No loss shows the input of an activity, so the lean view is enough.
+    fn read_stored(&mut self) {
+        let stored = std::mem::take(&mut self.stored);
+        for (seq, record) in (1..).zip(chunks::views(&stored, chunks::View::Lean)) {
+            match record {
+                _ if self.journal.is_none() => return,
+                Ok(record) => self.read(record, seq >= self.first_lost),
+                Err(error) => return self.losses.push(unreadable(error)),
+            }
+        }
+    }
+
+    fn read(&mut self, bytes: Bytes, is_lost: bool) {
         match self.journal.as_mut().map(|journal| journal.next_record(bytes)) {
             Some(Ok(losses)) if is_lost => self.losses.extend(losses),
             Some(Err(error)) => {

@@ -10,6 +10,7 @@ use store::{
     Batch, Joining, Membership as _, PostgresStore, SqliteStore, Store, StoreError, StoreFuture,
     Write,
 };
+use tokio::sync::OnceCell;
 
 use super::error::MoveError;
 use super::notes::UNFINISHED;
@@ -19,6 +20,7 @@ pub(crate) struct Target {
     pub store: Arc<dyn Store>,
     /// By shard.
     epochs: Vec<u64>,
+    raised: OnceCell<()>,
 }
 
 impl Target {
@@ -31,7 +33,7 @@ impl Target {
         let done = async {
             let epochs = (0..SHARD_COUNT).map(|shard| store.open_epoch(shard, None));
             let epochs = try_join_all(Vec::from_iter(epochs)).await.map_err(place.refused())?;
-            work(&mut Self { store: Arc::clone(&store), epochs }).await
+            work(&mut Self { store: Arc::clone(&store), epochs, raised: OnceCell::new() }).await
         }
         .await;
         let closed = store.close().await;
@@ -45,6 +47,11 @@ impl Target {
 
     pub(crate) async fn finish(&self) -> Result<(), StoreError> {
         self.note(UNFINISHED, None).await
+    }
+
+    /// Called before a stream or a chunk is written.
+    pub(crate) async fn raise_format(&self) -> Result<(), StoreError> {
+        self.raised.get_or_try_init(|| node::formats::raise_alone(&*self.store)).await.copied()
     }
 
     pub(crate) fn note(&self, key: &str, value: Option<Bytes>) -> StoreFuture<()> {

@@ -166,6 +166,7 @@ fn kind_of(content: &Content) -> (StorageKind, bool) {
         Some(Kind::Workflow) => (StorageKind::ClosedWorkflows, true),
         Some(Kind::Activity) => (StorageKind::Activities, true),
         Some(Kind::FunctionRun) => (StorageKind::FunctionRuns, true),
+        Some(Kind::Stream) => (StorageKind::Streams, true),
         Some(Kind::Schedule) => (StorageKind::Schedules, is_open),
         Some(Kind::QueueSet) => (StorageKind::Jobs, false),
         Some(Kind::EventBus) => (StorageKind::Events, tag == Some(EVENT_TAG)),

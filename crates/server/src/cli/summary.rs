@@ -19,7 +19,7 @@ pub(super) fn json(counts: &Counts) -> Json {
         "activities": of(Kind::Activity), "schedules": of(Kind::Schedule),
         "nexusOperations": of(Kind::NexusOperation), "batchOperations": of(Kind::BatchOperation),
         "functionRuns": of(Kind::FunctionRun), "jobQueues": counts.job_queues, "jobs": counts.jobs,
-        "events": counts.events, "records": counts.records, "auditEntries": counts.audit_entries,
+        "streams": counts.streams(), "events": counts.events, "records": counts.records, "auditEntries": counts.audit_entries,
     }
 }
 

@@ -12,6 +12,7 @@ use engine::routing::deployment::Routing;
 use engine::values::ids::Now;
 use engine::values::limits::Limits;
 use engine::values::steady_time::SteadyTime;
+use engine::workflows::workflow::Record;
 use engine::{Env, Namespace};
 use node::shard::{self, Steps, slot_of};
 use prost::Message;
@@ -42,6 +43,16 @@ pub(super) struct Note {
 /// The beginning of the keys of a namespace's notes.
 pub(super) fn notes_of(namespace: Uuid) -> String {
     format!("import/{namespace}/")
+}
+
+/// The records of a workflow, with its large payloads as chunks.
+fn packed(records: Vec<Bytes>) -> Vec<Bytes> {
+    let mut packer = chunks::Packer::default();
+    let pack = |(seq, bytes): (u64, Bytes)| match Record::decode(bytes.clone()) {
+        Ok(record) if bytes.len() >= chunks::LARGE => packer.pack(seq, &record).bytes,
+        _ => bytes,
+    };
+    (1..).zip(records).map(pack).collect()
 }
 
 pub(super) struct Writer<'a> {
@@ -124,8 +135,14 @@ impl<'a> Writer<'a> {
         is_current: bool,
     ) -> Result<(), StoreError> {
         let key = self.key(state.kind(), state.id(), state.run_id());
-        let snapshot =
-            (state.is_open() && records.len() > SNAPSHOT_RECORDS).then(|| state.snapshot());
+        let is_large = state.kind() == Kind::Workflow && records.iter().any(|it| it.len() >= chunks::LARGE);
+        if is_large {
+            self.target.raise_format().await?;
+        }
+        let records = if is_large { packed(records) } else { records };
+        // This state does not know the sizes of the chunks, which only a fold of the envelopes gives.
+        let has_snapshot = state.is_open() && records.len() > SNAPSHOT_RECORDS && !is_large;
+        let snapshot = has_snapshot.then(|| state.snapshot());
         let snapshot = snapshot.flatten().map(|bytes| Snapshot { seq: state.seq(), bytes });
         let expires = state.close_time().map(|closed| closed.after(self.namespace.retention));
         let wake_at = state.wake_at().into_iter().chain(expires).min().map(|at| at.0);

@@ -3,12 +3,13 @@
 use std::process::ExitCode;
 
 use cold::{ColdError, Findings, Found, Reader, Search};
-use engine::execution::Kind;
+use engine::execution::{Kind, history_of};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use prost::Message as _;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use proto::temporal::api::history::v1::History;
+use store::RecordRange;
 use transfer::{Progress as _, Total};
 
 use crate::cli::NEEDS_ATTENTION;
@@ -38,11 +39,11 @@ pub(super) async fn find(asked: &Find, look: Look) -> Result<ExitCode, String> {
     drop(bar);
     let warning = |error: &ColdError| format!("warning: {}\n", printable(&error.to_string()));
     remark(&String::from_iter(found.unreadable.iter().map(warning)));
-    print(&match asked.output {
-        _ if asked.history => history(&reader, &found).await?,
-        TextOrJson::Json => document(&raw(&written(&Vec::from_iter(found.runs.iter().map(json))))),
-        TextOrJson::Text => text(&found.runs, look),
-    })?;
+    match asked.output {
+        _ if asked.history => print_history(&reader, &found).await,
+        TextOrJson::Json => print(&document(&raw(&written(&Vec::from_iter(found.runs.iter().map(json)))))),
+        TextOrJson::Text => print(&text(&found.runs, look)),
+    }?;
     if found.more && asked.limit.limit.is_none() {
         remark("There are more: --limit 0 prints all.\n");
     }
@@ -70,7 +71,8 @@ fn search_of(asked: &Find) -> Search {
     }
 }
 
-async fn history(reader: &Reader, found: &Findings) -> Result<String, String> {
+/// Prints one event at a time, because a history with chunks may have gigabytes.
+async fn print_history(reader: &Reader, found: &Findings) -> Result<bool, String> {
     let is_workflow = |run: &&Found| run.entry.key.kind == Kind::Workflow.number();
     let runs = Vec::from_iter(found.runs.iter().filter(is_workflow));
     let last = *runs.first().ok_or("the buckets have no such run of a workflow")?;
@@ -81,10 +83,26 @@ async fn history(reader: &Reader, found: &Findings) -> Result<String, String> {
         let (count, id) = (runs.len(), last.entry.key.run_id);
         remark(&format!("This is the last of {count} runs, {id}. --run-id names another.\n"));
     }
-    let bytes = reader.history(last).await.map_err(|error| error.to_string())?;
-    let history =
-        History::decode(bytes).map_err(|error| format!("the history is damaged: {error}"));
-    crate::cli::print::json(&history?)
+    let (count_max, bytes_max) = (usize::MAX, usize::MAX);
+    let all = RecordRange { from: 1, to: u64::MAX, count_max, bytes_max, reverse: false };
+    let journal = reader.records(last, all).await.map_err(|error| error.to_string())?;
+    let mut before = "";
+    print("{\n  \"events\": [")?;
+    for record in chunks::views(&journal, chunks::View::Whole) {
+        let events = history_of(last.entry.key.kind, record.map_err(damaged)?);
+        for event in events.and_then(History::decode).map_err(damaged)?.events {
+            let event = crate::cli::print::json(&event)?.trim_end().replace('\n', "\n    ");
+            if !print(&format!("{before}\n    {event}"))? {
+                return Ok(false);
+            }
+            before = ",";
+        }
+    }
+    print("\n  ]\n}\n")
+}
+
+fn damaged(error: impl std::fmt::Display) -> String {
+    format!("the history is damaged: {error}")
 }
 
 fn text(runs: &[Found], look: Look) -> String {

@@ -81,6 +81,7 @@ fn row(view: &View, usage: &KindUsage, all: i64) -> Markup {
         StorageKind::Events => ("Events", Some("events")),
         StorageKind::Schedules => ("Schedules", Some("schedules")),
         StorageKind::Other | StorageKind::Unspecified => ("Batches and Nexus operations", None),
+        StorageKind::Streams => ("Streams", None),
         StorageKind::AuditLog => ("Audit log", None),
     };
     let is_sampled = matches!(usage.kind(), StorageKind::Events | StorageKind::AuditLog);
