@@ -13,6 +13,8 @@ use engine::values::rejection::Rejection;
 use http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use prost::{Message, Name};
+use proto::steadfast::api::v1::StreamRefusal;
+use proto::steadfast::api::v1::stream_refusal::Reason;
 use proto::temporal::api::enums::v1::{ResourceExhaustedCause, ResourceExhaustedScope};
 use proto::temporal::api::errordetails::v1 as details;
 use proto::temporal::api::failure::v1::Failure;
@@ -140,6 +142,12 @@ impl WireError {
         self.details
             .as_ref()
             .is_some_and(|it| it.type_url.ends_with(details::NamespaceNotFoundFailure::NAME))
+    }
+
+    /// The detail of an error about a stream.
+    pub fn stream_refusal(&self) -> Option<StreamRefusal> {
+        let detail = self.details.as_ref().filter(|it| it.type_url.ends_with(StreamRefusal::NAME))?;
+        StreamRefusal::decode(detail.value.as_slice()).ok()
     }
 
     /// Adds a detail message.
@@ -356,7 +364,21 @@ impl From<Rejection> for WireError {
                 Self::exhausted(message, ResourceExhaustedCause::ConcurrentLimit)
             }
             Rejection::NamespaceNotFound { namespace } => Self::namespace_not_found(&namespace),
+            Rejection::Stream { refusal, .. } => {
+                Self::new(code_of(refusal.reason()), message).with(&*refusal)
+            }
         }
+    }
+}
+
+/// A full stream is not RESOURCE_EXHAUSTED, because clients would repeat the call.
+fn code_of(reason: Reason) -> Code {
+    match reason {
+        Reason::NoOwner | Reason::NoStream => Code::NotFound,
+        Reason::Exists => Code::AlreadyExists,
+        Reason::TooLarge | Reason::BadOffset => Code::InvalidArgument,
+        Reason::OffsetTooHigh | Reason::OffsetGone => Code::OutOfRange,
+        _ => Code::FailedPrecondition,
     }
 }
 

@@ -9,7 +9,7 @@
 //! 2. [`search`]: search attributes and filters. [`routing`]: which worker gets a task.
 //! 3. `machine`: what all machines take and return. It knows none of them.
 //! 4. [`owned_rows`]: what job queues and the event bus share.
-//! 5. [`workflows`], [`jobs`] and [`events`]: the machines. None of the three uses another.
+//! 5. [`workflows`], [`jobs`], [`events`] and [`streams`]: the machines. None of them uses another.
 //! 6. [`execution`]: one interface to executions of every kind, and how to add a kind.
 //! 7. [`explain`]: why an execution is not progressing, in a sentence.
 
@@ -24,6 +24,7 @@ mod machine;
 pub mod owned_rows;
 pub mod routing;
 pub mod search;
+pub mod streams;
 #[cfg(test)]
 mod tests;
 pub mod values;

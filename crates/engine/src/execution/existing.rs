@@ -19,7 +19,7 @@ use crate::owned_rows::RowOwner;
 use crate::values::ids::{EventId, Now};
 use crate::values::rejection::Rejection;
 use crate::workflows::{activity, batch, nexus_operation, schedule, workflow};
-use crate::{Env, jobs, machine};
+use crate::{Env, jobs, machine, streams};
 
 /// The state of an execution of any kind.
 #[expect(
@@ -36,6 +36,7 @@ pub enum Execution {
     QueueSet(Box<jobs::State>),
     EventBus(Box<event_bus::State>),
     FunctionRun(Box<function_run::State>),
+    Stream(Box<streams::State>),
     /// A cold run of any kind. [`Self::workflow`] and the like give nothing of it.
     Stub(Box<Stub>),
 }
@@ -55,6 +56,7 @@ pub enum Input {
     NexusOperation(nexus_operation::Input),
     BatchOperation(batch::Input),
     FunctionRun(function_run::Input),
+    Stream(streams::Input),
     /// A deadline may have passed.
     Deadline,
     Message(Message),
@@ -102,7 +104,8 @@ pub fn nexus_answered(
             | Kind::BatchOperation
             | Kind::QueueSet
             | Kind::EventBus
-            | Kind::FunctionRun,
+            | Kind::FunctionRun
+            | Kind::Stream,
             cancel,
         ) => match cancel {
             false => workflow::Input::NexusStartAnswered(id, attempt, answer).into(),
@@ -122,7 +125,8 @@ pub fn callback_answered(kind: Kind, index: u64, attempt: i32, answer: CallbackA
         | Kind::BatchOperation
         | Kind::QueueSet
         | Kind::EventBus
-        | Kind::FunctionRun => workflow::Input::CallbackAnswered(index, attempt, answer).into(),
+        | Kind::FunctionRun
+        | Kind::Stream => workflow::Input::CallbackAnswered(index, attempt, answer).into(),
     }
 }
 
@@ -137,7 +141,8 @@ pub fn completed(kind: Kind, completion: Box<NexusCompletion>) -> Input {
         | Kind::BatchOperation
         | Kind::QueueSet
         | Kind::EventBus
-        | Kind::FunctionRun => workflow::Input::NexusOperationCompleted(completion).into(),
+        | Kind::FunctionRun
+        | Kind::Stream => workflow::Input::NexusOperationCompleted(completion).into(),
     }
 }
 
@@ -159,6 +164,12 @@ impl From<function_run::Input> for Input {
     }
 }
 
+impl From<streams::Input> for Input {
+    fn from(input: streams::Input) -> Self {
+        Self::Stream(input)
+    }
+}
+
 impl Input {
     /// The kind that it is for. `None` if it is for any kind.
     pub fn kind(&self) -> Option<Kind> {
@@ -169,6 +180,7 @@ impl Input {
             Self::NexusOperation(_) => Some(Kind::NexusOperation),
             Self::BatchOperation(_) => Some(Kind::BatchOperation),
             Self::FunctionRun(_) => Some(Kind::FunctionRun),
+            Self::Stream(_) => Some(Kind::Stream),
             Self::Deadline | Self::Message(_) | Self::MessageAnswered(..) | Self::Delete => None,
         }
     }
@@ -207,7 +219,7 @@ impl Input {
                     | function_run::Input::Checkpoint(..)
                     | function_run::Input::InlineCheckpoint(_)
             ),
-            Self::Schedule(_) | Self::BatchOperation(_) => false,
+            Self::Schedule(_) | Self::BatchOperation(_) | Self::Stream(_) => false,
             Self::Deadline | Self::Message(_) | Self::MessageAnswered(..) | Self::Delete => false,
         }
     }
@@ -223,7 +235,8 @@ impl Input {
             Self::NexusOperation(_)
             | Self::Schedule(_)
             | Self::BatchOperation(_)
-            | Self::FunctionRun(_) => false,
+            | Self::FunctionRun(_)
+            | Self::Stream(_) => false,
             Self::Deadline | Self::Message(_) | Self::MessageAnswered(..) | Self::Delete => false,
         }
     }
@@ -242,6 +255,7 @@ impl Deref for Execution {
             Self::QueueSet(state) => &**state,
             Self::EventBus(state) => &**state,
             Self::FunctionRun(state) => &**state,
+            Self::Stream(state) => &**state,
             Self::Stub(stub) => &**stub,
         }
     }
@@ -258,6 +272,7 @@ impl DerefMut for Execution {
             Self::QueueSet(state) => &mut **state,
             Self::EventBus(state) => &mut **state,
             Self::FunctionRun(state) => &mut **state,
+            Self::Stream(state) => &mut **state,
             Self::Stub(stub) => &mut **stub,
         }
     }
@@ -347,6 +362,15 @@ impl Execution {
                 };
                 machine::handle(&mut **state, input, now, env).map(Transition::from)
             }
+            Self::Stream(state) => {
+                let input = match input {
+                    Input::Stream(input) => input,
+                    Input::Deadline => streams::Input::Deadline,
+                    Input::Delete => streams::Input::Delete,
+                    _ => return Err(of_another_kind()),
+                };
+                machine::handle(&mut **state, input, now, env).map(Transition::from)
+            }
             Self::Stub(stub) => stub.handle(input, now, env),
             // Their requests are not inputs: see `Self::submit`.
             Self::QueueSet(_) | Self::EventBus(_) => {
@@ -391,6 +415,8 @@ impl Execution {
                 .map(|state| Self::EventBus(Box::new(state))),
             Kind::FunctionRun => machine::load(id, run_id, snapshot, records)
                 .map(|state| Self::FunctionRun(Box::new(state))),
+            Kind::Stream => machine::load(id, run_id, snapshot, records)
+                .map(|state| Self::Stream(Box::new(state))),
         }
     }
 
@@ -403,6 +429,7 @@ impl Execution {
             Self::NexusOperation(state) => machine::snapshot(&**state),
             Self::BatchOperation(state) => machine::snapshot(&**state),
             Self::FunctionRun(state) => machine::snapshot(&**state),
+            Self::Stream(state) => machine::snapshot(&**state),
             Self::QueueSet(_) | Self::EventBus(_) | Self::Stub(_) => None,
         }
     }
@@ -418,6 +445,7 @@ impl Execution {
             (Self::QueueSet(one), Self::QueueSet(other)) => one.same_durable(other),
             (Self::EventBus(one), Self::EventBus(other)) => one.same_durable(other),
             (Self::FunctionRun(one), Self::FunctionRun(other)) => one.same_durable(other),
+            (Self::Stream(one), Self::Stream(other)) => one.same_durable(other),
             (Self::Stub(one), Self::Stub(other)) => one.0.same_durable(&other.0),
             _ => false,
         }
@@ -461,6 +489,10 @@ impl Execution {
 
     pub fn nexus_operation(&self) -> Option<&nexus_operation::State> {
         if let Self::NexusOperation(state) = self { Some(state) } else { None }
+    }
+
+    pub fn stream(&self) -> Option<&streams::State> {
+        if let Self::Stream(state) = self { Some(state) } else { None }
     }
 
     pub fn batch_operation(&self) -> Option<&batch::State> {

@@ -35,6 +35,7 @@ pub mod permits;
 mod reset;
 mod row_requests;
 mod start;
+mod stream_owner;
 mod stub;
 mod workflow_requests;
 

@@ -18,7 +18,7 @@ use crate::values::formats::functions::Start;
 use crate::values::ids::Now;
 use crate::values::rejection::Rejection;
 use crate::workflows::{activity, batch, nexus_operation, schedule, workflow};
-use crate::{Env, jobs, machine};
+use crate::{Env, jobs, machine, streams};
 
 #[derive(Clone, Debug)]
 pub enum StartInput {
@@ -34,6 +34,7 @@ pub enum StartInput {
     EventBus(Uuid),
     FunctionRun(Box<Start>),
     EndpointRun(Box<EndpointStart>),
+    Stream(Box<streams::Create>),
 }
 
 /// A new execution with its first record applied.
@@ -74,6 +75,7 @@ impl StartInput {
             Self::QueueSet(..) => Kind::QueueSet,
             Self::EventBus(_) => Kind::EventBus,
             Self::FunctionRun(_) | Self::EndpointRun(_) => Kind::FunctionRun,
+            Self::Stream(_) => Kind::Stream,
         }
     }
 
@@ -89,6 +91,7 @@ impl StartInput {
             Self::EventBus(_) => BUS_ID.into(),
             Self::FunctionRun(start) => start.run_id.as_str().into(),
             Self::EndpointRun(start) => start.run_id().into(),
+            Self::Stream(create) => create.id().into(),
         }
     }
 
@@ -251,6 +254,14 @@ pub fn start(
             let current = current.map(|run| run.run_id());
             let outcome = function_run::start_endpoint(current, *start, now, env)?;
             Ok(StartOutcome::of(outcome, |state| Execution::FunctionRun(Box::new(state))))
+        }
+        StartInput::Stream(create) => {
+            let current = match current {
+                Some(Execution::Stream(state)) => Some(&mut **state),
+                _ => None,
+            };
+            let outcome = streams::create(current, *create, now, env)?;
+            Ok(StartOutcome::of(outcome, |state| Execution::Stream(Box::new(state))))
         }
         StartInput::EventBus(run_id) => {
             Ok(StartOutcome::of(event_bus::start(run_id, now, env), |state| {

@@ -24,6 +24,8 @@ pub enum Effect {
     Call(OutsideCall),
     /// The server must call the targets of this batch operation.
     RunBatchOperation,
+    /// The server must find out whether this stream has expired, and what has become of its owner.
+    CheckStream,
     /// The server counts this, for metrics and statistics.
     Observe(Observation),
 }

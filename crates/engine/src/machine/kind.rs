@@ -1,5 +1,6 @@
 //! The kinds of executions.
 
+use proto::steadfast::api::v1::stream_refusal::Reason;
 use uuid::Uuid;
 
 use crate::values::rejection::Rejection;
@@ -16,10 +17,11 @@ pub enum Kind {
     QueueSet = 5,
     EventBus = 6,
     FunctionRun = 7,
+    Stream = 8,
 }
 
 impl Kind {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Workflow,
         Self::Activity,
         Self::Schedule,
@@ -28,6 +30,7 @@ impl Kind {
         Self::QueueSet,
         Self::EventBus,
         Self::FunctionRun,
+        Self::Stream,
     ];
 
     /// The number in the store.
@@ -56,6 +59,7 @@ impl Kind {
             Self::QueueSet => Some("SteadfastQueueSet"),
             Self::EventBus => Some("SteadfastEventBus"),
             Self::FunctionRun => Some("SteadfastFunctionRun"),
+            Self::Stream => Some("SteadfastStream"),
         }
     }
 }
@@ -67,6 +71,7 @@ pub fn missing(kind: u8, id: &str, run_id: Option<Uuid>) -> Rejection {
         Some(Kind::Activity) => Rejection::StandaloneActivityNotFound { activity_id: id },
         Some(Kind::NexusOperation) => Rejection::NexusOperationNotFound { operation_id: id },
         Some(Kind::FunctionRun) => Rejection::NotFound(format!("There is no function run {id}.")),
+        Some(Kind::Stream) => Rejection::of_stream(Reason::NoStream, "the stream was deleted"),
         Some(
             Kind::Workflow
             | Kind::Schedule

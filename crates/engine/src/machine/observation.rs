@@ -48,6 +48,11 @@ pub enum Observation {
     FunctionRunEnded {
         has_failed: bool,
     },
+    StreamCreated,
+    /// A stream has got messages with so much data.
+    StreamAppended {
+        bytes: u64,
+    },
 }
 
 /// What tells the runs of a namespace apart when they are counted.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use proto::steadfast::api::v1::AppendStreamResponse;
 use proto::temporal::api::activity::v1::ActivityOptions;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::protocol::v1::Message as ProtocolMessage;
@@ -42,6 +43,7 @@ pub enum Reply {
     ActivityTaskFailed,
     FunctionCall(Box<FunctionCall>),
     MessageAnswer(MessageAnswer),
+    Appended(Box<AppendStreamResponse>),
 }
 
 impl Reply {

@@ -108,6 +108,18 @@ pub struct Limits {
     pub function_retry_interval: Option<Duration>,
     /// `functions.eventChainMax`: a run starts after a pause if more runs in a row have led to its event.
     pub event_chain_max: u32,
+    /// `streams.maxAppendSize`: bytes of the messages of one append.
+    pub stream_append_size_max: usize,
+    /// `streams.maxSize`: bytes of the messages of a stream.
+    pub stream_size_max: usize,
+    /// `streams.maxAppends`. One commit deletes all appends of a stream, and other commits wait for it.
+    pub stream_appends_max: usize,
+    /// `streams.maxProducers`: attempts of all producers of a stream. Its state has them all.
+    pub stream_producers_max: usize,
+    /// `streams.maxPerOwner`.
+    pub streams_of_owner_max: usize,
+    /// `streams.keepAfterJob`: how long the stream of a job that removes itself stays after the job's end.
+    pub stream_kept_after_job: Duration,
     /// `system.namespaceMinRetentionLocal`: the shortest retention that a namespace may get.
     pub retention_min: Duration,
     /// `history.hostLevelCacheMaxSizeBytes`: the estimated bytes of the executions in memory, in place of the node's own limit.
@@ -170,6 +182,12 @@ impl Default for Limits {
             eager_activities_enabled: true,
             function_retry_interval: None,
             event_chain_max: 100,
+            stream_append_size_max: 2 << 20,
+            stream_size_max: 50 << 20,
+            stream_appends_max: 50_000,
+            stream_producers_max: 4096,
+            streams_of_owner_max: 2000,
+            stream_kept_after_job: Duration::from_secs(60),
             cache_bytes_max: None,
             retention_min: Duration::from_secs(3600),
             time_skips_per_session_max: 200,

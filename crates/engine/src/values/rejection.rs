@@ -3,6 +3,8 @@
 //! The texts are those of the API (docs/reference/behaviour.md#errors). The server's `error.rs` chooses the code and the detail
 //! message for each.
 
+use proto::steadfast::api::v1::StreamRefusal;
+use proto::steadfast::api::v1::stream_refusal::Reason;
 use proto::temporal::api::failure::v1::Failure;
 use uuid::Uuid;
 
@@ -135,6 +137,9 @@ pub enum Rejection {
     /// For a start with an update: the update was refused, not the start.
     #[error("{0}")]
     UpdateWithStart(Box<Rejection>),
+    /// A rule of streams refuses the request. The code depends on the reason.
+    #[error("{message}")]
+    Stream { message: String, refusal: Box<StreamRefusal> },
     /// The namespace does not exist.
     #[error("Namespace {namespace} is not found.")]
     NamespaceNotFound {
@@ -151,6 +156,11 @@ impl Rejection {
     /// A short form for the most common refusal.
     pub fn invalid(message: impl Into<String>) -> Self {
         Self::InvalidArgument(message.into())
+    }
+
+    pub(crate) fn of_stream(reason: Reason, message: impl Into<String>) -> Self {
+        let refusal = Box::new(StreamRefusal { reason: reason.into(), ..StreamRefusal::default() });
+        Self::Stream { message: message.into(), refusal }
     }
 
     /// A short form for what the present state does not allow.

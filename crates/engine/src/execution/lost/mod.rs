@@ -12,7 +12,9 @@ use self::workflow::WorkflowReader;
 use crate::events::event_bus::is_sent_event;
 pub use crate::jobs::lost::{LostRows, of_set};
 use crate::machine::{Kind, Loss, LostInput, Record};
-use crate::values::formats::{activity, batch, function_run, functions, nexus_operation, schedule};
+use crate::values::formats::{
+    activity, batch, function_run, functions, nexus_operation, schedule, streams,
+};
 use crate::values::spelling::camel;
 use crate::values::time::Timestamp;
 
@@ -40,6 +42,7 @@ impl LossReader {
             Kind::NexusOperation => of_changes(record, of_nexus_operation),
             Kind::BatchOperation => of_changes(record, of_batch),
             Kind::FunctionRun => of_changes(record, of_function_run),
+            Kind::Stream => of_changes(record, of_stream),
             Kind::QueueSet | Kind::EventBus => Ok(Vec::new()),
         }
     }
@@ -130,6 +133,17 @@ fn of_nexus_operation(change: nexus_operation::Change) -> Option<Loss> {
 
 fn of_batch(change: batch::Change) -> Option<Loss> {
     matches!(change.kind?, batch::change::Kind::Created(_)).then(|| Loss::request("batch", ""))
+}
+
+fn of_stream(change: streams::Change) -> Option<Loss> {
+    use streams::change::Kind as Change;
+    match change.kind? {
+        Change::Created(created) => Some(Loss::work("stream", created.address.name)),
+        Change::Appended(appended) if !appended.messages.is_empty() => {
+            Some(Loss::work("stream-append", ""))
+        }
+        _ => None,
+    }
 }
 
 fn of_function_run(change: function_run::Change) -> Option<Loss> {

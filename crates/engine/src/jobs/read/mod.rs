@@ -1,11 +1,12 @@
 //! The operations that need nothing but the store. All that was acknowledged is there, so any node can answer them, and a long
 //! list delays no worker.
 //!
-//! This file has the paging, and the reads of jobs by id and by state. The others are in `queues`, `search`, `errors`, `schedulers`
-//! and `families`.
+//! This file has the paging, and the reads of jobs by id and by state. The others are in `queues`, `search`, `errors`, `schedulers`,
+//! `families` and `owner`.
 
 mod errors;
 mod families;
+mod owner;
 mod queues;
 mod schedulers;
 mod search;
@@ -21,6 +22,7 @@ use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{ChildState, Job, JobState, Jobs, Operation, Outcome, outcome};
 
 pub use self::families::{Family, families};
+pub use self::owner::owner;
 use super::job::{may_be_active, show_lock};
 use super::keys;
 use super::keys::Keys;

@@ -1,0 +1,126 @@
+//! The part of a stream's state that callers see. It is cheap to clone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::steadfast::api::v1::{StreamInfo, StreamProducer, StreamRefusal};
+use uuid::Uuid;
+
+use super::offset::{Position, Start, tag_of};
+use super::validate::is_same_type;
+use super::{Address, Owner, Reason};
+use crate::values::formats::streams::{Created, Head};
+use crate::values::rejection::Rejection;
+use crate::values::time::{Timestamp, wire};
+
+#[derive(Clone, Debug)]
+pub struct Outline {
+    pub id: Arc<str>,
+    pub run_id: Uuid,
+    pub(super) created: Arc<Created>,
+    pub(super) head: Head,
+    /// The attempts of all producers, in the order of their first appends.
+    pub(super) attempts: Arc<Vec<Arc<StreamProducer>>>,
+    /// The last read that has renewed the TTL. In memory only: after a load, it is the latest time at which there may have been one.
+    pub(super) read_time: Timestamp,
+}
+
+impl Outline {
+    /// How many records the journal has.
+    pub fn seq(&self) -> u64 {
+        self.head.seq
+    }
+
+    pub fn address(&self) -> Address {
+        Address::stored(&self.created.address)
+    }
+
+    pub fn content_type(&self) -> &str {
+        &self.created.content_type
+    }
+
+    pub fn ttl(&self) -> Option<Duration> {
+        self.created.ttl.map(Duration::from_nanos)
+    }
+
+    pub fn owner(&self) -> Option<&Owner> {
+        self.head.owner.as_ref()
+    }
+
+    pub fn write_time(&self) -> Timestamp {
+        Timestamp(self.head.write_time)
+    }
+
+    /// Whether a writer has closed it, or its owner has ended.
+    pub fn is_closed(&self) -> bool {
+        self.head.closed_by.is_some() || self.owner().is_some_and(|owner| !owner.is_open())
+    }
+
+    /// An empty content type is not given, and fits each stream.
+    pub fn has_type(&self, content_type: &str) -> bool {
+        content_type.is_empty() || is_same_type(self.content_type(), content_type)
+    }
+
+    pub fn end(&self) -> Position {
+        Position::before(self.head.last_entry_seq + 1)
+    }
+
+    pub(super) fn end_offset(&self) -> String {
+        self.end().offset(self.run_id)
+    }
+
+    /// The attempt with a number from a record.
+    pub(super) fn attempt(&self, number: u32) -> Option<&StreamProducer> {
+        self.attempts.get((number as usize).checked_sub(1)?).map(Arc::as_ref)
+    }
+
+    /// # Errors
+    /// The offset is one of another stream, or lies behind the end.
+    pub fn position(&self, start: Start) -> Result<Position, Rejection> {
+        match start {
+            Start::Beginning => Ok(Position::before(1)),
+            Start::End => Ok(self.end()),
+            Start::At { tag, .. } if tag != tag_of(self.run_id) => Err(self.refusal(
+                Reason::OffsetGone,
+                "did not give out this offset; an earlier stream with its address may have",
+            )),
+            Start::At { position, .. } if position > self.end() => {
+                Err(self.refusal(Reason::OffsetTooHigh, "ends before this offset"))
+            }
+            Start::At { position, .. } => Ok(position),
+        }
+    }
+
+    pub fn info(&self) -> StreamInfo {
+        StreamInfo {
+            address: Some(self.created.address.clone()),
+            content_type: self.created.content_type.clone(),
+            end_offset: self.end_offset(),
+            closed: self.is_closed(),
+            messages: self.head.messages,
+            bytes: self.head.bytes,
+            create_time: Some(Timestamp(self.head.create_time).to_proto()),
+            ttl: self.ttl().map(wire),
+            expire_time: self.created.expire_time.map(|at| Timestamp(at).to_proto()),
+        }
+    }
+
+    /// The sentence begins with the stream, and goes on with `predicate`.
+    pub(super) fn refusal(&self, reason: Reason, predicate: &str) -> Rejection {
+        self.refusal_with(StreamRefusal { reason: reason.into(), ..Default::default() }, predicate)
+    }
+
+    pub(super) fn refusal_with(&self, detail: StreamRefusal, predicate: &str) -> Rejection {
+        Rejection::Stream {
+            message: format!("{} {predicate}", self.address()),
+            refusal: Box::new(StreamRefusal { end_offset: self.end_offset(), ..detail }),
+        }
+    }
+
+    pub(super) fn closed(&self) -> Rejection {
+        match self.head.closed_by {
+            Some(_) => self.refusal(Reason::Closed, "is closed"),
+            None => self.refusal(Reason::Closed, "is closed, because its owner has ended"),
+        }
+    }
+}
