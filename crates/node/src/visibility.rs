@@ -188,7 +188,8 @@ impl Scoped {
             | Kind::BatchOperation
             | Kind::QueueSet
             | Kind::EventBus
-            | Kind::FunctionRun => Scope::Workflows,
+            | Kind::FunctionRun
+            | Kind::Stream => Scope::Workflows,
             Kind::Activity => Scope::Activities,
             Kind::Schedule => Scope::Schedules,
             Kind::NexusOperation => Scope::NexusOperations,
@@ -312,7 +313,8 @@ fn status_name(kind: Kind, number: i64) -> String {
         | Kind::BatchOperation
         | Kind::QueueSet
         | Kind::EventBus
-        | Kind::FunctionRun => {
+        | Kind::FunctionRun
+        | Kind::Stream => {
             WorkflowExecutionStatus::try_from(number).unwrap_or_default().as_str_name()
         }
         Kind::Activity => {

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use engine::execution::Kind;
+use engine::streams::home_of;
 use uuid::Uuid;
 
 pub(crate) const SLOT_COUNT: u16 = 16_384;
@@ -18,6 +20,11 @@ pub fn slot_of(namespace: Uuid, id: &str) -> u16 {
     hash = hash.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     // The top 14 bits: 16,384 values.
     (hash >> 50) as u16
+}
+
+/// The same for an id of any kind. A stream has the slot of its owner, so one node serves both.
+pub fn slot_of_kind(namespace: Uuid, kind: u8, id: &str) -> u16 {
+    slot_of(namespace, if kind == Kind::Stream.number() { home_of(id) } else { id })
 }
 
 /// The number of shards never changes: epochs and task ids are counted by shard, and must only grow for a run.

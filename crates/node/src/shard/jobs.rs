@@ -16,6 +16,7 @@ use super::CallError;
 use super::call::{Call, RowCall, Target};
 use super::owned_rows::{read_rows, run_of_owner};
 use super::shards::{Shards, of_another_kind, target};
+use super::stream_checks::Removal;
 use crate::visibility::kind_is;
 
 fn set_target(namespace: &Arc<Namespace>, set: &str) -> Target {
@@ -38,15 +39,24 @@ impl Shards {
             .iter()
             .filter_map(|it| it.kind.as_ref())
             .all(|kind| Class::of(kind) == Class::Process);
+        let removals = batch.operations.iter().enumerate().filter_map(|(index, operation)| {
+            Some((index, Removal::of(&operation.queue, operation.kind.as_ref()?)?))
+        });
+        let removals = Vec::from_iter(removals);
         let (answer, receiver) = oneshot::channel();
         self.send(
             set_target(namespace, set),
             Call::Rows(Box::new(RowCall { request: RowRequest::Jobs(batch), is_report, answer })),
         );
-        match self.receive(receiver).await? {
-            RowAnswer::Jobs(outcomes) => Ok(outcomes),
-            RowAnswer::Events(_) => Err(of_another_kind()),
+        let RowAnswer::Jobs(outcomes) = self.receive(receiver).await? else {
+            return Err(of_another_kind());
+        };
+        for (index, removal) in removals {
+            if let Some(outcome) = outcomes.get(index) {
+                self.stream_checks().removed(namespace.id, removal, outcome);
+            }
         }
+        Ok(outcomes)
     }
 
     /// Carries out a valid operation of the class `Read`, on any node.

@@ -12,7 +12,9 @@
 //! - [`cell`], [`cache`], [`tail`]: executions in memory. [`load`]: how they get there. [`deadlines`], [`fire`]: when they have work.
 //!   [`wake_at`], [`wake_ups`], [`wake_times`]: when executions that are not in memory have work.
 //! - [`expiry`], [`expiry_lanes`], [`expiry_news`], [`expiry_group`], [`expiry_count`]: deleting closed runs after their retention.
-//! - [`cold`]: calls that need more of a run than its stub.
+//! - [`streams`]: how others reach streams. [`stream_owners`], [`stream_checks`]: how streams end with their owners.
+//! - [`deletion`]: deletions that callers ask for.
+//! - [`cold`]: calls that need more of a run than its stub. [`envelopes`]: workflows with large records.
 //! - [`pipeline`], [`release`]: writes, and what waits until they are durable.
 //! - [`history`], [`events`]: reading history. [`attempts`]: the attempts of activities.
 //!   [`hash_slot`]: the shard of an execution. [`check`]: whether shards can write.
@@ -29,6 +31,8 @@ mod check;
 mod cold;
 mod counters;
 mod deadlines;
+mod deletion;
+mod envelopes;
 mod event_bus;
 mod events;
 mod eviction;
@@ -66,6 +70,9 @@ mod sleep;
 mod start;
 mod step;
 mod steps;
+mod stream_checks;
+mod stream_owners;
+mod streams;
 mod tail;
 mod trace;
 mod update;
@@ -86,7 +93,7 @@ pub(crate) use self::answer::QueryAnswer;
 pub use self::attempts::AttemptsRequest;
 pub(crate) use self::check::Check;
 pub use self::check::ShardFault;
-pub use self::hash_slot::slot_of;
+pub use self::hash_slot::{slot_of, slot_of_kind};
 pub use self::hash_slot::{SHARD_COUNT, shard_of};
 pub use self::history::closed_history;
 pub use self::row::{attribute_value, row};
@@ -121,6 +128,8 @@ pub struct TaskHistory {
     /// Where the next page begins: the `next_page_token` of the poll response. The last page has the events that are not
     /// stored yet.
     pub next: Option<HistoryCursor>,
+    /// The events are lean, and so are those of the next pages.
+    pub lean: bool,
 }
 
 /// A position between two events of a run's history. Page tokens have it.
@@ -148,6 +157,10 @@ pub struct HistoryRequest {
     pub transient: bool,
     /// How long to wait for the next event, if the run is open and has none at the cursor.
     pub wait_until: Option<Instant>,
+    /// Leave out the large inputs of activities.
+    pub lean: bool,
+    /// In reverse, and without a cursor: begin with this event.
+    pub at: Option<EventId>,
 }
 
 #[derive(Debug, Clone)]

@@ -8,6 +8,7 @@ use engine::execution::{Execution, Kind};
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
 use engine::workflows::workflow::query::{QueryTask, Route};
+use engine::workflows::workflow_stream;
 use proto::temporal::api::query::v1::WorkflowQuery;
 use tokio::sync::oneshot;
 use uuid::Uuid;
@@ -85,7 +86,10 @@ impl Shard {
             return;
         };
         let waiting = cell.waiting.as_ref().and_then(|waiting| waiting.query.as_ref());
-        let one_waits = waiting.is_some_and(|query| !query.answer.is_closed());
+        // The poll of a stream's follower makes room for any other query. The follower asks again.
+        let is_poll = |query: &WorkflowQuery| query.query_type == workflow_stream::POLL;
+        let stays = |waiting: &BufferedQuery| !is_poll(&waiting.query) || is_poll(&query);
+        let one_waits = waiting.is_some_and(|it| !it.answer.is_closed() && stays(it));
         let routed = match cell.state.route_query(reject_condition, deadline, one_waits) {
             Ok(Route::WithWorkflowTask) => {
                 cell.waiting_mut().query = Some(BufferedQuery { id, query, answer });

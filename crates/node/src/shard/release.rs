@@ -19,6 +19,7 @@ use super::call::{Call, MessageCall, ReplyTo, Target};
 use super::hash_slot::slot_of;
 use super::inboxes::Inboxes;
 use super::owned_rows::run_of_owner;
+use super::stream_checks::StreamCheck;
 use super::wake_ups::WakeUps;
 use super::{CallError, NamespaceById, NamespaceLookup};
 use crate::matching::Matching;
@@ -74,6 +75,7 @@ pub(super) struct Outside {
     /// Gets the messages for shards that are not here. It is closed unless the node is a member of a cluster.
     pub(super) remote: mpsc::UnboundedSender<(Target, MessageCall)>,
     pub(super) batch_operations: BatchOperationsTo,
+    pub(super) stream_checks: mpsc::Sender<StreamCheck>,
     pub(super) namespaces: Arc<dyn NamespaceById>,
     pub(super) routes: Arc<Routes>,
     pub(super) statistics: Arc<Statistics>,
@@ -141,6 +143,7 @@ pub(super) fn carry_out_effects(
                 drop(outside.function_offers.send((key.clone(), offer)))
             }
             Effect::RunBatchOperation => drop(outside.batch_operations.send(key.clone())),
+            Effect::CheckStream => drop(outside.stream_checks.try_send(StreamCheck::One(key.clone()))),
             Effect::Observe(observation) => {
                 outside.metrics.observe(key.namespace, &observation);
                 outside.statistics.observe(key.namespace, &observation);

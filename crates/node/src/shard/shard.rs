@@ -40,6 +40,7 @@ use super::running_attempts::RunningAttempts;
 use super::steps::Steps;
 use super::wake_ups::Note;
 use super::{CallError, NamespaceLookup};
+use crate::formats::Formats;
 
 /// Requests taken in one round, and so at most in one batch.
 pub(super) const REQUESTS_MAX: usize = 64;
@@ -60,6 +61,7 @@ pub(super) struct Parts {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) seed: u64,
     pub(super) limits: Arc<Limits>,
+    pub(super) formats: Formats,
     /// For all shards together.
     pub(super) cache_bytes_max: usize,
     pub(super) waiting: Arc<MemoryBudget>,
@@ -78,6 +80,7 @@ pub(super) struct Shard {
     pub(super) clock: Arc<dyn Clock>,
     seed: u64,
     pub(super) limits: Arc<Limits>,
+    pub(super) formats: Formats,
     pub(super) counters: Arc<Counters>,
     pub(super) expiry: Expiry,
 
@@ -195,6 +198,7 @@ impl Shard {
             clock: parts.clock,
             seed,
             limits: parts.limits,
+            formats: parts.formats,
             counters: parts.counters,
             expiry: parts.expiry,
         }

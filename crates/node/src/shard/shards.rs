@@ -18,7 +18,7 @@ use engine::values::time::Timestamp;
 use engine::workflows::workflow::{StartInput, State};
 use engine::{Namespace, execution};
 use futures_util::future::join_all;
-use store::{Column, Filter, Store, StoreError};
+use store::{Store, StoreError};
 use telemetry::call_context::CallContext;
 use telemetry::metrics::Metrics;
 use tokio::sync::{mpsc, oneshot};
@@ -31,7 +31,7 @@ use super::cell::Cell;
 use super::check::Check;
 use super::counters::Counters;
 use super::expiry_news::Expiry;
-use super::hash_slot::{SHARD_COUNT, shard_of, slot_of, slots_of};
+use super::hash_slot::{SHARD_COUNT, shard_of, slot_of_kind, slots_of};
 use super::history::{TaskHistoryPlan, View};
 use super::inboxes::{Inbox, Inboxes};
 use super::reader::{Reader, unless_stub};
@@ -39,11 +39,13 @@ use super::release::{BatchOperationsTo, CallsTo, FunctionOffersTo, LOOSE_MESSAGE
 use super::remote_messages::{Answers, Messages};
 use super::running_attempts::RunningAttempts;
 use super::shard::{Parts, Shard};
+use super::stream_checks::StreamChecks;
 use super::wake_ups::{Note, WakeUps};
 use super::{
     CallError, HistoryPage, HistoryRequest, NamespaceById, Started, Stepped, TaskHistory, When,
     remote_messages,
 };
+use crate::formats::Formats;
 use crate::matching::Matching;
 use peers::Peers;
 use crate::registry::catalogs::Catalogs;
@@ -74,6 +76,7 @@ pub(crate) struct ShardOptions {
     pub routes: Arc<Routes>,
     pub statistics: Arc<Statistics>,
     pub metrics: Arc<Metrics>,
+    pub formats: Formats,
     pub vital: Vital,
     /// The shards drop it when they have offered all tasks that were ready in the store.
     pub recovering: mpsc::Sender<()>,
@@ -98,6 +101,7 @@ struct Shared {
     limits: Arc<Limits>,
     namespaces: Arc<dyn NamespaceById>,
     peers: Option<Arc<Peers>>,
+    stream_checks: StreamChecks,
     stopping: AtomicBool,
     /// `None` when the node stops.
     opener: Mutex<Option<Opener>>,
@@ -132,7 +136,9 @@ impl Shards {
         let (remote, messages) = mpsc::unbounded_channel();
         let (namespaces, peers) = (Arc::clone(&options.namespaces), options.peers);
         let site = peers.as_ref().and_then(|peers| peers.membership.sites());
+        let (stream_checks, checks_to, checks) = StreamChecks::new(options.formats.clone());
         let parts = Parts {
+            formats: options.formats,
             store: Arc::clone(&store),
             outside: Outside {
                 matching: options.matching,
@@ -144,6 +150,7 @@ impl Shards {
                 loose_messages: FairSemaphore::new(LOOSE_MESSAGES_MAX, usize::MAX),
                 remote,
                 batch_operations: options.batch_operations,
+                stream_checks: checks_to,
                 namespaces: options.namespaces,
                 routes: options.routes,
                 statistics: options.statistics,
@@ -168,7 +175,7 @@ impl Shards {
             let carry = remote_messages::carry(messages, peers, parts.outside.clone());
             options.vital.spawn("the task that sends messages to other nodes", carry)
         });
-        let vital = options.vital;
+        let vital = options.vital.clone();
         let (tasks, recovering) = (HashMap::default(), Some(options.recovering));
         let opener = Opener { parts, vital, tasks, recovering, waker, expirer, carrier };
         let opener = Mutex::new(Some(opener));
@@ -184,10 +191,13 @@ impl Shards {
             limits,
             namespaces,
             peers,
+            stream_checks,
             stopping,
             opener,
         };
         let shards = Self { shared: Arc::new(shared) };
+        let checker = shards.clone().check_streams(checks, Arc::clone(&shards.shared.namespaces));
+        options.vital.spawn("the task that checks streams", checker);
         if shards.shared.peers.is_none() {
             shards.open_shards(&Vec::from_iter(0..SHARD_COUNT));
         }
@@ -411,60 +421,6 @@ impl Shards {
         view.page(&request, &|key, range| self.store().records(key, range)).await
     }
 
-    /// Deletes a run; an open one is terminated first. Returns when the run is marked for deletion. It is deleted when it has
-    /// delivered its messages.
-    pub async fn delete(
-        &self,
-        namespace: &Arc<Namespace>,
-        kind: Kind,
-        id: impl Into<Arc<str>>,
-        run_id: Option<Uuid>,
-    ) -> Result<(), CallError> {
-        let (answer, receiver) = oneshot::channel();
-        self.send(target(namespace, kind, id.into(), run_id), Call::Delete(answer));
-        self.receive(receiver).await
-    }
-
-    /// Deletes all executions of a namespace. Returns when lists have none of them. Other servers must do the same, for the
-    /// executions whose shards they have.
-    ///
-    /// # Errors
-    /// The store is unavailable, or the node stops.
-    pub(crate) async fn delete_all(&self, namespace: &Arc<Namespace>) -> Result<(), CallError> {
-        const PAGE: usize = 256;
-        /// Between two looks at the list: the first pause, and the longest.
-        const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
-        // Rows of all divisions.
-        let all = Filter::Or(vec![
-            Filter::IsNull(Column::Division),
-            Filter::Not(Box::new(Filter::IsNull(Column::Division))),
-        ]);
-        let (mut is_empty, mut pause) = (true, PAUSE.0);
-        let mut after: Option<Vec<u8>> = None;
-        loop {
-            let page = self.store().list(namespace.id, &all, &[], after.as_deref(), PAGE).await?;
-            is_empty &= page.rows.is_empty();
-            for (key, _) in page.rows {
-                let (answer, receiver) = oneshot::channel();
-                self.send(Target::of(&key, Arc::clone(namespace)), Call::Delete(answer));
-                match self.receive(receiver).await {
-                    Ok(()) | Err(CallError::Rejected(_) | CallError::ShardNotHere(_)) => {}
-                    Err(error) => return Err(error),
-                }
-            }
-            after = page.next;
-            if after.is_some() {
-                continue;
-            }
-            if is_empty {
-                return Ok(());
-            }
-            // Some still have messages to deliver, or other servers have their shards.
-            tokio::time::sleep(pause).await;
-            (is_empty, pause) = (true, (pause * 2).min(PAUSE.1));
-        }
-    }
-
     pub fn is_stopping(&self) -> bool {
         self.shared.stopping.load(Ordering::Acquire)
     }
@@ -540,7 +496,7 @@ impl Shards {
         self.receive(receiver).await
     }
 
-    async fn look_when<T: Send + 'static>(
+    pub(super) async fn look_when<T: Send + 'static>(
         &self,
         target: Target,
         when: When,
@@ -562,6 +518,10 @@ impl Shards {
 
     pub(super) fn clock(&self) -> &dyn Clock {
         self.shared.clock.as_ref()
+    }
+
+    pub(super) fn stream_checks(&self) -> &StreamChecks {
+        &self.shared.stream_checks
     }
 
     pub(super) fn limits(&self) -> &Limits {
@@ -635,7 +595,7 @@ pub(super) fn target(
 ) -> Target {
     Target {
         namespace: Arc::clone(namespace),
-        slot: slot_of(namespace.id, &id),
+        slot: slot_of_kind(namespace.id, kind.number(), &id),
         kind: kind.number(),
         id,
         run_id,

@@ -1,0 +1,135 @@
+//! Finds out what has become of the owner of a stream. Owners know nothing of their streams, so those without any pay nothing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::Namespace;
+use engine::execution::{Kind, set_of};
+use engine::jobs::read;
+use engine::streams::{Address, Outline, Owner, View};
+use engine::values::rejection::Rejection;
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::shards::{Shards, target};
+use super::{CallError, When};
+
+/// A reader watches the owner only after so much silence. For a job, the pauses then grow to the second value.
+const WATCH_PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+
+impl Shards {
+    /// The run or the job that an address names. `None` if it names none, or a job that is gone.
+    pub(super) async fn named_owner(
+        &self,
+        namespace: &Arc<Namespace>,
+        address: &Address,
+    ) -> Result<Option<Owner>, CallError> {
+        match (address.execution(), address.job()) {
+            (Some(execution), _) => {
+                let run = self.run(namespace, execution, address.run_id()).await?;
+                Ok(Some(run.ok_or_else(|| address.no_owner())?.0))
+            }
+            (None, Some(job)) => {
+                Ok(self.read_set(namespace, set_of(job.0), |found| read::owner(job, found)).await??)
+            }
+            (None, None) => Ok(None),
+        }
+    }
+
+    /// An owner as it is now. For a workflow, that is the last run of its chain. `None` if it is gone.
+    pub(super) async fn owner_now(
+        &self,
+        namespace: &Arc<Namespace>,
+        address: &Address,
+        known: &Owner,
+    ) -> Result<Option<Owner>, CallError> {
+        let is_same = |owner: &Owner| owner.incarnation == known.incarnation;
+        let Some(execution) = address.execution() else {
+            return Ok(self.named_owner(namespace, address).await?.filter(is_same));
+        };
+        let current = self.run(namespace, execution, None).await?;
+        let mut last = current.map(|(owner, _)| owner).filter(is_same);
+        let mut next = known.run_id().filter(|_| last.is_none());
+        while next.is_some() {
+            let Some((owner, after)) = self.run(namespace, execution, next).await? else {
+                return Ok(None);
+            };
+            (last, next) = (Some(owner), after);
+        }
+        Ok(last)
+    }
+
+    /// A run, and the one that has taken its place.
+    async fn run(
+        &self,
+        namespace: &Arc<Namespace>,
+        (kind, id): (Kind, &str),
+        run_id: Option<Uuid>,
+    ) -> Result<Option<(Owner, Option<Uuid>)>, CallError> {
+        match self.look(target(namespace, kind, id.into(), run_id), |it| it.state.as_owner()).await {
+            Err(CallError::Rejected(rejection)) if rejection != Rejection::Quarantined => Ok(None),
+            seen => seen,
+        }
+    }
+
+    /// Callers do not get a stream that has expired, even before it is deleted.
+    pub(super) fn has_expired(&self, namespace: &Namespace, stream: &Outline) -> bool {
+        stream.has_expired(namespace.retention, self.clock().now())
+    }
+
+    /// A stream after it has learnt what has become of its owner. `None` if it is gone.
+    pub(super) async fn settled(
+        &self,
+        namespace: &Arc<Namespace>,
+        view: Option<View>,
+        from: u64,
+    ) -> Result<Option<View>, CallError> {
+        let Some(mut view) = view else { return Ok(None) };
+        let mut news = None;
+        if let Some(known) = view.owner() {
+            news = view.news(self.owner_now(namespace, &view.address(), known).await?);
+        }
+        // Reads of others renew a TTL without a record.
+        let may_be_stale = news.is_some() || self.has_expired(namespace, &view);
+        if let Some(news) = news {
+            match self.step_stream(namespace, &view, news).await {
+                Ok(_) | Err(CallError::Rejected(Rejection::Stream { .. })) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        if may_be_stale {
+            let Some(fresh) = self.view(namespace, &view.id, Some(view.run_id), from).await? else {
+                return Ok(None);
+            };
+            view = fresh;
+        }
+        Ok(Some(view).filter(|view| !self.has_expired(namespace, view)))
+    }
+
+    /// Returns when the caller should look at an open owner again. Its stream has had no append for `silence`.
+    pub(super) async fn owner_may_have_ended(
+        &self,
+        namespace: &Arc<Namespace>,
+        address: &Address,
+        known: &Owner,
+        mut silence: Duration,
+    ) {
+        if let Some((kind, id)) = address.execution() {
+            // While tokens flow, readers cost the owner nothing.
+            sleep(WATCH_PAUSE.0).await;
+            let owner = target(namespace, kind, id.into(), known.run_id());
+            let until = Instant::now() + Duration::from_secs(3600);
+            return drop(self.look_when(owner, When::Closed, until, |_| ()).await);
+        }
+        loop {
+            let pause = (silence / 2).clamp(WATCH_PAUSE.0, WATCH_PAUSE.1);
+            sleep(pause).await;
+            silence += pause;
+            let _turn = self.stream_checks().job_watches.acquire().await;
+            let job = self.owner_now(namespace, address, known).await;
+            if !job.is_ok_and(|job| job.is_some_and(|job| job.is_open())) {
+                return;
+            }
+        }
+    }
+}
