@@ -6,6 +6,7 @@ use access::ALL;
 use access::changes::{KEY, USER};
 use engine::execution::Kind;
 use engine::jobs::api::Batch;
+use engine::streams;
 use proto::steadfast::api::v1 as own;
 use proto::steadfast::api::v1::ExplainExecutionRequest;
 use proto::temporal::api::operatorservice::v1::DeleteNamespaceRequest;
@@ -26,6 +27,7 @@ pub enum About<'r> {
     Execution(Kind, &'r str),
     TaskQueue(&'r str),
     JobQueue(&'r str),
+    Stream(&'r own::StreamAddress),
     /// A principal, whose name is `kind` and `name` together. The call concerns its roles in `namespace`, or in all
     /// namespaces if that is empty.
     Principal {
@@ -44,6 +46,7 @@ impl Display for About<'_> {
             Self::Execution(kind, id) => write!(formatter, "{kind:?} {id}"),
             Self::TaskQueue(name) => write!(formatter, "task queue {name}"),
             Self::JobQueue(name) => write!(formatter, "job queue {name}"),
+            Self::Stream(address) => write!(formatter, "Stream {}", streams::path(address)),
             Self::Principal { kind, name, .. } => write!(formatter, "{kind}{name}"),
             Self::Endpoint(name) => write!(formatter, "Nexus endpoint {name}"),
         }
@@ -124,6 +127,35 @@ has_batch!(
     own::ProcessJobsRequest,
     own::PollJobsRequest,
     own::ReadJobsRequest
+);
+
+pub(crate) fn stream_address<R: HasStream>(request: &R) -> About<'_> {
+    request.stream().map_or(About::Nothing, About::Stream)
+}
+
+/// A request with the address of a stream.
+pub(crate) trait HasStream {
+    fn stream(&self) -> Option<&own::StreamAddress>;
+}
+
+macro_rules! has_stream {
+    ($($request:ty),*) => {$(
+        impl HasStream for $request {
+            fn stream(&self) -> Option<&own::StreamAddress> {
+                self.stream.as_ref()
+            }
+        }
+    )*};
+}
+
+has_stream!(
+    own::CreateStreamRequest,
+    own::AppendStreamRequest,
+    own::ReadStreamRequest,
+    own::DescribeStreamRequest,
+    own::DeleteStreamRequest,
+    own::ListStreamsRequest,
+    own::CreateStreamTokenRequest
 );
 
 /// A workflow or an activity of it, a standalone activity, or a schedule.

@@ -37,6 +37,7 @@ mod receive;
 mod reply;
 mod rule;
 mod service;
+mod size_limits;
 mod table;
 pub mod test_env;
 #[cfg(test)]
@@ -68,6 +69,7 @@ mod saved_view;
 pub(crate) mod schedule;
 mod standalone;
 pub mod storage;
+mod stream;
 mod task_queue;
 mod worker;
 pub mod workers;
@@ -156,6 +158,7 @@ pub struct Frontend {
     /// Permits for calls that always run to their end ([`method::Method::runs_to_end`]).
     changing: Arc<FairSemaphore<method::Changer>>,
     large_writes: Arc<FairSemaphore<Uuid>>,
+    followers: stream::workflow::Followers,
 }
 
 /// Where the server can be reached.
@@ -255,6 +258,7 @@ impl Frontend {
             workers: Workers::default(),
             changing: FairSemaphore::new(CHANGES_MAX[0], CHANGES_MAX[1]),
             large_writes: FairSemaphore::new(LARGE_WRITES_MAX[0], LARGE_WRITES_MAX[1]),
+            followers: stream::workflow::Followers::default(),
         }
     }
 }

@@ -136,6 +136,10 @@ describers! { |r, to, frontend|
 
     own::ChangeJobsRequest => describe_jobs(to, r, &frontend.limits);
 
+    own::DeleteStreamRequest => to.detail.text("run", r.stream.as_ref().map_or("", |it| &it.run_id));
+    own::CreateStreamTokenRequest => to.detail.text("run", r.stream.as_ref().map_or("", |it| &it.run_id))
+        .texts("seconds", r.ttl.map(|ttl| ttl.seconds.to_string()));
+
     own::SendEventsRequest => to.of("Events", "").value("bytes", r.json.len()).text("function", &r.function_id);
     own::SetEventRuleRequest => to.of("EventRule", name!(r.rule)).text("event", r.rule.as_ref().map_or("", |rule| &rule.event));
     own::DeleteEventRuleRequest => to.of("EventRule", &r.name);

@@ -11,7 +11,7 @@ use engine::jobs::api::operation;
 use net::connections::ClientConnection;
 use node::quotas::{Charge, Cost, Holder, InProgress, Limit, Refusal};
 use node::registry::namespaces::Entry;
-use proto::steadfast::api::v1::ReadJobsRequest;
+use proto::steadfast::api::v1::{AppendStreamRequest, CreateStreamRequest, ReadJobsRequest};
 use proto::temporal::api::enums::v1::ResourceExhaustedCause;
 
 use crate::rule::{Access, Rule, Scope};
@@ -74,6 +74,14 @@ fn is_for_work(request: &dyn Any, metadata: &Metadata, entry: Option<&Entry>) ->
     (is_heartbeat || metadata.is_replay) && entry.is_some_and(may_work)
 }
 
+/// Whether the call writes to the stream of an owner. That is a part of the owner's work, which the limits of streams bound.
+fn is_output(request: &dyn Any, about: &About<'_>) -> bool {
+    let About::Stream(to) = about else { return false };
+    let owners = [&to.workflow_id, &to.activity_id, &to.job_id, &to.function_run_id];
+    (request.is::<CreateStreamRequest>() || request.is::<AppendStreamRequest>())
+        && owners.iter().any(|id| !id.is_empty())
+}
+
 impl Frontend {
     /// `None` if no quota can refuse the call.
     pub fn claim(
@@ -92,6 +100,7 @@ impl Frontend {
             || matches!(caller, Caller::Batch { .. })
             || is_replay(request, caller)
             || is_for_work(request, metadata, entry)
+            || is_output(request, about)
         {
             return None;
         }

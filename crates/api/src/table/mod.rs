@@ -2,7 +2,7 @@
 //! how to find its subject, and what its caller must be allowed to do.
 //!
 //! A `task` row is for the reports of workers: the request contains the token of a task, which names the namespace and the
-//! subject. What else is special about an RPC follows its row: `starts`, `no_quota`, `for_scaling`, `waits`, `small`,
+//! subject. What else is special about an RPC follows its row: `starts`, `counted`, `no_quota`, `for_scaling`, `waits`, `small`,
 //! `report`, `asks_worker`, `ends_with_node`, `runs_to_end` and `on_all_nodes` ([`Method`]).
 //!
 //! May use the node, `access`, and what the RPCs share.
@@ -30,6 +30,9 @@ use super::rule::Scope::*;
 use super::saved_view::*;
 use super::schedule::*;
 use super::storage::describe_storage;
+use super::stream::{
+    append_stream, create_stream, delete_stream, describe_stream, list_streams, read_stream, token,
+};
 use super::task_queue::*;
 use super::worker::*;
 use super::workflow::*;
@@ -171,6 +174,15 @@ fn served() -> [Method; ALL - NOT_SERVED] {
         rpc(jobs::process,                                    Namespace,  job_queue,           Worker).report(),
         rpc(jobs::poll,                                       Namespace,  job_queue,           Worker).small().ends_with_node(),
         rpc(jobs::read,                                       Namespace,  job_queue,           ReadOrWork).waits(),
+
+        // Streams
+        rpc(create_stream::handle,                            Namespace,  stream_address,      Worker).counted(),
+        rpc(append_stream::handle,                            Namespace,  stream_address,      Worker).counted(),
+        rpc(read_stream::handle,                              Namespace,  stream_address,      ReadOrWork).small(),
+        rpc(describe_stream::handle,                          Namespace,  stream_address,      ReadOrWork),
+        rpc(list_streams::handle,                             Namespace,  stream_address,      ReadOrWork),
+        rpc(delete_stream::handle,                            Namespace,  stream_address,      Write),
+        rpc(token::create,                                    Namespace,  stream_address,      ReadOrWork),
 
         // Why something is not progressing
         rpc(explain_execution::handle,                        Namespace,  explained,           Read).waits(),

@@ -1,5 +1,6 @@
 //! The table of the dynamic settings. A test writes docs/reference/dynamic-settings.md from it.
 
+use engine::values::limits::Limits;
 use proto::steadfast::api::v1::Quota;
 use serde_json::Value;
 
@@ -36,7 +37,7 @@ pub(super) const KEYS: &[Key] = keys! {
     ["limit.maxIDLength"] => limits.id_length_max:
         "Bytes of an id or a name."
     ["limit.blobSize.error"] => limits.blob_size_error, by set_blob_size:
-        "Bytes of a payload. If you set it, it is also the limit for the data, the result and the progress of a job."
+        "Bytes of a payload. If you set it, it is also the limit for the data, the result and the progress of a job. The sizes of requests follow it."
     ["limit.memoSize.error"] => limits.memo_size_error:
         "Bytes of a memo."
     ["limit.historySize.error"] => limits.history_size_error:
@@ -147,12 +148,35 @@ pub(super) const KEYS: &[Key] = keys! {
         "How long calls of apps may take to end before a stop or a hand-over."
     ["functions.eventChainMax"] => limits.event_chain_max, by set_event_chain_max:
         "A function's run starts after a pause if more runs in a row have led to its event."
+    ["streams.maxAppendSize"] => limits.stream_append_size_max:
+        "Bytes of the messages of one append to a stream."
+    ["streams.maxSize"] => limits.stream_size_max:
+        "Bytes of the messages of a stream. A message counts for at least 8."
+    ["streams.maxAppends"] => limits.stream_appends_max:
+        "Appends to a stream. One commit deletes them all, and other commits wait for it."
+    ["streams.maxProducers"] => limits.stream_producers_max:
+        "Producers of a stream. Each attempt counts as one."
+    ["streams.maxPerOwner"] => limits.streams_of_owner_max:
+        "Streams of one workflow, activity, job or function run."
+    ["streams.keepAfterJob"] => limits.stream_kept_after_job:
+        "How long after a job's end its streams can be read, if the job removes itself."
 };
 
 fn set_blob_size(settings: &mut Settings, value: &Value) -> Result<(), Expected> {
     let size = read(value)?;
     settings.limits.blob_size_error = size;
     settings.limits.job_value_size_max = size;
+    // What holds payloads for a moment must have room for two of them, unless it has a setting of its own.
+    let (limits, default) = (&mut settings.limits, Limits::default());
+    for (limit, default) in [
+        (&mut limits.buffered_size_max, default.buffered_size_max),
+        (&mut limits.updates_in_flight_size_max, default.updates_in_flight_size_max),
+        (&mut limits.completion_size_max, default.completion_size_max),
+    ] {
+        if *limit == default {
+            *limit = default.max(size.saturating_mul(2));
+        }
+    }
     Ok(())
 }
 

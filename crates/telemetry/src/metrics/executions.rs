@@ -1,4 +1,4 @@
-//! What the workflows, activities and schedules of a namespace have done: the sums of the engine's observations.
+//! What the workflows, activities, schedules and streams of a namespace have done: the sums of the engine's observations.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -95,6 +95,9 @@ pub(super) struct Executions {
     workflow_task_timeouts: Tally<TimeoutType>,
     activity_timeouts: Tally<TimeoutType>,
     schedules: Tally<ActionResult>,
+    streams_created: u64,
+    stream_appends: u64,
+    stream_bytes: u64,
 }
 
 /// The runs of one type in one task queue.
@@ -142,6 +145,11 @@ impl Executions {
                 }
             }
             Observation::Schedule(result, count) => self.schedules.add(*result, *count),
+            Observation::StreamCreated => self.streams_created += 1,
+            Observation::StreamAppended { bytes } => {
+                self.stream_appends += 1;
+                self.stream_bytes += bytes;
+            }
             // The metrics of jobs and functions come from the store.
             Observation::JobsEnded { .. } | Observation::FunctionRunEnded { .. } => {}
         }
@@ -186,6 +194,9 @@ impl Executions {
         for (result, metric) in ACTION_RESULTS {
             out.count(metric, &of_schedules, self.schedules.get(result));
         }
+        out.count(&names::STREAMS_CREATED, namespace, self.streams_created);
+        out.count(&names::STREAM_APPENDS, namespace, self.stream_appends);
+        out.count(&names::STREAM_BYTES, namespace, self.stream_bytes);
     }
 
     fn expose_commands(&self, namespace: &Labels, out: &mut Exposition) {

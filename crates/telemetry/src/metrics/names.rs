@@ -169,6 +169,14 @@ metrics! {
     SCHEDULE_TO_START_LATENCY: Histogram "task_schedule_to_start_latency"
         "Seconds that a task waited for a worker.";
 
+    // Streams
+    STREAMS_CREATED: Counter "steadfast_streams_created_total"
+        "Streams that were created.";
+    STREAM_APPENDS: Counter "steadfast_stream_appends_total"
+        "Appends that have added messages to a stream.";
+    STREAM_BYTES: Counter "steadfast_stream_appended_bytes_total"
+        "Bytes of these messages.";
+
     // Schedules
     SCHEDULE_ACTION_SUCCESS: Counter "schedule_action_success"
         "Workflows that schedules have started.";
