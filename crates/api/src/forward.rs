@@ -66,6 +66,9 @@ pub struct ForwardedCall {
     /// See [`Forwarded::best_other`].
     #[prost(message, optional, tag = "15")]
     best_other: Option<Rank>,
+    /// Whether a worker uses the client's connection.
+    #[prost(bool, tag = "30")]
+    has_polled: bool,
 }
 
 /// Without a name and an id, the role applies everywhere.
@@ -252,6 +255,7 @@ impl ForwardedCall {
             client_version: metadata.client_version.to_string(),
             follows_next_run_id: metadata.follows_next_run_id,
             is_person: metadata.is_person,
+            has_polled: metadata.caller.connection().is_some_and(ClientConnection::has_polled),
             trace_parent: metadata
                 .trace
                 .as_ref()
@@ -272,7 +276,7 @@ impl ForwardedCall {
 
     pub fn metadata(&self) -> Metadata {
         let caller = match (self.address.parse::<SocketAddr>(), &self.batch_identity) {
-            (Ok(address), _) => Caller::Client(address, ClientConnection::default()),
+            (Ok(address), _) => Caller::Client(address, ClientConnection::elsewhere(self.has_polled)),
             (_, Some(identity)) => Caller::Batch {
                 identity: identity.as_str().into(),
                 namespace: id_of(&self.batch_namespace),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base::page_token::{PageTokens, page_size};
 use bytes::Bytes;
+use net::connections::ClientConnection;
 use net::wire::Reply;
 use node::shard::{HistoryCursor, HistoryPage, HistoryRequest, When};
 use prost::Message;
@@ -18,12 +19,16 @@ use tonic::Code;
 use uuid::Uuid;
 
 use super::archive;
-use super::history_page::{Kind, PAGE_SIZE_MAX, cursor, token, tokens};
+use super::history_page::{Kind, PAGE_SIZE_MAX, Position, position, token, tokens};
 use crate::validate::Execution;
 use crate::{Call, WireError, api, validate};
 
 /// The number of the response's field for the history.
 const HISTORY: u32 = 1;
+
+const CACHE_MISS: &str = "The worker seems to have dropped this run from its cache, and the run's whole history is too \
+    large for a task. The next task brings a lean history. A reader that is no worker can ask again in a few seconds, or set \
+    maximum_page_size.";
 
 type Request = api::GetWorkflowExecutionHistoryRequest;
 type Response = api::GetWorkflowExecutionHistoryResponse;
@@ -31,17 +36,18 @@ type Response = api::GetWorkflowExecutionHistoryResponse;
 pub(crate) async fn handle(call: Call<Request>) -> Result<Reply<Response>, WireError> {
     let execution = validate::execution(call.request.execution.as_ref())?;
     let tokens = tokens(call.namespace.id, &execution.workflow_id);
-    let from = cursor(&tokens, &call.request.next_page_token, execution.run_id, false)?;
+    let position = position(&tokens, &call.request.next_page_token, execution.run_id, false)?;
+    let from = position.from;
     let answer = match wants_close_event(&call.request) {
         true => close_event(&call, &execution, from).await,
-        false => events(&call, &execution, &tokens, from).await,
+        false => events(&call, &execution, &tokens, position).await,
     };
     // As on Temporal's server, only a request that names a run reaches the archives.
     match (answer, from.map(|from| from.run_id).or(execution.run_id)) {
         (Err(gone), Some(run_id)) if gone.code == Code::NotFound && !call.request.skip_archival => {
             // Boxed, so that other calls do not carry its size.
             let archived =
-                Box::pin(archived(&call, (&execution.workflow_id, run_id), &tokens, from));
+                Box::pin(archived(&call, (&execution.workflow_id, run_id), &tokens, position));
             archived.await?.ok_or(gone)
         }
         (answer, _) => answer,
@@ -52,12 +58,31 @@ fn wants_close_event(request: &Request) -> bool {
     request.history_event_filter_type() == HistoryEventFilterType::CloseEvent
 }
 
+/// Whether this is the request that each SDK makes for a task of a run that is not in its cache. Some readers make it, too.
+fn is_like_cache_miss(Call { request, metadata, .. }: &Call<Request>) -> bool {
+    request.next_page_token.is_empty()
+        && !request.wait_new_event
+        && !request.skip_archival
+        && request.maximum_page_size == 0
+        && request.history_event_filter_type() == HistoryEventFilterType::Unspecified
+        && !metadata.client_name.is_empty()
+        && metadata.caller.connection().is_some_and(ClientConnection::has_polled)
+}
+
 async fn events(
-    Call { frontend, request, metadata, namespace }: &Call<Request>,
+    call: &Call<Request>,
     execution: &Execution,
     tokens: &PageTokens,
-    from: Option<HistoryCursor>,
+    Position { from, lean }: Position,
 ) -> Result<Reply<Response>, WireError> {
+    let Call { frontend, request, metadata, namespace } = call;
+    if let Some(run_id) = execution.run_id.filter(|_| is_like_cache_miss(call)) {
+        let (run, bytes_min) = ((&*execution.workflow_id, run_id), frontend.limits.history_size_error);
+        // A reader must never get lean events, so the worker gets an error, which no SDK answers with the same request.
+        if Box::pin(frontend.node.is_costly_cache_miss(namespace, run, bytes_min)).await? {
+            return Err(WireError::failed_precondition(CACHE_MISS));
+        }
+    }
     let wait = request.wait_new_event;
     let wait_until = (wait && from.is_some()).then(|| frontend.waits_until(metadata));
     let read = HistoryRequest {
@@ -67,12 +92,14 @@ async fn events(
         reverse: false,
         transient: !metadata.shows_stored_events_only(),
         wait_until,
+        lean,
+        at: None,
     };
     let page =
         frontend.node.shards.history(namespace, execution.workflow_id.as_str(), read).await?;
     let goes_on = page.more || (wait && page.open);
     let next_page_token =
-        if goes_on { token(tokens, &page.next, Kind::Forward) } else { Bytes::new() };
+        if goes_on { token(tokens, &page.next, Kind::Forward, lean) } else { Bytes::new() };
     Ok(Reply::with(Response { next_page_token, ..Default::default() }, HISTORY, page.fragments))
 }
 
@@ -81,12 +108,12 @@ async fn archived(
     Call { frontend, request, metadata, namespace }: &Call<Request>,
     run: (&str, Uuid),
     tokens: &PageTokens,
-    from: Option<HistoryCursor>,
+    Position { from, lean }: Position,
 ) -> Result<Option<Reply<Response>>, WireError> {
     let page_size = page_size(request.maximum_page_size, PAGE_SIZE_MAX);
     let read = match wants_close_event(request) {
         true => newest(run.1),
-        false => HistoryRequest { from, page_size, ..HistoryRequest::default() },
+        false => HistoryRequest { from, page_size, lean, ..HistoryRequest::default() },
     };
     let Some(page) = archive::history(frontend, namespace, run, &read).await? else {
         return Ok(None);
@@ -97,7 +124,7 @@ async fn archived(
         return Ok(Some(Response { history, ..response }.into()));
     }
     let next_page_token =
-        if page.more { token(tokens, &page.next, Kind::Forward) } else { Bytes::new() };
+        if page.more { token(tokens, &page.next, Kind::Forward, lean) } else { Bytes::new() };
     Ok(Some(Reply::with(Response { next_page_token, ..response }, HISTORY, page.fragments)))
 }
 
@@ -142,6 +169,7 @@ async fn close_event(
             &tokens(namespace.id, workflow_id),
             &HistoryCursor { run_id, seq: 1, event_id: 1 },
             Kind::CloseEvent,
+            false,
         ),
         false => Bytes::new(),
     };

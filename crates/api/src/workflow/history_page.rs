@@ -25,6 +25,9 @@ struct Token {
     /// The token is not a position: a wait for the close event continues.
     #[prost(bool, tag = "5")]
     close_event: bool,
+    /// The pages are lean. Only a worker's task and a page of the web UI lead to such a token.
+    #[prost(bool, tag = "6")]
+    lean: bool,
 }
 
 /// The request for which a token was created.
@@ -40,26 +43,35 @@ pub(crate) fn tokens(namespace: Uuid, workflow_id: &str) -> PageTokens {
     PageTokens::new("GetWorkflowExecutionHistory", namespace).of_workflow(workflow_id)
 }
 
-pub(crate) fn token(tokens: &PageTokens, cursor: &HistoryCursor, kind: Kind) -> Bytes {
+/// What a token says.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Position {
+    /// `None` without a token.
+    pub from: Option<HistoryCursor>,
+    pub lean: bool,
+}
+
+pub(crate) fn token(tokens: &PageTokens, cursor: &HistoryCursor, kind: Kind, lean: bool) -> Bytes {
     let position = Token {
         run_id: Bytes::copy_from_slice(cursor.run_id.as_bytes()),
         seq: cursor.seq,
         event_id: cursor.event_id,
         reverse: kind == Kind::Reverse,
         close_event: kind == Kind::CloseEvent,
+        lean,
     };
     tokens.token(&position.encode_to_vec())
 }
 
-/// The position in a token, if there is a token. It must agree with the request's run id, if any.
-pub(crate) fn cursor(
+/// The position in a token. It must agree with the request's run id, if any.
+pub(crate) fn position(
     tokens: &PageTokens,
     token: &Bytes,
     run_id: Option<Uuid>,
     reverse: bool,
-) -> Result<Option<HistoryCursor>, WireError> {
+) -> Result<Position, WireError> {
     let Some(position) = tokens.position(token)? else {
-        return Ok(None);
+        return Ok(Position::default());
     };
     let token = Token::decode(position).map_err(|_| WireError::invalid_page_token())?;
     let pinned = Uuid::from_slice(&token.run_id).map_err(|_| WireError::invalid_page_token())?;
@@ -70,7 +82,8 @@ pub(crate) fn cursor(
     if run_id.is_some_and(|run_id| run_id != pinned) {
         return Err(WireError::invalid("RunId in the request does not match the NextPageToken."));
     }
-    Ok(Some(HistoryCursor { run_id: pinned, seq: token.seq, event_id: token.event_id }))
+    let from = Some(HistoryCursor { run_id: pinned, seq: token.seq, event_id: token.event_id });
+    Ok(Position { from, lean: token.lean })
 }
 
 #[cfg(test)]
@@ -81,8 +94,12 @@ mod tests {
     fn tokens_lead_back_to_their_position() {
         let position = HistoryCursor { run_id: Uuid::from_u128(7), seq: 3, event_id: 9 };
         let tokens = tokens(Uuid::nil(), "order-1");
-        let forward = token(&tokens, &position, Kind::Forward);
-        let cursor = |token: &Bytes, run_id, reverse| cursor(&tokens, token, run_id, reverse);
+        let forward = token(&tokens, &position, Kind::Forward, false);
+        let read = |token: &Bytes, run_id, reverse| super::position(&tokens, token, run_id, reverse);
+        let lean = token(&tokens, &position, Kind::Forward, true);
+        let is_lean = |token: &Bytes| read(token, None, false).unwrap().lean;
+        assert_eq!([&forward, &lean, &Bytes::new()].map(is_lean), [false, true, false]);
+        let cursor = |token: &Bytes, run_id, reverse| read(token, run_id, reverse).map(|it| it.from);
         assert_eq!(cursor(&forward, None, false), Ok(Some(position)));
         assert_eq!(cursor(&forward, Some(position.run_id), false), Ok(Some(position)));
         assert_eq!(cursor(&Bytes::new(), None, false), Ok(None));
@@ -91,7 +108,7 @@ mod tests {
         assert_eq!(refused(&forward, None, true), "Invalid NextPageToken.");
         for (seq, event_id) in [(0, 1), (1, 0), (1, i64::MIN)] {
             let forged =
-                token(&tokens, &HistoryCursor { seq, event_id, ..position }, Kind::Forward);
+                token(&tokens, &HistoryCursor { seq, event_id, ..position }, Kind::Forward, false);
             assert_eq!(refused(&forged, None, false), "Invalid NextPageToken.");
         }
         assert_eq!(refused(&Bytes::from_static(b"xx"), None, false), "Invalid NextPageToken.");

@@ -87,6 +87,10 @@ impl ClientConnection {
         self.0.encryption.get()?.certificate_name.as_ref()
     }
 
+    pub fn is_encrypted(&self) -> bool {
+        self.0.encryption.get().is_some()
+    }
+
     /// Whether the client has shown a certificate, with or without a name.
     pub fn has_certificate(&self) -> bool {
         self.0.encryption.get().is_some_and(|encryption| encryption.certificate_end.is_some())
@@ -186,6 +190,11 @@ impl ClientConnection {
             true => Duration::from_secs(self.0.silence_max.load(Ordering::Relaxed)),
             false => Duration::ZERO,
         }
+    }
+
+    /// Stands for a connection to another node.
+    pub fn elsewhere(has_polled: bool) -> Self {
+        Self(Arc::new(Shared { has_polled: has_polled.into(), ..Shared::default() }))
     }
 
     /// Whether a worker uses the connection.

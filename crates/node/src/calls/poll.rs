@@ -189,7 +189,8 @@ impl Node {
                 | Kind::BatchOperation
                 | Kind::QueueSet
                 | Kind::EventBus
-                | Kind::FunctionRun,
+                | Kind::FunctionRun
+                | Kind::Stream,
             )
             | None => Input::StartActivityTask(claim).into(),
         };
@@ -215,6 +216,7 @@ impl Node {
         poll: &Poll,
         query: &QueryTask,
     ) -> Result<Option<PolledWorkflowTask>, CallError> {
+        query.mark_taken();
         let key = &query.request.key;
         let taken = self.shards.query_task(namespace, &key.id, key.run_id, poll.sticky).await;
         // Unlike the tasks of an execution, a query is not offered again by the next owner, or when the bucket is back. Its caller

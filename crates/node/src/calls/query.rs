@@ -152,13 +152,14 @@ impl PendingQuery<'_> {
             id: Arc::clone(&self.workflow_id),
             run_id,
         };
-        let register = |directive| {
-            let request = Query { key: key.clone(), query: self.query.clone(), directive };
+        let register = |directive, is_sticky| {
+            let query = self.query.clone();
+            let request = Query { key: key.clone(), query, directive, is_sticky };
             self.node.queries.add(self.namespace.id, request, matching)
         };
         if let Some(sticky) = sticky.filter(|_| matching.stays(&key, &task_queue, &directive)) {
             if matching.is_sticky_alive(self.namespace.id, &sticky.queue) {
-                let (registered, answer) = register(directive.clone());
+                let (registered, answer) = register(directive.clone(), true);
                 matching.offer_sticky_query(&registered.task, &sticky.queue);
                 if let Ok(Ok(result)) = timeout(sticky.timeout, answer).await {
                     return response(result);
@@ -173,7 +174,7 @@ impl PendingQuery<'_> {
                 Err(error) => return Err(error),
             }
         }
-        let (registered, answer) = register(directive);
+        let (registered, answer) = register(directive, false);
         matching.offer_query(&registered.task, &task_queue);
         match answer.await {
             Ok(result) => response(result),

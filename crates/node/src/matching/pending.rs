@@ -1,6 +1,7 @@
 //! Requests to workers whose callers wait for the answer: queries, and requests to Nexus handlers. They exist only in
 //! memory. A crash loses them, and their callers ask again.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use base::hash::HashMap;
@@ -22,12 +23,22 @@ pub struct Pending<R, A> {
     pub namespace: Uuid,
     pub request: R,
     answer: Mutex<Option<oneshot::Sender<A>>>,
+    taken: AtomicBool,
 }
 
 impl<R, A> Pending<R, A> {
     /// Whether the caller still waits. Otherwise no worker needs to answer.
     pub(crate) fn is_awaited(&self) -> bool {
         lock(&self.answer).as_ref().is_some_and(|answer| !answer.is_closed())
+    }
+
+    /// Notes that a worker has the request.
+    pub(crate) fn mark_taken(&self) {
+        self.taken.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_taken(&self) -> bool {
+        self.taken.load(Ordering::Relaxed)
     }
 
     /// Tells the caller that no worker will get the request from this node.
@@ -63,14 +74,20 @@ impl<R, A> PendingRequests<R, A> {
     ) -> (Registered<'a, R, A>, oneshot::Receiver<A>) {
         let (answer, receiver) = oneshot::channel();
         let (id, answer) = (Uuid::new_v4(), Mutex::new(Some(answer)));
-        let task = Arc::new(Pending { id, namespace, request, answer });
+        let task = Arc::new(Pending { id, namespace, request, answer, taken: false.into() });
         lock(&self.by_id).insert(id, Arc::downgrade(&task));
         (Registered { task, requests: self, matching }, receiver)
     }
 
+    /// Looks at all requests, so this is for rare needs.
+    pub(crate) fn find(&self, is_wanted: impl Fn(&R) -> bool) -> Vec<Arc<Pending<R, A>>> {
+        let mut all = Vec::from_iter(lock(&self.by_id).values().filter_map(Weak::upgrade));
+        all.retain(|pending| is_wanted(&pending.request));
+        all
+    }
+
     pub(crate) fn abandon_all(&self) {
-        let all = Vec::from_iter(lock(&self.by_id).values().filter_map(Weak::upgrade));
-        all.iter().for_each(|request| request.abandon());
+        self.find(|_| true).iter().for_each(|request| request.abandon());
     }
 
     /// Passes a worker's answer to the caller. Returns false if no caller waits for it any more.

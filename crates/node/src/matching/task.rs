@@ -47,6 +47,8 @@ pub struct Query {
     pub key: ExecutionKey,
     pub query: WorkflowQuery,
     pub directive: Directive,
+    /// It is for the worker that has the run in its cache.
+    pub is_sticky: bool,
 }
 
 /// A task for the workers that have a Nexus handler.

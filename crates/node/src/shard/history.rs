@@ -1,17 +1,21 @@
 //! Reading history: from the tail beside a state where that reaches, else from the store by records.
 //!
-//! The shard only says which events there are. The caller's task reads them from the store; they are durable by then.
+//! The shard only says which events there are. The caller's task reads them from the store; they are durable by then. It expands
+//! one record at a time, and only while the page has room.
+
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use engine::execution::{WorkflowTask, history_of, missing};
+use chunks::Reader;
+use engine::execution::WorkflowTask;
 use engine::values::ids::EventId;
-use engine::values::rejection::Rejection;
 use engine::workflows::workflow::Unstored;
 use prost::Message as _;
 use proto::temporal::api::history::v1::{History, HistoryEvent};
 use store::{ExecutionKey, RecordRange, Store, StoreFuture};
 
 use super::cell::Cell;
+use super::envelopes::call_error;
 use super::tail::TailBatch;
 use super::{CallError, HistoryCursor, HistoryPage, HistoryRequest, TaskHistory, events};
 
@@ -20,8 +24,11 @@ const BATCHES_MAX: usize = 256;
 /// Bytes of a page, unless a single event has more: clients take answers of 4 MB. A record may have many times
 /// as much, so that a page can end within one.
 const PAGE_BYTES: usize = 2 << 20;
-/// Records that are read at a time to find the record of an event.
-const SEEK_RECORDS: usize = 256;
+/// Records that are read at a time to find the record of an event: at first, and then. Most events are near the end.
+const SEEK_RECORDS: (usize, usize) = (16, 256);
+/// Workers get the events of a history with more bytes without the large inputs of activities, which no SDK reads
+/// (docs/reference/behaviour.md#lean-histories).
+const LEAN_ABOVE: i64 = 4 << 20;
 
 /// Reads records as [`Store::records`] does.
 type Records<'a> =
@@ -55,6 +62,7 @@ pub(super) enum TaskHistoryPlan {
         to_seq: u64,
         /// The events that follow.
         unstored: Bytes,
+        lean: bool,
     },
 }
 
@@ -67,42 +75,45 @@ impl TaskHistoryPlan {
 
     /// For the stored events from one to another, and unstored ones that follow them.
     pub(super) fn of(cell: &Cell, from: EventId, to: EventId, unstored: Bytes) -> Self {
+        let lean = cell.state.workflow().is_some_and(|state| state.core.history_size > LEAN_ABOVE);
         if from > to {
-            return Self::Ready(TaskHistory {
-                fragments: not_empty(unstored).into_iter().collect(),
-                next: None,
-            });
+            let fragments = not_empty(unstored).into_iter().collect();
+            return Self::Ready(TaskHistory { fragments, next: None, lean });
         }
-        match cell.tail.from(from) {
+        match cell.tail.view_from(from, view(lean)) {
             // A longer one comes in pages, as any long history does.
             Some(batches) if batches.len() <= BATCHES_MAX => {
                 let mut fragments: Vec<Bytes> =
                     batches.into_iter().filter_map(|batch| cut(batch, to)).collect();
                 fragments.extend(not_empty(unstored));
-                Self::Ready(TaskHistory { fragments, next: None })
+                Self::Ready(TaskHistory { fragments, next: None, lean })
             }
             _ => {
-                Self::Stored { key: cell.key.clone(), from, to, to_seq: cell.state.seq(), unstored }
+                let (key, to_seq) = (cell.key.clone(), cell.state.seq());
+                Self::Stored { key, from, to, to_seq, unstored, lean }
             }
         }
     }
 
     /// Reads the events that are not in memory.
     pub(super) async fn complete(self, store: &dyn Store) -> Result<TaskHistory, CallError> {
-        let (key, from, to, to_seq, unstored) = match self {
+        let (key, from, end, unstored, lean) = match self {
             Self::Ready(history) => return Ok(history),
-            Self::Stored { key, from, to, to_seq, unstored } => (key, from, to, to_seq, unstored),
+            Self::Stored { key, from, to, to_seq, unstored, lean } => {
+                (key, from, (to_seq, to), unstored, lean)
+            }
         };
         let records: Records<'_> = &|key, range| store.records(key, range);
-        let seq = seek(records, &key, to_seq, from).await?;
+        let mut journal = Journal::new(&key, records, lean);
+        let seq = journal.seek(end.0, from).await?;
         let start = HistoryCursor { run_id: key.run_id, seq, event_id: from };
-        let page = read_forward(records, &key, start, to_seq, to, BATCHES_MAX).await?;
+        let page = journal.forward(start, end, BATCHES_MAX).await?;
         let mut fragments = page.fragments;
         if page.more {
-            return Ok(TaskHistory { fragments, next: Some(page.next) });
+            return Ok(TaskHistory { fragments, next: Some(page.next), lean });
         }
         fragments.extend(not_empty(unstored));
-        Ok(TaskHistory { fragments, next: None })
+        Ok(TaskHistory { fragments, next: None, lean })
     }
 }
 
@@ -133,7 +144,7 @@ impl View {
             last_event_id: cell.state.next_event_id() - 1,
             unstored: unstored.certain,
             transient: unstored.transient,
-            tail: cell.tail.from(from),
+            tail: cell.tail.view_from(from, view(request.lean)),
         }
     }
 
@@ -147,7 +158,7 @@ impl View {
             size => size.min(BATCHES_MAX),
         };
         if request.reverse {
-            return self.reverse_page(request.from, page_size, records).await;
+            return self.reverse_page(request, page_size, records).await;
         }
         let run_id = self.key.run_id;
         let start = request.from.unwrap_or(HistoryCursor { run_id, seq: 1, event_id: 1 });
@@ -157,15 +168,8 @@ impl View {
                 Part { fragments: Vec::new(), next: start, more: false }
             }
             None => {
-                read_forward(
-                    records,
-                    &self.key,
-                    start,
-                    self.last_seq,
-                    self.last_event_id,
-                    page_size,
-                )
-                .await?
+                let mut journal = Journal::new(&self.key, records, request.lean);
+                journal.forward(start, (self.last_seq, self.last_event_id), page_size).await?
             }
         };
         let Part { mut fragments, mut next, more } = part;
@@ -186,19 +190,26 @@ impl View {
 
     async fn reverse_page(
         self,
-        from: Option<HistoryCursor>,
+        request: &HistoryRequest,
         page_size: usize,
         records: Records<'_>,
     ) -> Result<HistoryPage, CallError> {
         // A forged position behind the last record would look like a missing record.
-        let start = from.filter(|from| from.seq <= self.last_seq).unwrap_or(HistoryCursor {
+        let from = request.from.filter(|from| from.seq <= self.last_seq);
+        let mut start = from.unwrap_or(HistoryCursor {
             run_id: self.key.run_id,
             seq: self.last_seq,
-            event_id: self.last_event_id,
+            event_id: request.at.map_or(self.last_event_id, |at| at.min(self.last_event_id)),
         });
         let part = match self.tail {
             Some(batches) => part_reverse(batches, start, page_size),
-            None => read_reverse(records, &self.key, start, page_size).await?,
+            None => {
+                let mut journal = Journal::new(&self.key, records, request.lean);
+                if from.is_none() && start.event_id < self.last_event_id {
+                    start.seq = journal.seek(start.seq, start.event_id).await?;
+                }
+                journal.reverse(start, page_size).await?
+            }
         };
         let Part { fragments, next, more } = part;
         Ok(HistoryPage { fragments, next, more, open: self.open })
@@ -240,160 +251,178 @@ fn part_reverse(batches: Vec<TailBatch>, start: HistoryCursor, page_size: usize)
     Part { fragments, next, more: next.event_id > 0 }
 }
 
-/// Reads from the cursor up to record `to_seq` and event `to`.
-async fn read_forward(
-    records: Records<'_>,
-    key: &ExecutionKey,
-    start: HistoryCursor,
-    to_seq: u64,
-    to: EventId,
-    page_size: usize,
-) -> Result<Part, CallError> {
-    let mut part = Part { fragments: Vec::new(), next: start, more: true };
-    let mut bytes = 0;
-    while part.fragments.len() < page_size && bytes < PAGE_BYTES {
-        let range = RecordRange {
-            from: part.next.seq,
-            to: to_seq,
-            count_max: page_size - part.fragments.len(),
-            bytes_max: PAGE_BYTES - bytes,
-            reverse: false,
-        };
-        if range.from > to_seq {
-            part.more = false;
-            break;
-        }
-        for (seq, history) in read(records, key, range).await? {
-            part.next.seq = seq + 1;
-            let Some(first_event_id) = events::first_id(&history) else {
-                continue;
-            };
-            let behind = usize::try_from(start.event_id - first_event_id).unwrap_or(0);
-            let history = events::skip(&history, behind);
-            let first_event_id = first_event_id.max(start.event_id);
-            let Some(history) = cut(TailBatch { seq, first_event_id, history }, to) else {
-                continue;
-            };
-            let fitting = match events::take_bytes(&history, PAGE_BYTES.saturating_sub(bytes)) {
-                none if none.is_empty() && bytes == 0 => events::take(&history, 1),
-                fitting => fitting,
-            };
-            part.next.event_id = first_event_id + count(&fitting);
-            bytes += fitting.len();
-            let is_full = fitting.len() < history.len();
-            part.fragments.extend(not_empty(fitting));
-            if is_full {
-                part.next.seq = seq;
-                return Ok(part);
-            }
-        }
-    }
-    part.more = part.more && part.next.event_id <= to;
-    Ok(part)
+/// The stored records of one run, and how their events are shown.
+struct Journal<'a> {
+    key: &'a ExecutionKey,
+    records: Records<'a>,
+    reader: Reader<'a>,
+    view: chunks::View,
 }
 
-/// Reads from the cursor down to the first event.
-async fn read_reverse(
-    records: Records<'_>,
-    key: &ExecutionKey,
-    start: HistoryCursor,
-    page_size: usize,
-) -> Result<Part, CallError> {
-    let mut part = Part { fragments: Vec::new(), next: start, more: true };
-    let (mut bytes, mut batches) = (0, 0);
-    while batches < page_size && bytes < PAGE_BYTES && part.next.seq > 0 {
-        let range = RecordRange {
-            from: 1,
-            to: part.next.seq,
-            count_max: page_size - batches,
-            bytes_max: PAGE_BYTES - bytes,
-            reverse: true,
-        };
-        for (seq, history) in read(records, key, range).await? {
-            part.next.seq = seq - 1;
-            let Some(first_event_id) = events::first_id(&history) else {
-                continue;
+impl<'a> Journal<'a> {
+    fn new(key: &'a ExecutionKey, records: Records<'a>, lean: bool) -> Self {
+        let reader = Reader::new(move |range| records(key, range));
+        Self { key, records, reader, view: view(lean) }
+    }
+
+    /// Reads from the cursor up to record `to_seq` and event `to`.
+    async fn forward(
+        &mut self,
+        start: HistoryCursor,
+        (to_seq, to): (u64, EventId),
+        page_size: usize,
+    ) -> Result<Part, CallError> {
+        let mut part = Part { fragments: Vec::new(), next: start, more: true };
+        let mut bytes = 0;
+        while part.fragments.len() < page_size && bytes < PAGE_BYTES {
+            if part.next.seq > to_seq || part.next.event_id > to {
+                part.more = false;
+                break;
+            }
+            let range = RecordRange {
+                from: part.next.seq,
+                to: to_seq,
+                count_max: page_size - part.fragments.len(),
+                bytes_max: PAGE_BYTES - bytes,
+                reverse: false,
             };
-            let batch = TailBatch { seq, first_event_id, history };
-            let Some(history) = cut(batch, start.event_id) else {
-                continue;
-            };
-            part.next.event_id = first_event_id + count(&history) - 1;
-            batches += 1;
-            for event in reversed(&history) {
-                if bytes > 0 && bytes + event.len() > PAGE_BYTES {
+            for (seq, stored) in self.read(range).await? {
+                if part.next.event_id > to {
+                    break;
+                }
+                if self.overfills(bytes, &stored) {
+                    return Ok(part);
+                }
+                let batch = self.batch(seq, stored, start.event_id..=to).await?;
+                part.next.seq = seq + 1;
+                let Some(TailBatch { first_event_id, history, .. }) = batch else {
+                    continue;
+                };
+                let fitting = match events::take_bytes(&history, PAGE_BYTES.saturating_sub(bytes)) {
+                    none if none.is_empty() && bytes == 0 => events::take(&history, 1),
+                    fitting => fitting,
+                };
+                part.next.event_id = first_event_id + count(&fitting);
+                bytes += fitting.len();
+                let is_full = fitting.len() < history.len();
+                part.fragments.extend(not_empty(fitting));
+                if is_full {
                     part.next.seq = seq;
                     return Ok(part);
                 }
-                bytes += event.len();
-                part.next.event_id -= 1;
-                part.fragments.push(event);
             }
         }
+        part.more = part.more && part.next.event_id <= to;
+        Ok(part)
     }
-    part.more = part.next.seq > 0 && part.next.event_id > 0;
-    Ok(part)
-}
 
-/// The record that has this event, or one before it, walking back from `to_seq`.
-async fn seek(
-    records: Records<'_>,
-    key: &ExecutionKey,
-    to_seq: u64,
-    event_id: EventId,
-) -> Result<u64, CallError> {
-    if event_id <= 1 {
-        return Ok(1);
+    /// Reads from the cursor down to the first event.
+    async fn reverse(&mut self, start: HistoryCursor, page_size: usize) -> Result<Part, CallError> {
+        let mut part = Part { fragments: Vec::new(), next: start, more: true };
+        let (mut bytes, mut batches) = (0, 0);
+        while batches < page_size && bytes < PAGE_BYTES && part.next.seq > 0 {
+            let range = RecordRange {
+                from: 1,
+                to: part.next.seq,
+                count_max: page_size - batches,
+                bytes_max: PAGE_BYTES - bytes,
+                reverse: true,
+            };
+            for (seq, stored) in self.read(range).await? {
+                if self.overfills(bytes, &stored) {
+                    return Ok(part);
+                }
+                part.next.seq = seq - 1;
+                let Some(batch) = self.batch(seq, stored, 1..=start.event_id).await? else {
+                    continue;
+                };
+                part.next.event_id = batch.first_event_id + count(&batch.history) - 1;
+                batches += 1;
+                for event in reversed(&batch.history) {
+                    if bytes > 0 && bytes + event.len() > PAGE_BYTES {
+                        part.next.seq = seq;
+                        return Ok(part);
+                    }
+                    bytes += event.len();
+                    part.next.event_id -= 1;
+                    part.fragments.push(event);
+                }
+            }
+        }
+        part.more = part.next.seq > 0 && part.next.event_id > 0;
+        Ok(part)
     }
-    let mut to = to_seq;
-    while to > 0 {
-        let range = RecordRange {
-            from: 1,
-            to,
-            count_max: SEEK_RECORDS,
-            bytes_max: PAGE_BYTES,
-            reverse: true,
+
+    /// Whether an envelope is left to the next page, so that this one need not expand it in vain.
+    fn overfills(&self, page_bytes: usize, stored: &Bytes) -> bool {
+        page_bytes > 0
+            && chunks::event_ids(stored).is_some_and(|ids| !ids.is_empty())
+            && page_bytes.saturating_add(chunks::size_of(stored, self.view)) > PAGE_BYTES
+    }
+
+    /// The wanted events of a record, if it has any.
+    async fn batch(
+        &mut self,
+        seq: u64,
+        stored: Bytes,
+        wanted: RangeInclusive<EventId>,
+    ) -> Result<Option<TailBatch>, CallError> {
+        let (from, to) = wanted.into_inner();
+        let ids = chunks::event_ids(&stored);
+        if ids.is_some_and(|ids| ids.is_empty() || ids.end <= from || ids.start > to) {
+            return Ok(None);
+        }
+        let history = self.reader.history(seq, stored, self.view).await;
+        let history = history.map_err(|error| call_error(self.key, error))?;
+        let Some(first) = events::first_id(&history) else {
+            return Ok(None);
         };
-        for (seq, history) in read(records, key, range).await? {
-            if events::first_id(&history).is_some_and(|first| first <= event_id) {
-                return Ok(seq);
-            }
-            to = seq - 1;
-        }
+        let history = events::skip(&history, usize::try_from(from - first).unwrap_or(0));
+        let first_event_id = first.max(from);
+        let history = cut(TailBatch { seq, first_event_id, history }, to);
+        Ok(history.map(|history| TailBatch { seq, first_event_id, history }))
     }
-    Ok(1)
+
+    /// The record that has this event, walking back from `to_seq`. This expands no envelope.
+    async fn seek(&mut self, to_seq: u64, event_id: EventId) -> Result<u64, CallError> {
+        let (mut to, mut count_max) = (to_seq, SEEK_RECORDS.0);
+        while to > 0 && event_id > 1 {
+            let range = RecordRange { from: 1, to, count_max, bytes_max: PAGE_BYTES, reverse: true };
+            for (seq, stored) in self.read(range).await? {
+                let has_it = match chunks::event_ids(&stored) {
+                    Some(ids) => !ids.is_empty() && ids.start <= event_id,
+                    None => self.batch(seq, stored, 1..=event_id).await?.is_some(),
+                };
+                if has_it {
+                    return Ok(seq);
+                }
+                to = seq - 1;
+            }
+            count_max = SEEK_RECORDS.1;
+        }
+        Ok(1)
+    }
+
+    /// Reads at least one record.
+    async fn read(&mut self, range: RecordRange) -> Result<Vec<(u64, Bytes)>, CallError> {
+        let records = (self.records)(self.key, range).await?;
+        // The shard has seen these records, so the run has been deleted since.
+        if records.is_empty() {
+            return Err(call_error(self.key, chunks::Error::Deleted));
+        }
+        for (place, (found, _)) in (0..).zip(&records) {
+            let seq = if range.reverse { range.to - place } else { range.from + place };
+            if *found != seq {
+                let cause = "it is missing".to_owned();
+                return Err(call_error(self.key, chunks::Error::Damaged { seq, cause }));
+            }
+        }
+        Ok(records)
+    }
 }
 
-/// Reads at least one record, and takes the events out.
-async fn read(
-    records: Records<'_>,
-    key: &ExecutionKey,
-    range: RecordRange,
-) -> Result<Vec<(u64, Bytes)>, CallError> {
-    let records = records(key, range).await?;
-    // The shard has seen these records, so the run has been deleted since.
-    if records.is_empty() {
-        return Err(missing(key.kind, &key.id, Some(key.run_id)).into());
-    }
-    let damaged = |seq, cause: &str| {
-        tracing::error!(
-            ?key,
-            seq,
-            cause,
-            "a record of an execution cannot be read; delete the execution, or restore a backup"
-        );
-        CallError::Rejected(Rejection::Quarantined)
-    };
-    let mut expected = if range.reverse { range.to } else { range.from };
-    let history = |(seq, bytes)| {
-        if seq != expected {
-            return Err(damaged(expected, "it is missing"));
-        }
-        expected = if range.reverse { seq - 1 } else { seq + 1 };
-        let history = history_of(key.kind, bytes);
-        Ok((seq, history.map_err(|error| damaged(seq, &error.to_string()))?))
-    };
-    records.into_iter().map(history).collect()
+fn view(lean: bool) -> chunks::View {
+    if lean { chunks::View::Lean } else { chunks::View::Whole }
 }
 
 /// A batch's events up to event `to`; `None` if there are none.

@@ -5,11 +5,11 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Redirect, Response};
 use bytes::Bytes;
 use futures_util::stream;
-use proto::temporal::api::common::v1::WorkflowExecution;
+use proto::temporal::api::common::v1::{Payload, Payloads, WorkflowExecution};
 use proto::temporal::api::history::v1::HistoryEvent;
 use ui_kit::account::READ;
 use ui_kit::api::Failure;
-use ui_kit::component::payload::{attachment, download};
+use ui_kit::component::payload::{self, attachment, download};
 use ui_kit::payloads::AnyMessage;
 use ui_kit::values::Values;
 use ui_kit::view::View;
@@ -82,7 +82,19 @@ async fn history(view: View, target: Target, options: Values) -> Result<Response
     Ok((headers, Body::from_stream(parts)).into_response())
 }
 
-/// One payload of an event, decoded.
+/// Several payloads as one: a JSON array if all are text, and else the encoded message `Payloads`.
+fn joined(payloads: &[Payload]) -> Payload {
+    match payloads.iter().map(payload::text).collect::<Option<Vec<_>>>() {
+        Some(texts) => payload::json(format!("[{}]", texts.join(",\n"))),
+        None => Payload {
+            metadata: [("encoding".to_owned(), "binary/protobuf".into())].into(),
+            data: prost::Message::encode_to_vec(&Payloads { payloads: payloads.to_vec() }).into(),
+            ..Payload::default()
+        },
+    }
+}
+
+/// One payload of an event, or all of a field, decoded.
 async fn data(view: View, target: Target, options: Values) -> Result<Response, Failure> {
     let missing = || Failure::new(Failure::NOT_FOUND, "this event has no such data");
     let event_id = options.parsed("event").ok_or_else(missing)?;
@@ -96,9 +108,10 @@ async fn data(view: View, target: Target, options: Values) -> Result<Response, F
     let _ = view.decode_all(events.iter_mut().map(|event| event as &mut dyn AnyMessage)).await;
     let fields = events.first().map(fields).unwrap_or_default();
     let found = fields.into_iter().find_map(|field| match field.value {
-        Value::Data(payloads) if field.name == options.raw("field") => {
-            payloads.into_iter().nth(index)
-        }
+        Value::Data(payloads) if field.name == options.raw("field") => match options.raw("index") {
+            "all" if payloads.len() > 1 => Some(joined(&payloads)),
+            _ => payloads.into_iter().nth(index),
+        },
         _ => None,
     });
     let name = format!("{}-{event_id}-{}", target.id, options.raw("field"));

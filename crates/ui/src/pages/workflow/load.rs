@@ -1,8 +1,12 @@
 //! Reads what the page of a workflow shows.
 
+use std::ops::RangeInclusive;
+
+use prost::Message as _;
 use proto::steadfast::api::v1::ListTaskQueuesRequest;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::enums::v1::TaskQueueType;
+use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::history::v1::{History, HistoryEvent};
 use proto::temporal::api::workflow::v1::WorkflowExecutionInfo;
 use proto::temporal::api::workflowservice::v1::{
@@ -10,6 +14,7 @@ use proto::temporal::api::workflowservice::v1::{
     GetWorkflowExecutionHistoryRequest, GetWorkflowExecutionHistoryReverseRequest,
 };
 use ui_kit::api::Failure;
+use ui_kit::component::payload::LEFT_OUT;
 use ui_kit::view::View;
 
 use super::target::Target;
@@ -18,6 +23,8 @@ use super::target::Target;
 const EVENTS_MAX: i64 = 5_000;
 /// A page reads about so many bytes of events, because very many visitors may open one at the same time.
 const BYTES_MAX: i64 = 8 << 20;
+/// A larger event counts only so many bytes, so that one large result does not hide all steps before it.
+const EVENT_BYTES_MAX: i64 = 2 << 20;
 /// The largest page of the API. It counts steps of the workflow, and one may have thousands of events.
 pub(crate) const PAGE: i32 = 256;
 /// The first page says how many events a step has.
@@ -43,24 +50,37 @@ pub(crate) async fn workers(view: &View, queue: &str) -> Result<i32, Failure> {
     Ok(polled.map(|part| part.connected_worker_count).sum())
 }
 
-/// How many events a page reads of a workflow.
+/// How many whole events a page may read of a workflow.
 pub(crate) fn events_max(info: &WorkflowExecutionInfo) -> i64 {
     let event_bytes = info.history_size_bytes / info.history_length.max(1);
     (BYTES_MAX / event_bytes.max(1)).clamp(1, EVENTS_MAX)
 }
 
-/// The events up to `last`, as many as a page reads, in order.
+/// The events up to `last`, as many as a page reads, in order. If they are large, they lack the large inputs of activities.
 pub(crate) async fn events(
     view: &View,
     execution: &WorkflowExecution,
     last: i64,
     info: &WorkflowExecutionInfo,
 ) -> Result<Vec<HistoryEvent>, Failure> {
-    let first = (last - events_max(info)).max(0) + 1;
-    range(view, execution, first, last, info.history_length).await
+    let wanted = (last - EVENTS_MAX).max(0) + 1..=last;
+    let lean = events_max(info) < info.history_length.min(EVENTS_MAX);
+    let mut events = read(view, execution, wanted, info.history_length, lean).await?;
+    events.iter_mut().filter(|_| lean).for_each(mark_left_out_input);
+    Ok(events)
 }
 
-/// Some events. `length` is the number of all events. The API gives them in order from either end, so this begins at the end that is nearer.
+/// Pages offer this payload as a download, which reads the whole event.
+fn mark_left_out_input(event: &mut HistoryEvent) {
+    if let Some(Attributes::ActivityTaskScheduledEventAttributes(scheduled)) = &mut event.attributes
+        && let Some(input) = scheduled.input.as_mut().and_then(|input| input.payloads.first_mut())
+        && input.metadata.contains_key("steadfast-left-out-bytes")
+    {
+        input.metadata.insert("encoding".to_owned(), LEFT_OUT.into());
+    }
+}
+
+/// Some whole events. `length` is the number of all events.
 pub(crate) async fn range(
     view: &View,
     execution: &WorkflowExecution,
@@ -68,38 +88,63 @@ pub(crate) async fn range(
     last: i64,
     length: i64,
 ) -> Result<Vec<HistoryEvent>, Failure> {
+    read(view, execution, first..=last, length, false).await
+}
+
+/// Reads from the first event on, or else back from the last one that is wanted. Lean events end when they have [`BYTES_MAX`].
+async fn read(
+    view: &View,
+    execution: &WorkflowExecution,
+    wanted: RangeInclusive<i64>,
+    length: i64,
+    lean: bool,
+) -> Result<Vec<HistoryEvent>, Failure> {
+    let (first, last) = (*wanted.start(), *wanted.end());
     let mut found = Vec::new();
     // An address may have any number.
     if last < 1 || last > length {
         return Ok(found);
     }
-    let mut token = bytes::Bytes::new();
-    let forward = first <= length - last + 1;
-    let mut needed = if forward { last } else { length - first + 1 };
-    let mut size = FIRST_PAGE;
+    let forward = first == 1 && !lean;
+    let (mut token, mut size, mut bytes) = (None, FIRST_PAGE, 0);
     loop {
-        let (page, next) = if forward {
-            forward_page(view, execution, token, size).await?
-        } else {
-            reverse_page(view, execution, token, size).await?
+        let (page, next) = match token {
+            _ if forward => forward_page(view, execution, token.unwrap_or_default(), size).await?,
+            Some(token) => reverse_page(view, execution, token, size).await?,
+            None => first_reverse_page(view, execution, last, lean).await?,
         };
-        let past = |event: &HistoryEvent| {
-            if forward { event.event_id >= last } else { event.event_id <= first }
-        };
-        let done = page.last().is_none_or(past);
-        let count = i64::try_from(page.len()).unwrap_or(i64::MAX);
-        needed -= count;
-        size = next_size(needed, count, size);
-        found.extend(page.into_iter().filter(|event| (first..=last).contains(&event.event_id)));
-        if done || next.is_empty() {
+        let reached = page.last().map(|event| event.event_id);
+        let needed = reached.map_or(0, |id| if forward { last - id } else { id - first });
+        size = next_size(needed, i64::try_from(page.len()).unwrap_or(i64::MAX), size);
+        for event in page.into_iter().filter(|event| wanted.contains(&event.event_id)) {
+            bytes += i64::try_from(event.encoded_len()).unwrap_or(i64::MAX).min(EVENT_BYTES_MAX);
+            found.push(event);
+        }
+        if needed <= 0 || next.is_empty() || (lean && bytes > BYTES_MAX) {
             break;
         }
-        token = next;
+        token = Some(next);
     }
     if !forward {
         found.reverse();
     }
     Ok(found)
+}
+
+/// Begins with the event `last`. A node of an earlier release does not know such a token, and begins at the end.
+async fn first_reverse_page(
+    view: &View,
+    execution: &WorkflowExecution,
+    last: i64,
+    lean: bool,
+) -> Result<Page, Failure> {
+    let token = format!("{}@{last}", if lean { "lean" } else { "whole" });
+    match reverse_page(view, execution, token.into(), FIRST_PAGE).await {
+        Err(failure) if failure.code == Failure::INVALID_ARGUMENT => {
+            reverse_page(view, execution, bytes::Bytes::new(), FIRST_PAGE).await
+        }
+        page => page,
+    }
 }
 
 /// As large as needed: `size` had `count` events, and so many are still `needed`.

@@ -1,0 +1,67 @@
+//! A worker that has dropped a run from its cache still gets the run's next task without the earlier events. It then asks for the history
+//! as any reader does, so it would get whole events: gigabytes, for some runs (docs/reference/behaviour.md#lean-histories).
+//!
+//! No request tells such a worker from a reader, but its task does: the task cannot end before the worker has the history.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::Namespace;
+use engine::values::ids::EventId;
+use engine::workflows::workflow::State;
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use crate::Node;
+use crate::matching::Query;
+use crate::shard::{CallError, When};
+
+/// A worker asks for the history within this time after it has got the task.
+const ASKS_WITHIN: Duration = Duration::from_secs(3);
+/// A worker that has the run in its cache ends nearly every task within this time.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+impl Node {
+    /// Whether a task on a run's sticky queue seems to wait for the history that a worker asks for now, and a lean history would
+    /// save more than `bytes_min`. A query that waits so goes to the normal queue.
+    ///
+    /// # Errors
+    /// The run cannot be read.
+    pub async fn is_costly_cache_miss(
+        &self,
+        namespace: &Arc<Namespace>,
+        (workflow_id, run_id): (&str, Uuid),
+        bytes_min: i64,
+    ) -> Result<bool, CallError> {
+        let (shards, now, run) = (&self.shards, self.clock.now(), Some(run_id));
+        let look = move |state: &State| -> Option<Option<EventId>> {
+            state.core.sticky.as_ref()?;
+            let started = state.core.workflow_task.as_ref().and_then(|task| task.started.as_ref());
+            let new = started.filter(|started| now.since(started.time) < ASKS_WITHIN);
+            (state.core.history_size - state.lean_size() > bytes_min)
+                .then_some(new.map(|started| started.event_id))
+        };
+        let seen = shards.read_within(namespace, workflow_id, run, Duration::ZERO, look).await?;
+        match seen.flatten() {
+            None => Ok(false),
+            Some(Some(started)) => {
+                let (when, until) = (When::EventsAfter(started), Instant::now() + PATIENCE);
+                let ended = shards.read_when(namespace, workflow_id, run, when, until, |_| ());
+                Ok(ended.await?.is_none())
+            }
+            Some(None) => Ok(self.abandon_sticky_queries(run_id).await),
+        }
+    }
+
+    /// Says whether any stayed without an answer.
+    async fn abandon_sticky_queries(&self, run_id: Uuid) -> bool {
+        let is_of_run = |query: &Query| query.is_sticky && query.key.run_id == run_id;
+        let mut queries = self.queries.find(is_of_run);
+        if !queries.is_empty() {
+            sleep(PATIENCE).await;
+        }
+        queries.retain(|query| query.is_awaited());
+        queries.iter().for_each(|query| query.abandon());
+        !queries.is_empty()
+    }
+}
