@@ -23,6 +23,7 @@ use super::operation::operation;
 use super::receive::{message, size_max_for, transfer_end};
 use super::reply::{ReplyBody, failure, success};
 use super::rule::REFLECTION;
+use super::size_limits::name_setting;
 use super::test_service::TEST_SERVICE;
 use super::{Frontend, health, method, test_service};
 use crate::message_count;
@@ -72,7 +73,7 @@ pub(crate) async fn serve(
     let deadline = metadata.deadline;
     let gzip = wire::encoding(request.headers()) == Some("gzip");
     let end = transfer_end(started, deadline);
-    let size_max = size_max_for(&metadata, found.receive_max());
+    let size_max = size_max_for(&metadata, found.receive_max(frontend.limits.blob_size_error));
     let read = match frontend.refuse_unknown(&metadata, found.rule) {
         Ok(()) => {
             let after_wait = || frontend.update_principal(&mut metadata);
@@ -89,7 +90,7 @@ pub(crate) async fn serve(
                 Received { frontend: &frontend, method: found, connection: &connection, gzip };
             call.answer_within_room(Arc::new(metadata), message, &mut counted).await
         }
-        Err(error) => Answer::from(error),
+        Err(error) => Answer::from(name_setting(error, &metadata, &frontend.limits)),
     };
     let answered = Instant::now();
     take_answer_until(transfer_end(answered, deadline));
@@ -276,7 +277,9 @@ async fn call_handler(
     let deadline = deadline.unwrap_or_else(|| Instant::now() + HANDLER_TIME);
     let handling = surviving(method.call(frontend, metadata, message, Some(counted)));
     let answer = tokio::time::timeout_at(deadline, handling).await;
-    answer.unwrap_or_else(|_| Answer::from(WireError::deadline_exceeded()))
+    let mut answer = answer.unwrap_or_else(|_| Answer::from(WireError::deadline_exceeded()));
+    answer.result = answer.result.map_err(|error| name_setting(error, metadata, &frontend.limits));
+    answer
 }
 
 /// Runs a handler. If it panics, only its own caller gets an error. The connection or the batch operation continues.

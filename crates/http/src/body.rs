@@ -12,7 +12,16 @@ use prose::typed;
 
 /// Undoes the `Content-Encoding`, and what a byte-order mark announces. No valid JSON or protobuf begins with such a mark.
 pub(crate) async fn decoded(headers: &HeaderMap, body: Bytes) -> Result<Bytes, UnpackError> {
-    let body = gzip::unpack(headers, body, wire::RECEIVE_MAX).await?;
+    decoded_within(headers, body, wire::RECEIVE_MAX).await
+}
+
+/// As [`decoded`], with another limit for the result.
+pub(crate) async fn decoded_within(
+    headers: &HeaderMap,
+    body: Bytes,
+    size_max: usize,
+) -> Result<Bytes, UnpackError> {
+    let body = gzip::unpack(headers, body, size_max).await?;
     if !matches!(body.first(), Some(0xef | 0xfe | 0xff)) {
         return Ok(body);
     }
@@ -21,8 +30,8 @@ pub(crate) async fn decoded(headers: &HeaderMap, body: Bytes) -> Result<Bytes, U
         // `text` names the cause.
         Err(_) => body.clone(),
     };
-    match offload::JSON.run(wire::RECEIVE_MAX, in_utf8).await {
-        body if body.len() > wire::RECEIVE_MAX => Err(UnpackError::TooLarge(wire::RECEIVE_MAX)),
+    match offload::JSON.run(size_max, in_utf8).await {
+        body if body.len() > size_max => Err(UnpackError::TooLarge(size_max)),
         body => Ok(body),
     }
 }

@@ -19,12 +19,14 @@ use tonic::Code;
 
 use crate::connections::{Connection, Held, NoRoom, Priority};
 
-/// The largest request message, in bytes.
+/// The largest request message, in bytes, unless payloads may be larger than by default.
 pub const RECEIVE_MAX: usize = 4 << 20;
 /// The largest report of a worker on a task, in bytes. The completion of a workflow task contains many commands, each
 /// within the limits of its fields. The server must read a report even if something in it is above its limit: the
 /// worker cannot make it smaller, and the task's caller only learns from the report why there is no result.
 pub const REPORT_RECEIVE_MAX: usize = 16 << 20;
+/// No setting raises the limit of a message beyond this. The SDKs take no larger answers.
+const RAISED_MAX: usize = 128 << 20;
 /// The header that says how a message is compressed. It is created only once, like the names of all headers that come
 /// with every call.
 pub static GRPC_ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
@@ -32,6 +34,16 @@ pub static GRPC_ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const PREFIX: usize = 5;
 /// A reply of fewer bytes fits into a few packets, and is not worth compressing.
 const COMPRESS_FROM: usize = 4096;
+
+/// The largest request if a payload may have `blob_size_max` bytes. A signal with a start has two payloads.
+pub fn receive_max(blob_size_max: usize) -> usize {
+    blob_size_max.saturating_mul(2).clamp(RECEIVE_MAX, RAISED_MAX)
+}
+
+/// The same for a worker's report.
+pub fn report_receive_max(blob_size_max: usize) -> usize {
+    receive_max(blob_size_max) + (REPORT_RECEIVE_MAX - RECEIVE_MAX)
+}
 
 /// Something that can be written as a protobuf message.
 pub trait Encode {

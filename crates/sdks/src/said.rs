@@ -28,6 +28,20 @@ impl Phrases {
 /// The codes that all SDKs share.
 const BLOCKED: &str = "TMPRL1101";
 const MISMATCH: &str = "TMPRL1100";
+/// How SDKs and the server refuse what is larger than `limit.blobSize.error`, or than the requests that follow from it.
+const TOO_LARGE: &[&str] = &[
+    "Attempted to upload payloads with size",
+    "Blob data size exceeds limit",
+    "result exceeds size limit",
+    "details exceed size limit",
+    "input exceeds size limit",
+    "Input exceeds size limit",
+    "Result exceeds size limit",
+    "Details exceeds size limit",
+    "Attributes.Failure exceeds size limit",
+    "Response exceeds size limit",
+    "GRPC Message too large",
+];
 
 fn says(message: &str, phrases: fn(&Phrases) -> &'static [&'static str]) -> bool {
     ALL.iter().any(|sdk| has_any(message, phrases(&sdk.phrases)))
@@ -41,6 +55,11 @@ pub fn is_blocked(message: &str) -> bool {
 /// That the code does not match the history.
 pub fn is_mismatch(message: &str) -> bool {
     message.contains(MISMATCH) || says(message, |phrases| phrases.mismatch)
+}
+
+/// That a payload is larger than the server allows.
+pub fn is_payload_too_large(message: &str) -> bool {
+    has_any(message, TOO_LARGE)
 }
 
 /// That it has no workflow of this type.

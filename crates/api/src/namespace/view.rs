@@ -3,7 +3,7 @@
 use base::error::WireError;
 use engine::values::limits::Limits;
 use engine::values::time::wire;
-use net::wire::REPORT_RECEIVE_MAX;
+use net::wire::report_receive_max;
 use node::registry::namespaces::{Archived, Record};
 use node::time_skipping;
 use proto::temporal::api::enums::v1::{ArchivalState, ReplicationState};
@@ -56,7 +56,10 @@ pub(crate) fn info(record: &Record, limits: &Limits) -> NamespaceInfo {
 
 /// The size limit for the completion of a workflow task, in one or several requests.
 fn completion_size_max(limits: &Limits) -> usize {
-    if limits.completion_pages_enabled { limits.completion_size_max } else { REPORT_RECEIVE_MAX }
+    match limits.completion_pages_enabled {
+        true => limits.completion_size_max,
+        false => report_receive_max(limits.blob_size_error),
+    }
 }
 
 pub(crate) fn config(record: &Record) -> NamespaceConfig {

@@ -77,7 +77,9 @@ async fn answer(
     frontend.refuse_before_invoke(service, method, &metadata)?;
     let text = match route.has_body {
         true => {
-            let decoded = crate::body::decoded(&head.headers, read_body(body).await?).await;
+            let size_max = wire::receive_max(frontend.limits.blob_size_error);
+            let body = read_body(body, size_max).await?;
+            let decoded = crate::body::decoded_within(&head.headers, body, size_max).await;
             decoded.map_err(|error| WireError::invalid(error.to_string()))?
         }
         false => Bytes::new(),
@@ -111,8 +113,8 @@ async fn answer(
 }
 
 /// The body, if it is not larger than a gRPC message may be.
-async fn read_body(body: Body) -> Result<Bytes, WireError> {
-    match Limited::new(body, wire::RECEIVE_MAX).collect().await {
+async fn read_body(body: Body, size_max: usize) -> Result<Bytes, WireError> {
+    match Limited::new(body, size_max).collect().await {
         Ok(collected) => Ok(collected.to_bytes()),
         Err(error) if error.is::<LengthLimitError>() => {
             Err(WireError::invalid("http: request body too large"))
@@ -146,7 +148,7 @@ fn response(status: StatusCode, format: Format, text: Vec<u8>) -> Response<Body>
 }
 
 /// The HTTP status for a gRPC code, as in grpc-gateway.
-fn status(code: Code) -> StatusCode {
+pub(crate) fn status(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
         Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {
