@@ -1,10 +1,12 @@
 //! ResetWorkflowExecution. It needs the journal of the run to reset, and the journals of the runs that continued it as
 //! new. The caller reads them in the order in which [`Reset`] names them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
+use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::workflowservice::v1::ResetWorkflowExecutionRequest;
@@ -16,6 +18,7 @@ use crate::Env;
 use crate::values::ids::{EventId, Now};
 use crate::values::limits::Limits;
 use crate::values::rejection::Rejection;
+use crate::workflows::workflow::record::ChangeKind;
 use crate::workflows::workflow::{self, Record, ResetInput};
 
 /// How many records a journal had when it was read.
@@ -70,8 +73,8 @@ impl JournalSeen {
 impl Reset {
     /// The caller must add the journal of `base` next.
     pub fn new(request: Box<ResetWorkflowExecutionRequest>, base: JournalSeen) -> Self {
-        let (successors, waiting) = (Vec::new(), Vec::new());
-        let input = ResetInput { request, base: Vec::new(), successors, waiting };
+        let (inputs, successors, waiting) = (Vec::new(), Vec::new(), Vec::new());
+        let input = ResetInput { request, base: Vec::new(), inputs, successors, waiting };
         Self { input, base: base.run_id, last: base, taken_over: 0 }
     }
 
@@ -90,12 +93,12 @@ impl Reset {
         self.last.continued_as
     }
 
-    /// The caller must add the journal of this run next.
+    /// The caller must add the journal of this run next; if it is the last run again, the records that are new.
     pub fn begin_next(&mut self, next: JournalSeen) {
         self.last = next;
     }
 
-    /// Adds the next record.
+    /// Adds the lean view of the next record.
     ///
     /// # Errors
     /// The record does not decode, or the new run would have too many events.
@@ -118,8 +121,10 @@ impl Reset {
         Ok(())
     }
 
-    fn add_record(&mut self, record: Record) -> Result<(), Rejection> {
+    fn add_record(&mut self, mut record: Record) -> Result<(), Rejection> {
         if self.last.run_id == self.base {
+            // No limit counts progress, and the new run gets none of it.
+            record.changes.retain(|it| !matches!(it.kind, Some(ChangeKind::ActivityHeartbeat(_))));
             self.input.base.push(record);
         } else {
             let events = workflow::taken_over(&record.history, &self.input.request)?;
@@ -137,12 +142,35 @@ impl Reset {
         workflow::called_endpoints(&self.input)
     }
 
+    /// The last event that the new run copies.
+    pub fn copies_up_to(&self) -> EventId {
+        self.input.request.workflow_task_finish_event_id.saturating_sub(1)
+    }
+
+    /// Whether all events that the new run copies have been read.
+    pub fn has_all_copied(&self) -> bool {
+        self.last.run_id != self.base || self.last.next_event_id > self.copies_up_to()
+    }
+
+    /// The scheduled events whose inputs the caller must [supply](Self::supply_input).
+    ///
+    /// # Errors
+    /// A record does not decode.
+    pub fn missing_inputs(&self) -> Result<BTreeSet<EventId>, Rejection> {
+        workflow::missing_inputs(&self.input)
+    }
+
+    pub fn supply_input(&mut self, scheduled_event_id: EventId, input: Payloads) {
+        self.input.inputs.push((scheduled_event_id, input));
+    }
+
     /// Adds the records that the last run has written since its journal was read. `since` returns the history from an
-    /// event on, if it is in memory. Returns false if the caller must read the journals again.
+    /// event on, if it is in memory; whole, if it is told that the new run copies some of it. Returns false if the caller must read the
+    /// journals again.
     pub fn catch_up(
         &mut self,
         last: &Execution,
-        since: impl FnOnce(EventId) -> Option<Vec<Bytes>>,
+        since: impl FnOnce(EventId, bool) -> Option<Vec<Bytes>>,
     ) -> bool {
         let now = JournalSeen::of(last);
         if now.continued_as != self.last.continued_as {
@@ -151,11 +179,12 @@ impl Reset {
         if let Some(state) = last.workflow_or_stub().filter(|_| now.run_id != self.base) {
             self.input.waiting = state.buffered_events().cloned().collect();
         }
+        let is_copied = !self.has_all_copied();
         let before = std::mem::replace(&mut self.last, now);
         if self.last.next_event_id == before.next_event_id {
             return true;
         }
-        let Some(history) = since(before.next_event_id) else { return false };
+        let Some(history) = since(before.next_event_id, is_copied) else { return false };
         let records = history.into_iter().map(|history| Record { history, ..Record::default() });
         records.into_iter().all(|record| self.add_record(record).is_ok())
     }

@@ -1,19 +1,40 @@
 //! Requests that only workflows support: queries, updates, and messages for another run of the same workflow. An id
 //! leads only to executions of its own kind, so no other kind gets them.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use prost::{DecodeError, Message as _};
 use uuid::Uuid;
 
 use super::existing::of_another_kind;
-use super::{Execution, Input};
-use crate::machine::{Effect, Envelope, Kind, Message, NexusCompletion, UpdateStage};
+use super::{Execution, Input, Stub};
+use crate::machine::{Effect, Envelope, JournalError, Kind, Message, NexusCompletion, UpdateStage};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 use crate::workflows::workflow::query::{QueryTask, Route};
 use crate::workflows::workflow::{self, Unstored, query};
 
 impl Execution {
+    /// Folds one more record of a workflow, or of its stub.
+    ///
+    /// # Errors
+    /// The record is damaged, or the execution is of another kind.
+    pub fn with_record(self, record: Bytes) -> Result<Self, JournalError> {
+        let (id, run_id) = (Arc::clone(self.id()), self.run_id());
+        match self {
+            Self::Workflow(state) => {
+                workflow::state::journal::fold(id, run_id, Some(state), [record]).map(Self::Workflow)
+            }
+            Self::Stub(stub) => Ok(Self::Stub(Box::new(Stub(stub.0.with_record(record)?)))),
+            other => Err(JournalError::Kind { run_id, kind: other.kind().number() }),
+        }
+    }
+
+    pub fn workflow_mut(&mut self) -> Option<&mut workflow::State> {
+        if let Self::Workflow(state) = self { Some(state) } else { None }
+    }
+
     /// Whether a worker has a workflow task. The journal does not have its start yet.
     pub fn has_started_workflow_task(&self) -> bool {
         let task = self.workflow().and_then(|state| state.core.workflow_task.as_ref());

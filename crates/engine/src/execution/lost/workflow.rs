@@ -27,7 +27,7 @@ pub(super) struct WorkflowReader {
 
 impl WorkflowReader {
     pub(super) fn next_record(&mut self, record: Bytes) -> Result<Vec<Loss>, DecodeError> {
-        let Record { history, changes, time } = Record::decode(record)?;
+        let Record { history, changes, time, .. } = Record::decode(record)?;
         let events = History::decode(history)?.events;
         // An eager start is a change of the record that schedules the activity.
         for event in &events {

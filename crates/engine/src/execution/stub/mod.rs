@@ -20,7 +20,7 @@ pub const COLD_KINDS: &[Kind] =
 /// The first byte of a stub. A snapshot has its version there.
 const MARK: u8 = 0xff;
 
-/// Makes the stub of a whole journal. `None` if the run must stay: it is open, has something to deliver or is being deleted, or its kind
+/// Makes the stub of a whole journal without envelopes. `None` if the run must stay: it is open, has something to deliver or is being deleted, or its kind
 /// does not become cold.
 ///
 /// # Errors
@@ -52,6 +52,7 @@ fn encode(run: &Execution) -> Option<Bytes> {
         | Execution::BatchOperation(_)
         | Execution::QueueSet(_)
         | Execution::EventBus(_)
+        | Execution::Stream(_)
         | Execution::Stub(_) => None,
     }?;
     Some([&[MARK], &stub[..]].concat().into())
@@ -80,6 +81,11 @@ impl Execution {
             _ => Self::load(kind, id, run_id, Some(stub), records)?,
         };
         Ok(Self::Stub(Box::new(Stub(inner))))
+    }
+
+    /// Its stub. `None` if the run must stay, as for [`stub_of`].
+    pub fn stub(&self) -> Option<Bytes> {
+        encode(self)
     }
 
     pub fn is_stub(&self) -> bool {

@@ -39,7 +39,7 @@ impl Step<'_> {
         let limits = self.env.limits;
         let reason = if self.state.last_event_id() > limits.history_count_error {
             "Workflow history count exceeds limit."
-        } else if self.state.core.history_size > limits.history_size_error {
+        } else if self.state.size_for_limit() > limits.history_size_error {
             "Workflow history size exceeds limit."
         } else {
             return None;

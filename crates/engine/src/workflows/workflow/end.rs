@@ -96,6 +96,7 @@ impl Step<'_> {
             history: std::mem::take(&mut self.history).into(),
             changes: std::mem::take(&mut self.changes),
             time: self.time().0,
+            stored: None,
         })
     }
 

@@ -131,10 +131,13 @@ fn weight(state: &State) -> usize {
     let taken_updates = state.core.start.taken_updates.len();
     let completed_updates = (state.completed_updates.len() + taken_updates) * 128;
     let events = state.last_event_id().max(1);
-    let event_bytes = usize::try_from(state.core.history_size / events).unwrap_or(0);
+    let event_bytes = usize::try_from(state.lean_size() / events).unwrap_or(0);
+    let sizes = &state.core.sizes;
+    let left_out = usize::try_from(sizes.pending_inputs.min(sizes.left_out)).unwrap_or(0);
     let close = state.core.close.as_ref().map_or(0, |_| size_of::<HistoryEvent>());
     STATE_BYTES
         + close
+        + left_out
         + (pending + 1) * (PENDING_BYTES + event_bytes)
         + state.size_beside_history()
         + state.buffered.len() * size_of::<HistoryEvent>()

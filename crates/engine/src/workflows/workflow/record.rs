@@ -9,12 +9,19 @@ use prost::Message;
 pub use crate::values::formats::workflow::change::Kind as ChangeKind;
 pub use crate::values::formats::workflow::{
     ActivityHeartbeat, ActivityOptionsUpdated, ActivityPaused, ActivityReset, ActivityRetried,
-    ActivityStarted, ActivityUnpaused, Change, Created, LateChildStarted, Record, ResetFrom,
-    Sticky, TakenRequest, TakenUpdate, UpdateRefused, VersionTransition, WorkflowTaskAttempt,
+    ActivityStarted, ActivityUnpaused, Change, Created, LateChildStarted, LeftOut, Record,
+    ResetFrom, Sticky, Stored, TakenRequest, TakenUpdate, UpdateRefused, VersionTransition, WorkflowTaskAttempt,
 };
 
 impl Record {
     pub fn encode(&self) -> Bytes {
         self.encode_to_vec().into()
+    }
+}
+
+impl Stored {
+    /// The whole events have so many bytes more than the lean ones.
+    pub(crate) fn left_out_size(&self) -> i64 {
+        self.left_out.iter().map(|input| input.size).sum()
     }
 }

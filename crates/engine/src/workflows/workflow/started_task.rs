@@ -2,6 +2,7 @@
 //! (docs/internals/workflows.md#a-started-workflow-task-is-not-written).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use proto::temporal::api::common::v1::WorkerVersionStamp;
@@ -48,7 +49,7 @@ pub(crate) fn begin(step: &mut Step<'_>, worker: Worker<'_>) -> Option<WorkflowT
     let target_version_changed =
         versioning::pending_upgrade(step.state, step.env.routing).is_some();
     let core = &mut step.state.core;
-    let history_size = core.history_size;
+    let (history_size, left_out) = (core.history_size, core.sizes.left_out);
     let next_event_id = core.next_event_id;
     let task = core.workflow_task.as_mut()?;
     let event_id = if task.is_unwritten() { next_event_id + 1 } else { next_event_id };
@@ -64,9 +65,18 @@ pub(crate) fn begin(step: &mut Step<'_>, worker: Worker<'_>) -> Option<WorkflowT
         transition: worker.transition.map(Arc::new),
         target_version_changed,
         pages: None,
+        replay_time: if worker.sticky { Duration::ZERO } else { replay_time(left_out, task.attempt) },
     });
     let messages = update::send(step.state, event_id, worker.resend);
     answer(step.state, worker.sticky).map(|task| WorkflowTask { messages, ..task })
+}
+
+/// Code that is replayed builds and encodes each input again. Each attempt gets more time, so that a slow worker gets through, too.
+fn replay_time(input_bytes: i64, attempt: i32) -> Duration {
+    const BYTES_PER_SECOND: i64 = 20 << 20;
+    const SECONDS_MAX: i64 = 1800;
+    let seconds = (input_bytes / BYTES_PER_SECOND).saturating_mul(attempt.into());
+    Duration::from_secs(seconds.clamp(0, SECONDS_MAX).unsigned_abs())
 }
 
 /// Reasons to advise continue-as-new (docs/reference/behaviour.md#sizes).

@@ -4,10 +4,11 @@
 //! The new run's journal begins with the copied events, in the records of the old one; what the fold of them
 //! leaves pending is what the new run has to do again. Reading the old journal is the caller's: this is pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use prost::Message;
+use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::{
     EventType, ResetReapplyExcludeType as Exclude, ResetReapplyType,
     WorkflowTaskFailedCause as Cause,
@@ -33,9 +34,10 @@ use crate::values::ids::{EventId, Now};
 use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 use crate::workflows::workflow::input::{Input, ResetMark};
-use crate::workflows::workflow::record::{Change, ChangeKind, Created, Record, ResetFrom};
+use crate::workflows::workflow::record::{Change, ChangeKind, Created, Record, ResetFrom, Stored};
 use crate::workflows::workflow::state::State;
 use crate::workflows::workflow::state::outbox::OutboxEntry;
+use crate::workflows::workflow::state::sizes::Filler;
 use crate::workflows::workflow::step::{Extras, Step};
 use crate::workflows::workflow::taken_requests;
 use crate::workflows::workflow::transition::NewRun;
@@ -50,8 +52,10 @@ const NO_REQUEST: &str = "emptyUuid";
 pub struct ResetInput {
     /// The request, validated.
     pub request: Box<ResetWorkflowExecutionRequest>,
-    /// The journal of the run that is reset.
+    /// The journal of the run that is reset, in lean views.
     pub base: Vec<Record>,
+    /// The inputs that these leave out, of the activities that are pending at the reset's event.
+    pub inputs: Vec<(EventId, Payloads)>,
     /// What the runs that continued it as new have to be taken over, in order: see [`taken_over`].
     pub successors: Vec<HistoryEvent>,
     /// What waits in the buffer of the last of them; empty when there is none.
@@ -94,7 +98,7 @@ pub fn reset(
 }
 
 fn open(base: &State, input: ResetInput, now: &mut Now, env: Env<'_>) -> Result<NewRun, Rejection> {
-    let ResetInput { request, base: records, successors, waiting } = input;
+    let ResetInput { request, base: records, inputs, successors, waiting } = input;
     let finish = request.workflow_task_finish_event_id;
     if finish <= 1 || finish > last_visible(base) {
         return Err(Rejection::invalid(
@@ -117,6 +121,9 @@ fn open(base: &State, input: ResetInput, now: &mut Now, env: Env<'_>) -> Result<
         return Err(Rejection::invalid(format!(
             "Can only reset workflow to event ID in range [WorkflowTaskScheduled +1, WorkflowTaskStarted + 1]: {finish}"
         )));
+    }
+    for (scheduled_event_id, input) in inputs {
+        state.supply_input(scheduled_event_id, input);
     }
     let mut step = Step::begin(&mut state, now, env);
     step.send_all_messages();
@@ -182,6 +189,30 @@ pub(crate) fn called_endpoints(input: &ResetInput) -> Result<Vec<String>, Reject
         }
     }
     Ok(unanswered.into_values().collect())
+}
+
+/// The scheduled events of the activities that the new run takes over, and whose inputs the lean views leave out.
+///
+/// # Errors
+/// A record does not decode.
+pub(crate) fn missing_inputs(input: &ResetInput) -> Result<BTreeSet<EventId>, Rejection> {
+    let finish = input.request.workflow_task_finish_event_id;
+    let mut missing = BTreeSet::new();
+    for record in &input.base {
+        let left_out = record.stored.iter().flat_map(|stored| &stored.left_out);
+        missing.extend(left_out.map(|input| input.scheduled_event_id).filter(|id| *id < finish));
+        if missing.is_empty() {
+            continue;
+        }
+        for event in decode(&record.history)?.iter().filter(|event| event.event_id < finish) {
+            if Filler::of(event.event_type) == Filler::ActivityResults
+                && let Some(id) = event.attributes.as_ref().and_then(Attributes::scheduled_event_id)
+            {
+                missing.remove(&id);
+            }
+        }
+    }
+    Ok(missing)
 }
 
 /// What a reset does to a run that was there.
@@ -291,7 +322,13 @@ fn copy(records: &[Record], up_to: EventId, created: Created) -> Result<Copy, Re
         let reached = last.is_some_and(|last| last.event_id == up_to);
         task_started = last.is_some_and(|last| last.event_type() == EventType::WorkflowTaskStarted);
         at_boundary = reached && (whole || task_started);
-        copied.push(Record { history, changes: Vec::new(), time: record.time });
+        let stored = record.stored.as_ref().map(|stored| {
+            let mut left_out = stored.left_out.clone();
+            left_out.retain(|input| input.scheduled_event_id <= up_to);
+            // Only the one who stores the copy knows what that saves.
+            Box::new(Stored { left_out, saved: Vec::new() })
+        });
+        copied.push(Record { history, changes: Vec::new(), time: record.time, stored });
     }
     if !at_boundary {
         return Err(Rejection::invalid(format!(

@@ -25,6 +25,7 @@ use crate::values::formats::workflow::{
 use crate::values::time::Timestamp;
 use crate::workflows::workflow::record::{Created, Sticky};
 use crate::workflows::workflow::state::external::{ExternalCancel, ExternalSignal};
+use crate::workflows::workflow::state::sizes::{self, Sizes};
 use crate::workflows::workflow::state::timer::UserTimer;
 use crate::workflows::workflow::state::update::{CompletedUpdate, PendingUpdate};
 use crate::workflows::workflow::state::{
@@ -149,6 +150,7 @@ impl Snapshot {
         for entry in self.activities {
             let (id, activity) = entry.into_activity()?;
             state.core.paused_activities += usize::from(activity.pause.is_some());
+            state.core.sizes.pending_inputs += sizes::large_input(&activity.scheduled);
             let name = activity.scheduled.activity_id.as_str().into();
             state.activity_ids.insert(name, ScheduledActivity(id));
             state.activities.insert(id, activity);
@@ -217,6 +219,9 @@ impl CoreFields {
             close: core.close.as_deref().cloned(),
             next_event_id: core.next_event_id,
             history_size: core.history_size,
+            event_sizes: sizes::trimmed(&core.sizes.events),
+            saved_sizes: sizes::trimmed(&core.sizes.saved),
+            left_out_size: core.sizes.left_out,
             last_event_time: core.last_event_time.0,
             seq: core.seq,
             workflow_task: core
@@ -277,6 +282,9 @@ impl CoreFields {
         core.close = self.close.map(Arc::new);
         core.next_event_id = self.next_event_id;
         core.history_size = self.history_size;
+        core.sizes = Sizes { left_out: self.left_out_size, ..Sizes::default() };
+        sizes::add(&mut core.sizes.events, &self.event_sizes);
+        sizes::add(&mut core.sizes.saved, &self.saved_sizes);
         core.last_event_time = Timestamp(self.last_event_time);
         core.seq = self.seq;
         core.workflow_task = self.workflow_task.map(WorkflowTaskFields::into_task);

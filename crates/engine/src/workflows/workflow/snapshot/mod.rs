@@ -15,13 +15,24 @@ use prost::Message;
 use uuid::Uuid;
 
 use super::state::State;
+use crate::values::ids::EventId;
 
-/// Raised with every change of the format.
+/// Raised with every change of the format that one version would misread of the other.
 const VERSION: u8 = 6;
 
 /// Encodes everything durable in a state. The caller decides when that is worth it.
 pub fn snapshot(state: &State) -> Option<Bytes> {
-    let message = format::Snapshot::of(state);
+    lean_snapshot(state, &|_| false)
+}
+
+/// As [`snapshot`], without the inputs of some activities. Whoever loads it must [supply them](State::supply_input).
+pub fn lean_snapshot(state: &State, is_left_out: &dyn Fn(EventId) -> bool) -> Option<Bytes> {
+    let mut message = format::Snapshot::of(state);
+    for activity in &mut message.activities {
+        if is_left_out(activity.scheduled_event_id) {
+            activity.scheduled.as_mut()?.input = None;
+        }
+    }
     let mut bytes = BytesMut::with_capacity(1 + message.encoded_len());
     bytes.put_u8(VERSION);
     message.encode(&mut bytes).ok()?;

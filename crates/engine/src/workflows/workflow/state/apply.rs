@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use prost::Message;
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::enums::v1::{
     EventType, ParentClosePolicy, TimeoutType, WorkflowExecutionStatus as Status,
@@ -23,6 +22,7 @@ use super::activity::{Activity, Timeouts};
 use super::child::Child;
 use super::external::{ExternalCancel, ExternalSignal};
 use super::outbox::{OutboxEntry, StartedChild};
+use super::sizes::large_input;
 use super::timer::UserTimer;
 use super::workflow_task::PendingWorkflowTask;
 use super::{FirstTask, Problem, RequestIdSeen, ScheduledActivity, State};
@@ -36,7 +36,7 @@ const RESET_POINTS_MAX: usize = 20;
 impl State {
     pub(crate) fn apply_event(&mut self, event: &HistoryEvent) {
         self.core.next_event_id = event.event_id + 1;
-        self.core.history_size += event.encoded_len() as i64;
+        self.core.history_size += self.core.sizes.count(event);
         self.core.last_event_time = self.core.last_event_time.max(event_time(event));
         let Some(attributes) = &event.attributes else {
             return;
@@ -298,6 +298,7 @@ impl State {
             offered: false,
             downtime: Downtime::NONE,
         };
+        self.core.sizes.pending_inputs += large_input(a);
         self.activities.insert(event.event_id, activity);
         self.activity_ids.insert(a.activity_id.as_str().into(), ScheduledActivity(event.event_id));
     }
@@ -305,6 +306,7 @@ impl State {
     fn activity_closed(&mut self, scheduled_event_id: i64) {
         self.pause_ends(scheduled_event_id);
         if let Some(activity) = self.activities.remove(&scheduled_event_id) {
+            self.core.sizes.pending_inputs -= large_input(&activity.scheduled);
             self.activity_ids.remove(&activity.scheduled.activity_id.as_str().into());
         }
     }

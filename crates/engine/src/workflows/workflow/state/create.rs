@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use prost::Message;
 use proto::temporal::api::enums::v1::{EventType, WorkflowExecutionStatus as Status};
 use proto::temporal::api::history::v1::history_event::Attributes as A;
 use proto::temporal::api::history::v1::{HistoryEvent, WorkflowExecutionStartedEventAttributes};
 use uuid::Uuid;
 
 use super::apply::event_time;
+use super::sizes::Sizes;
 use super::table::Table;
 use super::time_skipping::TimeSkipping;
 use super::versioning::Versioning;
@@ -49,11 +49,14 @@ impl State {
         } else {
             FirstTask::Delayed(time.after(backoff))
         };
+        let mut sizes = Sizes::default();
+        let history_size = sizes.count(event);
         let core = Core {
             status: Status::Running,
             close: None,
             next_event_id: 2,
-            history_size: event.encoded_len() as i64,
+            history_size,
+            sizes,
             last_event_time: time,
             seq: 0,
             workflow_task: None,

@@ -35,6 +35,9 @@ impl State {
         for change in changes {
             self.apply_change(change, Timestamp(record.time));
         }
+        if let Some(stored) = &record.stored {
+            self.note_lean(stored);
+        }
         self.core.seq += 1;
         self.keep();
         Ok(())

@@ -15,6 +15,7 @@ pub(crate) mod marks;
 pub mod nexus_operation;
 pub mod outbox;
 mod problem;
+pub mod sizes;
 pub mod table;
 pub mod time_skipping;
 pub mod timer;
@@ -159,6 +160,7 @@ pub struct Core {
     pub next_event_id: EventId,
     /// Bytes of all events.
     pub history_size: i64,
+    pub sizes: sizes::Sizes,
     /// The latest time of any event.
     pub last_event_time: Timestamp,
     /// Records in the journal.
@@ -549,6 +551,7 @@ impl State {
     pub fn same_durable(&self, other: &Self) -> bool {
         let forget = |state: &Self| {
             let mut core = state.core.clone();
+            core.sizes = core.sizes.durable();
             core.workflow_task.take_if(|task| task.speculative);
             if let Some(task) = &mut core.workflow_task {
                 task.started = None;

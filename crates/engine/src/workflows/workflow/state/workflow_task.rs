@@ -62,6 +62,8 @@ pub struct TaskStarted {
     pub target_version_changed: bool,
     /// The pages of its completion that have arrived, if it comes in pages.
     pub pages: Option<Box<CompletionPages>>,
+    /// Time beyond the timeout, for a worker that must replay large inputs (docs/reference/behaviour.md#lean-histories).
+    pub replay_time: Duration,
 }
 
 /// The first pages of a completion, until the last one arrives.
@@ -122,7 +124,7 @@ impl PendingWorkflowTask {
     /// queue or speculative.
     pub fn due(&self) -> Option<Timestamp> {
         match &self.started {
-            Some(started) => Some(started.time.after(self.timeout)),
+            Some(started) => Some(started.time.after(self.timeout).after(started.replay_time)),
             None => match &self.sticky_offered {
                 Some((_, at)) => Some(*at),
                 None => self

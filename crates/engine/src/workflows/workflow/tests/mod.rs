@@ -22,6 +22,7 @@ mod scheduled;
 mod script;
 mod show;
 mod show_event;
+mod sizes;
 mod stub;
 mod updates;
 mod why;

@@ -345,6 +345,7 @@ impl World {
             base: journal
                 .map(|bytes| Record::decode(bytes.clone()).map_err(|error| error.to_string()))
                 .collect::<Result<_, _>>()?,
+            inputs: Vec::new(),
             waiting,
             request: Box::new(request),
         };
@@ -434,7 +435,7 @@ impl World {
                 }
                 // Stories give these answers in their own lines.
                 Effect::Call(_) | Effect::Observe(_) => {}
-                Effect::RunBatchOperation => panic!("a run is no batch operation"),
+                Effect::RunBatchOperation | Effect::CheckStream => panic!("of another kind"),
                 Effect::OfferFunctionCall(_) => panic!("a run is no function run"),
             }
         }
