@@ -1,0 +1,244 @@
+//! The stored form of a large record, and of the snapshot of a run that has one (docs/internals/chunks.md#the-envelope).
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use engine::values::ids::EventId;
+use engine::workflows::workflow::record::{LeftOut, Stored};
+use prost::Message;
+use prost::encoding::{decode_varint, encode_varint};
+
+use crate::{Error, View};
+
+/// No protobuf begins with 0, and no snapshot has this version.
+const MAGIC: &[u8] = b"\0chunks";
+/// The magic, and the checksum of all that follows.
+const HEADER: usize = MAGIC.len() + 4;
+
+/// The record of a span that lies in the envelope itself.
+pub(crate) const OWN: u64 = 0;
+
+/// The first 16 bytes of the SHA-256 of a chunk.
+pub(crate) type Hash = [u8; 16];
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Envelope {
+    /// Its chunks. The offsets of spans count through all blocks, uncompressed. Only the copy of a reset has more than one.
+    #[prost(message, repeated, tag = "1")]
+    pub(crate) blocks: Vec<Block>,
+    /// The lean `History`.
+    #[prost(message, required, tag = "2")]
+    pub(crate) events: Part,
+    /// The record without its history, or the lean snapshot.
+    #[prost(message, required, tag = "3")]
+    pub(crate) rest: Part,
+    #[prost(message, repeated, tag = "4")]
+    pub(crate) inputs: Vec<Input>,
+    #[prost(int64, tag = "5")]
+    pub(crate) first_event_id: EventId,
+    #[prost(uint32, tag = "6")]
+    pub(crate) event_count: u32,
+    /// As in [`Stored`].
+    #[prost(sint64, repeated, tag = "7")]
+    pub(crate) saved: Vec<i64>,
+    /// Only in a snapshot: the hashes of the run's index.
+    #[prost(bytes = "bytes", tag = "8")]
+    pub(crate) known_hashes: Bytes,
+    /// For each of them: its record, its offset, its length, and the last record that used it.
+    #[prost(uint64, repeated, tag = "9")]
+    pub(crate) known_places: Vec<u64>,
+    /// Only in a snapshot: the record of each input that it leaves out, by the scheduled event.
+    #[prost(btree_map = "int64, uint64", tag = "10")]
+    pub(crate) input_records: std::collections::BTreeMap<EventId, u64>,
+}
+
+/// Chunks, one after the other.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Block {
+    /// A frame of zstd; the chunks themselves if it has their size.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(crate) bytes: Bytes,
+    #[prost(uint32, repeated, tag = "2")]
+    pub(crate) lengths: Vec<u32>,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub(crate) hashes: Bytes,
+}
+
+/// Some bytes of the record: either as they are, or as spans.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Part {
+    #[prost(bytes = "bytes", tag = "1")]
+    literal: Bytes,
+    /// Three varints for each. A reader that only wants the envelope's chunks does not decode them.
+    #[prost(bytes = "bytes", tag = "2")]
+    spans: Bytes,
+    /// Of the bytes that the spans give.
+    #[prost(uint64, tag = "3")]
+    size: u64,
+    #[prost(fixed32, tag = "4")]
+    checksum: u32,
+}
+
+/// The encoded `Payloads` that the lean history leaves out of an event.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Input {
+    #[prost(int64, tag = "1")]
+    pub(crate) scheduled_event_id: EventId,
+    /// As in [`LeftOut`].
+    #[prost(int64, tag = "2")]
+    pub(crate) left_out: i64,
+    #[prost(message, required, tag = "3")]
+    pub(crate) part: Part,
+}
+
+/// Bytes in the chunks of one record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Span {
+    pub(crate) seq: u64,
+    pub(crate) offset: u64,
+    pub(crate) length: u64,
+}
+
+/// Whether a stored record or snapshot is an envelope.
+pub fn is_envelope(stored: &[u8]) -> bool {
+    stored.starts_with(MAGIC)
+}
+
+/// The ids of an envelope's events. `None` for a plain record or a damaged envelope.
+pub fn event_ids(stored: &Bytes) -> Option<Range<EventId>> {
+    let envelope = is_envelope(stored).then(|| Envelope::open(0, stored).ok())??;
+    let first = envelope.first_event_id;
+    Some(first..first.saturating_add(envelope.event_count.into()))
+}
+
+/// About the bytes of a view of a stored record.
+pub fn size_of(stored: &Bytes, view: View) -> usize {
+    let Some(Ok(envelope)) = is_envelope(stored).then(|| Envelope::open(0, stored)) else {
+        return stored.len();
+    };
+    let inputs = envelope.inputs.iter().filter(|_| view == View::Whole).map(|input| &input.part);
+    let parts = [&envelope.events, &envelope.rest].into_iter().chain(inputs);
+    usize::try_from(parts.map(Part::size).fold(0, u64::saturating_add)).unwrap_or(usize::MAX)
+}
+
+fn checksum(bytes: &[u8]) -> u32 {
+    let mut crc = flate2::Crc::new();
+    crc.update(bytes);
+    crc.sum()
+}
+
+impl Envelope {
+    pub(crate) fn open(seq: u64, stored: &Bytes) -> Result<Self, Error> {
+        let Some((expected, body)) = stored.strip_prefix(MAGIC).and_then(|it| it.split_first_chunk::<4>())
+        else {
+            return Err(Error::damaged(seq, "it is no envelope"));
+        };
+        if checksum(body) != u32::from_le_bytes(*expected) {
+            return Err(Error::damaged(seq, "the checksum of its envelope is wrong"));
+        }
+        Self::decode(stored.slice(HEADER..)).map_err(|error| Error::damaged(seq, error))
+    }
+
+    pub(crate) fn seal(&self) -> Bytes {
+        let mut stored = Vec::with_capacity(self.stored_size());
+        stored.extend_from_slice(MAGIC);
+        stored.resize(HEADER, 0);
+        self.encode_raw(&mut stored);
+        let checksum = checksum(&stored[HEADER..]);
+        stored[MAGIC.len()..HEADER].copy_from_slice(&checksum.to_le_bytes());
+        stored.into()
+    }
+
+    pub(crate) fn stored_size(&self) -> usize {
+        HEADER + self.encoded_len()
+    }
+
+    /// The bytes of its chunks.
+    pub(crate) fn chunks_size(&self) -> u64 {
+        self.blocks.iter().map(Block::size).sum()
+    }
+
+    /// What its lean view says of it.
+    pub(crate) fn stored(&self) -> Stored {
+        let left_out = |input: &Input| LeftOut {
+            scheduled_event_id: input.scheduled_event_id,
+            size: input.left_out,
+        };
+        Stored { left_out: self.inputs.iter().map(left_out).collect(), saved: self.saved.clone() }
+    }
+
+    pub(crate) fn parts_mut(&mut self) -> impl Iterator<Item = &mut Part> {
+        let inputs = self.inputs.iter_mut().map(|input| &mut input.part);
+        [&mut self.events, &mut self.rest].into_iter().chain(inputs)
+    }
+}
+
+impl Block {
+    /// The bytes of its chunks.
+    pub(crate) fn size(&self) -> u64 {
+        self.lengths.iter().copied().map(u64::from).sum()
+    }
+}
+
+impl Part {
+    pub(crate) fn literal(bytes: Bytes) -> Self {
+        Self { literal: bytes, ..Self::default() }
+    }
+
+    /// The part whose spans give these bytes.
+    pub(crate) fn of_spans(bytes: &[u8], spans: impl IntoIterator<Item = Span>) -> Self {
+        let mut part = Self { size: bytes.len() as u64, checksum: checksum(bytes), ..Self::default() };
+        part.set_spans(spans);
+        part
+    }
+
+    /// Its bytes, unless it has spans.
+    pub(crate) fn as_literal(&self) -> Option<&[u8]> {
+        self.spans.is_empty().then_some(&self.literal[..])
+    }
+
+    pub(crate) fn size(&self) -> u64 {
+        self.as_literal().map_or(self.size, |literal| literal.len() as u64)
+    }
+
+    /// How many of its bytes its own envelope has.
+    pub(crate) fn own_size(&self) -> u64 {
+        let own = self.spans().filter(|span| span.seq == OWN).map(|span| span.length);
+        own.fold(self.literal.len() as u64, u64::saturating_add)
+    }
+
+    /// Whether its spans must give these bytes.
+    pub(crate) fn is(&self, bytes: &[u8]) -> bool {
+        bytes.len() as u64 == self.size && checksum(bytes) == self.checksum
+    }
+
+    pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
+        let mut rest = &self.spans[..];
+        std::iter::from_fn(move || {
+            let mut next = || decode_varint(&mut rest).ok();
+            Some(Span { seq: next()?, offset: next()?, length: next()? })
+        })
+    }
+
+    pub(crate) fn set_spans(&mut self, spans: impl IntoIterator<Item = Span>) {
+        let mut encoded = Vec::new();
+        for Span { seq, offset, length } in spans {
+            [seq, offset, length].into_iter().for_each(|it| encode_varint(it, &mut encoded));
+        }
+        self.spans = encoded.into();
+    }
+
+    /// The part that has only its first bytes, which are these.
+    pub(crate) fn beginning(&self, bytes: &[u8]) -> Self {
+        if self.as_literal().is_some() {
+            return Self::literal(Bytes::copy_from_slice(bytes));
+        }
+        let mut left = bytes.len() as u64;
+        let spans = self.spans().map_while(|span| {
+            let length = span.length.min(left);
+            left -= length;
+            (length > 0).then_some(Span { length, ..span })
+        });
+        Self::of_spans(bytes, spans)
+    }
+}
