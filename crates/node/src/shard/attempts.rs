@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use chunks::{Reader, View};
 use engine::Namespace;
 use engine::execution::{AttemptReader, AttemptsCursor, JournalSeen, Kind};
 use engine::values::rejection::Rejection;
@@ -10,6 +11,7 @@ use proto::steadfast::api::v1::ActivityAttempt;
 use uuid::Uuid;
 
 use super::CallError;
+use super::envelopes::{call_error, give_way};
 use super::load::next_records;
 use super::shards::{Shards, target};
 
@@ -43,13 +45,17 @@ impl Shards {
         let seen = self.look(target.clone(), |cell| JournalSeen::of(&cell.state)).await?;
         let key = target.key(seen.run_id);
         let mut reader = AttemptReader::new(activity_id, page_size, from.as_ref());
+        let mut views = Reader::of(self.store(), &key);
         let mut next = from.map_or(1, |from| from.seq);
         while next <= seen.seq {
             let records = next_records(self.store(), &key, next, seen.seq).await?;
             if records.is_empty() {
                 break;
             }
-            for (seq, record) in records {
+            for (seq, stored) in records {
+                let record = views.record(seq, stored, View::Lean).await;
+                let record = record.map_err(|error| call_error(&key, error))?;
+                give_way(&record).await;
                 reader.add(record).map_err(|error| {
                     tracing::error!(?key, seq, %error, "a record of an execution cannot be read");
                     CallError::Rejected(Rejection::Quarantined)

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::memory_budget::{MemoryBudget, Share};
+use bytes::Bytes;
+use chunks::Packer;
 use engine::execution::{Execution, Record, RowAnswer};
 use engine::owned_rows::Ticket;
 use engine::values::ids::EventId;
@@ -34,6 +36,8 @@ pub(super) struct Cell {
     pub(super) state: Execution,
     pub(super) key: ExecutionKey,
     pub(super) tail: Tail,
+    /// The chunks of an open workflow that has envelopes. A failed commit drops the cell, so it names none that the store lacks.
+    pub(super) packer: Option<Box<Packer>>,
     /// It is the current run of its workflow id.
     pub(super) current: bool,
     /// Whether it was open after the last step.
@@ -70,7 +74,7 @@ pub(super) struct Cell {
     pub(super) update_entries: Vec<(Arc<str>, Arc<PendingEntry>)>,
     /// A whole short journal, for [`Cell::check_fold`].
     #[cfg(debug_assertions)]
-    pub(super) journal: Option<Vec<bytes::Bytes>>,
+    pub(super) journal: Option<Vec<Bytes>>,
 }
 
 /// What a shard keeps beside a row owner. It leaves memory with the owner, so no read can reach one that was loaded later.
@@ -159,6 +163,7 @@ impl Cell {
             state,
             key,
             tail: Tail::default(),
+            packer: None,
             current: false,
             stored_wake: None,
             last_commit: 0,
@@ -199,16 +204,24 @@ impl Cell {
             && self.state.weight() <= SNAPSHOT_WEIGHT_MAX
     }
 
-    /// Appends a record to the journal. Returns it as the store keeps it.
+    /// Appends a record without an envelope to the journal. Returns it as the store keeps it.
     pub(super) fn append(
         &mut self,
         seq: u64,
         first_event_id: EventId,
         record: &Record,
     ) -> NewRecord {
-        let bytes = record.encode();
-        self.records_since = self.records_since.saturating_add(1);
-        self.bytes_since = self.bytes_since.saturating_add(bytes.len());
+        self.append_encoded(seq, first_event_id, record, record.encode())
+    }
+
+    pub(super) fn append_encoded(
+        &mut self,
+        seq: u64,
+        first_event_id: EventId,
+        record: &Record,
+        bytes: Bytes,
+    ) -> NewRecord {
+        self.count_record(bytes.len());
         self.tail.push(seq, first_event_id, events::of_record(&bytes, record.history()));
         #[cfg(debug_assertions)]
         if let Some(journal) = &mut self.journal {
@@ -217,8 +230,13 @@ impl Cell {
         NewRecord { seq, bytes }
     }
 
+    pub(super) fn count_record(&mut self, bytes: usize) {
+        self.records_since = self.records_since.saturating_add(1);
+        self.bytes_since = self.bytes_since.saturating_add(bytes);
+    }
+
     /// In debug builds, panics if the state after a step is not the fold of the journal and the step's record. The check
-    /// reads the whole journal, so it ends when that gets long.
+    /// reads the whole journal, so it ends when that gets long or has an envelope.
     #[cfg_attr(not(debug_assertions), expect(clippy::unused_self))]
     pub(super) fn check_fold(&mut self, record: Option<&Record>) {
         #[cfg(not(debug_assertions))]
@@ -263,7 +281,8 @@ impl Cell {
 
     /// A rough estimate of its bytes in memory.
     pub(super) fn estimate(&self) -> usize {
-        self.state.weight() + self.tail.bytes()
+        let packer = self.packer.as_deref().map_or(0, Packer::weight);
+        self.state.weight() + self.tail.bytes() + packer
     }
 
     /// Counts its bytes in its namespace's budgets.

@@ -4,17 +4,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use chunks::{Fold, Reader};
 use engine::Namespace;
 use engine::execution::{Execution, ExecutionState, Input, Kind, missing};
 use engine::values::rejection::Rejection;
 use engine::workflows::workflow::State;
-use store::RecordRange;
+use store::{ExecutionKey, RecordRange};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::CallError;
 use super::call::{Call, StepAnswer, Target};
+use super::envelopes::{call_error, give_way};
 use super::reader::{Journal, Seen, unless_stub};
 use super::shard::Shard;
 use super::shards::{Shards, of_another_kind, target};
@@ -89,9 +91,13 @@ impl Shards {
             let (seq, _) =
                 page.last().ok_or_else(|| missing(key.kind, &key.id, Some(key.run_id)))?;
             from = seq + 1;
-            records.extend(page.into_iter().map(|(_, record)| record));
+            records.extend(page);
         }
-        let (id, records) = (Arc::clone(&key.id), &mut records.into_iter());
+        if key.kind == Kind::Workflow.number() {
+            let whole = fold_workflow(&key, &records).await;
+            return whole.map(Box::new).map_err(|error| call_error(&key, error));
+        }
+        let (id, records) = (Arc::clone(&key.id), &mut records.into_iter().map(|(_, it)| it));
         match Execution::load(key.kind, id, key.run_id, None, records) {
             Ok(whole) if whole.seq() == last => Ok(Box::new(whole)),
             folded => {
@@ -102,6 +108,17 @@ impl Shards {
             }
         }
     }
+}
+
+async fn fold_workflow(
+    key: &ExecutionKey,
+    journal: &chunks::Records,
+) -> Result<Execution, chunks::Error> {
+    let mut fold = Fold::begin(key, Reader::in_memory(journal), None).await?;
+    for (seq, stored) in journal {
+        give_way(&fold.add(*seq, stored.clone()).await?.lean).await;
+    }
+    Ok(fold.finish().await?.0)
 }
 
 impl Shard {

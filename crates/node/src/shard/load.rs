@@ -7,16 +7,30 @@ use std::task::{Context, Poll};
 use base::hash::HashMap;
 use bytes::Bytes;
 use engine::execution::{Execution, JournalError, history_of};
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use store::{BoxFuture, ExecutionKey, Loaded, RecordRange, Store, StoreError};
+use store::{BoxFuture, ExecutionKey, Loaded, RecordRange, Store, StoreError, StoreFuture};
 
 use super::cache::{ExecutionId, ExecutionIdRef};
 use super::call::{Call, Target};
 use super::cell::Cell;
+use super::envelopes::{Unpacked, has_envelopes, unpack};
 
 /// The store's answer: `None` if there is no such run.
-pub(super) type LoadResult = Result<Option<Loaded>, StoreError>;
+pub(super) type LoadResult = Result<Option<Fetched>, StoreError>;
+
+/// A run as a load has found it.
+pub(super) struct Fetched {
+    pub(super) stored: Loaded,
+    /// Set once a journal with envelopes is folded: the outcome, or how the journal is damaged.
+    unpacked: Option<Result<Box<Unpacked>, String>>,
+}
+
+impl From<Loaded> for Fetched {
+    fn from(stored: Loaded) -> Self {
+        Self { stored, unpacked: None }
+    }
+}
 
 /// A finished load: what was loaded, the answer, and the calls that waited for it.
 pub(super) type LoadEnded = (Target, LoadResult, VecDeque<(Target, Call)>);
@@ -61,7 +75,7 @@ impl Loads {
         let store = Arc::clone(&self.store);
         let (slot, namespace, kind) = (target.slot, target.namespace.id, target.kind);
         let id = Arc::clone(&target.id);
-        let load: BoxFuture<LoadResult> = match target.run_id {
+        let load: StoreFuture<Option<Loaded>> = match target.run_id {
             Some(run_id) => store.load(&ExecutionKey { slot, namespace, kind, id, run_id }),
             None => {
                 let mut current = store.current(slot, namespace, kind, &id);
@@ -78,7 +92,7 @@ impl Loads {
                 }
             }
         };
-        self.follow(target, load)
+        self.follow(target, load.map_ok(|loaded| loaded.map(Fetched::from)))
     }
 
     /// Reads a journal from its beginning, because its snapshot cannot be used.
@@ -87,7 +101,18 @@ impl Loads {
         self.follow(target, Box::pin(load))
     }
 
-    fn follow(&mut self, target: &Target, mut load: BoxFuture<LoadResult>) -> Option<LoadResult> {
+    /// Folds a journal that has envelopes, outside the shard.
+    pub(super) fn begin_unpack(&mut self, target: &Target, stored: Loaded) -> Option<LoadResult> {
+        let unpacked = unpack(Arc::clone(&self.store), stored.clone());
+        let load = unpacked.map_ok(|unpacked| Some(Fetched { stored, unpacked: Some(unpacked) }));
+        self.follow(target, Box::pin(load))
+    }
+
+    fn follow(
+        &mut self,
+        target: &Target,
+        mut load: impl Future<Output = LoadResult> + Unpin + Send + 'static,
+    ) -> Option<LoadResult> {
         if let Some(result) = (&mut load).now_or_never() {
             return Some(result);
         }
@@ -122,7 +147,7 @@ async fn read_whole(store: Arc<dyn Store>, mut loaded: Loaded) -> LoadResult {
         let from = loaded.records.last().map_or(1, |(seq, _)| seq + 1);
         let records = next_records(store.as_ref(), &loaded.key, from, u64::MAX >> 1).await?;
         if records.is_empty() {
-            return Ok(Some(loaded));
+            return Ok(Some(loaded.into()));
         }
         loaded.records.extend(records);
     }
@@ -147,12 +172,40 @@ fn id_of(target: &Target) -> ExecutionId {
 pub(super) enum FoldError {
     /// The snapshot is of another version, or does not fit the journal, which must be read from its beginning.
     Snapshot(Box<Loaded>),
+    /// The shard does not fold it itself.
+    Envelopes(Box<Loaded>),
     /// The journal is damaged in this way.
     Damaged(String),
 }
 
 /// Folds what the store gave into a cell.
-pub(super) fn fold(mut loaded: Loaded) -> Result<Box<Cell>, FoldError> {
+pub(super) fn fold(Fetched { stored, unpacked }: Fetched) -> Result<Box<Cell>, FoldError> {
+    let (current, stored_wake) = (stored.row.current, stored.wake_at);
+    let mut cell = match unpacked {
+        Some(unpacked) => cell_of(stored.key, *unpacked.map_err(FoldError::Damaged)?),
+        None if has_envelopes(&stored) => return Err(FoldError::Envelopes(Box::new(stored))),
+        None => fold_plain(stored)?,
+    };
+    cell.current = current;
+    cell.stored_wake = stored_wake;
+    Ok(cell)
+}
+
+fn cell_of(key: ExecutionKey, unpacked: Unpacked) -> Box<Cell> {
+    let Unpacked { state, packer, tail, since, snapshot_cost } = unpacked;
+    let mut cell = Box::new(Cell::new(state, key));
+    cell.packer = cell.was_open.then(|| Box::new(packer));
+    cell.tail = tail;
+    (cell.records_since, cell.bytes_since) = since;
+    cell.snapshot_bytes = snapshot_cost;
+    #[cfg(debug_assertions)]
+    {
+        cell.journal = None;
+    }
+    cell
+}
+
+fn fold_plain(mut loaded: Loaded) -> Result<Box<Cell>, FoldError> {
     let state = Execution::load_or_stub(
         loaded.key.kind,
         Arc::clone(&loaded.key.id),
@@ -171,11 +224,9 @@ pub(super) fn fold(mut loaded: Loaded) -> Result<Box<Cell>, FoldError> {
         Ok(_) => return Err(FoldError::Damaged("records are missing".to_owned())),
         Err(error) => return Err(FoldError::Damaged(error.to_string())),
     };
-    let Loaded { key, snapshot, records, row, wake_at } = loaded;
+    let Loaded { key, snapshot, records, .. } = loaded;
     let snapshot_bytes = snapshot.map_or(0, |snapshot| snapshot.bytes.len());
     let mut cell = Box::new(Cell::new(state, key));
-    cell.current = row.current;
-    cell.stored_wake = wake_at;
     cell.records_since = u32::try_from(records.len()).unwrap_or(u32::MAX);
     cell.bytes_since = records.iter().map(|(_, bytes)| bytes.len()).sum();
     cell.snapshot_bytes = snapshot_bytes;

@@ -4,6 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use chunks::Copies;
 use engine::execution::{
     Effect, Input, NewRun, Record, Reply, Transition, WorkflowTask, child_deleted, missing,
 };
@@ -12,7 +13,7 @@ use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
 use engine::{Env, Namespace};
 use proto::temporal::api::query::v1::WorkflowQuery;
-use store::{ExecutionKey, Snapshot, Write};
+use store::{ExecutionKey, NewRecord, Write};
 use uuid::Uuid;
 
 use super::answer::{AnswerTo, QueryAnswer};
@@ -142,8 +143,8 @@ impl Shard {
         }
         if let Some(record) = record {
             let continued = successor.is_some();
-            let write =
-                write_of(cell, namespace, record, first_event_id, row_changed, continued, now);
+            let record = cell.append_step(first_event_id, &record, &self.formats);
+            let write = write_of(cell, namespace, record, row_changed, continued, now);
             let has_snapshot = write.snapshot.is_some();
             cell.last_commit = self.pipeline.write(write);
             if has_snapshot {
@@ -156,6 +157,7 @@ impl Shard {
         let key = (!effects.is_empty()).then(|| cell.key.clone());
         if closes {
             cell.was_open = false;
+            cell.packer = None;
             self.cache.closed(run_id);
         }
         self.follow_permits(run_id, &mut effects, false, now);
@@ -200,7 +202,19 @@ impl Shard {
         &mut self,
         namespace: &Namespace,
         slot: u16,
+        new_run: NewRun,
+        now: Timestamp,
+    ) -> CommitId {
+        self.open_run_with(namespace, slot, new_run, Copies::default(), now)
+    }
+
+    /// As [`Self::open_run`], with the envelopes of the records that a reset has copied.
+    pub(super) fn open_run_with(
+        &mut self,
+        namespace: &Namespace,
+        slot: u16,
         mut new_run: NewRun,
+        copies: Copies,
         now: Timestamp,
     ) -> CommitId {
         let copied = new_run.take_copied();
@@ -209,8 +223,9 @@ impl Shard {
         let key = key_of(slot, &state);
         let mut cell = Box::new(Cell::new(state, key));
         cell.current = true;
-        let first_event_id = self.write_copied(&mut cell, namespace, copied);
-        let write = write_of(&mut cell, namespace, record, first_event_id, true, false, now);
+        let first_event_id = self.write_copied(&mut cell, namespace, copied, copies);
+        let record = cell.append_step(first_event_id, &record, &self.formats);
+        let write = write_of(&mut cell, namespace, record, true, false, now);
         let commit = self.pipeline.write(write);
         cell.last_commit = commit;
         self.closing.extend(closing(&cell));
@@ -234,11 +249,19 @@ impl Shard {
         cell: &mut Cell,
         namespace: &Namespace,
         copied: Vec<Record>,
+        mut copies: Copies,
     ) -> EventId {
         let mut first_event_id = 1;
         for (seq, record) in (1..).zip(copied) {
             let mut write = Write::new(cell.key.clone());
-            write.record = Some(cell.append(seq, first_event_id, &record));
+            let lean = if let Record::Workflow(lean) = &record { Some(lean) } else { None };
+            write.record = Some(match lean.and_then(|lean| Some((lean, copies.pack(seq, lean)?))) {
+                Some((lean, packed)) => {
+                    let leaves_out = lean.stored.as_ref().is_some_and(|it| !it.left_out.is_empty());
+                    cell.append_packed(seq, first_event_id, packed, leaves_out)
+                }
+                None => cell.append(seq, first_event_id, &record),
+            });
             // Events of one record: far below the range of an id.
             first_event_id += events::count(record.history()) as EventId;
             if seq == 1 {
@@ -246,6 +269,7 @@ impl Shard {
             }
             self.pipeline.write(write);
         }
+        cell.packer = copies.into_packer().map(Box::new);
         first_event_id
     }
 
@@ -495,14 +519,13 @@ pub(super) fn left_memory() -> CallError {
 fn write_of(
     cell: &mut Cell,
     namespace: &Namespace,
-    record: Record,
-    first_event_id: i64,
+    record: NewRecord,
     row_changed: bool,
     continued: bool,
     now: Timestamp,
 ) -> Write {
     let mut write = Write::new(cell.key.clone());
-    write.record = Some(cell.append(cell.state.seq(), first_event_id, &record));
+    write.record = Some(record);
     if row_changed {
         write.row = Some(row(&cell.state, namespace, cell.current && !continued));
     }
@@ -510,11 +533,8 @@ fn write_of(
     if let Some(wake) = write.wake_at {
         cell.stored_wake = wake;
     }
-    if cell.snapshot_due()
-        && let Some(bytes) = cell.state.snapshot()
-    {
-        cell.snapshotted(bytes.len());
-        write.snapshot = Some(Snapshot { seq: cell.state.seq(), bytes });
+    if cell.snapshot_due() {
+        write.snapshot = cell.take_snapshot();
     }
     write
 }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use chunks::View;
 use engine::values::ids::EventId;
 
 use super::events;
@@ -15,6 +16,8 @@ const BYTES_MAX: usize = 64 << 10;
 pub(super) struct Tail {
     batches: VecDeque<TailBatch>,
     bytes: usize,
+    /// The last record whose batch lacks an input.
+    last_lean: u64,
 }
 
 /// The events of one record.
@@ -39,6 +42,28 @@ impl Tail {
         {
             self.bytes -= oldest.history.len();
         }
+    }
+
+    /// As [`Self::push`], for a view of an envelope. `leaves_out` says whether it lacks an input.
+    pub(super) fn push_view(
+        &mut self,
+        seq: u64,
+        first_event_id: EventId,
+        history: &Bytes,
+        leaves_out: bool,
+    ) {
+        if leaves_out {
+            self.last_lean = seq;
+        }
+        // A copy, because the history may be a small part of a large buffer. One that is too large only empties the tail.
+        let fits = history.len() <= BYTES_MAX;
+        let history = if fits { Bytes::copy_from_slice(history) } else { history.clone() };
+        self.push(seq, first_event_id, history);
+    }
+
+    /// Whether the events of a record leave room for those of the next few.
+    pub(super) fn has_room_for(history: &Bytes) -> bool {
+        history.len() <= BYTES_MAX / 2
     }
 
     /// Fills an empty tail from the end of a journal, newest record first, as far as there is room. `next_event_id` follows
@@ -69,7 +94,8 @@ impl Tail {
     }
 
     /// All events from `event_id` on; `None` if the tail no longer has some of them.
-    pub(super) fn from(&self, event_id: EventId) -> Option<Vec<TailBatch>> {
+    /// The events of a lean view may have their inputs, if these are not very large.
+    pub(super) fn view_from(&self, event_id: EventId, view: View) -> Option<Vec<TailBatch>> {
         let first = self.batches.front()?.first_event_id;
         if event_id < first {
             return None;
@@ -83,7 +109,8 @@ impl Tail {
             batch.first_event_id = event_id;
         }
         found.retain(|batch| !batch.history.is_empty());
-        Some(found)
+        let is_whole = found.first().is_none_or(|first| first.seq > self.last_lean);
+        (is_whole || view == View::Lean).then_some(found)
     }
 }
 
@@ -109,10 +136,21 @@ mod tests {
         tail.push(1, 1, history(1..3));
         tail.push(2, 3, Bytes::new());
         tail.push(3, 3, history(3..6));
-        assert_eq!(join(tail.from(1)), Some(history(1..6)));
-        assert_eq!(join(tail.from(2)), Some(history(2..6)));
-        assert_eq!(join(tail.from(4)), Some(history(4..6)));
-        assert_eq!(join(tail.from(6)), Some(Bytes::new()));
+        assert_eq!(join(tail.view_from(1, View::Whole)), Some(history(1..6)));
+        assert_eq!(join(tail.view_from(2, View::Whole)), Some(history(2..6)));
+        assert_eq!(join(tail.view_from(4, View::Whole)), Some(history(4..6)));
+        assert_eq!(join(tail.view_from(6, View::Whole)), Some(Bytes::new()));
+    }
+
+    #[test]
+    fn gives_events_without_their_inputs_only_to_readers_of_lean_views() {
+        let mut tail = Tail::default();
+        tail.push(1, 1, history(1..3));
+        tail.push_view(2, 3, &history(3..5), true);
+        tail.push(3, 5, history(5..6));
+        assert!(tail.view_from(1, View::Whole).is_none() && tail.view_from(4, View::Whole).is_none());
+        assert_eq!(join(tail.view_from(5, View::Whole)), Some(history(5..6)));
+        assert_eq!(join(tail.view_from(1, View::Lean)), Some(history(1..6)));
     }
 
     #[test]
@@ -120,9 +158,9 @@ mod tests {
         let mut tail = Tail::default();
         let journal = [(6, history(9..10)), (5, Bytes::new()), (4, history(7..9))];
         tail.fill(journal.into_iter(), 10);
-        assert!(tail.from(6).is_none());
-        assert_eq!(join(tail.from(7)), Some(history(7..10)));
-        assert_eq!(tail.from(9).unwrap()[0].seq, 6);
+        assert!(tail.view_from(6, View::Whole).is_none());
+        assert_eq!(join(tail.view_from(7, View::Whole)), Some(history(7..10)));
+        assert_eq!(tail.view_from(9, View::Whole).unwrap()[0].seq, 6);
     }
 
     #[test]
@@ -132,7 +170,7 @@ mod tests {
             tail.push(id as u64, id, history(id..id + 1));
         }
         assert!(tail.bytes() <= BYTES_MAX);
-        assert!(tail.from(1).is_none());
-        assert_eq!(join(tail.from(29_990)), Some(history(29_990..30_000)));
+        assert!(tail.view_from(1, View::Whole).is_none());
+        assert_eq!(join(tail.view_from(29_990, View::Whole)), Some(history(29_990..30_000)));
     }
 }
