@@ -230,6 +230,7 @@ pub(super) struct StepAnswer {
 /// A reset on its way to the shard. The answer is the new run, or `None` if the journals must be read again.
 pub(super) struct ResetCall {
     pub(super) reset: Reset,
+    pub(super) copies: chunks::Copies,
     pub(super) answer: AnswerTo<Option<Uuid>>,
 }
 

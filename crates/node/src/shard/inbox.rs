@@ -5,7 +5,7 @@ use std::time::Duration;
 use engine::execution::{Effect, Input};
 use engine::values::rejection::Rejection;
 use engine::values::time::Timestamp;
-use store::{ExecutionKey, Loaded};
+use store::ExecutionKey;
 use telemetry::call_context::CallContext;
 use uuid::Uuid;
 
@@ -13,7 +13,7 @@ use super::cache::{Current, Tombstone};
 use super::call::{Call, Target};
 use super::cell::CommitId;
 use super::counters::Counters;
-use super::load::{FoldError, LoadEnded, LoadResult, fold};
+use super::load::{Fetched, FoldError, LoadEnded, LoadResult, fold};
 use super::quarantine::{Broken, Failure, Quarantined};
 use super::release::{Release, carry_out_effects, reply};
 use super::shard::Shard;
@@ -147,7 +147,7 @@ impl Shard {
             Ok(None) => return Find::Missing(0),
             Err(error) => return Find::Refused(CallError::Unavailable(error.to_string())),
         };
-        let run_id = loaded.key.run_id;
+        let run_id = loaded.stored.key.run_id;
         if self.cache.contains(run_id) {
             return Find::Here(run_id);
         }
@@ -157,13 +157,17 @@ impl Shard {
             }
             _ => {}
         }
-        let quarantined = Quarantined::new(&loaded);
+        let quarantined = Quarantined::new(&loaded.stored);
         if self.keeps_failing(run_id) {
             return self.quarantine(target, quarantined, "its steps or writes keep failing");
         }
         match self.put(loaded) {
             Ok(()) => Find::Here(run_id),
             Err(FoldError::Snapshot(loaded)) => match self.loads.begin_whole(target, *loaded) {
+                None => Find::Loading,
+                Some(result) => self.take_in(target, result),
+            },
+            Err(FoldError::Envelopes(loaded)) => match self.loads.begin_unpack(target, *loaded) {
                 None => Find::Loading,
                 Some(result) => self.take_in(target, result),
             },
@@ -189,10 +193,10 @@ impl Shard {
     }
 
     /// Folds a journal into a cell, offers its tasks and sends its messages.
-    fn put(&mut self, loaded: Loaded) -> Result<(), FoldError> {
+    fn put(&mut self, loaded: Fetched) -> Result<(), FoldError> {
         let (now, downtime, may_be_stale) = (self.now(), self.downtime, !self.may_write());
         let site_taken_over = self.site_taken_over;
-        let caught = std::panic::catch_unwind(|| {
+        let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             let mut cell = fold(loaded)?;
             cell.may_be_stale = may_be_stale;
             cell.state.server_came_back(downtime);
@@ -201,7 +205,7 @@ impl Shard {
             }
             let effects = cell.state.ready(now);
             Ok::<_, FoldError>((cell, effects))
-        });
+        }));
         let (cell, mut effects) =
             caught.unwrap_or_else(|_| Err(FoldError::Damaged("folding it panicked".to_owned())))?;
         let key = cell.key.clone();
