@@ -11,7 +11,7 @@ use engine::events::event_bus::read::{Line, line_of};
 use engine::execution::permits::Holder;
 use engine::explain::problem::quoted;
 use engine::explain::{
-    Code, EARLIER_RUNS_MAX, EarlierRun, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow,
+    Code, Contents, EARLIER_RUNS_MAX, EarlierRun, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow,
 };
 use engine::routing::deployment::{Directive, Version};
 use engine::routing::matching::PresentWorker;
@@ -28,7 +28,7 @@ use prost::Message as _;
 use proto::steadfast::api::v1::Explanation;
 use proto::temporal::api::common::v1::{Payload, WorkflowExecution};
 use proto::temporal::api::enums::v1::{TaskQueueType, VersioningBehavior, WorkflowExecutionStatus};
-use proto::temporal::api::history::v1::History;
+use proto::temporal::api::history::v1::{History, HistoryEvent};
 use proto::temporal::api::query::v1::WorkflowQuery;
 use proto::temporal::api::workflowservice::v1::QueryWorkflowRequest;
 use tokio::time::Instant;
@@ -51,6 +51,8 @@ const SEARCHES_MAX: usize = 8;
 const NAMESPACES_MAX: usize = 100;
 /// How many of the last steps of a history are read.
 const SEARCHED_MAX: usize = 20;
+/// How many of the last pages of a long history are read to name what fills it. Each has at most 2 MiB, or one event.
+const CONTENTS_PAGES_MAX: usize = 6;
 
 /// Everything about one namespace.
 #[derive(Clone, Copy)]
@@ -199,6 +201,10 @@ impl Around<'_> {
                     || workflow.has_canceled_itself())
             {
                 around.recent = self.recent(id, run_id).await;
+            }
+            if depth == 0 && workflow.has_long_history(&around) {
+                let latest = self.latest_events(id, run_id, 0, CONTENTS_PAGES_MAX).await;
+                around.contents = Contents::read(&latest);
             }
             if workflow.has_just_continued(server.now) {
                 around.earlier_runs = self.earlier_runs(id).await.unwrap_or_default();
@@ -395,13 +401,32 @@ impl Around<'_> {
     }
 
     async fn recent(self, id: &str, run_id: Option<Uuid>) -> Recent {
-        let read =
-            HistoryRequest { run_id, page_size: SEARCHED_MAX, reverse: true, ..Default::default() };
-        let page = self.frontend.node.shards.history(self.namespace, id, read).await;
-        let history = page.ok().and_then(|page| History::decode(&*page.fragments.concat()).ok());
-        let mut events = history.unwrap_or_default().events;
+        Recent::read(&self.latest_events(id, run_id, SEARCHED_MAX, 1).await)
+    }
+
+    /// The lean events of the last pages, in order. The explanation does without those that cannot be read.
+    async fn latest_events(
+        self,
+        id: &str,
+        run_id: Option<Uuid>,
+        page_size: usize,
+        pages_max: usize,
+    ) -> Vec<HistoryEvent> {
+        let mut read =
+            HistoryRequest { run_id, page_size, reverse: true, lean: true, ..Default::default() };
+        let mut events = Vec::new();
+        for _ in 0..pages_max {
+            let shards = &self.frontend.node.shards;
+            let Ok(page) = shards.history(self.namespace, id, read.clone()).await else { break };
+            let decoded = page.fragments.into_iter().filter_map(|it| History::decode(it).ok());
+            events.extend(decoded.flat_map(|history| history.events));
+            if !page.more {
+                break;
+            }
+            read.from = Some(page.next);
+        }
         events.reverse();
-        Recent::read(&events)
+        events
     }
 
     /// Asks a worker what the code of a workflow waits for. The error is the worker's.

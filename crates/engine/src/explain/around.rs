@@ -86,6 +86,8 @@ pub struct Surroundings {
     pub query_error: Option<String>,
     /// Only read if it may matter.
     pub recent: Recent,
+    /// Only read if its history nears a limit, or has reached one.
+    pub contents: super::Contents,
     /// The closed runs of its id, the latest first. Only read if it has just continued as new.
     pub earlier_runs: Vec<EarlierRun>,
     /// How many other workflows have the same problem, and a filter that finds all of them.

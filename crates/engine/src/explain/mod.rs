@@ -8,7 +8,7 @@
 //! - `workflow`: what the rules read of a workflow. `recent`: what the end of its history adds. `around`: what they must
 //!   know besides. `attempt`: whether the worker of an activity is gone.
 //! - `whole`, `code`, `activity`, `elsewhere`, `waiting`, `ended`: the rules, in this order. `limit` corrects them.
-//!   `runaway` adds what grows or repeats without an end. `awaited_job`: the jobs that a workflow waits for.
+//!   `runaway` adds what grows or repeats without an end, and `contents` what fills a history. `awaited_job`: the jobs that a workflow waits for.
 //! - `standalone`, `schedule`, `job`, `function_run`: the same for the other kinds.
 //! - [`problem`]: problems that several executions share.
 //! - `words`: sentences in parts.
@@ -20,6 +20,7 @@ mod around;
 mod attempt;
 mod awaited_job;
 mod code;
+mod contents;
 mod elsewhere;
 mod ended;
 pub mod function;
@@ -49,6 +50,7 @@ use proto::steadfast::api::v1::{
 pub use self::around::{Code, EarlierRun, Endpoint, Queue, QueueName, Surroundings};
 pub use self::attempt::Attempt;
 pub use self::awaited_job::AwaitedJob;
+pub use self::contents::Contents;
 pub use self::function_run::{FunctionRun, function_run};
 pub use self::job::{NEGLECTED_AFTER, jobs_wait_since};
 pub use self::queue::similar;
@@ -187,7 +189,7 @@ const SESSIONS_SHOWN: usize = 3;
 /// Everything that applies, the most important first.
 fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
     if let Some(ended) = ended::ended(workflow, around) {
-        return vec![ended];
+        return vec![runaway::at_limit(ended, workflow, around)];
     }
     if let Some(refuses) = whole::refuses_writes(around) {
         return vec![refuses];
@@ -239,9 +241,10 @@ fn explanation(mut findings: Vec<Finding>) -> Explanation {
         return Explanation::default();
     }
     let others = findings.split_off(1);
-    let Some(first) = findings.pop() else {
+    let Some(mut first) = findings.pop() else {
         return Explanation::default();
     };
+    contents::name_payload_limit(&mut first);
     let evidence = first.evidence.into_iter();
     // What works is no news beside a problem.
     let others = others.into_iter().filter(|other| {

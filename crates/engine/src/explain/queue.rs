@@ -250,11 +250,11 @@ fn without_build(name: &QueueName, queue: &Queue, build: &str, what: &Words) -> 
     builds.sort_unstable();
     builds.dedup();
     let others = match &builds[..] {
-        [] => ", without a version".to_owned(),
-        [build] => format!(", with build {build}"),
-        builds => format!(", with the builds {}", builds.join(", ")),
+        [] => say(", without a version"),
+        [build] => say(", with build ").code(build),
+        builds => say(", with the builds ").code(builds.join(", ")),
     };
-    let known = polled_by(queue.others.len(), name).text(others).text(".");
+    let known = polled_by(queue.others.len(), name).words(others).text(".");
     let finding = Finding::new(Condition::Stuck, Reason::NoWorkerOfBuild, sentence)
         .know(Level::Warning, known)
         .todo(say("Start a worker of this build.").strong().text(CONTINUES));

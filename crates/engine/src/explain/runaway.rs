@@ -4,11 +4,14 @@ use std::time::Duration;
 
 use prose::{number, size};
 use proto::steadfast::api::v1::{ActionKind, Condition, Level, Reason};
+use proto::temporal::api::history::v1::history_event::Attributes;
 
 use super::around::{EarlierRun, Surroundings};
+use super::contents::{self, Limit};
 use super::words::{Words, say};
 use super::workflow::Workflow;
 use super::{Finding, action};
+use crate::machine::failure::SERVER_IDENTITY;
 use crate::values::time::Timestamp;
 
 /// From this share of its limit on, in percent, a history is worth a remark. From the second on, it is the answer.
@@ -29,16 +32,35 @@ impl Workflow {
     pub fn has_just_continued(&self, now: Timestamp) -> bool {
         self.origin.is_continued && !self.is_closed() && now.since(self.start_time) < SHORT
     }
+
+    /// Whether [`Surroundings::contents`] matter.
+    pub fn has_long_history(&self, around: &Surroundings) -> bool {
+        self.reached_limit().is_some() || (!self.is_closed() && share(self, around).is_some())
+    }
+
+    /// The limit at which the server has terminated it.
+    fn reached_limit(&self) -> Option<Limit> {
+        let Attributes::WorkflowExecutionTerminatedEventAttributes(terminated) =
+            self.close.as_ref()?.attributes.as_ref()?
+        else {
+            return None;
+        };
+        match (&*terminated.identity, &*terminated.reason) {
+            (SERVER_IDENTITY, "Workflow history count exceeds limit.") => Some(Limit::Events),
+            (SERVER_IDENTITY, "Workflow history size exceeds limit.") => Some(Limit::Bytes),
+            _ => None,
+        }
+    }
 }
 
 /// A warning becomes the answer if nothing else is wrong. It keeps the condition, so that it agrees with the filters.
 pub(super) fn warn(first: &mut Finding, workflow: &Workflow, around: &Surroundings) {
-    let history = long_history(workflow, around);
-    let is_near_limit = history.as_ref().is_some_and(|(_, percent)| *percent >= NEAR_LIMIT_PERCENT);
-    let warning = match history {
-        Some((sentence, _)) if is_near_limit => Some(near_limit(sentence)),
-        Some((sentence, _)) => {
-            first.evidence.push((Level::Warning, sentence));
+    let warning = match share(workflow, around) {
+        Some((limit, NEAR_LIMIT_PERCENT..)) => Some(long_history(limit, workflow, around)),
+        Some((limit, _)) => {
+            let long = long_history(limit, workflow, around);
+            first.evidence.push((Level::Warning, long.sentence));
+            first.evidence.extend(long.evidence);
             endless(workflow, around)
         }
         None => endless(workflow, around),
@@ -46,7 +68,12 @@ pub(super) fn warn(first: &mut Finding, workflow: &Workflow, around: &Surroundin
     let Some(mut warning) = warning else { return };
     let is_fine = matches!(first.condition, Condition::Running | Condition::Waiting);
     if !is_fine || first.reason == Reason::CancelRequested {
-        return first.evidence.push((Level::Warning, warning.sentence));
+        first.evidence.push((Level::Warning, warning.sentence));
+        if warning.reason == Reason::HistoryNearLimit {
+            first.evidence.append(&mut warning.evidence);
+            first.next_steps.append(&mut warning.next_steps);
+        }
+        return;
     }
     let sentence = first.sentence.clone();
     let now = sentence.clone().about_it().map_or(sentence, |rest| say("It ").words(rest));
@@ -58,34 +85,44 @@ pub(super) fn warn(first: &mut Finding, workflow: &Workflow, around: &Surroundin
     *first = Finding { condition: first.condition, ..warning };
 }
 
-/// What to say about a long history, and its share of the nearer limit in percent.
-fn long_history(workflow: &Workflow, around: &Surroundings) -> Option<(Words, i64)> {
+/// The nearer limit of a long history, and the history's share of it in percent.
+fn share(workflow: &Workflow, around: &Surroundings) -> Option<(Limit, i64)> {
     let ((events, bytes), (events_max, bytes_max)) = (workflow.history, around.history_max);
     let percent = |have: i64, max: i64| have.saturating_mul(100).checked_div(max).unwrap_or(0);
     let (of_events, of_bytes) = (percent(events, events_max), percent(bytes, bytes_max));
-    let has = match of_events >= of_bytes {
-        true => format!("{} of at most {} events", number(events), number(events_max)),
-        false => {
+    let limit = if of_events >= of_bytes { Limit::Events } else { Limit::Bytes };
+    Some((limit, of_events.max(of_bytes))).filter(|(_, percent)| *percent >= LONG_PERCENT)
+}
+
+fn long_history(limit: Limit, workflow: &Workflow, around: &Surroundings) -> Finding {
+    let ((events, bytes), (events_max, bytes_max)) = (workflow.history, around.history_max);
+    let has = match limit {
+        Limit::Events => format!("{} of at most {} events", number(events), number(events_max)),
+        Limit::Bytes => {
             format!("{} of at most {}", size(bytes.unsigned_abs()), size(bytes_max.unsigned_abs()))
         }
     };
     let sentence = say(&format!("Its history has {has}."))
         .strong()
         .text(" At the limit, the server terminates it.");
-    Some((sentence, of_events.max(of_bytes))).filter(|(_, percent)| *percent >= LONG_PERCENT)
+    let finding = Finding::new(Condition::Running, Reason::HistoryNearLimit, sentence)
+        .todo(continue_as_new())
+        .step("", "its history is near the limit");
+    contents::add(finding, limit, workflow, &around.contents)
 }
 
-fn near_limit(sentence: Words) -> Finding {
-    let change = say("Let its code continue as new.")
+fn continue_as_new() -> Words {
+    say("Let its code continue as new.").strong().text(" The new run begins with an empty history.")
+}
+
+/// Adds the cause and the remedy, if a run has ended at a limit of its history.
+pub(super) fn at_limit(ended: Finding, workflow: &Workflow, around: &Surroundings) -> Finding {
+    let Some(limit) = workflow.reached_limit() else { return ended };
+    let reset = say("Then reset it to its last workflow task.")
         .strong()
-        .text(" The new run begins with an empty history.");
-    let data = say("Are its payloads large?")
-        .strong()
-        .text(" Store them elsewhere, and pass their addresses.");
-    Finding::new(Condition::Running, Reason::HistoryNearLimit, sentence)
-        .todo(change)
-        .todo(data)
-        .step("", "its history is near the limit")
+        .text(" It continues there, if the limit allows that.");
+    contents::add(ended.todo(continue_as_new()), limit, workflow, &around.contents)
+        .can(reset, action(ActionKind::ResetWorkflow, ""))
 }
 
 fn endless(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {

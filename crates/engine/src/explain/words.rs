@@ -54,6 +54,14 @@ impl Words {
         self
     }
 
+    /// The parts that came from outside.
+    pub(super) fn codes(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|span| match &span.value {
+            Some(Value::Code(code)) => Some(code.as_str()),
+            _ => None,
+        })
+    }
+
     /// What a sentence says about "it": "is waiting for ..." `None` if it begins with something else.
     pub(super) fn about_it(mut self) -> Option<Self> {
         let Some(Value::Text(text)) = self.0.first_mut().and_then(|span| span.value.as_mut())

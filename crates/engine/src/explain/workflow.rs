@@ -25,6 +25,7 @@ use crate::routing::deployment::Directive;
 use crate::values::ids::EventId;
 use crate::values::time::{Timestamp, duration};
 use crate::workflows::workflow::state::activity::Activity as PendingActivity;
+use crate::workflows::workflow::state::sizes::Filling;
 use crate::workflows::workflow::state::{FirstTask, Problem};
 use crate::workflows::workflow::{Cause, State};
 
@@ -66,8 +67,9 @@ pub struct Workflow {
     pub(super) update_count: usize,
     /// Whether a workflow task was completed.
     pub(super) has_run: bool,
-    /// The events of its history, and their bytes.
+    /// The events of its history, and the bytes that count for the limit.
     pub(super) history: (i64, i64),
+    pub(super) fillings: Vec<Filling>,
     /// Some of its tasks that may wait for a limit rule, each with the id of its activity.
     pub unstarted: Vec<(Holder, String)>,
 }
@@ -221,7 +223,8 @@ impl Workflow {
             task: core.workflow_task.as_ref().map(|task| Task {
                 attempt: task.attempt,
                 scheduled: task.scheduled_time,
-                timeout: task.timeout,
+                timeout: task.timeout
+                    + task.started.as_ref().map_or(Duration::ZERO, |it| it.replay_time),
                 started: task.started.as_ref().map(|s| (s.identity.clone(), s.time)),
                 sticky: task.sticky_offered.clone().filter(|_| task.started.is_none()),
                 local_since: Some(task.original_scheduled_time)
@@ -262,7 +265,8 @@ impl Workflow {
             update_count: state.updates.len(),
             unstarted: limit::unstarted(Limited::Workflow(state), None),
             has_run: core.previous_started_event_id > 0,
-            history: (core.next_event_id - 1, core.history_size),
+            history: (core.next_event_id - 1, state.size_for_limit()),
+            fillings: state.fillers(),
         }
     }
 
