@@ -284,7 +284,7 @@ impl Script {
                 line.flag("unchanged", changed.is_none());
                 line.0 + "\n"
             }
-            Reply::FunctionCall(_) => unreachable!("only function runs give this"),
+            Reply::FunctionCall(_) | Reply::Appended(_) => unreachable!("of another kind"),
             Reply::ActivityOptions(options) => {
                 let mut line = Line("reply".to_owned());
                 show_event::options(&mut line, options);

@@ -272,6 +272,7 @@ impl<'a> Show<'a> {
             }
             Effect::OfferFunctionCall(_) => unreachable!("only function runs have this"),
             Effect::RunBatchOperation => line.0.push_str("run"),
+            Effect::CheckStream => line.0.push_str("check"),
             Effect::Call(OutsideCall::CancelActivity(command)) => {
                 line.0.push_str("command CancelActivity");
                 line.text("queue", &command.control_queue);
