@@ -109,6 +109,7 @@ pub struct Client {
     channel: Channel,
     api_key: Option<ApiKey>,
     namespace: Option<AsciiMetadataValue>,
+    name: Option<&'static str>,
     repeats_reads: bool,
 }
 
@@ -156,6 +157,7 @@ impl Client {
             channel,
             api_key: options.api_key.clone(),
             namespace: None,
+            name: None,
             repeats_reads: false,
         })
     }
@@ -164,6 +166,23 @@ impl Client {
     #[must_use]
     pub fn for_namespace(&self, name: &str) -> Self {
         Self { namespace: name.parse().ok(), ..self.clone() }
+    }
+
+    /// The same connection, with the name of the client that the audit log shows.
+    #[must_use]
+    pub fn named(self, name: &'static str) -> Self {
+        Self { name: Some(name), ..self }
+    }
+
+    /// As [`Self::call`], for a request that is encoded.
+    ///
+    /// # Errors
+    /// As [`Self::call`].
+    pub async fn call_raw(&self, method: Method, message: Bytes) -> Result<Bytes, Status> {
+        match self.repeats_reads && method.only_reads() {
+            true => self.read(method, message).await,
+            false => self.exchange(method, message, method.deadline(), RawCodec).await,
+        }
     }
 
     /// Makes one call, with the default deadline of its method.
@@ -246,6 +265,9 @@ impl Client {
         }
         if let Some(name) = &self.namespace {
             request.metadata_mut().insert("temporal-namespace", name.clone());
+        }
+        if let Some(name) = self.name {
+            request.metadata_mut().insert("client-name", MetadataValue::from_static(name));
         }
         Ok(grpc.unary(request, path, codec).await?.into_inner())
     }

@@ -1,1 +1,53 @@
-//! MCP.
+//! **mcp offers the API as tools for a model**, over the Model Context Protocol (docs/guides/mcp.md).
+//!
+//! May use `proto`, `prose` and `runbooks`, and nothing of the server. It decides nothing about roles: a tool calls RPCs through an
+//! [`Api`], which stands for one caller.
+//!
+//! - `service`: the protocol, over HTTP and over the standard input.
+//! - `tools`: the list of the tools, and a file for each.
+//! - `arguments`: what a tool takes. `call`: what it works with. `target`: what its id names. `error`: why it fails.
+//! - `json`: what it returns, with users' text marked and cut. `message`: any message of the API in this form. `pages`: long lists.
+
+// Deprecated fields of the API are still part of it.
+#![allow(deprecated)]
+
+mod arguments;
+mod call;
+mod error;
+mod json;
+mod message;
+mod pages;
+mod service;
+mod target;
+mod tools;
+
+use std::pin::Pin;
+
+use bytes::Bytes;
+
+pub use self::service::{Service, Writes};
+
+/// The name under which the tools call the API. The audit log shows it.
+pub const CLIENT_NAME: &str = "steadfast-mcp";
+
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// The API, as one caller has it.
+pub trait Api: Send + Sync {
+    /// Calls a gRPC method with an encoded request, and returns the encoded reply.
+    fn call(
+        &self,
+        service: &'static str,
+        method: &'static str,
+        request: Bytes,
+    ) -> BoxFuture<'_, Result<Bytes, Failure>>;
+}
+
+/// Why a call has failed.
+#[derive(Debug, Clone)]
+pub enum Failure {
+    /// There is no connection, so nothing was sent. The text says why, and has nothing that users wrote.
+    Away(String),
+    /// A status of gRPC.
+    Status { code: i32, message: String },
+}

@@ -63,7 +63,7 @@ pub(crate) use self::postgres::{PostgresFlag, postgres_address};
 pub(crate) use self::remote::{Remote, Security};
 pub(crate) use self::short_help::short_help;
 use self::tls::TlsFlags;
-pub(crate) use self::tools::{AlertsCommand, Doctor, Migrate, Tool};
+pub(crate) use self::tools::{AlertsCommand, Doctor, Mcp, Migrate, Tool};
 use self::traces::TraceFlags;
 use self::values::{
     parse_ip, parse_origin, parse_search_attribute, parse_setting, parse_truth_value,
@@ -349,6 +349,10 @@ pub(crate) struct Dev {
     #[arg(long, env = "STEADFAST_UI_CODEC_PASS_ACCESS_TOKEN")]
     pub ui_codec_pass_access_token: bool,
 
+    /// Let the MCP tools at /mcp start, signal, retry, pause and stop work. Without it, they only read.
+    #[arg(long, env = "STEADFAST_MCP_ALLOW_WRITES")]
+    pub mcp_allow_writes: bool,
+
     /// A namespace to create if it does not exist, besides `default`. Repeatable.
     #[arg(
         short,
@@ -456,6 +460,7 @@ impl Dev {
             ui_url: None,
             ui_codec_endpoint: None,
             ui_codec_pass_access_token: false,
+            mcp_allow_writes: false,
             namespaces: Vec::new(),
             app_urls: Vec::new(),
             search_attributes: Vec::new(),

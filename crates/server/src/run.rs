@@ -75,9 +75,9 @@ fn run(dev: Dev, test: Option<&TestServer>, stderr: &Output) -> Result<(), Strin
 fn log_to(stderr: &Output, dev: &Dev) -> Result<(), String> {
     let filter: Targets = (dev.log_level.parse())
         .map_err(|error| format!("--log-level {}: {error}", dev.log_level))?;
-    // The first warns of each odd handshake, so strangers could fill the log. The second would log all stored data.
+    // The first warns of each odd handshake, so strangers could fill the log. The others would log stored data.
     let unchosen =
-        ["rustls", "tokio_postgres"].into_iter().filter(|name| !dev.log_level.contains(name));
+        ["rustls", "rmcp", "tokio_postgres"].into_iter().filter(|name| !dev.log_level.contains(name));
     let filter = filter.with_targets(unchosen.map(|name| (name, LevelFilter::OFF)));
     let stderr = stderr.clone();
     let builder = tracing_subscriber::fmt()

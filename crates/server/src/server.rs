@@ -108,6 +108,7 @@ pub(crate) struct Extras {
     pub app_transport: Option<Arc<dyn AppTransport>>,
     pub cold: Option<ColdOptions>,
     pub growth: api::storage::Settings,
+    pub mcp_allows_writes: bool,
 }
 
 /// A server that decodes and encodes payloads as workers do.
@@ -218,7 +219,7 @@ impl Server {
     pub(crate) async fn start_with_extras(
         mut options: Options,
         store: Arc<dyn Store>,
-        Extras { app_transport, cold, growth }: Extras,
+        Extras { app_transport, cold, growth, mcp_allows_writes }: Extras,
     ) -> Result<Self, StartError> {
         let pages = start::page_options(&options)?;
         let tls = options.tls.take().map(Tls::open).transpose()?;
@@ -252,6 +253,7 @@ impl Server {
         frontend.storage.configure(growth);
         api::warn_of_lost_archives(&frontend);
         frontend.diagnose_for_node();
+        frontend.serve_stream_service();
         background.keep_fresh(&frontend, options.settings.drainage);
         background.call_apps(&frontend, handed.function_offers, mem::take(&mut options.app_urls));
         let alert_leader = background.send_alerts(&frontend, options.alerts.take());
@@ -282,7 +284,7 @@ impl Server {
             }
         }
         if let Some(ports) = options.ports {
-            server.ports = start::listen(&server.frontend, ports, pages, &options.settings);
+            server.ports = start::listen(&server.frontend, ports, pages, &options.settings, mcp_allows_writes);
         }
         Ok(server)
     }

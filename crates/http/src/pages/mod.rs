@@ -129,7 +129,7 @@ fn is_person(visitor: &Visitor, credential: &Credential) -> bool {
 }
 
 /// The text of a refusal is always the same, so the pages get its reason.
-fn failure(WireError { code, message, details, .. }: WireError) -> Failure {
+pub(crate) fn failure(WireError { code, message, details, .. }: WireError) -> Failure {
     let details = details.filter(|_| code == Code::PermissionDenied);
     let refusal =
         details.and_then(|details| PermissionDeniedFailure::decode(&details.value[..]).ok());

@@ -21,6 +21,7 @@ mod job;
 mod json;
 mod listing;
 mod many;
+mod mcp;
 mod migrate;
 mod missing;
 mod moving;
@@ -142,6 +143,10 @@ fn answer(tool: &Tool) -> Result<(String, ExitCode), String> {
                 false => doctor::page(&findings, look),
             };
             Ok((text, ExitCode::from(u8::from(is_urgent))))
+        }
+        Tool::Mcp(flags) => {
+            wait_for(mcp::serve(flags))??;
+            Ok((String::new(), ExitCode::SUCCESS))
         }
         Tool::Migrate(flag) => Ok((wait_for(migrate::migrate(flag))??, ExitCode::SUCCESS)),
         Tool::Cold(command) => Ok((String::new(), wait_for(cold::cold(command, look))??)),

@@ -32,6 +32,7 @@ impl Dev {
         let site = self.sites.name.as_ref().map(|name| ("--site".to_owned(), name.to_string()));
         // Each node may reach the other site by another URL.
         let other_site = self.sites.has_other().then(|| (OTHER_SITE.to_owned(), String::new()));
+        let mcp = self.mcp_allow_writes.then(|| ("--mcp-allow-writes".to_owned(), String::new()));
         let dynamic = self.dynamic_config_values.iter();
         let dynamic = dynamic.map(|(name, value)| (name.to_lowercase(), value.to_string()));
         let digest = |(name, text): (_, String)| (name, Digest::of(&text).as_str().to_owned());
@@ -40,6 +41,7 @@ impl Dev {
             .chain(auth)
             .chain(site)
             .chain(other_site)
+            .chain(mcp)
             .chain(self.cold.shared())
             .chain(dynamic)
             .map(digest)

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand, ValueEnum as _};
 use clap_complete::Shell;
 
 use super::quota_command::QuotaArguments;
-use super::{Dev, OutputFormat, PostgresFlag, Security};
+use super::{Dev, OutputFormat, PostgresFlag, Remote, Security};
 
 /// Commands for people.
 #[derive(Debug, Subcommand)]
@@ -19,6 +19,15 @@ Examples:
     Init(super::init::Init),
     #[command(flatten)]
     Work(Box<super::work::Work>),
+    /// Let a coding agent ask a server what is stuck, and why, over MCP.
+    ///
+    /// An MCP client starts this command, and speaks the Model Context Protocol on its standard input. A server also offers the
+    /// same tools itself, at /mcp of its HTTP port.
+    #[command(after_help = "\
+Examples:
+  claude mcp add steadfast -- steadfast mcp                    tools that only read
+  claude mcp add steadfast -- steadfast mcp --allow-writes     also start, signal, retry and stop")]
+    Mcp(Box<Mcp>),
     /// Show and change how much of a server each namespace and each caller may use.
     #[command(after_help = "\
 Examples:
@@ -116,6 +125,21 @@ Examples:
         /// The shell.
         shell: Shell,
     },
+}
+
+/// Which server `steadfast mcp` calls, and what its tools may do.
+#[derive(Debug, Args)]
+pub(crate) struct Mcp {
+    /// Also offer the tools that start, signal, retry, pause and stop work. The caller's roles still apply.
+    #[arg(long)]
+    pub allow_writes: bool,
+
+    /// The namespace of calls that name none. Default: the only one in which the caller has roles, or else `default`.
+    #[arg(short, long, env = "TEMPORAL_NAMESPACE")]
+    pub namespace: Option<String>,
+
+    #[command(flatten)]
+    pub remote: Remote,
 }
 
 /// The database that `steadfast migrate` prepares.

@@ -244,10 +244,11 @@ impl Process {
         let Storage { store, summary, endings, cluster } = self.open_storage().await?;
         // From now on, new connections wait for the server.
         self.waiting = None;
+        let mcp_allows_writes = self.dev.mcp_allow_writes;
         let started = async {
             let ports = self.sockets.as_ref().map(Sockets::ports).transpose()?;
             let options = Options { cluster, ports, ..options };
-            let extras = Extras { cold, growth, app_transport: None };
+            let extras = Extras { cold, growth, app_transport: None, mcp_allows_writes };
             Ok(Server::start_with_extras(options, Arc::clone(&store), extras).await?)
         };
         let started: Result<_, Obstacle> = started.await;

@@ -249,6 +249,7 @@ pub(super) fn listen(
     ports: Ports,
     pages: PageOptions,
     settings: &Settings,
+    mcp_allows_writes: bool,
 ) -> Vec<JoinHandle<()>> {
     let (vital, tls) = (&frontend.node.vital, frontend.tls.as_ref());
     let connections = Connections::with_keep_alive(
@@ -272,6 +273,7 @@ pub(super) fn listen(
             frontend.clone(),
             connections.clone(),
             hosts,
+            mcp_allows_writes,
             frontend.stopping.clone(),
         );
         tasks.push(vital.spawn("the task that serves HTTP", serve));

@@ -1,0 +1,85 @@
+//! The Model Context Protocol at `/mcp` (docs/guides/mcp.md). Its tools call the same table as all other clients, as their caller.
+
+use std::sync::Arc;
+
+use ::mcp::{Api, BoxFuture, CLIENT_NAME, Failure, Service, Writes};
+use api::{Caller, Frontend, Metadata, STEADFAST_SERVICE};
+use axum::body::Body;
+use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
+use axum::http::{HeaderMap, HeaderValue, Request};
+use axum::response::Response;
+use axum::routing::any;
+use axum::{Extension, Router};
+use base::error::WireError;
+use bytes::Bytes;
+use proto::Request as _;
+use proto::steadfast::api::v1::DescribeCallerRequest;
+use tokio::time::Instant;
+use tonic::Code;
+
+use crate::{json_api, pages};
+
+pub(crate) fn router(frontend: Arc<Frontend>, allows_writes: bool) -> Router {
+    let writes = Writes { are_allowed: allows_writes, command: "steadfast start --mcp-allow-writes" };
+    let route = any(move |Extension(caller): Extension<Caller>, request: Request<Body>| {
+        serve(Arc::clone(&frontend), writes, caller, request)
+    });
+    Router::new().route("/mcp", route.clone()).route("/mcp/", route)
+}
+
+async fn serve(
+    frontend: Arc<Frontend>,
+    writes: Writes,
+    caller: Caller,
+    request: Request<Body>,
+) -> Response {
+    let headers = json_api::forwarded(request.headers());
+    let metadata = frontend.identify(caller, &headers, Instant::now()).await;
+    // No header changes the name, so the audit log always shows this way in.
+    let metadata = Metadata { client_name: CLIENT_NAME.into(), ..metadata };
+    let method = DescribeCallerRequest::METHOD;
+    if let Err(refusal) = frontend.refuse_before_invoke(STEADFAST_SERVICE, method, &metadata) {
+        return challenge(refusal, &headers);
+    }
+    let service = Service { api: Arc::new(InProcess { frontend, metadata }), writes, namespace: None };
+    service.answer(request).await.map(Body::new)
+}
+
+/// Clients of this protocol ask their user for a credential after 401, and not after 403.
+fn challenge(refusal: WireError, headers: &HeaderMap) -> Response {
+    if refusal.code != Code::PermissionDenied {
+        return json_api::refusal(&refusal);
+    }
+    let text = format!(
+        "Request unauthorized: {}. Send `Authorization: Bearer KEY`, with a key from `steadfast access create-key`.",
+        pages::failure(refusal).message
+    );
+    let mut response = json_api::refusal(&WireError::new(Code::Unauthenticated, text));
+    let scheme = match headers.contains_key(AUTHORIZATION) {
+        true => r#"Bearer realm="steadfast", error="invalid_token""#,
+        false => r#"Bearer realm="steadfast""#,
+    };
+    response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+    response
+}
+
+struct InProcess {
+    frontend: Arc<Frontend>,
+    metadata: Metadata,
+}
+
+impl Api for InProcess {
+    fn call(
+        &self,
+        service: &'static str,
+        method: &'static str,
+        request: Bytes,
+    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        Box::pin(async move {
+            let metadata = Metadata { received: Instant::now(), ..self.metadata.clone() };
+            let (_, reply) = self.frontend.invoke(service, method, metadata, request).await;
+            let status = |ui::Failure { code, message }| Failure::Status { code, message };
+            reply.map_err(|error| status(pages::failure(error)))
+        })
+    }
+}
