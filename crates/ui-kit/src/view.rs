@@ -65,8 +65,11 @@ pub struct Decoding {
     pub problem: String,
 }
 
+/// The encoding of what stands for a large input that the page has not read.
+pub const LEFT_OUT: &str = "steadfast/left-out";
 /// The encodings that the pages show. Everything else is for the codec server.
-const READABLE: [&[u8]; 4] = [b"binary/null", b"binary/plain", b"json/plain", b"json/protobuf"];
+const READABLE: [&[u8]; 5] =
+    [b"binary/null", b"binary/plain", b"json/plain", b"json/protobuf", LEFT_OUT.as_bytes()];
 
 fn is_encoded(payload: &Payload) -> bool {
     payload.metadata.get("encoding").is_some_and(|encoding| !READABLE.contains(&&encoding[..]))

@@ -9,6 +9,7 @@ use maud::{Markup, html};
 use proto::temporal::api::common::v1::Payload;
 
 use super::icon;
+pub use crate::view::LEFT_OUT;
 use crate::view::View;
 use crate::words::{counted, size};
 
@@ -38,6 +39,10 @@ const FIGURES_MAX: usize = 5;
 
 fn metadata<'a>(payload: &'a Payload, key: &str) -> Cow<'a, str> {
     payload.metadata.get(key).map_or(Cow::Borrowed(""), |value| String::from_utf8_lossy(value))
+}
+
+fn is_left_out(payload: &Payload) -> bool {
+    metadata(payload, "encoding") == LEFT_OUT
 }
 
 /// The stored text, if it is text.
@@ -126,6 +131,7 @@ pub fn inline(payload: &Payload, bytes: usize) -> Markup {
             let (shown, all) = cut(text, bytes);
             html! { code { (shown) @if !all { "…" } } }
         }
+        None if is_left_out(payload) => html! { span.soft { "a large input" } },
         None => {
             html! { span.soft { (metadata(payload, "encoding")) ", " (size(payload.data.len() as u64)) } }
         }
@@ -199,6 +205,10 @@ fn figure(title: &str, place: &str, payload: &Payload, download: &str, bytes: us
 
 /// Values that belong together, with a figure for each. `download` is the address of their data without the index.
 pub fn figures(title: &str, payloads: &[Payload], download: &str, room: &Room) -> Markup {
+    if payloads.first().is_some_and(is_left_out) {
+        let link = html! { a href={ (download) "&index=all" } download { "Download it" } };
+        return html! { figure { figcaption { b { (title) } } pre { i { "Too large for this page. " (link) } } } };
+    }
     let count = payloads.len();
     html! {
         @for (index, payload) in payloads.iter().enumerate().take(FIGURES_MAX) {
