@@ -26,13 +26,14 @@ pub(crate) static STYLE: Asset = Asset {
     text: concat!(
         include_str!("assets/style.css"),
         include_str!("assets/jobs.css"),
-        include_str!("assets/functions.css")
+        include_str!("assets/functions.css"),
+        include_str!("assets/streams.css")
     ),
 };
 pub(crate) static SCRIPT: Asset = Asset {
     path: "/script.js",
     content_type: "text/javascript",
-    text: include_str!("assets/script.js"),
+    text: concat!(include_str!("assets/script.js"), include_str!("assets/streams.js")),
 };
 pub(crate) static ALL: [&Asset; 3] = [&ICON, &STYLE, &SCRIPT];
 

@@ -19,13 +19,18 @@ before(async () => {
 });
 after(() => browser?.close());
 
-/// Opens a page of the UI. Errors in the browser's console fail the test that calls `close`.
-export async function open(path, options = {}) {
+/// An empty page, in a context of its own.
+export async function newPage(options = {}) {
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, timezoneId: 'Europe/Berlin', ...options });
   context.setDefaultTimeout(PATIENCE_MS);
+  return context.newPage();
+}
+
+/// Opens a page of the UI. Errors in the browser's console fail the test that calls `close`.
+export async function open(path, options = {}) {
+  const page = await newPage(options);
   // Without it, the script reads the first page again in the browser's zone.
-  await context.addCookies([{ name: 'zone', value: 'Europe%2FBerlin', url: UI }]);
-  const page = await context.newPage();
+  await page.context().addCookies([{ name: 'zone', value: 'Europe%2FBerlin', url: UI }]);
   const errors = [];
   page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
   page.on('pageerror', (error) => errors.push(String(error)));
@@ -53,9 +58,10 @@ export const reloadUntil = (page, selector, pattern) =>
     await page.reload();
   }, `${pattern} in ${selector}`);
 
-/// Checks what holds for every page, and takes pictures of it if SCREENSHOTS is set.
-export async function checkPage(path, name, options = {}) {
+/// Checks what holds for every page, and takes pictures of it if SCREENSHOTS is set. `filled` waits for what the script adds.
+export async function checkPage(path, name, options = {}, filled = () => {}) {
   const { page, response, close } = await open(path, options);
+  await filled(page);
   const html = await response.text();
   assert.equal(response.status(), 200, path);
   assert.ok(html.length < PAGE_BYTES_MAX, `${path} has ${html.length} bytes`);
@@ -66,6 +72,13 @@ export async function checkPage(path, name, options = {}) {
       .map((field) => field.outerHTML),
   );
   assert.deepEqual(unlabelled, [], `${path} has fields without a label`);
+  await checkLayout(page, name);
+  await close();
+}
+
+/// Checks an open page at all widths, light and dark.
+export async function checkLayout(page, name) {
+  const path = page.url();
   for (const colorScheme of ['light', 'dark']) {
     await page.emulateMedia({ colorScheme });
     for (const width of WIDTHS) {
@@ -84,5 +97,4 @@ export async function checkPage(path, name, options = {}) {
       }
     }
   }
-  await close();
 }

@@ -127,7 +127,7 @@ test('each page works with each role that it names', async () => {
     await Promise.all(ALLOWED[route.needs].map(async (role) => {
       const { status, html, headers } = await send(role, route);
       // These need more than the address, or are about something that not everybody has.
-      const mayFail = /\/(data|start-batch-operation|start-bulk-action|job-queues\/.*\/change|account\/password|principals\/.*)$/.test(route.path);
+      const mayFail = /\/(data|streams\/\w+|start-batch-operation|start-bulk-action|job-queues\/.*\/change|account\/password|principals\/.*)$/.test(route.path);
       assert.ok(status < 400 || (mayFail && [400, 404].includes(status)), `${about(role, route)}: ${status}`);
       assert.equal(headers.get('cache-control'), 'no-store', route.path);
       if (role === '*:admin' && headers.get('content-type')?.startsWith('text/html')) seen.set(route.path, html);
@@ -236,6 +236,29 @@ test('no page breaks the content security policy, and each answer has it', async
     assert.match(headers.get('content-security-policy'), /^default-src 'none';(?!.*unsafe).*frame-ancestors 'none'/, address);
     assert.deepEqual([headers.get('x-content-type-options'), headers.get('x-frame-options')], ['nosniff', 'DENY'], address);
   }
+});
+
+test('a stream is read with the session, until the role or the session ends', async () => {
+  const stream = `${server.http}/streams/${shop}/workflows/order/log`;
+  const write = (method, body) => fetch(stream, { method, body, headers: { ...AS_ADMIN, 'content-type': 'text/plain' } });
+  await write('PUT', 'one ');
+  const key = await server.key('watcher', [`${shop}:read`]);
+  const { page } = await open('/sign-in');
+  await page.request.post(`${UI}/sign-in`, { form: { key: key.key }, headers: { 'user-agent': await page.evaluate(() => navigator.userAgent) } });
+  for (const [state, end, next] of [
+    ['Not allowed', () => server.revoke(key.name, `${shop}:read`), () => server.grant(key.name, `${shop}:read`)],
+    ['Signed out', () => page.context().clearCookies({ name: /session/ }), () => {}],
+  ]) {
+    await page.goto(UI + filled('/namespaces/{namespace}/workflows/{id}'));
+    await page.locator('.stream').getByText('Live', { exact: true }).waitFor();
+    assert.match(await page.locator('[data-view=text]').innerText(), /^one /);
+    await end();
+    // It ends the request that waits.
+    await write('POST', 'more ');
+    await page.locator('.stream').getByText(state).waitFor();
+    await next();
+  }
+  await closePage(page);
 });
 
 test('the pages about access fit every screen', async () => {

@@ -3,6 +3,7 @@
 // What pages say to it:
 //   data-live (with an id)    this part is read again and changed in place. In a `tbody`, rows change but never move
 //   data-version-at, data-version   an address with a short text that differs if the page has changed
+//   data-unknown              the server could not read this part, so it stays as it is
 //   data-first-steps          the page is empty. When it is no longer, all of it is replaced
 //   data-load (with an id)    this part is read once from that address, because it takes longer than the rest.
 //                             If the answer has a data-load of its own, that is read, too
@@ -116,7 +117,7 @@ function change(old, fresh) {
     return;
   }
   if (old.nodeName !== fresh.nodeName || old.nodeType !== Node.ELEMENT_NODE) return void old.replaceWith(fresh);
-  if (loaded.has(old) || old.isEqualNode(fresh)) return;
+  if (loaded.has(old) || fresh.hasAttribute("data-unknown") || old.isEqualNode(fresh)) return;
   for (const { name } of [...old.attributes]) if (name !== "open" && !fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) if (name !== "open" && old.getAttribute(name) !== value) old.setAttribute(name, value);
   const known = new Map([...old.children].filter((child) => child.id).map((child) => [child.id, child]));
@@ -166,9 +167,11 @@ async function update(everything = false) {
     if (!fresh || !part.isConnected) continue;
     if (part.nodeName === "TBODY") changeRows(part, fresh);
     else if (inUse(part)) kept = true;
-    else change(part, fresh);
+    // `change` takes new elements out of what it gets, and a live part within this one still needs them.
+    else change(part, fresh.cloneNode(true));
   }
   document.title = page.title;
+  document.dispatchEvent(new Event("refreshed"));
   const menu = $("nav.nav");
   if (menu && $("nav.nav", page)) change(menu, $("nav.nav", page));
   if (kept) show("s-pause", `Held at ${clock()}`);
@@ -216,6 +219,7 @@ function hold() {
   held = !held;
   if (held) show("s-pause", `Held at ${clock()}`);
   else { show("i-live", "Live"); pause = EVERY; tick(); }
+  document.dispatchEvent(new Event("refreshed"));
 }
 indicator?.addEventListener("click", (event) => { if (held) { event.preventDefault(); hold(); } });
 

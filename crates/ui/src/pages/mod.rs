@@ -27,6 +27,7 @@ mod schedules;
 mod server;
 mod sign_in;
 mod storage;
+mod streams;
 mod task_queues;
 mod time_zone;
 mod workflow;
@@ -68,6 +69,7 @@ pub(crate) fn routes(server: Server) -> Router {
         .merge(limit_rules::routes())
         .merge(server::routes())
         .merge(storage::routes())
+        .merge(streams::routes())
         .merge(nodes::routes())
         .merge(runbooks::routes())
         .merge(time_zone::routes())

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest};
+use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest, StreamAddress};
 use proto::temporal::api::activity::v1::ActivityExecutionInfo;
 use proto::temporal::api::activity::v1::activity_execution_outcome::Value;
 use proto::temporal::api::common::v1::{Payloads, WorkflowExecution};
@@ -26,6 +26,7 @@ use super::act::{confirmation, is_possible};
 use super::state::{State, attempt};
 use crate::frame::{Page, Place};
 use crate::pages::action::Action;
+use crate::pages::streams::Streams;
 use crate::pages::workflow::attempts;
 use crate::pages::workflow::detail::retries;
 
@@ -79,11 +80,13 @@ pub(super) async fn show(
     view.decode([&mut found as &mut dyn AnyMessage]).await;
     let info = found.info.clone().unwrap_or_default();
     let (activity_id, run_id) = (info.activity_id.clone(), info.run_id.clone());
+    let owner = StreamAddress { activity_id: activity_id.clone(), run_id: run_id.clone(), ..Default::default() };
     let about = ExplainExecutionRequest { activity_id, run_id, ..Default::default() };
     let execution = WorkflowExecution { run_id: info.run_id.clone(), ..Default::default() };
-    let (explanation, mut attempts) = tokio::join!(
+    let (explanation, mut attempts, streams) = tokio::join!(
         view.explain(about),
-        attempts::of_activity(view, execution, &info.activity_id)
+        attempts::of_activity(view, execution, &info.activity_id),
+        Streams::of(view, owner)
     );
     attempts::decode(view, std::iter::once(&mut attempts)).await;
     let next = time(info.next_attempt_schedule_time.as_ref()).filter(|next| *next > view.now);
@@ -102,6 +105,7 @@ pub(super) async fn show(
         (typed.problem())
         @if let Ok(action) = Action::read(typed.get("act")) { (confirmation(&address, action, &info, typed)) }
         @if let Some(explanation) = &explanation { (why(view, explanation, &[], Runbook::for_activity(explanation))) }
+        (streams.section(view))
         div.cols.main {
             section.flow {
                 (payloads("Data", &address, "input", found.input.as_ref()))

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::function_step::Kind;
 use proto::steadfast::api::v1::{
     DescribeFunctionRunRequest, ExplainExecutionRequest, Explanation, FunctionRun,
-    FunctionRunStatus,
+    FunctionRunStatus, StreamAddress,
 };
 use runbooks::Runbook;
 use ui_kit::api::Failure;
@@ -20,6 +20,7 @@ use super::data::{Data, mentioned, unwrapped};
 use super::runs::look_of;
 use super::timeline::Timeline;
 use crate::frame::{Page, Place};
+use crate::pages::streams::Streams;
 
 /// The page links to the first events, and looks for ids in the results of the last steps.
 const EVENTS_MAX: usize = 10;
@@ -57,7 +58,9 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         ));
     }
     let about = ExplainExecutionRequest { function_run_id: id.clone(), ..Default::default() };
-    let (explained, mentions) = tokio::join!(view.explain(about), mentions(&view, &run));
+    let owner = StreamAddress { function_run_id: id.clone(), ..Default::default() };
+    let (explained, mentions, streams) =
+        tokio::join!(view.explain(about), mentions(&view, &run), Streams::of(&view, owner));
     let look =
         explained.as_ref().map_or(look_of(run.status(), run.is_stuck), |why| look(why.condition()));
     let path = view.link(["function-runs", &id]);
@@ -85,6 +88,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             @if let Some(explained) = &explained { (answer(&view, explained)) }
             (facts(&view, &run))
             (mentions)
+            (streams.section(&view))
             (Timeline { view: &view, values: &values, data: &data, run: &run }.show())
             (attached::sections(&view, &run))
             (end)

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use futures_util::future::join4;
+use futures_util::future::join5;
 use maud::{Markup, html};
-use proto::steadfast::api::v1::{Condition, Explanation};
+use proto::steadfast::api::v1::{Condition, Explanation, StreamAddress};
 use proto::steadfast::jobs::v1::operation::Kind;
 use proto::steadfast::jobs::v1::{Get, Job, JobState, ListLogs, Logs};
 use serde_json::Value;
@@ -24,6 +24,7 @@ use super::head::answer;
 use super::state::{look_of_job, moment, signed};
 use crate::frame::{Page, Place};
 use crate::pages::find;
+use crate::pages::streams::Streams;
 
 const LINES: u32 = 100;
 const DATA_BYTES: usize = 16_000;
@@ -52,9 +53,10 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
         return Ok(payload::download(wanted.clone(), &format!("{id}-{}", title.to_lowercase())));
     }
     let links = view.in_time(find::linked(view, possible_ids(&job)));
-    let (explained, logs, tree, links) =
-        join4(explain(view, &id), read_log(view, &id), Tree::read(view, &job, &values), links)
-            .await;
+    let owner = StreamAddress { job_queue: name.clone(), job_id: id.clone(), ..Default::default() };
+    let (tree, streams) = (Tree::read(view, &job, &values), Streams::of(view, owner));
+    let (explained, logs, tree, links, streams) =
+        join5(explain(view, &id), read_log(view, &id), tree, links, streams).await;
     let (logs, tree, links) = (logs?, tree?, links.unwrap_or_default());
     let (room, path) = (Room::new(DATA_BYTES), job_address(view, &name, &id));
     let main = html! {
@@ -63,6 +65,7 @@ pub(super) async fn page(view: View, values: Values) -> Result<Response, Failure
             (title(view, &job, explained.as_ref().map(Explanation::condition)))
             (facts(view, &job))
             @if let Some(explained) = &explained { (answer(view, explained, true)) }
+            (streams.section(view))
             @if let Some(tree) = &tree { (tree.shown(view)) }
             (attempts(view, &job))
             div.cols {

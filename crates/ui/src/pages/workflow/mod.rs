@@ -20,7 +20,7 @@ mod version;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use futures_util::future::join4;
+use futures_util::future::join5;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use proto::steadfast::api::v1::{Condition, ExplainExecutionRequest, Explanation};
@@ -42,6 +42,7 @@ use self::steps::{Row, Steps};
 use self::target::Target;
 use self::timeline::Timeline;
 use crate::frame::{Page, Place};
+use crate::pages::streams::Streams;
 use crate::routes::Routes;
 
 /// Rows on the time axis. Their HTML takes half of the page.
@@ -75,6 +76,7 @@ pub(crate) struct Workflow {
     start: Timestamp,
     close: Option<Timestamp>,
     has_workers: bool,
+    streams: Streams,
 }
 
 impl Workflow {
@@ -97,11 +99,12 @@ impl Workflow {
                 false => load::range(view, &execution, 1, 1, length).await,
             }
         };
-        let (events, first, explanation, workers) = join4(
+        let (events, first, explanation, workers, streams) = join5(
             load::events(view, &execution, length, &info),
             first,
             view.explain(about),
             load::workers(view, &info.task_queue),
+            Streams::of(view, target.owner()),
         )
         .await;
         Ok(Self {
@@ -114,6 +117,7 @@ impl Workflow {
             description,
             explanation,
             has_workers: workers.is_ok_and(|workers| workers > 0),
+            streams,
         })
     }
 
@@ -164,6 +168,7 @@ async fn show(view: View, target: Target, options: Values) -> Result<Response, F
             (why(&view, explanation, &buttons, Runbook::for_explanation(explanation)))
         }
         (header::facts(&view, &workflow))
+        (workflow.streams.section(&view))
         (steps)
         div.cols.main {
             (history.show(&view, &workflow.target, &options, length, workflow.info.history_size_bytes))

@@ -4,6 +4,7 @@ use std::convert::Infallible;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use proto::steadfast::api::v1::StreamAddress;
 use proto::temporal::api::common::v1::WorkflowExecution;
 use ui_kit::component::workflow_address;
 use ui_kit::values::Values;
@@ -28,6 +29,12 @@ impl Target {
 
     pub(crate) fn execution(&self) -> WorkflowExecution {
         WorkflowExecution { workflow_id: self.id.clone(), run_id: self.run_id.clone() }
+    }
+
+    /// The run as the owner of streams.
+    pub(crate) fn owner(&self) -> StreamAddress {
+        let (workflow_id, run_id) = (self.id.clone(), self.run_id.clone());
+        StreamAddress { workflow_id, run_id, ..StreamAddress::default() }
     }
 
     pub(crate) fn address(&self, view: &View) -> String {

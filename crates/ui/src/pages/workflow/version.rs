@@ -9,6 +9,7 @@ use ui_kit::view::View;
 
 use super::target::Target;
 use super::{Workflow, load};
+use crate::pages::streams::Streams;
 
 /// All that changes when something happens to a run. It costs one read of its state.
 fn version(description: &DescribeWorkflowExecutionResponse) -> String {
@@ -28,12 +29,28 @@ fn version(description: &DescribeWorkflowExecutionResponse) -> String {
 }
 
 pub(super) async fn get(view: View, target: Target) -> Result<impl IntoResponse, Failure> {
-    Ok(version(&load::describe(&view, &target).await?))
+    let description = load::describe(&view, &target).await?;
+    // A stream appears without an event, but only while the run is open.
+    let streams = match is_open(&description) {
+        true => Streams::of(&view, target.owner()).await.version(),
+        false => String::new(),
+    };
+    Ok(version(&description) + &streams)
+}
+
+fn is_open(description: &DescribeWorkflowExecutionResponse) -> bool {
+    description.workflow_execution_info.as_ref().is_some_and(|info| info.close_time.is_none())
 }
 
 pub(super) fn marker(view: &View, workflow: &Workflow) -> Markup {
     let address = workflow.target.page(view, ["version"]);
+    let streams = match &workflow.streams {
+        // No answer has this text, so the page is read again.
+        streams if streams.are_late() => "-late".to_owned(),
+        streams if is_open(&workflow.description) => streams.version(),
+        _ => String::new(),
+    };
     html! {
-        span id="version" data-live hidden data-version=(version(&workflow.description)) data-version-at=(address) {}
+        span id="version" data-live hidden data-version={ (version(&workflow.description)) (streams) } data-version-at=(address) {}
     }
 }
