@@ -1,4 +1,4 @@
-//! Plays the scenarios with jobs, functions and limit rules (docs/internals/simulation.md#scenarios) in the simulated world.
+//! Plays the scenarios (docs/internals/simulation.md#scenarios) in the simulated world.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -33,10 +33,20 @@ pub(crate) fn new(cluster: &Arc<Cluster>, subjects: &[Subject], is_gentle: bool)
 
 /// Begins scenarios until a time. Returns when all have ended.
 pub(crate) async fn play(scenarios: Arc<Scenarios>, subjects: &'static [Subject], until: Millis) {
+    // These have a pace of their own, so that they take no turns from the others.
+    let (slow, usual): (Vec<Subject>, Vec<Subject>) =
+        subjects.iter().copied().partition(|it| matches!(it, Subject::Streams | Subject::Payloads));
     let pause_max = chance::one_of(&[1_200, 2_000, 3_000]);
+    tokio::join!(
+        play_at(&scenarios, &usual, pause_max, until),
+        play_at(&scenarios, &slow, 2 * pause_max, until)
+    );
+}
+
+async fn play_at(scenarios: &Arc<Scenarios>, subjects: &[Subject], pause_max: Millis, until: Millis) {
     let mut clients = JoinSet::new();
     while !subjects.is_empty() && scheduler::now() < until {
-        let (scenarios, subject) = (Arc::clone(&scenarios), chance::one_of(subjects));
+        let (scenarios, subject) = (Arc::clone(scenarios), chance::one_of(subjects));
         clients.spawn(async move { scenarios.play(subject).await });
         sleep(chance::within(0..pause_max)).await;
     }

@@ -27,8 +27,13 @@ const RECOVERY_OF_LIMITS_MAX: Millis = 180_000;
 /// Each such seed has no fault but a rolling restart, which must not even lose a task on its way to a worker.
 const GENTLE_EVERY: u64 = 8;
 /// The seeds have these scenarios in turn. All have workflows, and those without scenarios have many.
-const SUBJECTS: [&[Subject]; 5] =
-    [&[], &[Subject::Jobs], &[Subject::Functions], &[Subject::Limits], &Subject::ALL];
+const SUBJECTS: [&[Subject]; 5] = [
+    &[],
+    &[Subject::Jobs, Subject::Payloads],
+    &[Subject::Functions, Subject::Streams],
+    &[Subject::Limits],
+    &Subject::ALL,
+];
 
 /// The seeds of one site have these in turn.
 const KEEPING: [Keeping; 3] = [Keeping::ForLong, Keeping::Cold, Keeping::Briefly];

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use chunks::View;
 use engine::Namespace;
 use engine::execution::{Execution, Kind};
 use engine::values::time::Timestamp;
@@ -134,9 +135,7 @@ async fn check_run(
         return Ok(vec![String::from("is listed but cannot be loaded")]);
     };
     let records = store.records(key, ALL).await?;
-    let journal = &mut records.iter().map(|(_, bytes)| bytes.clone());
-    let id = key.id.clone();
-    let state = match Execution::load(key.kind, id, key.run_id, None, journal) {
+    let state = match chunks::fold(key, None, &records) {
         Ok(state) => state,
         Err(error) => return Ok(vec![format!("its journal cannot be folded: {error}")]),
     };
@@ -144,11 +143,11 @@ async fn check_run(
     if key.kind == Kind::Workflow.number() {
         problems.extend(check_events(&state, &records));
     }
-    let slot = server::shard::slot_of(key.namespace, &key.id);
+    let slot = server::shard::slot_of_kind(key.namespace, key.kind, &key.id);
     if slot != key.slot {
         problems.push(format!("it is in slot {}, not in {slot}", key.slot));
     }
-    problems.extend(check_snapshots(&state, &loaded));
+    problems.extend(check_snapshots(&state, &loaded, &records));
     problems.extend(check_row(&state, namespace, &loaded.row));
     problems.extend(check_wake(&state, namespace, loaded.wake_at));
     Ok(problems)
@@ -158,12 +157,14 @@ async fn check_run(
 fn check_events(state: &Execution, records: &[(u64, store::Bytes)]) -> Vec<String> {
     let mut problems = Vec::new();
     let mut events = Vec::new();
-    for (seq, bytes) in records {
-        let decoded = Record::decode(bytes.clone())
-            .and_then(|record| History::decode(record.history))
-            .map(|history| events.extend(history.events));
-        if let Err(error) = decoded {
-            problems.push(format!("record {seq} cannot be read: {error}"));
+    for (seq, whole) in (1..).zip(chunks::views(records, View::Whole)) {
+        let decoded = whole.map_err(|error| error.to_string()).and_then(|whole| {
+            let history = Record::decode(whole).and_then(|record| History::decode(record.history));
+            history.map_err(|error| error.to_string())
+        });
+        match decoded {
+            Ok(history) => events.extend(history.events),
+            Err(error) => problems.push(format!("record {seq} cannot be read: {error}")),
         }
     }
     problems.extend(history::check(&events));
@@ -175,20 +176,16 @@ fn check_events(state: &Execution, records: &[(u64, store::Bytes)]) -> Vec<Strin
 }
 
 /// Checks that a snapshot does not change the state: it is only a cache of the fold.
-fn check_snapshots(state: &Execution, loaded: &Loaded) -> Option<String> {
-    let load = |snapshot, records: &[(u64, store::Bytes)]| {
-        let journal = &mut records.iter().map(|(_, bytes)| bytes.clone());
-        let (kind, id) = (state.kind().number(), state.id().clone());
-        Execution::load(kind, id, state.run_id(), snapshot, journal)
-    };
-    if let Some(snapshot) = state.snapshot() {
-        let fresh = load(Some(snapshot), &[]);
+fn check_snapshots(state: &Execution, loaded: &Loaded, records: &[(u64, store::Bytes)]) -> Option<String> {
+    let key = &loaded.key;
+    if let snapshot @ Some(_) = state.snapshot() {
+        let fresh = Execution::load(key.kind, key.id.clone(), key.run_id, snapshot, &mut std::iter::empty());
         if !fresh.is_ok_and(|fresh| fresh.same_durable(state)) {
             return Some(String::from("a snapshot of its state gives another state"));
         }
     }
     let snapshot = loaded.snapshot.as_ref()?;
-    let stored = match load(Some(snapshot.bytes.clone()), &loaded.records) {
+    let stored = match chunks::fold(key, Some(snapshot), records) {
         Ok(stored) => stored,
         Err(error) => return Some(format!("its snapshot cannot be read: {error}")),
     };

@@ -47,7 +47,9 @@ pub(super) async fn start(
     let scenarios = Scenarios::new(Arc::new(world), subjects, &url);
     workers.spawn(serve_app(port, Arc::clone(&scenarios)));
     workers.spawn(Arc::clone(&scenarios).work());
-    for subject in subjects.repeat(CLIENTS) {
+    // Large payloads cost much CPU and room.
+    let count = |subject| if subject == Subject::Payloads { 1 } else { CLIENTS };
+    for subject in subjects.iter().flat_map(|subject| vec![*subject; count(*subject)]) {
         let (context, scenarios) = (Arc::clone(context), Arc::clone(&scenarios));
         clients.spawn(
             async move { while context.goes_on().await && scenarios.play(subject).await {} },

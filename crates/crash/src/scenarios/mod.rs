@@ -1,15 +1,17 @@
-//! Jobs, events, functions and limit rules under faults: clients, workers, an app, and the checks of what they have seen
+//! Jobs, events, functions, limit rules, streams and large payloads under faults: clients, workers, an app, and the checks of what they have seen
 //! (docs/internals/simulation.md#scenarios). The simulation and the kill loop play the same scenarios, each in its own [`World`].
 //!
 //! A scenario makes a few requests, waits for their end, and records what must be true from then on.
 //!
-//! - [`jobs`], [`functions`], [`limits`]: the scenarios of each [`Subject`].
+//! - [`jobs`], [`functions`], [`limits`], [`streams`], [`payloads`]: the scenarios of each [`Subject`].
 //! - [`world`]: calls, time and chance. [`permits`]: the check of a concurrency limit.
 
 mod functions;
 mod jobs;
 mod limits;
+mod payloads;
 mod permits;
+mod streams;
 mod world;
 
 use std::collections::BTreeSet;
@@ -25,6 +27,8 @@ use tonic::Code;
 use self::functions::Functions;
 use self::jobs::Jobs;
 use self::limits::Limits;
+use self::payloads::LargePayloads;
+use self::streams::Streams;
 use self::world::{Caller, NAMESPACE, lock};
 pub use self::world::{Millis, World, is_retryable};
 
@@ -43,10 +47,14 @@ pub enum Subject {
     Functions,
     /// Limit rules for workflows and activities.
     Limits,
+    /// Function runs are among their owners if [`Self::Functions`] is played, too.
+    Streams,
+    /// Large ones, which are stored as chunks.
+    Payloads,
 }
 
 impl Subject {
-    pub const ALL: [Self; 3] = [Self::Jobs, Self::Functions, Self::Limits];
+    pub const ALL: [Self; 5] = [Self::Jobs, Self::Functions, Self::Limits, Self::Streams, Self::Payloads];
 }
 
 pub struct Scenarios {
@@ -55,6 +63,8 @@ pub struct Scenarios {
     jobs: Arc<Jobs>,
     functions: Functions,
     limits: Arc<Limits>,
+    streams: Streams,
+    payloads: LargePayloads,
     /// Whether the server has the namespace, the app and the rules.
     is_prepared: watch::Sender<bool>,
     /// The marks of the scenarios that are under way.
@@ -70,6 +80,8 @@ impl Scenarios {
             jobs: Jobs::new(caller.clone()),
             functions: Functions::new(caller.clone(), app_url),
             limits: Limits::new(caller.clone()),
+            streams: Streams::new(caller.clone()),
+            payloads: LargePayloads::new(caller.clone()),
             caller,
             is_prepared: watch::Sender::new(false),
             unfinished: Mutex::default(),
@@ -99,6 +111,11 @@ impl Scenarios {
             Subject::Jobs => self.jobs.play(&mark).await,
             Subject::Functions => self.functions.play(&mark).await,
             Subject::Limits => self.limits.play(&mark).await,
+            Subject::Streams => {
+                let has_app = self.subjects.contains(&Subject::Functions);
+                self.streams.play(&mark, has_app.then_some(&self.functions)).await
+            }
+            Subject::Payloads => self.payloads.play(&mark).await,
         };
         lock(&self.unfinished).remove(&mark);
         played.is_some()
@@ -113,6 +130,7 @@ impl Scenarios {
                 Subject::Jobs => self.jobs.finish(&mark).await,
                 Subject::Functions => self.functions.finish(&mark).await,
                 Subject::Limits => self.limits.finish(&mark).await,
+                Subject::Streams | Subject::Payloads => Some(()),
             };
             lock(&self.unfinished).remove(&mark);
         }
@@ -125,6 +143,8 @@ impl Scenarios {
                 Subject::Jobs => self.jobs.verify().await,
                 Subject::Functions => self.functions.verify().await,
                 Subject::Limits => self.limits.verify().await,
+                Subject::Streams => self.streams.verify().await,
+                Subject::Payloads => self.payloads.verify().await,
             };
         }
     }
@@ -154,6 +174,7 @@ impl Scenarios {
                 Subject::Jobs => self.jobs.prepare().await?,
                 Subject::Functions => self.functions.prepare().await?,
                 Subject::Limits => self.limits.prepare().await?,
+                Subject::Streams | Subject::Payloads => {}
             }
         }
         Some(())
@@ -162,9 +183,10 @@ impl Scenarios {
     async fn work_on(&self, subject: Subject) {
         match subject {
             Subject::Jobs => self.jobs.work().await,
-            // The server calls the app.
-            Subject::Functions => {}
+            // The server calls the app, and the owners of streams have no workers.
+            Subject::Functions | Subject::Streams => {}
             Subject::Limits => self.limits.work().await,
+            Subject::Payloads => self.payloads.work().await,
         }
     }
 }

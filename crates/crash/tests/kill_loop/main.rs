@@ -28,6 +28,8 @@ const COUNTS_MIN: &[(&str, u64)] = &[
     ("jobs", 10),
     ("events that have led to a run", 10),
     ("workflows under limit rules", 5),
+    ("appends", 10),
+    ("workflows with large payloads", 1),
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

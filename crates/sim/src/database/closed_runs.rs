@@ -1,12 +1,13 @@
-//! A second copy of each journal, as it was committed, and the check of each deletion.
+//! A second copy of each journal, as it was committed, and the check of each deletion and of the format.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use engine::execution::COLD_KINDS;
+use engine::execution::{COLD_KINDS, Kind};
 use futures_util::FutureExt as _;
 use store::packs::{PackState, Pointer};
 use store::{ExecutionKey, Store, Write};
+use uuid::Uuid;
 
 use crate::scheduler::{self, Millis};
 use crate::trace;
@@ -22,12 +23,26 @@ pub(crate) struct ClosedRuns {
     pub(crate) journals: BTreeMap<ExecutionKey, Vec<Bytes>>,
     /// The last pointers of the runs that are only in an archive now.
     pub(crate) archived: BTreeMap<ExecutionKey, (u64, Pointer)>,
+    /// The namespaces whose runs expire, and the streams that are in them.
+    expiring: BTreeSet<Uuid>,
+    pub(crate) streams: BTreeSet<ExecutionKey>,
 }
 
 impl ClosedRuns {
     /// Called before the data changes.
     pub(super) fn see(&mut self, write: &Write, data: &dyn Store) {
         let key = &write.key;
+        check_format(write, data);
+        if key.kind == Kind::Stream.number() {
+            if write.delete {
+                self.streams.remove(key);
+            } else if self.expiring.contains(&key.namespace) {
+                self.streams.insert(key.clone());
+            }
+            return;
+        }
+        let expires = key.id.starts_with(BRIEF) || key.id.starts_with(ARCHIVED);
+        self.expiring.extend(expires.then_some(key.namespace));
         if let Some(record) = &write.record
             && COLD_KINDS.iter().any(|kind| kind.number() == key.kind)
         {
@@ -36,7 +51,7 @@ impl ClosedRuns {
         if !write.delete {
             return;
         }
-        if key.id.starts_with(BRIEF) || key.id.starts_with(ARCHIVED) {
+        if expires {
             check_expiry(key, data);
         }
         if !key.id.starts_with(ARCHIVED) {
@@ -47,6 +62,20 @@ impl ClosedRuns {
         } else if !self.archived.contains_key(key) {
             trace::problem(format_args!("{} expires, and no archive has it", key.id));
         }
+    }
+}
+
+/// No stream and no chunk may come before the raise of the format.
+fn check_format(write: &Write, data: &dyn Store) {
+    let is_envelope = write.record.as_ref().is_some_and(|it| chunks::is_envelope(&it.bytes));
+    if is_envelope {
+        trace::count("envelopes");
+    } else if write.key.kind != Kind::Stream.number() {
+        return;
+    }
+    let entries = data.registry_read("format/", 0).now_or_never().and_then(Result::ok);
+    if entries.is_none_or(|found| found.entries.is_empty()) {
+        trace::problem(format_args!("{} is written before the format has risen", write.key.id));
     }
 }
 

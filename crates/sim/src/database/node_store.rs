@@ -268,6 +268,10 @@ impl Store for NodeStore {
         Some(Arc::new(NodePacks(self.clone())))
     }
 
+    fn raise_format(&self) -> StoreFuture<()> {
+        self.write(|data| data.raise_format())
+    }
+
     fn close(&self) -> StoreFuture<()> {
         self.tell(Request::Close)
     }

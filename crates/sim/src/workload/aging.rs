@@ -4,7 +4,10 @@
 use std::sync::Arc;
 
 use client::{parts, payload};
+use proto::steadfast::api::v1::{CreateStreamRequest, StreamAddress};
+use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::ArchivalState;
+use proto::temporal::api::history::v1::history_event::Attributes;
 use proto::temporal::api::workflowservice::v1::*;
 use tokio::task::JoinSet;
 use tonic::Code;
@@ -14,6 +17,7 @@ use super::sdk::{Sdk, unexpected};
 use crate::cluster::Cluster;
 use crate::database::{ARCHIVED, BRIEF, RETENTION};
 use crate::scheduler::{self, Millis, sleep, timeout};
+use crate::shared::Shared;
 use crate::{chance, trace};
 
 /// The namespace whose runs stay, unless a client deletes them.
@@ -25,11 +29,13 @@ pub(super) const SETTLING_MAX: Millis = 200_000;
 
 pub(crate) struct Aging {
     pub(super) cluster: Arc<Cluster>,
+    /// The ids of the runs that stay, and have a large input.
+    large: Shared<Vec<String>>,
 }
 
 impl Aging {
     pub(crate) fn new(cluster: &Arc<Cluster>) -> Arc<Self> {
-        Arc::new(Self { cluster: Arc::clone(cluster) })
+        Arc::new(Self { cluster: Arc::clone(cluster), large: Shared::default() })
     }
 
     /// Begins requests until a time. Returns when all have their answers.
@@ -48,7 +54,13 @@ impl Aging {
             let ((namespace, prefix), aging) = (chance::one_of(&kinds), Arc::clone(&self));
             clients.spawn(async move {
                 let id = format!("{prefix}-{number}");
-                aging.close_one(namespace, &id).await;
+                let is_large = prefix == LASTING && chance::percent(25);
+                aging.large.lock().extend(is_large.then(|| id.clone()));
+                aging.start(namespace, &id, if is_large { large_input(&id) } else { input(&id) }).await;
+                if namespace != LASTING && chance::percent(10) {
+                    aging.create_stream(namespace, &id).await;
+                }
+                aging.terminate(namespace, &id).await;
                 if prefix == ERASED {
                     sleep(chance::within(0..3_000)).await;
                     aging.delete(namespace, &id).await;
@@ -63,6 +75,11 @@ impl Aging {
     /// The checks that need the nodes which have had the faults: a start would make up for what they have missed.
     pub(crate) async fn settle(&self) {
         self.await_none("have not expired", SETTLING_MAX, || async { self.unexpired() }).await;
+        let streams = || async {
+            let streams = self.cluster.database.closed_runs().streams;
+            streams.iter().map(|key| key.id.to_string()).collect()
+        };
+        self.await_none("streams have outlived their owners", SETTLING_MAX, streams).await;
         if self.cluster.cold_store.is_some() {
             self.settle_cold_runs().await;
         }
@@ -73,6 +90,22 @@ impl Aging {
         if let Some(cold_store) = &self.cluster.cold_store {
             self.work_without(cold_store).await;
             self.compare_histories(cold_store).await;
+            self.in_time("reading cold runs", SETTLING_MAX, self.compare_large_inputs()).await;
+        }
+    }
+
+    async fn compare_large_inputs(&self) {
+        let ids = self.large.lock().clone();
+        for id in ids {
+            let events = self.client(LASTING).history(&id, "").await.unwrap_or_default();
+            match events.into_iter().next().and_then(|event| event.attributes) {
+                Some(Attributes::WorkflowExecutionStartedEventAttributes(started))
+                    if started.input == Some(large_input(&id)) =>
+                {
+                    trace::count("cold runs with chunks");
+                }
+                _ => trace::problem(format_args!("{id} has another input")),
+            }
         }
     }
 
@@ -123,19 +156,36 @@ impl Aging {
 
     /// Starts a run, and terminates it.
     pub(super) async fn close_one(&self, namespace: &str, id: &str) {
-        let sdk = self.client(namespace);
-        let input = payload::of_bytes(id.repeat(chance::index(100)).into());
+        self.start(namespace, id, input(id)).await;
+        self.terminate(namespace, id).await;
+    }
+
+    async fn start(&self, namespace: &str, id: &str, input: Payloads) {
         let start = StartWorkflowExecutionRequest {
             namespace: namespace.to_owned(),
             ..crash::api::start("unserved", id, Some(input))
         };
-        sdk.must(id, &start).await;
+        self.client(namespace).must(id, &start).await;
+    }
+
+    async fn create_stream(&self, namespace: &str, id: &str) {
+        let (workflow_id, name) = (id.to_owned(), String::from("output"));
+        let request = CreateStreamRequest {
+            namespace: namespace.to_owned(),
+            stream: Some(StreamAddress { workflow_id, name, ..Default::default() }),
+            ..Default::default()
+        };
+        self.client(namespace).must(id, &request).await;
+        trace::count("streams of runs that expire");
+    }
+
+    async fn terminate(&self, namespace: &str, id: &str) {
         let end = TerminateWorkflowExecutionRequest {
             namespace: namespace.to_owned(),
             workflow_execution: parts::execution(id, ""),
             ..Default::default()
         };
-        finish(&sdk, id, &end).await;
+        finish(&self.client(namespace), id, &end).await;
     }
 
     async fn delete(&self, namespace: &str, id: &str) {
@@ -145,6 +195,14 @@ impl Aging {
         };
         finish(&self.client(namespace), id, &request).await;
     }
+}
+
+fn input(id: &str) -> Payloads {
+    payload::of_bytes(id.repeat(chance::index(100)).into())
+}
+
+fn large_input(id: &str) -> Payloads {
+    payload::of_bytes(id.repeat(chunks::LARGE / id.len() + 1).into())
 }
 
 /// An earlier attempt may have ended the run.

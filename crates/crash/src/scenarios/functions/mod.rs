@@ -124,6 +124,33 @@ impl Functions {
         self.rules.verify().await
     }
 
+    /// Starts a run that waits, for a stream. Returns the ids of its event and of the run.
+    pub(super) async fn start_owner(&self, mark: &str) -> Option<(String, String)> {
+        let (caller, plans) = (&self.caller, [Plan::new(mark, mark, vec![LONG_WAIT])]);
+        let event_id = events::send(caller, PLAIN, &plans).await?.pop()?;
+        let request = api::DescribeFunctionRunRequest {
+            namespace: NAMESPACE.to_owned(),
+            function_run_id: events::await_outcome(caller, mark, &event_id).await?.run_id,
+        };
+        let mut backoff = caller.backoff();
+        // The event names its run before that exists.
+        while !caller.may(mark, &request, Code::NotFound).await? {
+            backoff.wait().await;
+        }
+        Some((event_id, request.function_run_id))
+    }
+
+    pub(super) async fn end_owner(&self, mark: &str, event_id: &str, run_id: &str) -> Option<()> {
+        let request = api::CancelFunctionRunRequest {
+            namespace: NAMESPACE.to_owned(),
+            function_run_id: run_id.to_owned(),
+            ..Default::default()
+        };
+        self.cancel(mark, &request).await?;
+        let plans = [Plan::new(mark, mark, vec![LONG_WAIT])];
+        self.expect(&plans, &[event_id.to_owned()], &[CANCELED]).await
+    }
+
     /// More runs with one key than its limit allows.
     async fn crowd(&self, mark: &str, key: &str) -> Option<()> {
         let plan = |number| Plan::random(&self.caller, &format!("{mark}.{number}"), key, 0);

@@ -20,7 +20,7 @@ use proto::steadfast::jobs::v1::{
 };
 
 use self::ledger::{Added, CONCURRENCY, GROUPED, LIMITED, Ledger, PLAIN, Plan, QUEUES};
-use self::session::Session;
+pub(super) use self::session::Session;
 use self::worker::{LOCK_TIME, Worker};
 use super::world::{Caller, Millis, lock};
 

@@ -12,7 +12,7 @@ use crate::scenarios::world::{Caller, Millis, NAMESPACE, is_retryable};
 /// The pause before an operation is repeated, if planned restarts are the only faults.
 const GENTLE_PAUSE: Millis = 50;
 
-pub(super) struct Session {
+pub(in crate::scenarios) struct Session {
     caller: Caller,
     name: String,
     /// Of the last operation.
@@ -20,7 +20,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) fn new(caller: &Caller, about: &str) -> Self {
+    pub(in crate::scenarios) fn new(caller: &Caller, about: &str) -> Self {
         Self { caller: caller.clone(), name: caller.mark(&format!("{about}/session")), number: 0 }
     }
 
@@ -59,7 +59,7 @@ impl Session {
     }
 
     /// For an operation that the server has no reason to refuse.
-    pub(super) async fn must(
+    pub(in crate::scenarios) async fn must(
         &mut self,
         queue: &str,
         kind: operation::Kind,

@@ -1,0 +1,131 @@
+//! Scenarios with streams. Producers repeat appends and retry as new attempts, while readers follow on any node.
+//!
+//! - [`owner`]: what a stream belongs to. [`producer`]: appends. [`reader`]: reads, and compares with the appends.
+
+mod owner;
+mod producer;
+mod reader;
+
+use std::sync::{Arc, Mutex};
+
+use client::parts;
+use futures_util::future::{join, join_all};
+use proto::steadfast::api::v1::{
+    AppendStreamRequest, CreateStreamRequest, DescribeStreamRequest, StreamAddress, StreamEntry,
+};
+use tonic::Code;
+
+use self::owner::Owner;
+use self::producer::Written;
+use super::functions::Functions;
+use super::world::{Caller, NAMESPACE, lock};
+
+pub(super) struct Streams {
+    caller: Caller,
+    /// Each stream that has ended, and its entries. `None` if it was deleted.
+    ended: Mutex<Vec<(Arc<Stream>, Option<Vec<StreamEntry>>)>>,
+}
+
+/// What the clients of one stream share.
+struct Stream {
+    caller: Caller,
+    mark: String,
+    address: StreamAddress,
+    /// The highest end offset that a producer has heard.
+    acknowledged: Mutex<String>,
+}
+
+impl Streams {
+    pub(super) fn new(caller: Caller) -> Self {
+        Self { caller, ended: Mutex::default() }
+    }
+
+    /// Without `functions`, no function run is an owner.
+    pub(super) async fn play(&self, mark: &str, functions: Option<&Functions>) -> Option<()> {
+        let caller = &self.caller;
+        let mut owner = Owner::start(caller, mark, functions).await?;
+        let stream = Arc::new(Stream {
+            caller: caller.clone(),
+            mark: mark.to_owned(),
+            address: owner.address(),
+            acknowledged: Mutex::default(),
+        });
+        // The readers of an owner's stream may come before it.
+        if !owner.exists() {
+            stream.create().await?;
+        }
+        let readers = join_all(Vec::from_iter((0..=caller.below(2)).map(|_| stream.follow())));
+        let (written, read) = join(stream.write(&mut owner), readers).await;
+        let (written, read) = (written?, read.into_iter().collect::<Option<Vec<_>>>()?);
+        caller.check(read.first() == read.last(), mark, "two readers have different entries");
+        let entries = read.into_iter().next()?;
+        reader::compare(&stream, &entries, &written);
+        stream.check_closed().await;
+        let is_deleted = caller.percent(30) && owner.delete(&stream.address).await?;
+        if is_deleted {
+            let mut backoff = caller.backoff();
+            while stream.exists().await? {
+                backoff.wait().await;
+            }
+            caller.count("deleted streams");
+        }
+        lock(&self.ended).push((stream, (!is_deleted).then_some(entries)));
+        Some(())
+    }
+
+    pub(super) async fn verify(&self) -> Option<()> {
+        let ended = lock(&self.ended).clone();
+        for (stream, entries) in ended {
+            let (holds, problem) = match entries {
+                Some(entries) => (stream.follow().await? == entries, "its entries have changed"),
+                None => (!stream.exists().await?, "it is back after its deletion"),
+            };
+            self.caller.check(holds, &stream.mark, problem);
+        }
+        Some(())
+    }
+}
+
+impl Stream {
+    async fn create(&self) -> Option<()> {
+        let request = CreateStreamRequest {
+            namespace: NAMESPACE.to_owned(),
+            stream: Some(self.address.clone()),
+            content_type: String::from("text/plain"),
+            request_id: parts::request_id(),
+            ..Default::default()
+        };
+        self.caller.must(&self.mark, &request).await.map(drop)
+    }
+
+    /// Creates, fills and ends the stream.
+    async fn write(&self, owner: &mut Owner<'_>) -> Option<Vec<Written>> {
+        self.create().await?;
+        let producers = (0..=self.caller.below(2)).map(|number| self.produce(number));
+        let (written, continued) = join(join_all(Vec::from_iter(producers)), owner.go_on()).await;
+        continued?;
+        let is_closed_by_writer = !owner.exists() || self.caller.percent(25);
+        if is_closed_by_writer {
+            self.caller.must(&self.mark, &AppendStreamRequest { close: true, ..self.append() }).await?;
+        }
+        owner.end().await?;
+        written.into_iter().collect()
+    }
+
+    /// An append without messages.
+    fn append(&self) -> AppendStreamRequest {
+        AppendStreamRequest {
+            namespace: NAMESPACE.to_owned(),
+            stream: Some(self.address.clone()),
+            ..Default::default()
+        }
+    }
+
+    async fn exists(&self) -> Option<bool> {
+        let request = DescribeStreamRequest {
+            namespace: NAMESPACE.to_owned(),
+            stream: Some(self.address.clone()),
+        };
+        self.caller.may(&self.mark, &request, Code::NotFound).await
+    }
+}
