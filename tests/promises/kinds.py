@@ -6,7 +6,9 @@ do not change by themselves. `finish` runs on today's program, and lets the open
 Fixtures are opened years after they were written, so whatever could expire lasts a century.
 """
 
+import hashlib
 import os
+import random
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -27,6 +29,8 @@ CENTURY = 36_500 * 24 * 3600
 ATTRIBUTES = {"indexed_fields": {"Customer": payload("Ann"), "Total": payload(7)}}
 # The data of each job that add_jobs.js leaves open.
 OPEN_JOBS = {"waiting": 3, "prioritized": 4, "delayed": 5, "grouped": 6, "parent": 7, "child": 8}
+# How often each agent has called its model.
+CALLS = {"agent-closed": 3, "agent-open": 24}
 
 
 class Kind:
@@ -349,6 +353,75 @@ class Signals(Kind):
         assert [values_of(signal.input) for signal in signals if signal.signal_name] == [[number] for number in range(self.COUNT)]
 
 
+class Streams(Kind):
+    OWNED, NAMED = "workflows/streaming/answer", "named/log"
+
+    def stream(self, method, path, body=None, headers=None, **query):
+        headers = {"Content-Type": "application/json", **(headers or {})}
+        return request(method, f"/streams/default/{path}", body, headers, address=self.server.http_address, **query)
+
+    def append(self, attempt, sequence, text):
+        producer = {"Producer-Id": "model", "Producer-Epoch": str(attempt), "Producer-Seq": str(sequence)}
+        return self.stream("POST", self.OWNED, [text], producer).status
+
+    def write(self):
+        self.scene("streaming").start()
+        assert self.stream("PUT", self.OWNED).status == 201
+        assert [self.append(0, 0, "Hel"), self.append(1, 0, "Hi"), self.append(1, 1, "é")] == [200] * 3
+        assert self.stream("PUT", self.NAMED, [{"line": 1}], {"Stream-Closed": "true"}).status == 201
+
+    def read(self):
+        replies = {path: self.stream("GET", path, view="entries") for path in (self.OWNED, self.NAMED)}
+        return {path: [reply.json, reply.headers["Stream-Closed"]] for path, reply in replies.items()}
+
+    def finish(self):
+        # The stream still knows its producer: a repeat, the fenced attempt, and the next append.
+        assert [self.append(1, 1, "é"), self.append(0, 1, "lo"), self.append(1, 2, "!")] == [204, 403, 200]
+        self.scene("streaming").terminate()
+        reply = self.stream("GET", self.OWNED)
+        assert (reply.json, reply.headers["Stream-Closed"]) == (["Hel", "Hi", "é", "!"], "true")
+
+
+class LargePayloads(Kind):
+    """Two agents whose inputs repeat their conversation. The open one has a snapshot, and an activity that waits."""
+
+    @staticmethod
+    def conversation(call):
+        return random.Random(1).randbytes(40_000).hex()[: 40_000 + 1_000 * call]
+
+    def call_model(self, call):
+        return commands.activity(str(call), input=payloads(self.conversation(call)), start_to_close=CENTURY)
+
+    def answer(self, scene, call):
+        task = scene.poll_activity()
+        assert values_of(task.input) == [self.conversation(call)]
+        scene.complete_activity(task, call)
+
+    def write(self):
+        for name, calls in CALLS.items():
+            scene = self.scene(name)
+            scene.begin(self.call_model(0))
+            for call in range(calls):
+                self.answer(scene, call)
+                is_last = name == "agent-closed" and call == calls - 1
+                scene.step(commands.complete() if is_last else self.call_model(call + 1))
+
+    def read(self):
+        def digest(event):
+            return hashlib.sha256(event.SerializeToString(deterministic=True)).hexdigest()[:16]
+
+        return {name: [digest(event) for event in self.scene(name).events()] for name in CALLS}
+
+    def finish(self):
+        scene, calls = self.scene("agent-open"), CALLS["agent-open"]
+        self.answer(scene, calls)
+        scene.step(self.call_model(calls + 1))
+        self.answer(scene, calls + 1)
+        scene.step(commands.complete())
+        scheduled = [event.activity_task_scheduled_event_attributes for event in scene.events()]
+        assert [values_of(it.input) for it in scheduled if it.activity_id] == [[self.conversation(call)] for call in range(calls + 2)]
+
+
 class Audit(Kind):
     def write(self):
         """The other kinds have filled the log."""
@@ -367,5 +440,8 @@ class Audit(Kind):
 # In the order of writing.
 KINDS = {
     kind.__name__: kind
-    for kind in (Namespace, Workflows, Activities, Schedules, NexusOperations, Jobs, LimitRules, Functions, Batches, Signals, Audit)
+    for kind in (
+        *(Namespace, Workflows, Activities, Schedules, NexusOperations, Jobs, LimitRules, Functions),
+        *(Streams, LargePayloads, Batches, Signals, Audit),
+    )
 }

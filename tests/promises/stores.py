@@ -5,13 +5,14 @@ import tarfile
 from contextlib import contextmanager
 from pathlib import Path
 
+import cold
 from client import eventually
 from http_api import request
 from own_server import Server, binary
 from postgres import program
 
 FIXTURES = Path(__file__).resolve().parent / "fixtures"
-DATABASE, DUMP, EXPORT, ANSWERS = "steadfast.db", "dump.sql", "steadfast.export", "answers.json"
+DATABASE, DUMP, EXPORT, ANSWERS, BUCKET = "steadfast.db", "dump.sql", "steadfast.export", "answers.json", "bucket"
 AUDIT = ("--audit", "--audit-retention", "36500d")
 
 
@@ -22,6 +23,7 @@ def steadfast(*arguments):
 def unpack(fixture, folder):
     with tarfile.open(fixture) as archive:
         for member in archive:
+            (folder / member.name).parent.mkdir(parents=True, exist_ok=True)
             (folder / member.name).write_bytes(archive.extractfile(member).read())
 
 
@@ -33,7 +35,13 @@ def load(folder, url=None):
         steadfast("migrate", *store)
     if (folder / EXPORT).exists():
         steadfast("import", folder / EXPORT, *store)
-    return store
+    return store + (cold.cold_flags(folder / BUCKET) if (folder / BUCKET).exists() else [])
+
+
+def stop(server):
+    """A node on PostgreSQL leaves its cluster, so the next one need not wait for its lease."""
+    server.child.terminate()
+    assert server.child.wait() == 0
 
 
 def without_new_fields(answer, released):

@@ -13,15 +13,10 @@ from stores import (
     FIXTURES,
     load,
     serving,
+    stop,
     unpack,
     without_new_fields,
 )
-
-
-def stop(server):
-    """A node on PostgreSQL leaves its cluster, so the next one need not wait for its lease."""
-    server.child.terminate()
-    server.child.wait()
 
 
 @pytest.mark.parametrize("fixture", ["sqlite-1", "sqlite-9", "postgres-2"])

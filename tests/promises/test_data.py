@@ -9,7 +9,9 @@ from stores import ANSWERS, AUDIT, FIXTURES, load, serving, unpack, without_new_
 CASES = [
     ("sqlite-1", "sqlite"),
     ("sqlite-9", "sqlite"),
+    ("sqlite-10", "sqlite"),
     ("postgres-2", "postgres"),
+    ("postgres-4", "postgres"),
     ("export-2", "sqlite"),
     ("export-2", "postgres"),
 ]

@@ -12,11 +12,14 @@ import tempfile
 from contextlib import ExitStack, closing
 from pathlib import Path
 
+import cold
+from client import eventually
 from kinds import KINDS, Batches
 from postgres import Postgres, program
 from stores import (
     ANSWERS,
     AUDIT,
+    BUCKET,
     DATABASE,
     DUMP,
     EXPORT,
@@ -24,6 +27,7 @@ from stores import (
     load,
     serving,
     steadfast,
+    stop,
 )
 
 SLOW_BATCHES = ("--dynamic-config-value", "worker.batcherRPS=1")
@@ -33,9 +37,11 @@ def fill(store, kinds, flags, is_killed):
     with serving(*store, *flags) as server:
         for name in kinds:
             KINDS[name](server).write()
+        if "--cold-store" in flags:
+            closed = server.client("CountWorkflowExecutions", query="ExecutionStatus != 'Running'").count
+            eventually(lambda: cold.cold_runs(store[1]) >= closed)
         if not is_killed:
-            server.child.terminate()
-            assert server.child.wait() == 0
+            stop(server)
 
 
 def write_sqlite(folder, kinds, flags):
@@ -85,8 +91,8 @@ def answers_about(folder, kinds, flags, url):
 
 def pack(folder, fixture):
     with tarfile.open(fixture, "x:xz") as archive:
-        for path in sorted(folder.iterdir()):
-            member = tarfile.TarInfo(path.name)
+        for path in sorted(it for it in folder.rglob("*") if it.is_file()):
+            member = tarfile.TarInfo(str(path.relative_to(folder)))
             member.size = path.stat().st_size
             with path.open("rb") as file:
                 archive.addfile(member, file)
@@ -96,18 +102,20 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("format", choices=["sqlite", "postgres", "export"])
     parser.add_argument("--without", nargs="+", default=[], choices=KINDS, help="what the program does not have")
+    parser.add_argument("--cold", action="store_true", help="move the closed runs to a bucket, which the fixture includes")
     arguments = parser.parse_args()
     kinds = [name for name in KINDS if name not in arguments.without]
     flags = SLOW_BATCHES + (AUDIT if "Audit" in kinds else ())
     with ExitStack() as stack:
         folder, url = Path(stack.enter_context(tempfile.TemporaryDirectory())), None
+        writing = [*flags, *(cold.cold_flags(folder / BUCKET) if arguments.cold else [])]
         if arguments.format == "postgres":
             postgres = Postgres()
             stack.callback(postgres.stop)
-            version = write_postgres(folder, kinds, flags, postgres.url(postgres.create_database()))
+            version = write_postgres(folder, kinds, writing, postgres.url(postgres.create_database()))
             url = postgres.url(postgres.create_database())
         else:
-            version = {"sqlite": write_sqlite, "export": write_export}[arguments.format](folder, kinds, flags)
+            version = {"sqlite": write_sqlite, "export": write_export}[arguments.format](folder, kinds, writing)
         (folder / ANSWERS).write_text(json.dumps(answers_about(folder, kinds, flags, url), indent=1))
         pack(folder, FIXTURES / f"{arguments.format}-{version}.tar.xz")
 
