@@ -1,5 +1,6 @@
 /** All workflows of the tests. */
 export * from './workflows/activities';
+export * from './workflows/agents';
 export * from './workflows/cancellation';
 export * from './workflows/chains';
 export * from './workflows/children';
