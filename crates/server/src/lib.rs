@@ -46,7 +46,7 @@ pub mod registry {
 
 /// Which shard has an execution.
 pub mod shard {
-    pub use node::shard::slot_of;
+    pub use node::shard::{slot_of, slot_of_kind};
 }
 
 /// A clock for tests of workflows.
