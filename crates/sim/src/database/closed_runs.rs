@@ -23,12 +23,20 @@ pub(crate) struct ClosedRuns {
     pub(crate) journals: BTreeMap<ExecutionKey, Vec<Bytes>>,
     /// The last pointers of the runs that are only in an archive now.
     pub(crate) archived: BTreeMap<ExecutionKey, (u64, Pointer)>,
+    /// The pointers to archives that a recall may have replaced. Expiry may have read one just before, and the archive stays.
+    recalled: BTreeMap<ExecutionKey, (u64, Pointer)>,
     /// The namespaces whose runs expire, and the streams that are in them.
     expiring: BTreeSet<Uuid>,
     pub(crate) streams: BTreeSet<ExecutionKey>,
 }
 
 impl ClosedRuns {
+    pub(super) fn before_recall(&mut self, data: &dyn Store) {
+        let keys = self.journals.keys().filter(|key| key.id.starts_with(ARCHIVED));
+        let pointers = keys.filter_map(|key| Some((key.clone(), pointer_to_archive(key, data)?)));
+        self.recalled.extend(pointers);
+    }
+
     /// Called before the data changes.
     pub(super) fn see(&mut self, write: &Write, data: &dyn Store) {
         let key = &write.key;
@@ -56,7 +64,7 @@ impl ClosedRuns {
         }
         if !key.id.starts_with(ARCHIVED) {
             self.journals.remove(key);
-        } else if let Some(pointer) = pointer_to_archive(key, data) {
+        } else if let Some(pointer) = pointer_to_archive(key, data).or(self.recalled.remove(key)) {
             trace::count("archived runs that have expired");
             self.archived.insert(key.clone(), pointer);
         } else if !self.archived.contains_key(key) {

@@ -55,6 +55,9 @@ impl NodePacks {
             Box::new(move |tables: &mut Tables| {
                 step.into_iter().for_each(|step| ambush::reach(step, host));
                 tables.check_owner(id, &shards);
+                if matches!(step, Some(Step::Recall)) {
+                    tables.before_recall();
+                }
                 let changed = tables.change(Box::new(move |data| {
                     let (result, kept) =
                         (with_packs(data, |packs| call(packs, &shards)), kept.clone());

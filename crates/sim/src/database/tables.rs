@@ -240,6 +240,10 @@ impl Tables {
             .inspect_err(|error| trace::problem(format_args!("a commit of {name}: {error}")))
     }
 
+    pub(super) fn before_recall(&mut self) {
+        self.closed_runs.before_recall(&*self.data);
+    }
+
     /// For a cut or a recall.
     pub(super) fn check_owner(&self, id: Uuid, shards: &BTreeSet<u32>) {
         if shards.iter().any(|shard| self.shards.get(shard).is_none_or(|row| row.owner != id)) {
