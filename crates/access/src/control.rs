@@ -22,6 +22,7 @@ use super::jwt::{JwtOptions, Token, Tokens};
 use super::passwords::Passwords;
 use super::principal::{Principal, Unknown};
 use super::revision::{Revision, Revisions};
+use super::stream_tokens::StreamTokens;
 
 const BEARER: &str = "Bearer ";
 
@@ -54,6 +55,8 @@ pub enum Credential {
     Certificate(Arc<str>),
     /// Another node has checked the caller.
     Forwarded(Arc<Principal>),
+    /// A token for the stream that the request reads.
+    StreamToken(Arc<Principal>),
 }
 
 impl Credential {
@@ -65,6 +68,8 @@ pub struct AccessControl {
     accounts: Registry<Account>,
     passwords: Passwords,
     revisions: Arc<Revisions>,
+    /// They also count while access control is off, because they open a stream to pages of other origins.
+    stream_tokens: StreamTokens,
     /// `None` if access control is off.
     on: Option<On>,
 }
@@ -92,7 +97,9 @@ impl AccessControl {
         let changed = Arc::clone(&revisions);
         let accounts = Registry::open_with(registries, move |_, _| changed.advance());
         let accounts = accounts.await?;
-        let mut control = Self { accounts, passwords: Passwords::default(), revisions, on: None };
+        let (passwords, stream_tokens) =
+            (Passwords::default(), StreamTokens::open(registries).await?);
+        let mut control = Self { accounts, passwords, revisions, stream_tokens, on: None };
         if let Some(options) = options {
             let tokens = match options.jwt.clone() {
                 Some(jwt) => Some(
@@ -156,6 +163,10 @@ impl AccessControl {
     /// `None` if access control is off.
     pub fn callback_tokens(&self) -> Option<&CallbackTokens> {
         self.on.as_ref().map(|on| &on.callback_tokens)
+    }
+
+    pub fn stream_tokens(&self) -> &StreamTokens {
+        &self.stream_tokens
     }
 
     /// What a request presents. The server uses a key or a token instead of the name in the client's certificate, so that
@@ -226,7 +237,9 @@ impl AccessControl {
         let accounts = self.accounts();
         match credential {
             Credential::InProcess => Principal::unrestricted(),
-            Credential::Forwarded(principal) => Arc::clone(principal),
+            Credential::Forwarded(principal) | Credential::StreamToken(principal) => {
+                Arc::clone(principal)
+            }
             Credential::Invalid(why) => Principal::unknown(*why),
             Credential::Key(digest) | Credential::AppKey(digest) => match accounts
                 .named(digest.as_str())

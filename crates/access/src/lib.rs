@@ -8,7 +8,7 @@
 //! - [`first_admin`]: the user and the key of the first start. [`last_uses`]: when keys were used, on any node.
 //! - [`passwords`]: how passwords are checked and stored. [`app_keys`]: the keys of apps.
 //! - [`jwt`]: checks tokens. [`key_set`]: the keys that sign them. [`signatures`]: the cryptography.
-//! - [`sign_in`]: the sessions of the web UI, and single sign-on.
+//! - [`sign_in`]: the sessions of the web UI, and single sign-on. [`stream_tokens`]: the tokens that open one stream.
 //!
 //! May use `node` and all below it. It knows no RPC.
 
@@ -25,6 +25,7 @@ mod principal;
 mod revision;
 pub mod sign_in;
 mod signatures;
+mod stream_tokens;
 
 pub use self::accounts::{Account, Accounts, StoredGrant};
 pub use self::control::AccessOptions;
@@ -40,3 +41,4 @@ pub use self::principal::{
 };
 pub use self::revision::Revision;
 pub use self::sign_in::{OidcOptions, SessionOptions, SignInOptions};
+pub use self::stream_tokens::{STREAM_TOKEN_PREFIX, StreamTokenError, StreamTokens};
