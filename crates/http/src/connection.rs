@@ -33,16 +33,19 @@ const HEAD_MAX: usize = 128 << 10;
 /// The largest body of a stranger, in bytes: enough for the sign-in. Such a body costs less than a head may, so it needs no
 /// room while it arrives.
 const SMALL_BODY_MAX: usize = 16 << 10;
+/// How many bytes of a refused body are read, so that its client gets to read the refusal.
+const DISCARD_MAX: usize = 4 * RECEIVE_MAX;
 const BODY_TIME: Duration = Duration::from_secs(60);
 /// The paths that need no client certificate, because the probes of Kubernetes cannot show one.
 const PROBES: [&str; 3] = ["/health", "/healthz", "/readyz"];
 
 /// Serves until the client disconnects, or until `stopping` is true and the last answer is sent. Without access
-/// control, there are no `strangers`.
+/// control, there are no `strangers`. A route gets at most `body_max` bytes of a body, and one more if it is too large.
 pub(crate) async fn serve(
     stream: Stream,
     router: Router,
     strangers: Option<Arc<Strangers>>,
+    body_max: usize,
     mut stopping: watch::Receiver<bool>,
 ) {
     let counted = stream.connection().clone();
@@ -51,10 +54,11 @@ pub(crate) async fn serve(
     let upgraded = Arc::clone(&counted);
     let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(caller.clone());
+        request.extensions_mut().insert(counted.clone());
         request.extensions_mut().insert(Upgrade(upgrades.clone()));
         let (router, strangers, connection) = (router.clone(), strangers.clone(), counted.clone());
         async move {
-            let answer = answer(router, strangers.as_deref(), &connection, request).await;
+            let answer = answer(router, strangers.as_deref(), &connection, body_max, request).await;
             // An idle connection stays open, because its client may be sending a request just now.
             let is_last = connection.client().is_retired()
                 && answer.status() != StatusCode::SWITCHING_PROTOCOLS;
@@ -104,6 +108,7 @@ async fn answer<B>(
     router: Router,
     strangers: Option<&Strangers>,
     connection: &Arc<Connection>,
+    body_max: usize,
     request: Request<B>,
 ) -> Response<Body>
 where
@@ -112,7 +117,7 @@ where
     // The request's head has arrived, so the client may now take its time for the next one.
     let call = connection.call();
     connection.turn().await;
-    let (head, body) = ask(router, strangers, connection, request).await.into_parts();
+    let (head, body) = ask(router, strangers, connection, body_max, request).await.into_parts();
     let count = {
         let connection = connection.clone();
         move |data: Bytes| connection.hold(None, data.len()).keep(data)
@@ -139,6 +144,7 @@ async fn ask<B>(
     router: Router,
     strangers: Option<&Strangers>,
     connection: &Arc<Connection>,
+    body_max: usize,
     request: Request<B>,
 ) -> Response<Body>
 where
@@ -151,7 +157,7 @@ where
     }
     // The route unpacks such a body.
     let is_packed = head.headers.contains_key(header::CONTENT_ENCODING);
-    let size = if is_packed { RECEIVE_MAX } else { size_max(&body) };
+    let size = if is_packed { body_max } else { size_max(&body, body_max) };
     let is_from_stranger = match strangers {
         Some(strangers) if size > SMALL_BODY_MAX => strangers.is_from_stranger(&head).await,
         _ => false,
@@ -170,7 +176,7 @@ where
         (SMALL_BODY_MAX, None)
     } else {
         match connection.reserve(size, Priority::New).await {
-            Ok(held) => (RECEIVE_MAX, Some(held)),
+            Ok(held) => (body_max, Some(held)),
             Err(NoRoom) => return closing(StatusCode::SERVICE_UNAVAILABLE),
         }
     };
@@ -187,7 +193,9 @@ where
         }
         None => (!read.is_empty()).then(|| connection.count_unanswered(read.len())),
     };
-    route(router, head, Body::from(read)).await
+    let is_cut = read.len() > limit;
+    let answer = route(router, head, Body::from(read)).await;
+    if is_cut { before_rest(answer, body) } else { answer }
 }
 
 /// Lets the route refuse a stranger in its own words, as it does for a small request.
@@ -199,7 +207,14 @@ where
     // Not an empty body, which a route could take for the request if the credential has become valid meanwhile.
     let failure = Err::<Bytes, _>("the request is too large for a caller without a credential");
     let failing = Body::from_stream(futures_util::stream::iter([failure]));
-    let answer = route(router, head, failing).await;
+    before_rest(route(router, head, failing).await, body)
+}
+
+/// Answers a request of which `body` is not read yet.
+fn before_rest<B>(answer: Response<Body>, body: B) -> Response<Body>
+where
+    B: http_body::Body<Data = Bytes> + Unpin + Send + 'static,
+{
     // Many clients only read the answer after they have sent everything. They would see a broken connection instead.
     tokio::spawn(tokio::time::timeout(BODY_TIME, discard(body)));
     closing(answer)
@@ -211,9 +226,9 @@ async fn route(mut router: Router, head: Parts, body: Body) -> Response<Body> {
 }
 
 /// How many bytes of a body are read at most: one more than allowed, so that the handler refuses a body that is too large.
-fn size_max(body: &impl http_body::Body) -> usize {
+fn size_max(body: &impl http_body::Body, body_max: usize) -> usize {
     let size = body.size_hint().upper().and_then(|size| usize::try_from(size).ok());
-    size.unwrap_or(usize::MAX).min(RECEIVE_MAX + 1)
+    size.unwrap_or(usize::MAX).min(body_max + 1)
 }
 
 /// Reads a body, up to one byte more than `limit`. `None` if the client disconnects.
@@ -231,11 +246,11 @@ async fn read(mut body: impl http_body::Body<Data = Bytes> + Unpin, limit: usize
     Some(read.freeze())
 }
 
-/// Drops a body while it arrives, up to the size of the largest request.
+/// Drops a body while it arrives, up to [`DISCARD_MAX`].
 async fn discard(body: impl http_body::Body<Data = Bytes> + Unpin) {
     let mut size = 0;
     let mut data = body.into_data_stream();
-    while size <= RECEIVE_MAX {
+    while size <= DISCARD_MAX {
         let Some(Ok(part)) = data.next().await else { return };
         size += part.len();
     }
@@ -264,7 +279,7 @@ mod tests {
         let connection = guard.connection();
         let post = async || {
             let request = Request::post("/").body(Full::from(vec![0; 1 << 20])).unwrap();
-            answer(Router::new(), None, connection, request).await.status()
+            answer(Router::new(), None, connection, RECEIVE_MAX, request).await.status()
         };
         assert_eq!(post().await, StatusCode::NOT_FOUND);
         // As much as a connection may have on its way.
@@ -280,7 +295,7 @@ mod tests {
         let file = || async { Body::from_stream(stream::repeat(Ok::<_, Infallible>("line\n"))) };
         let router = Router::new().route("/", get(file));
         let request = Request::get("/").body(Full::<Bytes>::default()).unwrap();
-        let mut body = answer(router, None, connection, request).await.into_body();
+        let mut body = answer(router, None, connection, RECEIVE_MAX, request).await.into_body();
         let frame = body.frame().await.unwrap().unwrap();
         assert_eq!(frame.into_data().unwrap(), "line\n");
     }

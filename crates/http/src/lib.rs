@@ -1,5 +1,5 @@
-//! The HTTP ports: the API as JSON, its documents, the protocols of jobs, functions and Nexus, health, readiness and metrics. One of them also
-//! serves the web UI.
+//! The HTTP ports: the API as JSON, its documents, the protocols of jobs, functions, streams and Nexus, health, readiness and metrics. One of
+//! them also serves the web UI.
 //!
 //! May use `api`, `ui` and all below them. It changes an execution only through `api`.
 
@@ -13,10 +13,12 @@ mod connection;
 mod functions;
 mod jobs;
 pub(crate) mod json_api;
+mod mcp;
 mod metrics;
 mod nexus;
 mod pages;
 mod strangers;
+mod streams;
 pub mod waiting;
 mod web_socket;
 
@@ -46,7 +48,7 @@ pub use pages::PageOptions;
 pub enum PortKind {
     /// Nothing.
     Metrics,
-    /// The API as JSON, its documents, and the protocols of jobs, functions and Nexus.
+    /// The API as JSON, its documents, and the protocols of jobs, functions, streams and Nexus.
     Api,
     /// The web UI, and the Nexus protocol and documents of `Api`.
     Pages(PageOptions),
@@ -103,6 +105,7 @@ pub async fn serve(
     frontend: Arc<Frontend>,
     connections: Arc<Connections>,
     allowed_hosts: Option<Vec<String>>,
+    mcp_allows_writes: bool,
     stopping: watch::Receiver<bool>,
 ) {
     let address = listener.local_addr();
@@ -122,11 +125,13 @@ pub async fn serve(
         .is_on()
         .then(|| Arc::new(Strangers { frontend: Arc::clone(&frontend), pages }));
     let peers = frontend.node.peers.clone();
-    let router = router(kind, frontend, Arc::new(callers));
+    let body_max = body_max(&frontend);
+    let router = router(kind, frontend, Arc::new(callers), mcp_allows_writes);
     let until = stopping.clone();
     accept(listener, Port::Http, connections, stopping, move |stream| {
         let retires = connection::retire_when_due(stream.connection().clone(), peers.clone());
-        let served = connection::serve(stream, router.clone(), strangers.clone(), until.clone());
+        let served =
+            connection::serve(stream, router.clone(), strangers.clone(), body_max, until.clone());
         async {
             tokio::select! { () = served => {}, () = retires => {} }
         }
@@ -134,7 +139,13 @@ pub async fn serve(
     .await;
 }
 
-fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Router {
+/// The most bytes of a body that a route may accept.
+fn body_max(frontend: &Frontend) -> usize {
+    let limits = &frontend.limits;
+    net::wire::receive_max(limits.blob_size_error.max(limits.stream_append_size_max))
+}
+
+fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>, mcp_allows_writes: bool) -> Router {
     let metrics_are_open = matches!(kind, PortKind::Metrics);
     let state = HealthState { frontend: frontend.clone(), metrics_are_open };
     let health = Router::new()
@@ -162,6 +173,7 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         }
         PortKind::Api => documents_and_nexus()
             .merge(jobs::router(frontend.clone()))
+            .merge(mcp::router(frontend.clone(), mcp_allows_writes))
             .merge(with_short_keep_alive(functions::router(frontend.clone()), &frontend))
             .fallback({
                 let frontend = frontend.clone();
@@ -174,7 +186,7 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         true => for_all_hosts.merge(for_allowed_hosts).layer(hosts),
         false => for_all_hosts.merge(for_allowed_hosts.layer(hosts)),
     };
-    let guard_pages = from_fn_with_state((callers, frontend.clone()), guard_pages);
+    let guard_pages = from_fn_with_state((Arc::clone(&callers), frontend.clone()), guard_pages);
     let subscribers = || functions::subscribers(frontend.clone());
     let guarded = match &kind {
         PortKind::Api if frontend.access.is_on() => guarded.layer(guard_pages).merge(subscribers()),
@@ -185,7 +197,8 @@ fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>) -> Rou
         PortKind::Pages(options) => {
             pages::protect(pages::accept_own_origin(guarded, options), options)
         }
-        PortKind::Api | PortKind::Metrics => guarded,
+        PortKind::Api => guarded.merge(streams::router(frontend, callers)),
+        PortKind::Metrics => guarded,
     }
 }
 
@@ -249,11 +262,12 @@ mod tests {
 
     const HEALTH: [&str; 2] = ["/healthz", "/metrics"];
     const CALLBACK: &str = "/nexus/callback";
-    const API: [&str; 4] = [
+    const API: [&str; 5] = [
         "/api/v1/namespaces",
         "/swagger.json",
         "/nexus/endpoints/e/services/s/o",
         "/namespaces/default/task-queues/q/nexus-services/s/o",
+        "/mcp",
     ];
 
     /// The status of a GET request for this host. The Nexus protocol has only POST requests, so it answers 400.
@@ -272,7 +286,7 @@ mod tests {
             (PortKind::Pages(PageOptions::default()), true),
         ] {
             let callers = Arc::new(Callers { loopback: true, allowed: None });
-            let mut router = router(kind.clone(), env.frontend.clone(), callers);
+            let mut router = router(kind.clone(), env.frontend.clone(), callers, false);
             for path in HEALTH {
                 assert_eq!(status(&mut router, "localhost", path).await, 200, "{kind:?} {path}");
             }
@@ -288,7 +302,7 @@ mod tests {
         let env = env().await;
         let allowed = Some(vec!["jobs.example.com".to_owned()]);
         let callers = Arc::new(Callers { loopback: false, allowed });
-        let mut router = router(PortKind::Api, env.frontend.clone(), callers);
+        let mut router = router(PortKind::Api, env.frontend.clone(), callers, false);
         for path in API {
             assert_eq!(status(&mut router, "10.0.0.1:7243", path).await, 403, "{path}");
             assert_ne!(status(&mut router, "jobs.example.com", path).await, 403, "{path}");
@@ -306,7 +320,7 @@ mod tests {
             [(PortKind::Api, &API[..]), (PortKind::Pages(PageOptions::default()), &API[2..])]
         {
             let callers = Arc::new(Callers { loopback: false, allowed: None });
-            let mut router = router(kind, env.frontend.clone(), callers);
+            let mut router = router(kind, env.frontend.clone(), callers, false);
             let requests = paths.iter().map(|path| (*path, "https://example.com", true));
             let callbacks =
                 [(CALLBACK, "https://example.com", true), (CALLBACK, "http://n:8080", false)];

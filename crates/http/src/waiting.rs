@@ -4,18 +4,20 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::map_response;
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
 use net::connections::{Connections, Listener, Port, accept};
 use net::tls::TlsPort;
+use net::wire::RECEIVE_MAX;
 use serde_json::json;
 use telemetry::metrics::{Exposition, Labels, names};
 use tokio::sync::watch;
 use tonic::Code;
 
-use crate::connection;
+use crate::{connection, streams};
 
 type Reason = watch::Receiver<api::waiting::Reason>;
 
@@ -31,7 +33,7 @@ pub async fn serve(
 ) {
     let (router, until) = (router(port, reason), stopping.clone());
     accept(listener, Port::Http, connections, stopping, move |stream| {
-        connection::serve(stream, router.clone(), None, until.clone())
+        connection::serve(stream, router.clone(), None, RECEIVE_MAX, until.clone())
     })
     .await;
 }
@@ -70,9 +72,12 @@ async fn metrics(State(reason): State<Reason>) -> Response {
 }
 
 /// Each protocol has its own form of the error after which its clients try again.
-async fn refusal(State(reason): State<Reason>, uri: Uri) -> Response {
+async fn refusal(State(reason): State<Reason>, head: Parts) -> Response {
     let (message, status) = (reason.borrow().text.clone(), UNAVAILABLE.as_u16());
-    let body = match uri.path().starts_with("/jobs/") {
+    if let Some(answer) = streams::while_waiting(&head, &message) {
+        return answer;
+    }
+    let body = match head.uri.path().starts_with("/jobs/") {
         true => json!({ "code": "unavailable", "message": message }),
         // The JSON API and Nexus have the first two fields, and Inngest has the others.
         false => {

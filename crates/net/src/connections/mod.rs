@@ -496,6 +496,11 @@ impl Connection {
         &self.client
     }
 
+    /// How many connections its port may have.
+    pub fn port_max(&self) -> usize {
+        self.server.of_port(self.port).max
+    }
+
     pub fn keep_alive(&self) -> KeepAlive {
         self.server.keep_alive
     }
