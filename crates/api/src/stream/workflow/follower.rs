@@ -1,0 +1,211 @@
+//! The task that reads one run's journal and asks its workers, for all readers of the run. It writes nothing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::values::ids::EventId;
+use engine::workflows::workflow::State;
+use engine::workflows::workflow_stream::{Head, Learned, Log, Pace, Question, buffered_batches};
+use futures_util::future::{BoxFuture, OptionFuture};
+use node::shard::{CallError, When};
+use proto::temporal::api::history::v1::HistoryEvent;
+use proto::temporal::api::query::v1::WorkflowQueryResult;
+use tokio::time::{Instant, sleep_until};
+
+use super::chain::Chain;
+use super::followers::Seat;
+use crate::WireError;
+
+/// How often a follower looks whether it still has readers. It outlasts the pause between two calls of a reader.
+const IDLE_CHECK: Duration = Duration::from_secs(3);
+
+/// What a follower tells its readers.
+pub(super) struct Known {
+    pub(super) log: Log,
+    /// The state up to which the log has the journal.
+    pub(super) head: Head,
+    /// The log has the history that there was at the follower's start.
+    pub(super) is_ready: bool,
+    /// See the methods of [`Pace`].
+    pub(super) held: Option<u64>,
+    pub(super) is_beginning: bool,
+    pub(super) is_silent: bool,
+    pub(super) is_settled: bool,
+    /// Why the follower has ended.
+    pub(super) failure: Option<WireError>,
+}
+
+impl Known {
+    pub(super) fn new(head: Head) -> Self {
+        Self {
+            log: Log::default(),
+            head,
+            is_ready: false,
+            held: None,
+            is_beginning: true,
+            is_silent: false,
+            is_settled: false,
+            failure: None,
+        }
+    }
+}
+
+pub(super) async fn run(seat: Seat) {
+    let (mut stopping, head) = (seat.chain.frontend.stopping.clone(), seat.known.borrow().head);
+    let (pace, start) = (Pace::default(), Instant::now());
+    let mut follower = Follower { seat, head, pace, start, next: (1, 1), asking: None };
+    let ended = tokio::select! {
+        ended = follower.follow() => ended,
+        true = async { stopping.wait_for(|is_stopping| *is_stopping).await.is_ok() } => Ok(()),
+    };
+    // Readers only hear of it when the seat is free, so that their next call starts another follower.
+    let known = follower.seat.known.clone();
+    drop(follower);
+    known.send_modify(|known| known.failure = ended.err());
+}
+
+/// A look at the run's state.
+type Seen = (Head, Vec<Arc<HistoryEvent>>);
+
+fn look(state: &State) -> Seen {
+    (Head::of(state), buffered_batches(state))
+}
+
+/// A question, the items of signals that there were at its time, and the answer.
+type Answer = ((Question, u64), Option<WorkflowQueryResult>);
+
+struct Follower {
+    seat: Seat,
+    head: Head,
+    pace: Pace,
+    start: Instant,
+    /// The first record and the first event that the log has not got.
+    next: (u64, EventId),
+    asking: Option<BoxFuture<'static, Answer>>,
+}
+
+impl Follower {
+    /// Returns when there are no more readers.
+    async fn follow(&mut self) -> Result<(), WireError> {
+        self.catch_up().await?;
+        self.pace.begin(self.start.elapsed());
+        let mut check_at = Instant::now() + IDLE_CHECK;
+        loop {
+            let now = self.start.elapsed();
+            self.ask_if_due(now);
+            self.tell_readers(now);
+            let times = [self.pace.due(), self.pace.held(now).map(|(_, until)| until)];
+            let wake_at = times.into_iter().flatten().map(|at| self.start + at).fold(check_at, Instant::min);
+            let change = self.head.is_open.then(|| next_record(&self.seat.chain, self.head, check_at));
+            tokio::select! {
+                Some(seen) = OptionFuture::from(change) => {
+                    if let Some(seen) = seen? {
+                        self.take(seen).await?;
+                    }
+                }
+                Some(answer) = OptionFuture::from(self.asking.as_mut()) => self.take_answer(answer).await?,
+                () = sleep_until(wake_at) => {}
+            }
+            if Instant::now() >= check_at {
+                if self.seat.leave_if_unused() {
+                    return Ok(());
+                }
+                check_at = Instant::now() + IDLE_CHECK;
+            }
+        }
+    }
+
+    async fn catch_up(&mut self) -> Result<(), WireError> {
+        let Chain { frontend, namespace, workflow_id, .. } = &self.seat.chain;
+        let (id, run_id) = (Arc::clone(workflow_id), Some(self.seat.run_id()));
+        let seen = frontend.node.shards.read(namespace, id, run_id, look).await?;
+        self.take(seen).await
+    }
+
+    /// Reads the history up to a state, and then its buffered signals.
+    async fn take(&mut self, (head, buffered): Seen) -> Result<(), WireError> {
+        let mut from = Some(self.next);
+        while let Some(page) = from.filter(|(_, event_id)| *event_id < head.next_event_id) {
+            let history = self.seat.chain.history(head.run.id, page, 0).await?;
+            // Later events may not be stored yet, and the buffer is that of this state.
+            let events = history.events.iter().filter(|event| event.event_id < head.next_event_id);
+            let (pace, now) = (&mut self.pace, self.start.elapsed());
+            self.seat.change(|log| {
+                for event in events {
+                    pace.see(event, log.end().signaled, now);
+                    log.take_event(event, page);
+                }
+            })?;
+            self.hold_from_now_on();
+            from = history.next;
+        }
+        if !buffered.is_empty() {
+            self.seat.change(|log| log.take_buffered(&buffered))?;
+        }
+        if !head.is_open {
+            self.pace.close();
+        }
+        (self.head, self.next) = (head, (head.seq + 1, head.next_event_id));
+        Ok(())
+    }
+
+    /// A reader that comes between two pages must not pass a hold that the first has begun.
+    fn hold_from_now_on(&mut self) {
+        if let Some((from, _)) = self.pace.held(self.start.elapsed()) {
+            self.seat.known.send_if_modified(|known| {
+                known.held = Some(from);
+                false
+            });
+        }
+    }
+
+    async fn take_answer(&mut self, (asked, result): Answer) -> Result<(), WireError> {
+        self.asking = None;
+        // Otherwise the items of the latest signals would pass for own ones.
+        if self.head.is_open && result.is_some() {
+            self.catch_up().await?;
+        }
+        let mut learned = Learned::Silence;
+        self.seat.change(|log| learned = log.take_answer(asked, result.as_ref()))?;
+        self.pace.hope(self.seat.known.borrow().log.may_get_own_items());
+        self.pace.answered(learned, asked.1, self.start.elapsed());
+        Ok(())
+    }
+
+    fn ask_if_due(&mut self, now: Duration) {
+        let (question, signaled) = {
+            let log = &self.seat.known.borrow().log;
+            (log.question(), log.end().signaled)
+        };
+        let Some(question) = question else {
+            self.asking = None;
+            return self.pace.finish();
+        };
+        if self.pace.due().is_some_and(|due| due <= now) {
+            self.pace.ask();
+            let (chain, run_id) = (self.seat.chain.clone(), self.seat.run_id());
+            self.asking = Some(Box::pin(async move {
+                let Chain { frontend, namespace, workflow_id, .. } = &chain;
+                let result = frontend.node.peek(namespace, workflow_id, run_id, question.query());
+                ((question, signaled), result.await)
+            }));
+        }
+    }
+
+    fn tell_readers(&self, now: Duration) {
+        self.seat.known.send_modify(|known| {
+            (known.head, known.is_ready) = (self.head, true);
+            known.held = self.pace.held(now).map(|(from, _)| from);
+            known.is_beginning = self.pace.is_beginning(now);
+            known.is_silent = self.pace.is_silent(now);
+            known.is_settled = self.pace.is_settled();
+        });
+    }
+}
+
+/// The state after the next record. `None` if none has come in time, or if the shard has ended.
+async fn next_record(chain: &Chain, head: Head, until: Instant) -> Result<Option<Seen>, CallError> {
+    let (shards, id) = (&chain.frontend.node.shards, Arc::clone(&chain.workflow_id));
+    let when = When::RecordsAfter(head.seq);
+    shards.read_when(&chain.namespace, id, Some(head.run.id), when, until, look).await
+}

@@ -1,0 +1,355 @@
+//! What is known of the items of one run: from its history, and from the answers of its workers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use proto::temporal::api::enums::v1::{ContinueAsNewInitiator, QueryResultType};
+use proto::temporal::api::history::v1::HistoryEvent;
+use proto::temporal::api::history::v1::history_event::Attributes;
+use proto::temporal::api::query::v1::WorkflowQueryResult;
+
+use super::align::{self, Cut, Unplaced};
+use super::bodies::Bodies;
+use super::offset::Position;
+use super::wire::{self, Digest, Published, Question, Stretch, Unreadable};
+use crate::values::ids::EventId;
+
+/// Where an event is: on a page of the history that begins with this record and this event, or on a later one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Place {
+    pub page: (u64, EventId),
+    pub event_id: EventId,
+}
+
+/// A signal that has items, and is no repeat.
+#[derive(Debug)]
+pub(super) struct Batch {
+    /// Its indexes in [`Log::signaled`].
+    pub(super) items: Range<usize>,
+    /// Its number among all published signals.
+    signal: usize,
+    pub(super) publisher: String,
+    pub(super) time: Option<proto::Timestamp>,
+    /// `None` while the signal is buffered.
+    pub(super) place: Option<Place>,
+}
+
+/// An item of the library's log that no signal of this run has brought.
+#[derive(Debug)]
+pub(super) struct Own {
+    /// See [`Position::own`].
+    pub(super) number: u64,
+    /// The library's offset.
+    pub(super) offset: u64,
+    /// So many items of signals come before it.
+    pub(super) after: usize,
+    pub(super) digest: Digest,
+}
+
+/// What the run's workers can tell.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Library {
+    /// The items, as far as is known.
+    #[default]
+    Polls,
+    /// Only their number, and it shows no own ones.
+    Counts,
+    /// Only their number, and it shows own ones.
+    Withholds,
+    /// Nothing: both queries have failed.
+    Absent,
+    /// Nothing that the server can read.
+    Unreadable,
+    /// Nothing new: the run has handed its log to its successor.
+    HandedOver,
+}
+
+/// What an answer has brought.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Learned {
+    /// No worker has answered.
+    Silence,
+    /// Another question must follow.
+    Part,
+    NoOwnItems,
+    OwnItems,
+}
+
+#[derive(Debug, Default)]
+pub struct Log {
+    pub(super) signaled: Vec<Digest>,
+    pub(super) batches: Vec<Batch>,
+    pub(super) own: Vec<Own>,
+    /// The library's offsets of the items that the run has begun with.
+    pub(super) carried_in: Range<u64>,
+    /// The event that hands the log to the next run, and the offset of its first item.
+    pub(super) carried_out: Option<(Place, u64)>,
+    /// The last sequence number of each publisher.
+    publishers: BTreeMap<String, i64>,
+    /// Published signals in the history, and those with the buffered ones.
+    signals_in_history: usize,
+    signals_taken: usize,
+    pub(super) encoded_signals: usize,
+    pub(super) malformed_signals: usize,
+    pub(super) library: Library,
+    /// The library's log is aligned up to this offset.
+    aligned_to: u64,
+    /// So many items before that offset are of signals, and so many batches have been found or passed.
+    matched: u64,
+    placed: usize,
+    /// The pages of an answer that has more, and the offset of the first item.
+    incoming: Vec<Digest>,
+    incoming_from: u64,
+    pub(super) signaled_bodies: Bodies,
+    /// Apart from the others, because they are harder to get again.
+    pub(super) own_bodies: Bodies,
+    /// Of the publishers' ids.
+    text_size: usize,
+    bytes: u64,
+}
+
+impl Log {
+    /// Takes the next event of the history.
+    pub fn take_event(&mut self, event: &HistoryEvent, page: (u64, EventId)) {
+        let place = Place { page, event_id: event.event_id };
+        match &event.attributes {
+            Some(Attributes::WorkflowExecutionStartedEventAttributes(start)) => {
+                self.take_start(event, start.initiator() == ContinueAsNewInitiator::Workflow);
+            }
+            Some(Attributes::WorkflowExecutionContinuedAsNewEventAttributes(_)) => {
+                self.take_hand_over(event, place);
+            }
+            _ if wire::is_publish(event) => {
+                let signal = self.signals_in_history;
+                self.signals_in_history += 1;
+                if signal == self.signals_taken {
+                    self.take_signal(event);
+                }
+                if let Ok(index) = self.batches.binary_search_by_key(&signal, |batch| batch.signal) {
+                    self.batches[index].place = Some(place);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Takes the published signals that are buffered behind the events that it has got.
+    pub fn take_buffered(&mut self, buffered: &[Arc<HistoryEvent>]) {
+        for event in buffered.iter().skip(self.signals_taken - self.signals_in_history) {
+            self.take_signal(event);
+        }
+    }
+
+    fn take_start(&mut self, event: &HistoryEvent, is_continued: bool) {
+        let Some(wire::Carried { log, publishers }) = wire::carried(event) else {
+            // The items of the earlier runs would pass for own ones, and readers would get them twice.
+            if is_continued && wire::may_hide_state(event) {
+                self.library = Library::Unreadable;
+            }
+            return;
+        };
+        self.carried_in = log.from..log.from + log.items.len() as u64;
+        for (offset, item) in self.carried_in.clone().zip(&log.items) {
+            self.own.push(Own { number: offset, offset, after: 0, digest: item.digest });
+            self.bytes += item.payload.data.len() as u64;
+        }
+        (self.aligned_to, self.incoming_from) = (self.carried_in.end, self.carried_in.end);
+        self.own_bodies.extend(log.items);
+        self.text_size += publishers.keys().map(String::len).sum::<usize>();
+        self.publishers = publishers;
+    }
+
+    fn take_hand_over(&mut self, event: &HistoryEvent, place: Place) {
+        let Some(state) = wire::carried(event) else { return };
+        let from = state.log.from;
+        if self.library != Library::Unreadable && self.take_stretch(state.log) {
+            self.align(self.batches.len());
+            (self.carried_out, self.library) = (Some((place, from)), Library::HandedOver);
+        }
+    }
+
+    fn take_signal(&mut self, event: &HistoryEvent) {
+        let signal = self.signals_taken;
+        self.signals_taken += 1;
+        match wire::published(event) {
+            Ok(batch) => self.take_batch(signal, batch, event.event_time),
+            Err(Unreadable::Encoded) => self.encoded_signals += 1,
+            Err(Unreadable::Malformed) => self.malformed_signals += 1,
+        }
+    }
+
+    /// Follows the library's rule: the sequence numbers of a publisher must rise.
+    fn take_batch(&mut self, signal: usize, batch: Published, time: Option<proto::Timestamp>) {
+        let publisher = batch.publisher;
+        if !publisher.is_empty() {
+            if self.publishers.get(&publisher).is_some_and(|last| batch.sequence <= *last) {
+                return;
+            }
+            self.publishers.insert(publisher.clone(), batch.sequence);
+            self.text_size += 2 * publisher.len();
+        }
+        self.malformed_signals += usize::from(batch.is_damaged);
+        if batch.items.is_empty() {
+            return;
+        }
+        let items = self.signaled.len()..self.signaled.len() + batch.items.len();
+        self.batches.push(Batch { items, signal, publisher, time, place: None });
+        self.signaled.extend(batch.items.iter().map(|item| item.digest));
+        self.bytes += batch.items.iter().map(|item| item.payload.data.len() as u64).sum::<u64>();
+        self.signaled_bodies.extend(batch.items);
+    }
+
+    /// What a worker could tell, if anything.
+    pub fn question(&self) -> Option<Question> {
+        match self.library {
+            Library::Polls | Library::Absent => {
+                Some(Question::Items(self.incoming_from + self.incoming.len() as u64))
+            }
+            Library::Counts => Some(Question::Count),
+            Library::Withholds | Library::Unreadable | Library::HandedOver => None,
+        }
+    }
+
+    /// Whether an answer may have own items.
+    pub fn may_get_own_items(&self) -> bool {
+        self.library == Library::Polls
+    }
+
+    /// Takes a worker's answer. The log must have got all signals that were durable when the answer came. `signaled` is the
+    /// position of its end when the worker was asked.
+    pub fn take_answer(
+        &mut self,
+        (question, signaled): (Question, u64),
+        result: Option<&WorkflowQueryResult>,
+    ) -> Learned {
+        if self.question().is_none() {
+            return Learned::NoOwnItems;
+        }
+        let Some(result) = result else { return Learned::Silence };
+        let has_failed = result.result_type() == QueryResultType::Failed || result.answer.is_none();
+        let answer = result.answer.as_ref();
+        match (question, has_failed) {
+            (Question::Items(_), true) => {
+                self.library = Library::Counts;
+                return Learned::Part;
+            }
+            (Question::Items(_), false) => return self.take_items(wire::polled(answer), signaled),
+            (Question::Count, true) => self.library = Library::Absent,
+            (Question::Count, false) => {
+                let known = self.own_end() + self.signaled.len() as u64;
+                self.library = match wire::counted(answer) {
+                    Some(count) if count > known => Library::Withholds,
+                    Some(_) => Library::Counts,
+                    None => Library::Unreadable,
+                };
+            }
+        }
+        Learned::NoOwnItems
+    }
+
+    fn take_items(&mut self, polled: Option<(Stretch, bool)>, signaled: u64) -> Learned {
+        let taken = polled.map(|(stretch, has_more)| (self.take_stretch(stretch), has_more));
+        let Some((true, has_more)) = taken else {
+            self.library = Library::Unreadable;
+            return Learned::NoOwnItems;
+        };
+        self.library = Library::Polls;
+        if has_more {
+            return Learned::Part;
+        }
+        let before = self.own_end();
+        self.align(self.batches.partition_point(|batch| batch.items.end as u64 <= signaled));
+        if self.own_end() > before { Learned::OwnItems } else { Learned::NoOwnItems }
+    }
+
+    /// Returns false if the stretch ends before what is known: then it is not of the log that was expected.
+    fn take_stretch(&mut self, Stretch { from, mut items }: Stretch) -> bool {
+        let expected = self.incoming_from + self.incoming.len() as u64;
+        if from + (items.len() as u64) < expected {
+            return false;
+        }
+        if from > expected {
+            self.incoming.clear();
+            self.incoming_from = from;
+        }
+        items.drain(..expected.saturating_sub(from) as usize);
+        self.incoming.extend(items.iter().map(|item| item.digest));
+        let signaled = BTreeSet::from_iter(&self.signaled[self.placed_items()..]);
+        items.retain(|item| !signaled.contains(&item.digest));
+        self.bytes += items.iter().map(|item| item.payload.data.len() as u64).sum::<u64>();
+        self.own_bodies.extend(items);
+        true
+    }
+
+    /// Finds the own items among the incoming ones, which reach to the end of the library's log. The worker has had the first
+    /// `certain` batches.
+    fn align(&mut self, certain: usize) {
+        let (stretch, first) = (std::mem::take(&mut self.incoming), self.placed);
+        let batches = self.batches[first..].iter().map(|batch| &self.signaled[batch.items.clone()]);
+        let unplaced = Unplaced { batches: batches.collect(), certain: certain.saturating_sub(first) };
+        let gap = self.incoming_from - self.aligned_to;
+        let cut = if gap > 0 { align::cut(&stretch, &unplaced, gap) } else { Cut::default() };
+        let found = align::forward(&stretch, &unplaced, (cut.batches, cut.remainder));
+        self.matched += cut.items.min(gap) + cut.remainder as u64;
+        self.placed += cut.batches;
+        let mut next = cut.remainder;
+        for (batch, items) in found {
+            self.add_own(&stretch, next..items.start);
+            self.matched += items.len() as u64;
+            (self.placed, next) = (first + batch + 1, items.end);
+        }
+        self.add_own(&stretch, next..stretch.len());
+        self.incoming_from += stretch.len() as u64;
+        self.aligned_to = self.incoming_from;
+    }
+
+    fn add_own(&mut self, stretch: &[Digest], indexes: Range<usize>) {
+        let after = self.placed_items();
+        for index in indexes {
+            let offset = self.incoming_from + index as u64;
+            self.own.push(Own { number: offset - self.matched, offset, after, digest: stretch[index] });
+        }
+    }
+
+    /// The items of signals whose place in the library's order is known.
+    pub(super) fn placed_items(&self) -> usize {
+        self.batches.get(self.placed).map_or(self.signaled.len(), |batch| batch.items.start)
+    }
+
+    pub(super) fn own_end(&self) -> u64 {
+        self.aligned_to - self.matched
+    }
+
+    /// Before the items that the run has from earlier runs.
+    pub fn beginning(&self) -> Position {
+        Position { signaled: 0, own: self.carried_in.start }
+    }
+
+    /// Where a reader goes on that has read the run before this one.
+    pub fn continuation(&self) -> Position {
+        Position { signaled: 0, own: self.carried_in.end }
+    }
+
+    pub fn end(&self) -> Position {
+        Position { signaled: self.signaled.len() as u64, own: self.own_end() }
+    }
+
+    /// The bytes of the payloads.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Forgets the oldest items of each source beyond this size. Returns the memory that the log then takes.
+    pub fn shrink_to(&mut self, size_max: usize) -> usize {
+        self.signaled_bodies.shrink_to(size_max);
+        self.own_bodies.shrink_to(size_max);
+        (self.signaled.capacity() + self.incoming.capacity()) * size_of::<Digest>()
+            + self.batches.capacity() * size_of::<Batch>()
+            + self.own.capacity() * size_of::<Own>()
+            + self.publishers.len() * 2 * size_of::<(String, i64)>()
+            + self.text_size
+            + self.signaled_bodies.size()
+            + self.own_bodies.size()
+    }
+}

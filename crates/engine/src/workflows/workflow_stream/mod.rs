@@ -1,0 +1,27 @@
+//! How to read a stream of Temporal's Workflow Streams without writing to its workflow (docs/internals/workflow-streams.md).
+//!
+//! The library keeps a log of items in the workflow's memory. Activities and clients publish batches of items by a signal, so the
+//! journal has those. What workflow code publishes, the run's *own* items, only a worker knows.
+//!
+//! - `wire`: the library's JSON. `offset`: where a reader is. `head`: what the state of a run says.
+//! - `log`: what is known of a run's items. `align`: tells own items from the others. `page`: what a reader gets next.
+//! - `bodies`: the items that are in memory. `pace`: when to ask a worker.
+
+mod align;
+mod bodies;
+mod head;
+mod log;
+mod offset;
+mod pace;
+mod page;
+#[cfg(test)]
+mod tests;
+mod wire;
+
+pub use self::bodies::Fetched;
+pub use self::head::{Head, buffered_batches};
+pub use self::log::{Learned, Log, Place};
+pub use self::offset::{Offset, Position, RunName};
+pub use self::pace::Pace;
+pub use self::page::{Page, PageSize, Rest, retry_mark};
+pub use self::wire::{POLL, Question, shows_stream};
