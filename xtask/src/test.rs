@@ -28,6 +28,9 @@ pub(crate) fn each_change() -> Result<(), String> {
     let mut failures = std::thread::scope(|scope| {
         let beside = scope.spawn(with_own_servers);
         let mut failures = end_to_end(&server, "not quirk and not pending");
+        let mut agent = Command::new("samples/run");
+        agent.args(["agent", "--check"]);
+        failures.extend(failures_of([("the sample of an agent, which kills its server", agent)]));
         failures.extend(beside.join().unwrap_or_else(|_| vec!["a suite did not end".to_owned()]));
         failures
     });
@@ -46,6 +49,10 @@ fn with_own_servers() -> Vec<String> {
         ("a rolling restart and bad starts of a cluster", "tests/cluster/run"),
         ("the packages, installed as a user would", "tests/packages/run"),
         ("the projects of `steadfast init`, and the tutorials", "tests/start/run"),
+        ("the MCP server, with the official client", "tests/mcp/run"),
+        // It installs Chromium if that is missing, and the next suite needs it.
+        ("streams, with the clients of Durable Streams", "tests/streams/run"),
+        ("Workflow Streams, and three frameworks for agents", "tests/agents/run"),
     ];
     let run = |(name, path)| step::run_suite(name, with_xtask(path), Output::OnlyInError);
     let mut failures = Vec::from_iter(suites.into_iter().map(run).filter_map(Result::err));
@@ -152,7 +159,9 @@ pub(crate) fn cluster() -> Result<(), String> {
     let mut failures = end_to_end(&cluster, wire_marks);
     failures.extend(compiling.finish().err());
     let rust_samples = samples(&cluster, &["--quiet", "--language", "rust"]);
+    let agent = samples(&cluster, &["agent", "--check", "--http-address", &cluster.http_address()]);
     failures.extend(failures_of([
+        ("the sample of an agent", agent),
         ("end to end, with the official Rust SDK", suite(&cluster, "tests/sdk/rust/run", &[])),
         ("the samples, with the official Rust SDK", rust_samples),
         ("a program that embeds the server", suite(&cluster, "samples/run", &["embedded"])),

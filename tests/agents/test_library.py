@@ -1,0 +1,196 @@
+"""The rules of a workflow's own stream, with Python's Workflow Streams."""
+
+import asyncio
+import base64
+import uuid
+from dataclasses import dataclass
+from datetime import timedelta
+
+import pytest
+from cold import await_cold, cold_flags, store_flags
+from own_server import Server
+from readers import Reader, Site
+from temporalio import workflow
+from temporalio.api.common.v1 import Payload
+from temporalio.client import Client
+from temporalio.common import RawValue, RetryPolicy
+from temporalio.contrib.workflow_streams import WorkflowStream, WorkflowStreamState
+from temporalio.exceptions import ApplicationError
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
+
+PUBLISH = "__temporal_workflow_stream_publish"
+
+
+@dataclass
+class Input:
+    state: WorkflowStreamState | None = None
+
+
+@workflow.defn
+class Puppet:
+    @workflow.init
+    def __init__(self, given: Input):
+        self.stream, self.ending = WorkflowStream(given.state), None
+
+    @workflow.run
+    async def run(self, given: Input):
+        await workflow.wait_condition(lambda: self.ending)
+        self.stream.topic("own").publish(self.ending)
+        if self.ending == "continue":
+            await self.stream.continue_as_new(lambda state: [Input(state)])
+        if self.ending == "fail":
+            raise ApplicationError("on purpose")
+
+    @workflow.update
+    def say(self, values: list, truncate: int):
+        for value in values:
+            self.stream.topic("own").publish(value)
+        self.stream.truncate(truncate)
+
+    @workflow.signal
+    def end(self, how: str):
+        self.ending = how
+
+
+def item(value):
+    payload = Payload(metadata={"encoding": b"json/plain"}, data=f'"{value}"'.encode())
+    return {"topic": "sent", "data": base64.b64encode(payload.SerializeToString()).decode()}
+
+
+class Run:
+    def __init__(self, site, client):
+        self.site, self.client, self.id = site, client, uuid.uuid4().hex
+        self.handle = client.get_workflow_handle(self.id)
+
+    async def start(self):
+        retries = RetryPolicy(initial_interval=timedelta(milliseconds=1))
+        options = {"id": self.id, "task_queue": self.id, "task_timeout": timedelta(minutes=2), "retry_policy": retries}
+        await self.client.start_workflow(Puppet.run, Input(), **options)
+
+    def worker(self):
+        runner = UnsandboxedWorkflowRunner()
+        return Worker(self.client, task_queue=self.id, workflows=[Puppet], workflow_runner=runner, debug_mode=True)
+
+    async def publish(self, sequence, *values):
+        await self.handle.signal(PUBLISH, {"items": [item(it) for it in values], "publisher_id": "p", "sequence": sequence})
+
+    async def say(self, *values, truncate=0):
+        # In a run's first task, an update overtakes the published signals.
+        await self.handle.execute_update(Puppet.say, args=[[], 0])
+        await self.handle.execute_update(Puppet.say, args=[values, truncate])
+
+    async def end(self, how):
+        run_id = (await self.handle.describe()).run_id
+        await self.handle.signal(Puppet.end, how)
+        closing = {"history_event_filter_type": "HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT", "wait_new_event": True}
+        execution = {"workflow_id": self.id, "run_id": run_id}
+        await asyncio.to_thread(self.site.call, "GetWorkflowExecutionHistory", execution=execution, **closing)
+
+    async def read(self, **options):
+        return await asyncio.to_thread(Reader(self.site, self.id, **options).to_end)
+
+
+@pytest.fixture
+async def run(site):
+    run = Run(site, await Client.connect(site.address))
+    await run.start()
+    return run
+
+
+async def test_signals_need_no_worker_even_while_they_are_buffered(site, run):
+    reader = Reader(site, run.id)
+    await run.publish(1, "a", "b")
+    site.call("PollWorkflowTaskQueue", task_queue={"name": run.id})
+    await run.publish(1, "a", "b")
+    await run.handle.signal(PUBLISH, "malformed")
+    await run.handle.signal(PUBLISH, RawValue(Payload(metadata={"encoding": b"binary/encrypted"}, data=b"?")))
+    await run.publish(2, "c")
+    assert reader.until(lambda it: "c" in it.data).data == ["a", "b", "c"]
+    await run.handle.terminate()
+    assert reader.to_end().messages == [{"topic": "sent", "data": it} for it in "abc"]
+    assert "encrypted" in reader.notices[-1] and "malformed" in reader.notices[-1]
+    info = site.ask("DescribeStream", run.id)["info"]
+    assert (info["closed"], info["messages"]) == (True, "3")
+    assert len(site.ask("ListStreams", run.id)["streams"]) == 1
+
+
+async def test_own_messages_come_when_a_worker_is_back(site, run):
+    async with run.worker():
+        await run.publish(1, "a")
+        await run.say("own")
+        await run.end("last")
+    written, alone = site.written(run.id), await run.read()
+    assert alone.data == ["a"] and "No worker" in alone.notices[-1]
+    offset = site.entries(run.id)[-1]["offset"]
+    async with run.worker():
+        while not (rest := (await run.read(last_id=offset)).data):
+            pass
+    assert rest == ["own", "last"] and site.written(run.id) == written
+
+
+async def test_each_offset_resumes_over_truncation_continue_as_new_a_retry_and_a_restart(site, run):
+    async with run.worker():
+        await run.publish(1, "a", "a")
+        await run.say("own", truncate=1)
+        await run.end("continue")
+        await run.publish(1, "a", "a")
+        await run.publish(2, "b")
+        await run.say("more", truncate=4)
+        await run.end("fail")
+        await run.publish(3, "c")
+        await run.say()
+        await run.end("last")
+        reader = await run.read()
+        assert reader.data == ["a", "a", "own", "continue", "b", "more", "fail", "c", "last"]
+        assert reader.marks == [{"producer": "workflow", "attempt": 2}]
+        entries = await asyncio.to_thread(site.entries, run.id)
+    offsets = [entry["offset"] for entry in entries]
+    assert offsets == sorted(set(offsets))
+    site.restart()
+    async with run.worker():
+        while await asyncio.to_thread(site.entries, run.id) != entries:
+            pass
+        for index, offset in enumerate(offsets):
+            assert await asyncio.to_thread(site.entries, run.id, offset) == entries[index + 1 :]
+
+
+async def test_more_messages_than_a_follower_keeps(run):
+    sent, own = ([f"{prefix}{number}" for number in range(5000)] for prefix in "so")
+    async with run.worker():
+        await run.publish(1, *sent)
+        await run.say(*own)
+        await run.end("last")
+        assert (await run.read()).data == [*sent, *own, "last"]
+
+
+async def test_an_offset_that_is_not_of_the_stream_is_refused(site, run):
+    async with run.worker():
+        await run.publish(1, "a")
+        await run.say()
+    offset = site.entries(run.id)[-1]["offset"]
+    assert site.get(run.id, offset=offset[:-8] + "999_0000").status == 400
+    assert site.get("nobody", offset="-1").status == 404
+    events = (await run.handle.fetch_history()).events
+    task = next(it.event_id for it in events if it.HasField("workflow_task_completed_event_attributes"))
+    site.call("ResetWorkflowExecution", workflow_execution={"workflow_id": run.id}, workflow_task_finish_event_id=task, request_id=run.id)
+    refused = site.get(run.id, offset=offset)
+    assert refused.status == 410 and "reset" in refused.text
+    (entry,) = site.entries(run.id)
+    await run.handle.terminate()
+    await run.start()
+    assert (entry["data"], site.get(run.id, offset=entry["offset"]).status, site.entries(run.id)) == ("a", 410, [])
+
+
+async def test_a_cold_run_with_chunks_is_read(tmp_path):
+    store, values = tmp_path / "steadfast.db", [uuid.uuid4().hex * 1000 for _ in range(3)]
+    server = Server("--headless", *store_flags(store), *cold_flags(tmp_path / "bucket"))
+    try:
+        run = Run(Site([server], None), await Client.connect(server.address))
+        await run.start()
+        for sequence, value in enumerate(values, 1):
+            await run.publish(sequence, value)
+        await run.handle.terminate()
+        await_cold(store, 1)
+        assert (await run.read()).data == values
+    finally:
+        server.kill()
