@@ -5,7 +5,8 @@ use proto::steadfast::api::v1::{AppendStreamRequest, AppendStreamResponse, Strea
 use super::Reason;
 use super::offset::Position;
 use super::producer::{Verdict, request_of};
-use super::state::{ChangeKind, State};
+use super::record::ChangeKind;
+use super::state::State;
 use super::validate::size_of;
 use crate::machine::{Effect, Observation, Step};
 use crate::values::formats::streams::Appended;

@@ -4,7 +4,8 @@ use bytes::Bytes;
 use proto::steadfast::api::v1::{CreateStreamRequest, StreamAddress};
 
 use super::producer::hash_of;
-use super::state::{ChangeKind, Input, State};
+use super::record::ChangeKind;
+use super::state::{Input, State};
 use super::validate::{DEFAULT_CONTENT_TYPE, is_same_type};
 use super::{Address, Owner, Reason, append, life, refusal};
 use crate::Env;

@@ -7,7 +7,8 @@ use uuid::Uuid;
 
 use super::Owner;
 use super::outline::Outline;
-use super::state::{ChangeKind, Input, State};
+use super::record::ChangeKind;
+use super::state::{Input, State};
 use crate::machine::{Effect, Step};
 use crate::values::time::Timestamp;
 

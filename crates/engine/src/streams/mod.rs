@@ -2,8 +2,8 @@
 //! record, and an offset is a place in the journal.
 //!
 //! - `address`: what names a stream. `validate`: the checks of requests.
-//! - `state`: the fold, and what the shard asks of it. `outline`: the part of it that callers see.
-//! - `create`, `append`, `producer`: the rules for writers.
+//! - `record`, `state`: the changes, their fold, and what the shard asks of it. `outline`: the part of it that callers see.
+//! - `step`: gives each input to its rule. `create`, `append`, `producer`: the rules for writers.
 //! - `offset`, `page`, `tail`: reading.
 //! - `life`: the owner, the TTL, and when the stream is deleted.
 //!
@@ -17,7 +17,9 @@ mod offset;
 mod outline;
 mod page;
 mod producer;
+mod record;
 mod state;
+mod step;
 mod tail;
 #[cfg(test)]
 mod tests;

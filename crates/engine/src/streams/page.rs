@@ -8,7 +8,7 @@ use proto::steadfast::api::v1::{ReadStreamRequest, ReadStreamResponse, StreamEnt
 
 use super::offset::{Position, bad_offset};
 use super::outline::Outline;
-use super::state::ChangeKind;
+use super::record::ChangeKind;
 use crate::machine::Record;
 use crate::values::formats::streams::{Appended, Change};
 use crate::values::rejection::Rejection;

@@ -6,22 +6,18 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use prost::{EncodeError, Message as _};
 use proto::steadfast::api::v1::AppendStreamRequest;
-use proto::temporal::api::enums::v1::WorkflowExecutionStatus;
 use uuid::Uuid;
 
+use super::Owner;
 use super::address::queue_key;
 use super::outline::Outline;
 use super::page::View;
+use super::record::ChangeKind;
 use super::tail::Tail;
 use super::validate::size_of;
-use super::{Owner, append, life};
 use crate::Namespace;
-use crate::machine::{
-    ExecutionState, Identity, IndexRow, Journaled, Kind, Machine, Reply, STATE_BYTES, Step,
-};
-pub(super) use crate::values::formats::streams::change::Kind as ChangeKind;
+use crate::machine::{ExecutionState, Identity, IndexRow, Journaled, Kind, Machine, STATE_BYTES};
 use crate::values::formats::streams::{Appended, Change, Created, Head, Producer, Snapshot};
-use crate::values::rejection::Rejection;
 use crate::values::time::Timestamp;
 
 /// What an attempt needs in memory besides its texts.
@@ -51,18 +47,6 @@ pub enum Input {
     Expire,
     Deadline,
     Delete,
-}
-
-impl From<ChangeKind> for Change {
-    fn from(kind: ChangeKind) -> Self {
-        Self { kind: Some(kind) }
-    }
-}
-
-impl Appended {
-    pub(super) fn entries(&self) -> usize {
-        usize::from(self.is_retry) + self.messages.len()
-    }
 }
 
 impl State {
@@ -125,34 +109,6 @@ impl State {
             head.last_entry_seq = seq;
             self.tail.push(seq, appended, time);
         }
-    }
-}
-
-impl Machine for State {
-    type Input = Input;
-    type Budget = ();
-
-    fn shown_status(&self) -> i32 {
-        use WorkflowExecutionStatus::{Running, Terminated};
-        if self.is_open() { Running.into() } else { Terminated.into() }
-    }
-
-    fn take(step: &mut Step<'_, Self>, input: Input) -> Result<Reply, Rejection> {
-        if !step.state.is_open() {
-            return Err(step.state.outline.address().no_stream());
-        }
-        match input {
-            Input::Append(request) => {
-                return append::append(step, *request).map(|it| Reply::Appended(Box::new(it)));
-            }
-            Input::Read => life::read(step),
-            Input::Owner(owner, changes) => life::owner_seen(step, owner, changes),
-            Input::OwnerGone => life::owner_gone(step),
-            Input::Expire => life::expire(step),
-            Input::Deadline => life::deadline(step),
-            Input::Delete => step.change(ChangeKind::Deleted(())),
-        }
-        Ok(Reply::Done)
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use prost::Message as _;
 
-use super::state::ChangeKind;
+use super::record::ChangeKind;
 use crate::machine::Record;
 use crate::values::formats::streams::{Appended, Change};
 use crate::values::time::Timestamp;

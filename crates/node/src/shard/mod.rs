@@ -12,7 +12,7 @@
 //! - [`cell`], [`cache`], [`tail`]: executions in memory. [`load`]: how they get there. [`deadlines`], [`fire`]: when they have work.
 //!   [`wake_at`], [`wake_ups`], [`wake_times`]: when executions that are not in memory have work.
 //! - [`expiry`], [`expiry_lanes`], [`expiry_news`], [`expiry_group`], [`expiry_count`]: deleting closed runs after their retention.
-//! - [`streams`]: how others reach streams. [`stream_owners`], [`stream_checks`]: how streams end with their owners.
+//! - [`streams`]: how others reach streams. [`stream_owners`], [`stream_checks`], [`stream_checker`]: how streams end with their owners.
 //! - [`deletion`]: deletions that callers ask for.
 //! - [`cold`]: calls that need more of a run than its stub. [`envelopes`]: workflows with large records.
 //! - [`pipeline`], [`release`]: writes, and what waits until they are durable.
@@ -70,6 +70,7 @@ mod sleep;
 mod start;
 mod step;
 mod steps;
+mod stream_checker;
 mod stream_checks;
 mod stream_owners;
 mod streams;

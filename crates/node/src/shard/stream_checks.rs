@@ -1,26 +1,18 @@
-//! The task that deletes streams: it checks each one when its deadline has come, or when a caller has deleted its owner.
+//! What asks [`stream_checker`](super::stream_checker) for a check, and what the waiting readers of a node share.
 
-use std::sync::Arc;
-
-use engine::Namespace;
 use engine::execution::Kind;
 use engine::jobs::api::{Outcome, operation, outcome};
-use engine::streams::{Address, Input, Owner, job_key, queue_key};
-use futures_util::{StreamExt as _, stream};
+use engine::streams::{Address, Owner, job_key, queue_key};
 use store::{Column, Comparison, ExecutionKey, Filter, Value};
 use tokio::sync::{Notify, Semaphore, mpsc};
 use uuid::Uuid;
 
 use super::hash_slot::slot_of;
-use super::shards::Shards;
-use super::streams::NO_ENTRIES;
-use super::{CallError, NamespaceById};
 use crate::formats::Formats;
 use crate::visibility::{kind_is, text_is};
 
 /// Further checks are dropped. Each stream has recorded its next one.
 const WAITING_MAX: usize = 16 << 10;
-const AT_A_TIME: usize = 8;
 /// How many readers may read their jobs from the store at a time.
 const JOB_WATCHES_MAX: usize = 4;
 /// Readers that wait for different streams rarely share one of so many signals.
@@ -115,73 +107,4 @@ pub(super) fn streams_of(address: &Address, owner: Option<&Owner>) -> Filter {
         value: Value::Uuid(owner.incarnation()),
     });
     Filter::And([kind_is(Kind::Stream), key].into_iter().chain(incarnation).collect())
-}
-
-impl Shards {
-    pub(super) async fn check_streams(
-        self,
-        mut checks: mpsc::Receiver<StreamCheck>,
-        namespaces: Arc<dyn NamespaceById>,
-    ) {
-        let (shards, namespaces) = (&self, &*namespaces);
-        let checks = stream::poll_fn(move |context| checks.poll_recv(context));
-        let carry_out = |check| async move {
-            if let Err(error) = shards.carry_out_check(check, namespaces).await {
-                tracing::debug!(%error, "a stream is checked later");
-            }
-        };
-        checks.for_each_concurrent(AT_A_TIME, carry_out).await;
-    }
-
-    async fn carry_out_check(
-        &self,
-        check: StreamCheck,
-        namespaces: &dyn NamespaceById,
-    ) -> Result<(), CallError> {
-        const PAGE: usize = 256;
-        let (id, filter) = match check {
-            StreamCheck::One(key) => return self.check_stream(&key, namespaces).await,
-            StreamCheck::All(id, filter) => (id, filter),
-        };
-        let mut after = None;
-        loop {
-            let page = self.store().list(id, &filter, &[], after.as_deref(), PAGE).await?;
-            // One after the other, so that other commits get between their deletions.
-            for (key, _) in page.rows {
-                self.check_stream(&key, namespaces).await?;
-            }
-            after = page.next;
-            if after.is_none() {
-                return Ok(());
-            }
-        }
-    }
-
-    async fn check_stream(
-        &self,
-        key: &ExecutionKey,
-        namespaces: &dyn NamespaceById,
-    ) -> Result<(), CallError> {
-        let known = || namespaces.namespace_by_id(key.namespace).known();
-        let Some(namespace) = known() else { return Ok(()) };
-        let Some(view) = self.view(&namespace, &key.id, Some(key.run_id), NO_ENTRIES).await? else {
-            return Ok(());
-        };
-        // A deletion cannot be undone, so it waits while the clock is in doubt.
-        let is_certain = |namespace: &Namespace| {
-            let (time, expiry) = (self.clock().read(), view.expiry(namespace.retention));
-            expiry.is_some_and(|it| time.certain_at(it.since, it.after, Default::default()) <= time.time())
-        };
-        if !is_certain(&namespace) {
-            return self.settled(&namespace, Some(view), NO_ENTRIES).await.map(drop);
-        }
-        if view.follows_retention() {
-            // Another node may have made the retention longer.
-            namespaces.refresh().await?;
-        }
-        if let Some(namespace) = known().filter(|namespace| is_certain(namespace)) {
-            self.step_stream(&namespace, &view, Input::Expire).await?;
-        }
-        Ok(())
-    }
 }
