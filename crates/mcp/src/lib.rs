@@ -22,15 +22,31 @@ mod target;
 mod tools;
 
 use std::pin::Pin;
+use std::sync::Arc;
 
 use bytes::Bytes;
-
-pub use self::service::{Service, Writes};
 
 /// The name under which the tools call the API. The audit log shows it.
 pub const CLIENT_NAME: &str = "steadfast-mcp";
 
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Whether the operator allows the tools that change something.
+#[derive(Debug, Clone, Copy)]
+pub struct Writes {
+    pub are_allowed: bool,
+    /// The command with the flag that allows them.
+    pub command: &'static str,
+}
+
+/// The tools, for one caller.
+#[derive(Clone)]
+pub struct Service {
+    pub api: Arc<dyn Api>,
+    pub writes: Writes,
+    /// For calls that name none. Without it, the namespace follows from the caller's roles.
+    pub namespace: Option<String>,
+}
 
 /// The API, as one caller has it.
 pub trait Api: Send + Sync {

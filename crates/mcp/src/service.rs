@@ -18,27 +18,10 @@ use rmcp::transport::{StreamableHttpServerConfig, StreamableHttpService};
 use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt as _};
 
 use crate::json::RESULT_MAX;
-use crate::{Api, tools};
+use crate::{Service, tools};
 
 /// The bytes of a request over HTTP. No model writes as much, and parsed JSON takes many times its size.
 const REQUEST_MAX: usize = 1 << 20;
-
-/// Whether the operator allows the tools that change something.
-#[derive(Debug, Clone, Copy)]
-pub struct Writes {
-    pub are_allowed: bool,
-    /// The command with the flag that allows them.
-    pub command: &'static str,
-}
-
-/// The tools, for one caller.
-#[derive(Clone)]
-pub struct Service {
-    pub api: Arc<dyn Api>,
-    pub writes: Writes,
-    /// For calls that name none. Without it, the namespace follows from the caller's roles.
-    pub namespace: Option<String>,
-}
 
 impl Service {
     /// Answers one request of the transport Streamable HTTP. The port must have checked its `Host` and its `Origin`.
