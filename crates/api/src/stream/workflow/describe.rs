@@ -9,7 +9,8 @@ use tokio::time::Instant;
 
 use super::CONTENT_TYPE;
 use super::chain::Chain;
-use super::follower::Known;
+use super::follower::follow;
+use super::followers::Known;
 use super::read::{PATIENCE, news};
 use crate::{Frontend, WireError};
 
@@ -67,7 +68,7 @@ async fn info(
     address: &own::StreamAddress,
     is_enough: impl Fn(&Known) -> bool,
 ) -> Result<own::StreamInfo, WireError> {
-    let mut known = chain.frontend.followers.follow(chain, seen);
+    let mut known = follow(chain, seen);
     let is_there = |known: &Known| known.is_ready && known.head.seq >= seen.seq && is_enough(known);
     let until = Instant::now() + PATIENCE;
     while !is_there(&known.borrow_and_update()) {

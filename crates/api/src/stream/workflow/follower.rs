@@ -5,52 +5,31 @@ use std::time::Duration;
 
 use engine::values::ids::EventId;
 use engine::workflows::workflow::State;
-use engine::workflows::workflow_stream::{Head, Learned, Log, Pace, Question, buffered_batches};
+use engine::workflows::workflow_stream::{Head, Learned, Pace, Question, buffered_batches};
 use futures_util::future::{BoxFuture, OptionFuture};
 use node::shard::{CallError, When};
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::chain::Chain;
-use super::followers::Seat;
+use super::followers::{Known, Seat};
 use crate::WireError;
 
 /// How often a follower looks whether it still has readers. It outlasts the pause between two calls of a reader.
 const IDLE_CHECK: Duration = Duration::from_secs(3);
 
-/// What a follower tells its readers.
-pub(super) struct Known {
-    pub(super) log: Log,
-    /// The state up to which the log has the journal.
-    pub(super) head: Head,
-    /// The log has the history that there was at the follower's start.
-    pub(super) is_ready: bool,
-    /// See the methods of [`Pace`].
-    pub(super) held: Option<u64>,
-    pub(super) is_beginning: bool,
-    pub(super) is_silent: bool,
-    pub(super) is_settled: bool,
-    /// Why the follower has ended.
-    pub(super) failure: Option<WireError>,
-}
-
-impl Known {
-    pub(super) fn new(head: Head) -> Self {
-        Self {
-            log: Log::default(),
-            head,
-            is_ready: false,
-            held: None,
-            is_beginning: true,
-            is_silent: false,
-            is_settled: false,
-            failure: None,
-        }
+/// Starts the run's follower, unless it has one.
+pub(super) fn follow(chain: &Chain, head: Head) -> watch::Receiver<Known> {
+    let (known, seat) = chain.frontend.followers.join(chain, head);
+    if let Some(seat) = seat {
+        tokio::spawn(run(seat));
     }
+    known
 }
 
-pub(super) async fn run(seat: Seat) {
+async fn run(seat: Seat) {
     let (mut stopping, head) = (seat.chain.frontend.stopping.clone(), seat.known.borrow().head);
     let (pace, start) = (Pace::default(), Instant::now());
     let mut follower = Follower { seat, head, pace, start, next: (1, 1), asking: None };

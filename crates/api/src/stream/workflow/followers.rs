@@ -11,13 +11,43 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 use super::chain::Chain;
-use super::follower::{self, Known};
 use crate::WireError;
 
 /// The memory of all logs. Beyond it, those that are larger than the average end with an error.
 const MEMORY_MAX: usize = 256 << 20;
 /// The latest items of each source that a log keeps, in bytes: at least and at most. In between, the logs share half of the memory.
 const KEPT: (usize, usize) = (16 << 10, 4 << 20);
+
+/// What a follower tells its readers.
+pub(super) struct Known {
+    pub(super) log: Log,
+    /// The state up to which the log has the journal.
+    pub(super) head: Head,
+    /// The log has the history that there was at the follower's start.
+    pub(super) is_ready: bool,
+    /// See the methods of [`engine::workflows::workflow_stream::Pace`].
+    pub(super) held: Option<u64>,
+    pub(super) is_beginning: bool,
+    pub(super) is_silent: bool,
+    pub(super) is_settled: bool,
+    /// Why the follower has ended.
+    pub(super) failure: Option<WireError>,
+}
+
+impl Known {
+    pub(super) fn new(head: Head) -> Self {
+        Self {
+            log: Log::default(),
+            head,
+            is_ready: false,
+            held: None,
+            is_beginning: true,
+            is_silent: false,
+            is_settled: false,
+            failure: None,
+        }
+    }
+}
 
 /// The namespace, the workflow and the run.
 type Key = (Uuid, Arc<str>, Uuid);
@@ -47,8 +77,8 @@ impl Followers {
         Some(entry.known.subscribe())
     }
 
-    /// Starts the run's follower, unless it has one.
-    pub(super) fn follow(&self, chain: &Chain, head: Head) -> watch::Receiver<Known> {
+    /// If the run has no follower, the caller gets the seat for one.
+    pub(super) fn join(&self, chain: &Chain, head: Head) -> (watch::Receiver<Known>, Option<Seat>) {
         let (key, mut started) = (key(chain, head.run.id), None);
         let mut by_run = lock(&self.by_run);
         let entry = by_run.entry(key.clone()).or_insert_with(|| {
@@ -58,13 +88,7 @@ impl Followers {
             Entry { known, is_used: true }
         });
         entry.is_used = true;
-        let known = entry.known.subscribe();
-        // A runtime that ends drops the seat at once, and that takes the lock.
-        drop(by_run);
-        if let Some(seat) = started {
-            tokio::spawn(follower::run(seat));
-        }
-        known
+        (entry.known.subscribe(), started)
     }
 }
 

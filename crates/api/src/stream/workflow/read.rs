@@ -14,7 +14,8 @@ use uuid::Uuid;
 
 use super::CONTENT_TYPE;
 use super::chain::Chain;
-use super::follower::Known;
+use super::follower::follow;
+use super::followers::Known;
 use crate::{Call, Metadata, WireError};
 
 /// How many runs without messages one call passes.
@@ -126,7 +127,7 @@ impl Reader {
     /// The answer from this run, and its successor if the answer reaches the run's end.
     async fn read_run(&mut self, head: Head, start: Start) -> Result<(Response, Option<Uuid>), WireError> {
         self.chain.check_reset(&head)?;
-        let mut known = self.chain.frontend.followers.follow(&self.chain, head);
+        let mut known = follow(&self.chain, head);
         let Some(from) = self.position(&mut known, &head, start).await? else {
             return Ok((self.nothing(), None));
         };
