@@ -23,7 +23,7 @@ const INCLUDES: [&str; 3] = ["protos/api_upstream", "protos/testsrv_upstream", "
 /// Where our own definitions are.
 const OWN: &str = "proto";
 /// The definitions that are asked for; what they import comes along.
-const FILES: [&str; 11] = [
+const FILES: [&str; 10] = [
     "temporal/api/workflowservice/v1/service.proto",
     "temporal/api/operatorservice/v1/service.proto",
     "temporal/api/testservice/v1/service.proto",
@@ -31,7 +31,6 @@ const FILES: [&str; 11] = [
     "temporal/api/nexusservices/workerservice/v1/request_response.proto",
     "temporal/api/errordetails/v1/message.proto",
     "temporal/api/streamservice/v1/request_response.proto",
-    "temporal/api/sdk/v1/stream.proto",
     "grpc/health/v1/health.proto",
     "google/rpc/status.proto",
     "steadfast/api/v1/service.proto",

@@ -18,7 +18,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("chunks", &["engine", "store"]),
     ("engine", &["sdks", "filter"]),
     ("store", &["filter"]),
-    ("mcp", &["proto", "prose"]),
+    ("mcp", &["prose", "runbooks"]),
     ("ui", &["ui-kit"]),
     ("ui-kit", &["sdks", "runbooks"]),
     ("runbooks", &["proto"]),
@@ -35,7 +35,7 @@ const ENGINE: &[&[&str]] = &[
     &["search", "routing"],
     &["machine"],
     &["owned_rows"],
-    &["workflows", "jobs", "events"],
+    &["workflows", "jobs", "events", "streams"],
     &["execution"],
     &["explain"],
 ];

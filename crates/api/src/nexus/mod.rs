@@ -13,3 +13,4 @@ pub(crate) mod poll_nexus_task_queue;
 pub(crate) mod respond_nexus_task_completed;
 pub(crate) mod respond_nexus_task_failed;
 pub(crate) mod start_nexus_operation_execution;
+pub(crate) mod stream_service;

@@ -19,10 +19,10 @@ pub(crate) async fn handle(
     >,
 ) -> Result<api::StartNexusOperationExecutionResponse, WireError> {
     check(&mut request, &namespace, &frontend.limits)?;
-    let endpoint = frontend.admit_to_endpoint(&metadata, &namespace, &request.endpoint);
-    let endpoint = endpoint.ok_or_else(|| endpoints::unknown(&request.endpoint))?;
+    let id = frontend.endpoint_id(&metadata, &namespace, &request.endpoint, &request.service);
+    let endpoint_id = id.ok_or_else(|| endpoints::unknown(&request.endpoint))?;
     check_policies(&mut request)?;
-    let start = Start { request, endpoint_id: endpoint.id.clone() };
+    let start = Start { request, endpoint_id };
     let input = StartInput::NexusOperation(Box::new(start));
     let shards = &frontend.node.shards;
     let started = shards.start_execution(&namespace, input).await?;

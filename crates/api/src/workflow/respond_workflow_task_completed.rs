@@ -96,12 +96,14 @@ fn nexus_endpoints(
     namespace: &Namespace,
     commands: &[Command],
 ) -> BTreeMap<String, String> {
-    let names = commands.iter().filter_map(|command| match &command.attributes {
-        Some(Attributes::ScheduleNexusOperationCommandAttributes(a)) => Some(&a.endpoint),
+    let found = commands.iter().filter_map(|command| match &command.attributes {
+        Some(Attributes::ScheduleNexusOperationCommandAttributes(a)) => {
+            let id = frontend.endpoint_id(metadata, namespace, &a.endpoint, &a.service)?;
+            Some((a.endpoint.clone(), id))
+        }
         _ => None,
     });
-    let found = names.filter_map(|name| frontend.admit_to_endpoint(metadata, namespace, name));
-    found.map(|e| (e.name.clone(), e.id.clone())).collect()
+    found.collect()
 }
 
 /// The other namespace that a command names, if any, and the workflow there.

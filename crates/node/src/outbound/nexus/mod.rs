@@ -6,6 +6,7 @@
 //! - [`endpoints`]: the registry.
 //! - [`tasks`]: requests that wait for a worker's answer, in memory.
 //! - [`outside_calls`]: makes the calls that executions ask for. [`breaker`]: pauses calls to destinations that fail.
+//! - [`system`]: the endpoint that the server itself handles.
 //! - [`worker_commands`]: tells workers that their activities are canceled.
 //! - [`http_client`]: calls other servers. [`wire`], [`json`]: the Nexus protocol over HTTP.
 
@@ -14,6 +15,7 @@ pub mod endpoints;
 mod http_client;
 pub mod json;
 mod outside_calls;
+pub mod system;
 mod tasks;
 pub mod wire;
 mod worker_commands;

@@ -24,6 +24,7 @@ use uuid::Uuid;
 use super::breaker::{Breakers, Destination, destination};
 use super::endpoints::{Endpoint, Endpoints, Target, Worker};
 use super::http_client::{HttpClient, LargePermit, call_failure};
+use super::system::{self, SystemEndpoint};
 use super::tasks::NexusTasks;
 use super::{json, wire};
 use crate::matching::Matching;
@@ -44,6 +45,7 @@ pub(crate) struct OutsideCalls {
     pub executions: Executions,
     pub matching: Matching,
     pub endpoints: Arc<Endpoints>,
+    pub system: SystemEndpoint,
     /// Requests that wait for a worker.
     pub tasks: Arc<NexusTasks>,
     /// Pause calls to destinations that fail.
@@ -93,6 +95,17 @@ impl OutsideCalls {
         let destination = destination(key.namespace, &call.endpoint);
         let id = call.scheduled_event_id;
         let kind = Kind::of(key.kind).unwrap_or(Kind::Workflow);
+        let cancel = matches!(call.request.variant, Some(Variant::CancelOperation(_)));
+        let attempt = call.attempt;
+        let record = |answer| {
+            let input = nexus_answered(kind, (id, attempt, cancel), Box::new(answer));
+            self.executions.record(key, input)
+        };
+        // It needs no connection, and a read that waits must not hold the permit of an append.
+        if &*call.endpoint == system::ENDPOINT {
+            record(self.system.ask(&namespace, call).await).await;
+            return;
+        }
         let is_wanted = || async {
             let run_id = Some(key.run_id);
             let execution = Arc::clone(&key.id);
@@ -109,8 +122,6 @@ impl OutsideCalls {
         if came.elapsed() > WAIT_MAX && !is_wanted().await {
             return;
         }
-        let cancel = matches!(call.request.variant, Some(Variant::CancelOperation(_)));
-        let attempt = call.attempt;
         let is_down =
             |answer: &NexusAnswer| matches!(answer, NexusAnswer::Refused { retryable: true, .. });
         let mut large = None;
@@ -118,8 +129,7 @@ impl OutsideCalls {
         let asked = self.make(&destination, asked, is_down);
         let answer =
             asked.await.unwrap_or_else(|failure| NexusAnswer::Refused { failure, retryable: true });
-        let input = nexus_answered(kind, (id, attempt, cancel), Box::new(answer));
-        self.executions.record(key, input).await;
+        record(answer).await;
     }
 
     /// Waits until a call may be made. `None` if the call is no longer wanted.
