@@ -192,7 +192,10 @@ impl Metadata {
     /// Whether events that are not stored yet are left out: the command line and the web UI show what has happened, not
     /// attempts (docs/reference/behaviour.md#reading-history).
     pub(crate) fn shows_stored_events_only(&self) -> bool {
-        matches!(self.client_name.as_str(), "steadfast-mcp" | "steadfast-ui" | "temporal-cli" | "temporal-ui")
+        matches!(
+            self.client_name.as_str(),
+            "steadfast-mcp" | "steadfast-ui" | "temporal-cli" | "temporal-ui"
+        )
     }
 
     /// Checks the versions of the client and of this server (docs/reference/behaviour.md#client-versions).

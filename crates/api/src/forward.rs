@@ -276,7 +276,9 @@ impl ForwardedCall {
 
     pub fn metadata(&self) -> Metadata {
         let caller = match (self.address.parse::<SocketAddr>(), &self.batch_identity) {
-            (Ok(address), _) => Caller::Client(address, ClientConnection::elsewhere(self.has_polled)),
+            (Ok(address), _) => {
+                Caller::Client(address, ClientConnection::elsewhere(self.has_polled))
+            }
             (_, Some(identity)) => Caller::Batch {
                 identity: identity.as_str().into(),
                 namespace: id_of(&self.batch_namespace),

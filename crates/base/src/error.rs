@@ -146,7 +146,8 @@ impl WireError {
 
     /// The detail of an error about a stream.
     pub fn stream_refusal(&self) -> Option<StreamRefusal> {
-        let detail = self.details.as_ref().filter(|it| it.type_url.ends_with(StreamRefusal::NAME))?;
+        let detail =
+            self.details.as_ref().filter(|it| it.type_url.ends_with(StreamRefusal::NAME))?;
         StreamRefusal::decode(detail.value.as_slice()).ok()
     }
 

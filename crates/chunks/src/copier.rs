@@ -76,7 +76,11 @@ impl Copier {
     ///
     /// # Errors
     /// It cannot be read.
-    pub async fn input(&self, event_id: EventId, reader: &mut Reader<'_>) -> Result<Payloads, Error> {
+    pub async fn input(
+        &self,
+        event_id: EventId,
+        reader: &mut Reader<'_>,
+    ) -> Result<Payloads, Error> {
         let seq = self.input_records.get(&event_id).copied().unwrap_or_default();
         let missing = || Error::damaged(seq, "it lacks the input of an activity");
         let (_, envelope) = self.envelopes.get(&seq).ok_or_else(missing)?;
@@ -87,8 +91,13 @@ impl Copier {
     ///
     /// # Errors
     /// A record that has some of their chunks cannot be read.
-    pub async fn finish(self, reader: &mut Reader<'_>, bytes_max: usize) -> Result<Option<Copies>, Error> {
-        let mut moves: Moves = self.envelopes.iter().map(|(old, (new, _))| (*old, (*new, 0))).collect();
+    pub async fn finish(
+        self,
+        reader: &mut Reader<'_>,
+        bytes_max: usize,
+    ) -> Result<Option<Copies>, Error> {
+        let mut moves: Moves =
+            self.envelopes.iter().map(|(old, (new, _))| (*old, (*new, 0))).collect();
         let (mut copies, mut taken_over) = (Copies::default(), 0);
         for (seq, mut envelope) in self.envelopes.into_values() {
             let mut dropped = BTreeSet::new();
@@ -132,7 +141,10 @@ impl Copies {
     /// The new run is the fold of lean views, so it knows what they leave out. It must only note what the envelope saves.
     pub fn pack(&mut self, seq: u64, lean: &Record) -> Option<Packed> {
         let mut envelope = self.envelopes.remove(&seq)?;
-        debug_assert_eq!(events(&lean.history).next().map(|it| it.id), Some(envelope.first_event_id));
+        debug_assert_eq!(
+            events(&lean.history).next().map(|it| it.id),
+            Some(envelope.first_event_id)
+        );
         envelope.rest = Part::literal(rest_of(lean));
         envelope.saved = saved(&envelope, &lean.history, &lean.changes);
         let stored = Stored { left_out: Vec::new(), saved: envelope.saved.clone() };

@@ -129,7 +129,8 @@ fn checksum(bytes: &[u8]) -> u32 {
 
 impl Envelope {
     pub(crate) fn open(seq: u64, stored: &Bytes) -> Result<Self, Error> {
-        let Some((expected, body)) = stored.strip_prefix(MAGIC).and_then(|it| it.split_first_chunk::<4>())
+        let Some((expected, body)) =
+            stored.strip_prefix(MAGIC).and_then(|it| it.split_first_chunk::<4>())
         else {
             return Err(Error::damaged(seq, "it is no envelope"));
         };
@@ -187,7 +188,8 @@ impl Part {
 
     /// The part whose spans give these bytes.
     pub(crate) fn of_spans(bytes: &[u8], spans: impl IntoIterator<Item = Span>) -> Self {
-        let mut part = Self { size: bytes.len() as u64, checksum: checksum(bytes), ..Self::default() };
+        let mut part =
+            Self { size: bytes.len() as u64, checksum: checksum(bytes), ..Self::default() };
         part.set_spans(spans);
         part
     }

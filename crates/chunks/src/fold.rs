@@ -151,7 +151,10 @@ pub fn fold(
 }
 
 /// The views of a workflow's journal that is in memory from its first record on.
-pub fn views(journal: &[(u64, Bytes)], view: View) -> impl Iterator<Item = Result<Bytes, Error>> + '_ {
+pub fn views(
+    journal: &[(u64, Bytes)],
+    view: View,
+) -> impl Iterator<Item = Result<Bytes, Error>> + '_ {
     let mut reader = Reader::in_memory(journal);
     journal.iter().map(move |(seq, stored)| at_once(reader.record(*seq, stored.clone(), view)))
 }

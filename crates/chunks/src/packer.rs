@@ -9,11 +9,11 @@ use engine::workflows::workflow::state::sizes::LARGE_INPUT;
 use engine::workflows::workflow::{Record, State, lean_snapshot};
 use ring::digest::{SHA256, digest};
 
+use crate::cut;
 use crate::envelope::{Block, Envelope, Hash, Input, OWN, Part, Span};
 use crate::events::{events, placeholder, with_inputs};
 use crate::index::Index;
 use crate::savings::{saved, signed};
-use crate::cut;
 
 /// A smaller part is stored as it is. So the usual lean view needs no block.
 const LITERAL_MAX: usize = 2 << 10;
@@ -144,7 +144,9 @@ impl<'a> Draft<'a> {
     fn place(&mut self, chunk: &[u8]) -> Span {
         let mut hash = Hash::default();
         hash.copy_from_slice(&digest(&SHA256, chunk).as_ref()[..size_of::<Hash>()]);
-        if let Some(span) = self.index.find(&hash, self.seq).or_else(|| self.own.get(&hash).copied()) {
+        if let Some(span) =
+            self.index.find(&hash, self.seq).or_else(|| self.own.get(&hash).copied())
+        {
             return span;
         }
         let span = Span { seq: OWN, offset: self.chunks.len() as u64, length: chunk.len() as u64 };

@@ -101,12 +101,18 @@ impl<'a> Reader<'a> {
         Ok(record.into())
     }
 
-    async fn history_of(&mut self, seq: u64, envelope: &Envelope, view: View) -> Result<Bytes, Error> {
+    async fn history_of(
+        &mut self,
+        seq: u64,
+        envelope: &Envelope,
+        view: View,
+    ) -> Result<Bytes, Error> {
         let lean = self.part(seq, envelope, &envelope.events).await?;
         let mut inputs = BTreeMap::new();
         if view == View::Whole {
             for input in &envelope.inputs {
-                inputs.insert(input.scheduled_event_id, self.part(seq, envelope, &input.part).await?);
+                inputs
+                    .insert(input.scheduled_event_id, self.part(seq, envelope, &input.part).await?);
             }
         }
         Ok(with_inputs(&lean, &inputs))
@@ -120,7 +126,8 @@ impl<'a> Reader<'a> {
         scheduled_event_id: EventId,
     ) -> Result<Payloads, Error> {
         let input = envelope.inputs.iter().find(|it| it.scheduled_event_id == scheduled_event_id);
-        let input = input.ok_or_else(|| Error::damaged(seq, "it lacks the input of an activity"))?;
+        let input =
+            input.ok_or_else(|| Error::damaged(seq, "it lacks the input of an activity"))?;
         let bytes = self.part(seq, envelope, &input.part).await?;
         Payloads::decode(bytes).map_err(|error| Error::damaged(seq, error))
     }
@@ -150,7 +157,11 @@ impl<'a> Reader<'a> {
         if records.first().is_none_or(|(seq, _)| *seq != from) {
             let any = RecordRange { from: 1, to: u64::MAX >> 1, count_max: 1, ..range };
             let is_deleted = (self.records)(any).await?.is_empty();
-            return Err(if is_deleted { Error::Deleted } else { Error::damaged(from, "it is missing") });
+            return Err(if is_deleted {
+                Error::Deleted
+            } else {
+                Error::damaged(from, "it is missing")
+            });
         }
         let found = records.into_iter().filter(|(seq, _)| wanted.remove(seq));
         found.map(|(seq, stored)| Ok((seq, Envelope::open(seq, &stored)?))).collect()
@@ -248,8 +259,11 @@ fn plan(part: &Part) -> Option<(BTreeMap<u64, Wanted>, Vec<u8>)> {
 
 fn copy(chunks: &[u8], spans: &Wanted, part: &mut [u8]) -> Option<()> {
     for (at, span) in spans {
-        let (offset, length) = (usize::try_from(span.offset).ok()?, usize::try_from(span.length).ok()?);
-        part.get_mut(*at..)?.get_mut(..length)?.copy_from_slice(chunks.get(offset..)?.get(..length)?);
+        let (offset, length) =
+            (usize::try_from(span.offset).ok()?, usize::try_from(span.length).ok()?);
+        part.get_mut(*at..)?
+            .get_mut(..length)?
+            .copy_from_slice(chunks.get(offset..)?.get(..length)?);
     }
     Some(())
 }

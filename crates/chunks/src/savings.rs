@@ -29,7 +29,8 @@ pub(crate) fn saved(envelope: &Envelope, lean_history: &[u8], changes: &[Change]
     let charged = signed(envelope.stored_size()).min(lean_size + left_out);
 
     // The kinds share the charge by the bytes that the run did not have yet.
-    let own = signed(envelope.events.own_size() + envelope.rest.own_size()).clamp(1, lean_size.max(1));
+    let own =
+        signed(envelope.events.own_size() + envelope.rest.own_size()).clamp(1, lean_size.max(1));
     let mut new = lean.map(|size| share(own, size, lean_size));
     new[INPUTS] += signed(envelope.inputs.iter().map(|input| input.part.own_size()).sum::<u64>());
     let all_new = new.iter().sum();

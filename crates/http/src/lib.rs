@@ -145,7 +145,12 @@ fn body_max(frontend: &Frontend) -> usize {
     net::wire::receive_max(limits.blob_size_error.max(limits.stream_append_size_max))
 }
 
-fn router(kind: PortKind, frontend: Arc<Frontend>, callers: Arc<Callers>, mcp_allows_writes: bool) -> Router {
+fn router(
+    kind: PortKind,
+    frontend: Arc<Frontend>,
+    callers: Arc<Callers>,
+    mcp_allows_writes: bool,
+) -> Router {
     let metrics_are_open = matches!(kind, PortKind::Metrics);
     let state = HealthState { frontend: frontend.clone(), metrics_are_open };
     let health = Router::new()

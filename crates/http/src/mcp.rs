@@ -20,7 +20,8 @@ use tonic::Code;
 use crate::{json_api, pages};
 
 pub(crate) fn router(frontend: Arc<Frontend>, allows_writes: bool) -> Router {
-    let writes = Writes { are_allowed: allows_writes, command: "steadfast start --mcp-allow-writes" };
+    let writes =
+        Writes { are_allowed: allows_writes, command: "steadfast start --mcp-allow-writes" };
     let route = any(move |Extension(caller): Extension<Caller>, request: Request<Body>| {
         serve(Arc::clone(&frontend), writes, caller, request)
     });
@@ -41,7 +42,8 @@ async fn serve(
     if let Err(refusal) = frontend.refuse_before_invoke(STEADFAST_SERVICE, method, &metadata) {
         return challenge(refusal, &headers);
     }
-    let service = Service { api: Arc::new(InProcess { frontend, metadata }), writes, namespace: None };
+    let service =
+        Service { api: Arc::new(InProcess { frontend, metadata }), writes, namespace: None };
     service.answer(request).await.map(Body::new)
 }
 

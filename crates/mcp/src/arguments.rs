@@ -92,9 +92,8 @@ impl Arguments {
     }
 
     fn set(&mut self, Parameter(key, of, _): &Parameter, value: Value) -> Result<(), Error> {
-        let text = canonical(*of, value).map_err(|wanted| {
-            Error::said([Json::Own(format!("`{key}` must be {wanted}."))])
-        })?;
+        let text = canonical(*of, value)
+            .map_err(|wanted| Error::said([Json::Own(format!("`{key}` must be {wanted}."))]))?;
         match self.0.insert(key, text.clone()) {
             Some(earlier) if earlier != text => {
                 Err(Error::own(format!("Two arguments give different values for `{key}`.")))
@@ -124,7 +123,9 @@ impl Arguments {
     /// An argument that would have no effect is a mistake. `what` is, for example, "a job".
     pub(crate) fn refuse(&self, keys: &[&str], what: &str) -> Result<(), Error> {
         match keys.iter().find(|key| !["", "0", "false"].contains(&self.get(key))) {
-            Some(key) => Err(Error::own(format!("`{key}` does not apply to {what}. Leave it out."))),
+            Some(key) => {
+                Err(Error::own(format!("`{key}` does not apply to {what}. Leave it out.")))
+            }
             None => Ok(()),
         }
     }

@@ -36,13 +36,19 @@ impl From<Failure> for Error {
         // The codes of gRPC.
         let own = match code {
             3 | 11 => "The server refuses an argument.",
-            5 => "Not found. The tool search finds ids by a part, and overview lists the namespaces.",
+            5 => {
+                "Not found. The tool search finds ids by a part, and overview lists the namespaces."
+            }
             6 => "It exists already.",
-            7 | 16 => "Permission denied. The tool overview shows your roles; only an admin can change them.",
+            7 | 16 => {
+                "Permission denied. The tool overview shows your roles; only an admin can change them."
+            }
             8 => "A quota or a limit is reached. Try again later.",
             9 | 10 => "Its present state does not allow this.",
             12 => "This server cannot do that.",
-            _ => "The server has given no answer. A change may have taken effect: look before you repeat it.",
+            _ => {
+                "The server has given no answer. A change may have taken effect: look before you repeat it."
+            }
         };
         Self::quoting(own, message)
     }

@@ -32,7 +32,8 @@ const LEFT_OUT: [&str; 12] = [
     "token",
 ];
 /// The last words of the fields that have an id or a name.
-const NAMES: [&str; 9] = ["id", "ids", "name", "type", "queue", "identity", "namespace", "app", "of"];
+const NAMES: [&str; 9] =
+    ["id", "ids", "name", "type", "queue", "identity", "namespace", "app", "of"];
 
 pub(crate) fn shown<M: prost::Name>(message: &M) -> Json {
     let descriptor = POOL.as_ref().and_then(|pool| pool.get_message_by_name(&M::full_name()));
@@ -85,7 +86,8 @@ fn of_fields(message: &DynamicMessage) -> Json {
         [] => Json::Absent,
         [(_, only)] if is_wrapper(only) => fields.remove(0).0,
         _ => {
-            let field = |(value, field): (_, FieldDescriptor)| (Json::Own(field.name().into()), value);
+            let field =
+                |(value, field): (_, FieldDescriptor)| (Json::Own(field.name().into()), value);
             Json::Object(fields.into_iter().map(field).collect())
         }
     }

@@ -77,17 +77,27 @@ impl Target {
             [only] => {
                 let is_run = only.run_id.eq_ignore_ascii_case(self.id.trim());
                 let run_id = if is_run { only.run_id.clone() } else { self.run_id };
-                Ok(Self { run_id, queue: only.job_queue.clone(), ..Self::new(only.kind(), &only.id) })
+                Ok(Self {
+                    run_id,
+                    queue: only.job_queue.clone(),
+                    ..Self::new(only.kind(), &only.id)
+                })
             }
             [] => {
                 let request = FindWorkRequest { is_exact: false, kinds: Vec::new(), ..request };
                 let similar = call.ask(request).await?.found;
-                let begin = Json::Own(format!("Nothing that this tool takes ({}) has the id ", kinds.join(", ")));
+                let begin = Json::Own(format!(
+                    "Nothing that this tool takes ({}) has the id ",
+                    kinds.join(", ")
+                ));
                 let end = " in this namespace. The tool search finds ids by a part.".into();
-                Err(Error::said([begin, name(self.id), end]).and(object! { "similar": listed(&similar) }))
+                Err(Error::said([begin, name(self.id), end])
+                    .and(object! { "similar": listed(&similar) }))
             }
-            several => Err(Error::own("Several things have this id. Add `kind`, and `queue` for a job.")
-                .and(object! { "choices": listed(several) })),
+            several => {
+                Err(Error::own("Several things have this id. Add `kind`, and `queue` for a job.")
+                    .and(object! { "choices": listed(several) }))
+            }
         }
     }
 

@@ -75,7 +75,6 @@ use crate::outbound::nexus::system::SystemEndpoint;
 use crate::outbound::nexus::{
     Breakers, CallLimits, Endpoints, HttpClient, NexusTasks, OutsideCalls,
 };
-use peers::Peers;
 use crate::quotas::Quotas;
 use crate::registry::Registries;
 use crate::registry::namespaces::NamespaceById;
@@ -83,6 +82,7 @@ use crate::registry::saved_views::SavedViews;
 use crate::registry::task_queues::TaskQueueConfigs;
 use crate::shard::{ShardOptions, Shards};
 use crate::statistics::Statistics;
+use peers::Peers;
 
 /// The default of [`NodeOptions::poll_hold_max`] (docs/reference/behaviour.md#long-polls).
 pub const POLL_HOLD_MAX: Duration = Duration::from_secs(60);
@@ -254,7 +254,12 @@ impl Node {
             peers: peers.clone(),
         });
         release_tasks_after(recovered, options.recovery_wait_max, matching.clone());
-        let nexus = Nexus { endpoints, tasks: Arc::default(), breakers: Arc::default(), system: SystemEndpoint::default() };
+        let nexus = Nexus {
+            endpoints,
+            tasks: Arc::default(),
+            breakers: Arc::default(),
+            system: SystemEndpoint::default(),
+        };
         let started = options.clock.now();
         let diagnostician = DiagnosticianSlot::default();
         let unserved = Unserved::new(&shards, &matching, &diagnostician, started);

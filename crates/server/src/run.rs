@@ -76,8 +76,9 @@ fn log_to(stderr: &Output, dev: &Dev) -> Result<(), String> {
     let filter: Targets = (dev.log_level.parse())
         .map_err(|error| format!("--log-level {}: {error}", dev.log_level))?;
     // The first warns of each odd handshake, so strangers could fill the log. The others would log stored data.
-    let unchosen =
-        ["rustls", "rmcp", "tokio_postgres"].into_iter().filter(|name| !dev.log_level.contains(name));
+    let unchosen = ["rustls", "rmcp", "tokio_postgres"]
+        .into_iter()
+        .filter(|name| !dev.log_level.contains(name));
     let filter = filter.with_targets(unchosen.map(|name| (name, LevelFilter::OFF)));
     let stderr = stderr.clone();
     let builder = tracing_subscriber::fmt()

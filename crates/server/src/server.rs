@@ -284,7 +284,8 @@ impl Server {
             }
         }
         if let Some(ports) = options.ports {
-            server.ports = start::listen(&server.frontend, ports, pages, &options.settings, mcp_allows_writes);
+            server.ports =
+                start::listen(&server.frontend, ports, pages, &options.settings, mcp_allows_writes);
         }
         Ok(server)
     }

@@ -43,7 +43,12 @@ pub(crate) async fn play(scenarios: Arc<Scenarios>, subjects: &'static [Subject]
     );
 }
 
-async fn play_at(scenarios: &Arc<Scenarios>, subjects: &[Subject], pause_max: Millis, until: Millis) {
+async fn play_at(
+    scenarios: &Arc<Scenarios>,
+    subjects: &[Subject],
+    pause_max: Millis,
+    until: Millis,
+) {
     let mut clients = JoinSet::new();
     while !subjects.is_empty() && scheduler::now() < until {
         let (scenarios, subject) = (Arc::clone(scenarios), chance::one_of(subjects));

@@ -152,7 +152,8 @@ impl<W: Write> Export<'_, W> {
 
     fn add(&mut self, part: Part) -> Result<(), MoveError> {
         if !self.is_raised && needs_raised_format(&part) {
-            let cause = "the store has got its first stream or large payload just now; export again";
+            let cause =
+                "the store has got its first stream or large payload just now; export again";
             return Err(MoveError::Refused(cause.to_owned()));
         }
         self.journal.follow(&part)?;

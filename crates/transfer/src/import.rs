@@ -216,7 +216,9 @@ impl<'a> Import<'a> {
 
     /// Adds what needs the whole journal. Filters use attributes that only the state has, so this folds it.
     async fn end_execution(&mut self) -> Result<(), MoveError> {
-        let Some(Unfinished { dumped, records, last }) = self.execution.take() else { return Ok(()) };
+        let Some(Unfinished { dumped, records, last }) = self.execution.take() else {
+            return Ok(());
+        };
         let Dumped { key, mut row, wake_at, mut snapshot } = dumped;
         let mut state = chunks::fold(&key, snapshot.as_ref(), &records).ok();
         if snapshot

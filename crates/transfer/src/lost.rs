@@ -100,7 +100,8 @@ impl Reader {
                 let losses =
                     Vec::from_iter(kind.is_none().then(|| unreadable("it is of a newer version")));
                 let (stored, first_lost) = (Vec::new(), u64::MAX);
-                self.execution = Some(Execution { key, kind, journal, stored, first_lost, rows, losses });
+                self.execution =
+                    Some(Execution { key, kind, journal, stored, first_lost, rows, losses });
             }
             Found::Record { bytes, is_lost } => {
                 if let Some(execution) = &mut self.execution {

@@ -11,7 +11,8 @@ use engine::events::event_bus::read::{Line, line_of};
 use engine::execution::permits::Holder;
 use engine::explain::problem::quoted;
 use engine::explain::{
-    Code, Contents, EARLIER_RUNS_MAX, EarlierRun, Endpoint, Queue, QueueName, Recent, Surroundings, Workflow,
+    Code, Contents, EARLIER_RUNS_MAX, EarlierRun, Endpoint, Queue, QueueName, Recent, Surroundings,
+    Workflow,
 };
 use engine::routing::deployment::{Directive, Version};
 use engine::routing::matching::PresentWorker;

@@ -77,7 +77,8 @@ async fn events(
 ) -> Result<Reply<Response>, WireError> {
     let Call { frontend, request, metadata, namespace } = call;
     if let Some(run_id) = execution.run_id.filter(|_| is_like_cache_miss(call)) {
-        let (run, bytes_min) = ((&*execution.workflow_id, run_id), frontend.limits.history_size_error);
+        let (run, bytes_min) =
+            ((&*execution.workflow_id, run_id), frontend.limits.history_size_error);
         // A reader must never get lean events, so the worker gets an error, which no SDK answers with the same request.
         if Box::pin(frontend.node.is_costly_cache_miss(namespace, run, bytes_min)).await? {
             return Err(WireError::failed_precondition(CACHE_MISS));

@@ -16,11 +16,10 @@ pub(crate) async fn handle(
 ) -> Result<Reply<api::GetWorkflowExecutionHistoryReverseResponse>, WireError> {
     let execution = validate::execution(request.execution.as_ref())?;
     let tokens = tokens(namespace.id, &execution.workflow_id);
-    let (at, Position { from, lean }) =
-        match jump(&request.next_page_token) {
-            Some((at, lean)) => (Some(at), Position { from: None, lean }),
-            None => (None, position(&tokens, &request.next_page_token, execution.run_id, true)?),
-        };
+    let (at, Position { from, lean }) = match jump(&request.next_page_token) {
+        Some((at, lean)) => (Some(at), Position { from: None, lean }),
+        None => (None, position(&tokens, &request.next_page_token, execution.run_id, true)?),
+    };
     let read = HistoryRequest {
         run_id: execution.run_id,
         from,

@@ -95,11 +95,13 @@ mod tests {
         let position = HistoryCursor { run_id: Uuid::from_u128(7), seq: 3, event_id: 9 };
         let tokens = tokens(Uuid::nil(), "order-1");
         let forward = token(&tokens, &position, Kind::Forward, false);
-        let read = |token: &Bytes, run_id, reverse| super::position(&tokens, token, run_id, reverse);
+        let read =
+            |token: &Bytes, run_id, reverse| super::position(&tokens, token, run_id, reverse);
         let lean = token(&tokens, &position, Kind::Forward, true);
         let is_lean = |token: &Bytes| read(token, None, false).unwrap().lean;
         assert_eq!([&forward, &lean, &Bytes::new()].map(is_lean), [false, true, false]);
-        let cursor = |token: &Bytes, run_id, reverse| read(token, run_id, reverse).map(|it| it.from);
+        let cursor =
+            |token: &Bytes, run_id, reverse| read(token, run_id, reverse).map(|it| it.from);
         assert_eq!(cursor(&forward, None, false), Ok(Some(position)));
         assert_eq!(cursor(&forward, Some(position.run_id), false), Ok(Some(position)));
         assert_eq!(cursor(&Bytes::new(), None, false), Ok(None));

@@ -52,7 +52,9 @@ pub(crate) fn workflow_task(
 /// The token for the rest of a task's history, if there is more.
 pub(crate) fn next_page(namespace: Uuid, workflow_id: &str, history: &TaskHistory) -> Bytes {
     let tokens = || tokens(namespace, workflow_id);
-    history.next.map_or_else(Bytes::new, |next| token(&tokens(), &next, Kind::Forward, history.lean))
+    history
+        .next
+        .map_or_else(Bytes::new, |next| token(&tokens(), &next, Kind::Forward, history.lean))
 }
 
 pub(crate) fn normal_queue(name: &str) -> TaskQueue {

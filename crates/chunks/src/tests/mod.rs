@@ -188,7 +188,10 @@ fn a_copy_has_the_chunks_of_records_that_are_not_copied() {
 
 #[test]
 fn the_index_forgets_the_chunks_that_are_not_used() {
-    let record = |data: &[u8]| Record { history: payloads(data).encode_to_vec().into(), ..Record::default() };
+    let record = |data: &[u8]| Record {
+        history: payloads(data).encode_to_vec().into(),
+        ..Record::default()
+    };
     let (mut packer, used) = (Packer::default(), record(&noise(0, 50 * KB)));
     let mut weights = BTreeSet::new();
     packer.pack(1, &used);
@@ -220,7 +223,8 @@ fn the_format_stays() {
         \x12\x0c\x12\x03\x00\x00\x04\x18\x04\x25\x88\x51\xa3\xf2\x1a\x0b\x0a\x09\x19\x07\
         \x00\x00\x00\x00\x00\x00\x00\x28\x01\x30\x01",
     );
-    let record = Record { history: Bytes::from_static(b"\x0a\x02\x08\x01"), time: 7, ..Record::default() };
+    let record =
+        Record { history: Bytes::from_static(b"\x0a\x02\x08\x01"), time: 7, ..Record::default() };
     assert!(is_envelope(&stored));
     assert_eq!(event_ids(&stored), Some(1..2));
     assert_eq!(views(&[(1, stored)], View::Whole).next().unwrap().unwrap(), record.encode());
@@ -238,7 +242,8 @@ fn random_runs_come_back_byte_for_byte() {
             let at = random.usize(..=text.len());
             let removed = at..text.len().min(at + random.usize(..8 * KB));
             text.splice(removed, noise(random.u64(..), random.usize(..10 * KB)));
-            let data = &text[..if random.u8(..4) == 0 { random.usize(..=text.len()) } else { text.len() }];
+            let data =
+                &text[..if random.u8(..4) == 0 { random.usize(..=text.len()) } else { text.len() }];
             act(&mut run, &mut random, id, data);
         }
         run.check();

@@ -4,14 +4,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::execution::{
-    ActivityTarget, Execution, JournalSeen, NewRun, Reply, Reset, StartActivityTask, WorkflowTask, token,
+    ActivityTarget, Execution, JournalSeen, NewRun, Reply, Reset, StartActivityTask, WorkflowTask,
+    token,
 };
 use engine::routing::deployment::Routing;
 use engine::routing::matching::WorkerId;
 use engine::values::ids::{EventId, Now};
 use engine::values::limits::Limits;
 use engine::values::time::{Timestamp, wire};
-use engine::workflows::workflow::input::{ActivityCompleted, StartWorkflowTask, WorkflowTaskCompleted};
+use engine::workflows::workflow::input::{
+    ActivityCompleted, StartWorkflowTask, WorkflowTaskCompleted,
+};
 use engine::workflows::workflow::{Input, Record, StartInput, State, handle, start};
 use engine::{Env, Namespace};
 use prost::Message as _;
@@ -24,8 +27,8 @@ use proto::temporal::api::enums::v1::CommandType;
 use proto::temporal::api::history::v1::{History, HistoryEvent};
 use proto::temporal::api::taskqueue::v1::TaskQueue;
 use proto::temporal::api::workflowservice::v1::{
-    ResetWorkflowExecutionRequest, RespondWorkflowTaskCompletedRequest, SignalWorkflowExecutionRequest,
-    StartWorkflowExecutionRequest,
+    ResetWorkflowExecutionRequest, RespondWorkflowTaskCompletedRequest,
+    SignalWorkflowExecutionRequest, StartWorkflowExecutionRequest,
 };
 use store::{ExecutionKey, Snapshot};
 use uuid::Uuid;
@@ -56,7 +59,8 @@ impl Run {
             ..Default::default()
         };
         let time = Timestamp(1_700_000_000_000_000_000);
-        let mut now = Now { time, ahead: Duration::ZERO, set_back_to: Timestamp::MIN, seed: 1, task_id: 1 };
+        let mut now =
+            Now { time, ahead: Duration::ZERO, set_back_to: Timestamp::MIN, seed: 1, task_id: 1 };
         let input = StartInput::Start(Box::new(request));
         let outcome = with_env(&Limits::default(), |env| start(None, input, &mut now, env));
         let new_run = outcome.unwrap().new_run.unwrap();
@@ -67,7 +71,16 @@ impl Run {
 
     fn of(state: State, now: Now) -> Self {
         let (limits, packer) = (Limits::default(), Packer::default());
-        Self { state, limits, journal: Vec::new(), wholes: Vec::new(), snapshot: None, packer, copied: 0, now }
+        Self {
+            state,
+            limits,
+            journal: Vec::new(),
+            wholes: Vec::new(),
+            snapshot: None,
+            packer,
+            copied: 0,
+            now,
+        }
     }
 
     pub(super) fn key(&self) -> ExecutionKey {
@@ -87,7 +100,8 @@ impl Run {
     pub(super) fn check(&self) {
         for (index, whole) in views(&self.journal, View::Whole).enumerate() {
             let whole = whole.unwrap();
-            let found = if index < self.copied { Record::decode(whole).unwrap().history } else { whole };
+            let found =
+                if index < self.copied { Record::decode(whole).unwrap().history } else { whole };
             assert!(found == self.wholes[index], "record {} differs", index + 1);
         }
         for snapshot in [None, self.snapshot.as_ref()] {
@@ -138,7 +152,9 @@ impl Run {
         let mut copies = at_once(copier.finish(&mut reader, bytes_max)).unwrap()?;
         let mut now = Now { seed: self.now.seed + 1, ..self.now };
         let outcome = with_env(&self.limits, |env| reset.carry_out(&base, None, &mut now, env));
-        let Some(NewRun::Workflow(new_run)) = outcome.unwrap().new_run else { panic!("no new run") };
+        let Some(NewRun::Workflow(new_run)) = outcome.unwrap().new_run else {
+            panic!("no new run")
+        };
 
         let mut run = Self::of(new_run.state, now);
         let mut events = self.events().into_iter();
@@ -146,7 +162,9 @@ impl Run {
             let packed = copies.pack(seq, lean).inspect(|it| run.state.note_stored(&it.stored));
             run.journal.push((seq, packed.map_or_else(|| lean.encode(), |packed| packed.bytes)));
             let count = History::decode(lean.history.clone()).unwrap().events.len();
-            run.wholes.push(History { events: events.by_ref().take(count).collect() }.encode_to_vec().into());
+            run.wholes.push(
+                History { events: events.by_ref().take(count).collect() }.encode_to_vec().into(),
+            );
         }
         (run.copied, run.packer) = (run.journal.len(), copies.into_packer().unwrap_or_default());
         run.append(&new_run.record);
@@ -154,10 +172,11 @@ impl Run {
     }
 
     fn events(&self) -> Vec<HistoryEvent> {
-        let histories = self.wholes.iter().enumerate().map(|(index, whole)| match index < self.copied {
-            true => whole.clone(),
-            false => Record::decode(whole.clone()).unwrap().history,
-        });
+        let histories =
+            self.wholes.iter().enumerate().map(|(index, whole)| match index < self.copied {
+                true => whole.clone(),
+                false => Record::decode(whole.clone()).unwrap().history,
+            });
         histories.flat_map(|history| History::decode(history).unwrap().events).collect()
     }
 
@@ -175,7 +194,8 @@ impl Run {
     /// `None` if the step has terminated the run.
     fn step(&mut self, input: Input) -> Option<Reply> {
         self.now.seed += 1;
-        let transition = with_env(&self.limits, |env| handle(&mut self.state, input, &mut self.now, env));
+        let transition =
+            with_env(&self.limits, |env| handle(&mut self.state, input, &mut self.now, env));
         let transition = transition.unwrap();
         transition.record.iter().for_each(|record| self.append(record));
         assert!(transition.reply.is_ok() || !self.state.is_open(), "{:?}", transition.reply);
@@ -266,7 +286,12 @@ fn with_env<T>(limits: &Limits, decide: impl FnOnce(Env<'_>) -> T) -> T {
         is_archived: false,
         search_attributes: Default::default(),
     };
-    decide(Env { namespace: &namespace, limits, routing: &Routing::default(), memory_is_full: false })
+    decide(Env {
+        namespace: &namespace,
+        limits,
+        routing: &Routing::default(),
+        memory_is_full: false,
+    })
 }
 
 /// Bytes that do not compress.
@@ -278,7 +303,9 @@ pub(super) fn noise(seed: u64, size: usize) -> Vec<u8> {
 
 pub(super) fn payloads(data: &[u8]) -> Payloads {
     let metadata = [("encoding".to_owned(), Bytes::from_static(b"binary/plain"))].into();
-    Payloads { payloads: vec![Payload { metadata, data: data.to_vec().into(), ..Default::default() }] }
+    Payloads {
+        payloads: vec![Payload { metadata, data: data.to_vec().into(), ..Default::default() }],
+    }
 }
 
 fn queue() -> TaskQueue {
@@ -295,7 +322,11 @@ pub(super) fn activity(id: u64, input: &[u8]) -> Command {
         ..Default::default()
     };
     let attributes = Some(Attributes::ScheduleActivityTaskCommandAttributes(attributes));
-    Command { command_type: CommandType::ScheduleActivityTask.into(), attributes, ..Default::default() }
+    Command {
+        command_type: CommandType::ScheduleActivityTask.into(),
+        attributes,
+        ..Default::default()
+    }
 }
 
 pub(super) fn marker(data: &[u8]) -> Command {

@@ -176,10 +176,20 @@ fn check_events(state: &Execution, records: &[(u64, store::Bytes)]) -> Vec<Strin
 }
 
 /// Checks that a snapshot does not change the state: it is only a cache of the fold.
-fn check_snapshots(state: &Execution, loaded: &Loaded, records: &[(u64, store::Bytes)]) -> Option<String> {
+fn check_snapshots(
+    state: &Execution,
+    loaded: &Loaded,
+    records: &[(u64, store::Bytes)],
+) -> Option<String> {
     let key = &loaded.key;
     if let snapshot @ Some(_) = state.snapshot() {
-        let fresh = Execution::load(key.kind, key.id.clone(), key.run_id, snapshot, &mut std::iter::empty());
+        let fresh = Execution::load(
+            key.kind,
+            key.id.clone(),
+            key.run_id,
+            snapshot,
+            &mut std::iter::empty(),
+        );
         if !fresh.is_ok_and(|fresh| fresh.same_durable(state)) {
             return Some(String::from("a snapshot of its state gives another state"));
         }

@@ -54,7 +54,8 @@ pub enum Subject {
 }
 
 impl Subject {
-    pub const ALL: [Self; 5] = [Self::Jobs, Self::Functions, Self::Limits, Self::Streams, Self::Payloads];
+    pub const ALL: [Self; 5] =
+        [Self::Jobs, Self::Functions, Self::Limits, Self::Streams, Self::Payloads];
 }
 
 pub struct Scenarios {

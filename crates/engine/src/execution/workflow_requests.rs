@@ -24,7 +24,8 @@ impl Execution {
         let (id, run_id) = (Arc::clone(self.id()), self.run_id());
         match self {
             Self::Workflow(state) => {
-                workflow::state::journal::fold(id, run_id, Some(state), [record]).map(Self::Workflow)
+                workflow::state::journal::fold(id, run_id, Some(state), [record])
+                    .map(Self::Workflow)
             }
             Self::Stub(stub) => Ok(Self::Stub(Box::new(Stub(stub.0.with_record(record)?)))),
             other => Err(JournalError::Kind { run_id, kind: other.kind().number() }),

@@ -5,8 +5,9 @@ use std::time::Duration;
 use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason, Text};
 
-use super::around::{Queue, QueueName, Surroundings};
+use super::around::{Queue, Surroundings};
 use super::attempt::{Attempt, Gone};
+use super::queue_name::QueueName;
 use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, FaultKind, Workflow};
 use super::{Finding, action, queue, session, urgency, whole};

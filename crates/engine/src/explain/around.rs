@@ -1,16 +1,14 @@
 //! What the rules must know besides the execution: who polls its task queues, and how its children are.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use proto::steadfast::api::v1::Explanation;
 use proto::temporal::api::common::v1::Payload;
-use proto::temporal::api::enums::v1::TaskQueueType;
 use sdks::Place;
 
+use super::queue_name::QueueName;
 use super::recent::Recent;
-use super::words::{Target, Words};
 use crate::events::event_bus::read::Line;
 use crate::routing::matching::{Presence, PresentWorker};
 use crate::values::ids::EventId;
@@ -23,33 +21,6 @@ pub struct EarlierRun {
     pub start_time: Timestamp,
     pub close_time: Timestamp,
     pub event_count: i64,
-}
-
-/// A task queue, as an execution names it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct QueueName {
-    /// The number of a [`TaskQueueType`].
-    pub kind: i32,
-    pub name: Arc<str>,
-}
-
-impl QueueName {
-    /// Its name, with a link to its page.
-    pub(super) fn link(&self) -> Words {
-        Words::default().code(&*self.name).link(Target::TaskQueue(self.name.to_string()))
-    }
-
-    pub fn workflow(name: &str) -> Self {
-        Self { kind: TaskQueueType::Workflow.into(), name: name.into() }
-    }
-
-    pub fn activity(name: &str) -> Self {
-        Self { kind: TaskQueueType::Activity.into(), name: name.into() }
-    }
-
-    pub fn is_activity(&self) -> bool {
-        self.kind == TaskQueueType::Activity as i32
-    }
 }
 
 /// Nobody can send a signal or an update with a longer name.

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::around::{Queue, QueueName, Surroundings};
+use super::around::{Queue, Surroundings};
+use super::queue_name::QueueName;
 use super::workflow::{Activity, LOOKED_AT_MAX};
 use crate::machine::job_queue;
 use crate::routing::matching::Presence;

@@ -91,7 +91,9 @@ fn source<'e>(
         Attributes::ActivityTaskFailedEventAttributes(a) => {
             (Filler::ActivityResults, earlier(a.scheduled_event_id)?)
         }
-        Attributes::WorkflowExecutionSignaledEventAttributes(a) => (Filler::Signals, &a.signal_name),
+        Attributes::WorkflowExecutionSignaledEventAttributes(a) => {
+            (Filler::Signals, &a.signal_name)
+        }
         Attributes::WorkflowExecutionUpdateAcceptedEventAttributes(a) => {
             (Filler::Updates, &a.accepted_request.as_ref()?.input.as_ref()?.name)
         }
@@ -208,9 +210,10 @@ fn described(filler: Filler, name: Option<&str>) -> Words {
         }
         (Filler::Signals, _) => ("signals", "the signal "),
         (Filler::Updates, _) => ("updates", "the update "),
-        (Filler::Markers, _) => {
-            ("local activities and side effects", "local activities or side effects, as the marker ")
-        }
+        (Filler::Markers, _) => (
+            "local activities and side effects",
+            "local activities or side effects, as the marker ",
+        ),
         (Filler::Children, _) => ("its children", "its children of the type "),
         (Filler::NexusOperations, _) => ("Nexus operations", "the Nexus operation "),
     };
@@ -250,15 +253,17 @@ fn with_codec(finding: Finding, encoding: &str) -> Finding {
 fn smaller(filler: Filler) -> Words {
     match filler {
         Filler::ActivityResults | Filler::Markers | Filler::Children | Filler::NexusOperations => {
-            say("Return less.").strong().text(" Store large results elsewhere, and return their addresses.")
+            say("Return less.")
+                .strong()
+                .text(" Store large results elsewhere, and return their addresses.")
         }
         Filler::ActivityInputs
         | Filler::Signals
         | Filler::Updates
         | Filler::Start
-        | Filler::Other => {
-            say("Pass less.").strong().text(" Store large payloads elsewhere, and pass their addresses.")
-        }
+        | Filler::Other => say("Pass less.")
+            .strong()
+            .text(" Store large payloads elsewhere, and pass their addresses."),
     }
 }
 
@@ -286,7 +291,12 @@ mod tests {
 
     use super::*;
 
-    fn call(id: EventId, name: &str, input: Option<Payloads>, result: Payload) -> [HistoryEvent; 2] {
+    fn call(
+        id: EventId,
+        name: &str,
+        input: Option<Payloads>,
+        result: Payload,
+    ) -> [HistoryEvent; 2] {
         let scheduled = ActivityTaskScheduledEventAttributes {
             activity_type: Some(ActivityType { name: name.to_owned() }),
             input,
@@ -314,8 +324,14 @@ mod tests {
     fn inputs_and_results_are_named_apart() {
         let mut input = encoded("binary/null", 0);
         input.metadata.insert(LEFT_OUT.to_owned(), "800000".into());
-        let model = call(5, "model", Some(Payloads { payloads: vec![input] }), encoded("json/plain", 10));
-        let tool = call(7, "tool", Some(Payloads { payloads: vec![encoded("json/plain", 900)] }), encoded("json/plain", 5000));
+        let model =
+            call(5, "model", Some(Payloads { payloads: vec![input] }), encoded("json/plain", 10));
+        let tool = call(
+            7,
+            "tool",
+            Some(Payloads { payloads: vec![encoded("json/plain", 900)] }),
+            encoded("json/plain", 5000),
+        );
         let contents = Contents::read(&[model, tool].concat());
         assert_eq!(contents.largest(Filler::ActivityInputs), Some("model"));
         assert_eq!(contents.largest(Filler::ActivityResults), Some("tool"));

@@ -29,6 +29,7 @@ pub mod job;
 mod limit;
 pub mod problem;
 mod queue;
+mod queue_name;
 mod recent;
 mod runaway;
 mod schedule;
@@ -47,13 +48,14 @@ use proto::steadfast::api::v1::{
     WorkflowSummary,
 };
 
-pub use self::around::{Code, EarlierRun, Endpoint, Queue, QueueName, Surroundings};
+pub use self::around::{Code, EarlierRun, Endpoint, Queue, Surroundings};
 pub use self::attempt::Attempt;
 pub use self::awaited_job::AwaitedJob;
 pub use self::contents::Contents;
 pub use self::function_run::{FunctionRun, function_run};
 pub use self::job::{NEGLECTED_AFTER, jobs_wait_since};
 pub use self::queue::similar;
+pub use self::queue_name::QueueName;
 pub use self::recent::Recent;
 pub use self::runaway::EARLIER_RUNS_MAX;
 pub use self::schedule::{schedule, schedule_depends_on};

@@ -6,7 +6,8 @@ use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
 use proto::temporal::api::deployment::v1::WorkerDeploymentOptions;
 
-use super::around::{Queue, QueueName, Surroundings};
+use super::around::{Queue, Surroundings};
+use super::queue_name::QueueName;
 use super::words::{Target, Words, say};
 use super::{Finding, action, session};
 use crate::routing::matching::{Departure, PresentWorker};

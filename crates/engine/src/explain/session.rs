@@ -5,8 +5,9 @@ use proto::temporal::api::failure::v1::ActivityFailureInfo;
 use sdks::session::{CREATION_ACTIVITY, ENABLING_OPTION, LIMITING_OPTION, own_queue};
 
 use super::Finding;
-use super::around::{Queue, QueueName, Surroundings};
+use super::around::{Queue, Surroundings};
 use super::attempt::Attempt;
+use super::queue_name::QueueName;
 use super::words::{Words, say};
 use super::workflow::{Activity, Workflow};
 use crate::values::time::Timestamp;

@@ -6,7 +6,8 @@ use proto::temporal::api::enums::v1::{ActivityExecutionStatus as Status, Pending
 use sdks::failure;
 
 use super::activity::{runs, trouble};
-use super::around::{QueueName, Surroundings};
+use super::around::Surroundings;
+use super::queue_name::QueueName;
 use super::words::{Target, Words, say};
 use super::workflow::{Activity, Fault, Pause, short_text};
 use super::{Finding, action, explanation, limit, queue, whole};

@@ -16,9 +16,9 @@ use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::HistoryEvent;
 use sdks::{failure, said};
 
-use super::around::QueueName;
 use super::limit;
 use super::problem::Group;
+use super::queue_name::QueueName;
 use crate::execution::permits::{Holder, Limited};
 use crate::machine::job_queue;
 use crate::routing::deployment::Directive;

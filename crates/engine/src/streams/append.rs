@@ -49,7 +49,8 @@ pub(super) fn append(
         return Err(state.outline.refusal(Reason::OutOfOrder, &predicate));
     }
     (appended.messages, appended.writer_sequence) = (request.messages, request.writer_sequence);
-    let (seq, is_retry, count) = (state.outline.seq() + 1, appended.is_retry, appended.messages.len());
+    let (seq, is_retry, count) =
+        (state.outline.seq() + 1, appended.is_retry, appended.messages.len());
     record(step, appended)?;
     Ok(step.state.with_offsets(step.state.answer(producer, false), seq, is_retry, count))
 }
@@ -72,12 +73,15 @@ impl State {
         request: &AppendStreamRequest,
     ) -> Result<AppendStreamResponse, Rejection> {
         let (producer, only_closes) = (request.producer.as_ref(), request.messages.is_empty());
-        let is_repeat = match (producer.filter(|it| it.sequence.is_some()), self.outline.head.closed_by) {
-            (None, _) => only_closes,
-            (Some(asked), Some(_)) => self.is_closed_by(asked),
-            // The owner has ended. A producer whose answer was lost must still learn that its append is stored.
-            (Some(asked), None) => only_closes || matches!(self.judge(asked), Ok(Verdict::Repeat)),
-        };
+        let is_repeat =
+            match (producer.filter(|it| it.sequence.is_some()), self.outline.head.closed_by) {
+                (None, _) => only_closes,
+                (Some(asked), Some(_)) => self.is_closed_by(asked),
+                // The owner has ended. A producer whose answer was lost must still learn that its append is stored.
+                (Some(asked), None) => {
+                    only_closes || matches!(self.judge(asked), Ok(Verdict::Repeat))
+                }
+            };
         if is_repeat { Ok(self.answer(producer, true)) } else { Err(self.outline.closed()) }
     }
 

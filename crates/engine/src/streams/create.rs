@@ -33,7 +33,8 @@ impl Create {
 
     fn created(&self, env: Env<'_>) -> Created {
         let CreateStreamRequest { content_type, ttl, expire_time, request_id, .. } = &self.request;
-        let content_type = if content_type.is_empty() { DEFAULT_CONTENT_TYPE } else { content_type };
+        let content_type =
+            if content_type.is_empty() { DEFAULT_CONTENT_TYPE } else { content_type };
         Created {
             namespace_id: Bytes::copy_from_slice(env.namespace.id.as_bytes()),
             address: StreamAddress { run_id: String::new(), ..self.address.wire().clone() },
@@ -60,7 +61,8 @@ pub(crate) fn create(
     let Create { address, owner, request } = create;
     let current = current.filter(|current| current.is_open());
     let stays = |State { outline, .. }: &&State| {
-        outline.belongs_to(owner.as_ref()) && !outline.has_expired(env.namespace.retention, now.time)
+        outline.belongs_to(owner.as_ref())
+            && !outline.has_expired(env.namespace.retention, now.time)
     };
     if let Some(current) = current.as_deref().filter(stays) {
         return existing(current, &created, request.closed);

@@ -86,7 +86,8 @@ impl Outline {
             (None, Some(at)) => Some(Expiry::between(self.head.create_time, at)),
             _ => self.follows_retention().then_some(Expiry { since: written, after: retention }),
         };
-        let of_job = self.owner().and_then(|it| Some(Expiry::between(it.end_time?, it.kept_until?)));
+        let of_job =
+            self.owner().and_then(|it| Some(Expiry::between(it.end_time?, it.kept_until?)));
         own.into_iter().chain(of_job).min_by_key(|expiry| expiry.time())
     }
 

@@ -78,7 +78,8 @@ impl State {
     /// A later attempt has written, or an append of this attempt is missing.
     pub(super) fn judge(&self, asked: &StreamProducer) -> Result<Verdict, Rejection> {
         let known = self.producers.get(&asked.id);
-        let Some((known, latest)) = known.zip(known.and_then(|it| self.outline.attempt(it.attempt)))
+        let Some((known, latest)) =
+            known.zip(known.and_then(|it| self.outline.attempt(it.attempt)))
         else {
             return match asked.sequence {
                 None | Some(0) => Ok(first(asked, None)),

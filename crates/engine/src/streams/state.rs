@@ -168,7 +168,8 @@ impl Journaled for State {
         let Snapshot { created, head, attempts, producers, writer_sequence } =
             Snapshot::decode(bytes).ok()?;
         let tail = Tail::after(head.last_entry_seq);
-        let mut state = Self { producers, writer_sequence, tail, ..Self::new(id, run_id, &created) };
+        let mut state =
+            Self { producers, writer_sequence, tail, ..Self::new(id, run_id, &created) };
         state.outline.head = Head { owner: head.owner.as_ref().map(Owner::detached), ..head };
         for attempt in &attempts {
             state.add_attempt(attempt);

@@ -61,7 +61,8 @@ impl Client {
         match token {
             None => refuse_unknown(frontend, &metadata, &head.method)?,
             Some(_) if !head.method.is_safe() => {
-                let text = "A stream token only allows reading. A writer needs an API key or a JWT.";
+                let text =
+                    "A stream token only allows reading. A writer needs an API key or a JWT.";
                 return Err(WireError::new(Code::PermissionDenied, text));
             }
             Some(token) => {

@@ -43,7 +43,8 @@ pub(super) fn serve(reader: Reader, query: Query, first: Arc<Page>, room: Held) 
         is_up_to_date: false,
         notice: String::new(),
     };
-    let parts = stream::unfold(events, |mut events| async move { Some((events.next().await?, events)) });
+    let parts =
+        stream::unfold(events, |mut events| async move { Some((events.next().await?, events)) });
     let parts = stream::iter([Bytes::from(RETRY)]).chain(parts);
     let mut response = response(Body::from_stream(parts.map(Ok::<_, Infallible>)));
     if is_binary {
@@ -97,7 +98,8 @@ impl Events {
             // The stream has been created meanwhile. The next answer has the header for its encoding.
             return None;
         }
-        let has_moved = !reply.next_offset.is_empty() && reply.next_offset != self.query.from.offset;
+        let has_moved =
+            !reply.next_offset.is_empty() && reply.next_offset != self.query.from.offset;
         let part = match has_moved || reply.closed || !self.is_up_to_date {
             true => self.events(&page).await,
             false => Bytes::from(HEARTBEAT),

@@ -113,7 +113,9 @@ impl Place {
         loop {
             let mut outcome = self.feed.ask(offset);
             // Without an outcome, the read has been given up just before this reader came.
-            if let Some(result) = outcome.wait_for(Option::is_some).await.ok().and_then(|it| it.clone()) {
+            if let Some(result) =
+                outcome.wait_for(Option::is_some).await.ok().and_then(|it| it.clone())
+            {
                 return result;
             }
         }

@@ -62,9 +62,8 @@ pub(crate) fn router(frontend: Arc<Frontend>, callers: Arc<Callers>) -> Router {
 
 /// The answer of a node that may not work yet, if the request is that of an EventSource.
 pub(crate) fn while_waiting(head: &Parts, reason: &str) -> Option<Response> {
-    (head.uri.path().starts_with(ROOT) && query::is_from_event_source(head)).then(|| {
-        browsers::protect(events::try_again(head, reason), client::token(head).is_some())
-    })
+    (head.uri.path().starts_with(ROOT) && query::is_from_event_source(head))
+        .then(|| browsers::protect(events::try_again(head, reason), client::token(head).is_some()))
 }
 
 async fn serve(State(streams): State<Arc<Streams>>, request: Request) -> Response {
@@ -89,7 +88,8 @@ async fn answer(streams: &Streams, head: &Parts, token: Option<&str>, body: Body
     }
     let (namespace, stream) = path::parse(&head.uri)?;
     if stream.name.split('/').next() == Some("__ds") {
-        let text = "This server has no subscriptions. Read the stream with live=sse or live=long-poll.";
+        let text =
+            "This server has no subscriptions. Read the stream with live=sse or live=long-poll.";
         return Ok(failure::response(&WireError::unimplemented(text)));
     }
     let client = Client::admit(&streams.frontend, head, token, namespace, stream).await?;

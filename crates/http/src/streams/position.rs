@@ -31,7 +31,9 @@ impl Position {
         let rest: Option<Vec<_>> = digits.as_bytes().chunks(2).map(byte).collect();
         let position = rest.filter(|rest| rest.len() < 4).map(|rest| Self::new(offset, &rest));
         position.filter(|position| position.to_string() == text).ok_or_else(|| {
-            WireError::invalid("The offset is none of this server. Use -1, now, or one that it has sent.")
+            WireError::invalid(
+                "The offset is none of this server. Use -1, now, or one that it has sent.",
+            )
         })
     }
 }

@@ -38,13 +38,17 @@ impl Query {
             None if !is_event_source => Mode::CatchUp,
             None | Some("sse") => Mode::Events,
             Some("long-poll") => Mode::LongPoll,
-            Some(_) => return Err(WireError::invalid("The parameter live must be sse or long-poll.")),
+            Some(_) => {
+                return Err(WireError::invalid("The parameter live must be sse or long-poll."));
+            }
         };
         let offset = parameter(&head.uri, "offset")?;
         let from = match last_id(head).filter(|_| mode == Mode::Events).or(offset.as_deref()) {
             Some(offset) => Position::parse(offset)?,
             None if mode == Mode::CatchUp || is_event_source => Position::new(BEGINNING, &[]),
-            None => return Err(WireError::invalid("A live read needs an offset, such as -1 or now.")),
+            None => {
+                return Err(WireError::invalid("A live read needs an offset, such as -1 or now."));
+            }
         };
         let cursor = parameters(&head.uri, "cursor").pop().and_then(|it| it.parse::<u64>().ok());
         let cursor_min = cursor.map_or(0, |cursor| cursor.saturating_add(1));

@@ -97,7 +97,9 @@ async fn read_on(client: &Client, first: Arc<Page>) -> (Arc<Page>, Vec<Held>) {
     while !all.up_to_date && !all.closed && size < CATCH_UP_BYTES {
         let read = read(client, Mode::CatchUp, &all.next_offset).await;
         // After an error, the client has the pages so far, and gets the error when it asks for more.
-        let Some(more) = read.ok().filter(|more| more.next_offset != all.next_offset) else { break };
+        let Some(more) = read.ok().filter(|more| more.next_offset != all.next_offset) else {
+            break;
+        };
         let Some(room) = client.connection.try_answer(more.encoded_len()) else { break };
         size += room.bytes();
         rooms.push(room);
@@ -143,7 +145,11 @@ async fn answer(query: Query, asked: &HeaderMap, page: Arc<Page>) -> Response {
     let is_empty = !reply.entries.iter().any(|entry| query.view.shows(entry));
     let is_up_to_date = reply.up_to_date || reply.closed;
     let mut response = match is_poll && is_empty {
-        true => at_offset(StatusCode::NO_CONTENT, Position::new(&reply.next_offset, &from.rest), reply.closed),
+        true => at_offset(
+            StatusCode::NO_CONTENT,
+            Position::new(&reply.next_offset, &from.rest),
+            reply.closed,
+        ),
         false => at_offset(StatusCode::OK, &encoded.next, reply.closed),
     };
     let headers = response.headers_mut();

@@ -87,7 +87,8 @@ impl View {
                 if let Some(data) = batch.take_data(false) {
                     let id = batch.position(offset).to_string();
                     out += &event("data", &data, &id);
-                    let control = json!({ "streamNextOffset": id, "streamCursor": cursor.to_string() });
+                    let control =
+                        json!({ "streamNextOffset": id, "streamCursor": cursor.to_string() });
                     out += &event("control", &control.to_string(), &id);
                 }
                 // No later bytes belong to a character that the failed attempt has begun.
@@ -240,7 +241,9 @@ impl<'v> Batch<'v> {
         let data = match self.shown {
             Content::Json if self.values.is_empty() => return None,
             Content::Json => String::from_utf8_lossy(&self.take_array()).into_owned(),
-            Content::Text if is_last => String::from_utf8_lossy(&take(&mut self.bytes)).into_owned(),
+            Content::Text if is_last => {
+                String::from_utf8_lossy(&take(&mut self.bytes)).into_owned()
+            }
             Content::Text => self.take_text(),
             Content::Binary => STANDARD.encode(take(&mut self.bytes)),
         };
@@ -264,7 +267,8 @@ mod tests {
     fn page(content_type: &str, messages: &[Option<&[u8]>]) -> ReadStreamResponse {
         let entry = |(index, data): (usize, &Option<&[u8]>)| StreamEntry {
             offset: (index + 1).to_string(),
-            message: data.map(|data| StreamMessage { data: data.to_vec().into(), ..Default::default() }),
+            message: data
+                .map(|data| StreamMessage { data: data.to_vec().into(), ..Default::default() }),
             producer: Some(StreamProducer { id: "p".into(), attempt: 2, ..Default::default() }),
             ..Default::default()
         };
@@ -285,7 +289,10 @@ mod tests {
     #[test]
     fn no_line_break_ends_an_event() {
         let text = event("data", " a\r\n\revent: b\n\nid: c\n", "1");
-        assert_eq!(text, "event: data\ndata:  a\ndata:\ndata:event: b\ndata:\ndata:id: c\ndata:\nid: 1\n\n");
+        assert_eq!(
+            text,
+            "event: data\ndata:  a\ndata:\ndata:event: b\ndata:\ndata:id: c\ndata:\nid: 1\n\n"
+        );
     }
 
     #[test]

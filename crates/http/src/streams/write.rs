@@ -29,7 +29,8 @@ const MESSAGES_MAX: usize = 10_000;
 pub(super) async fn create(client: &Client, head: &Parts, body: Body) -> Answer {
     let headers = &head.headers;
     if headers.keys().any(|name| name.as_str().starts_with("stream-fork")) {
-        let text = "This server has no forks. Read the stream, and write its messages to a new one.";
+        let text =
+            "This server has no forks. Read the stream, and write its messages to a new one.";
         return Err(WireError::unimplemented(text));
     }
     let (ttl, expire_time) = (ttl(headers)?, expire_time(headers)?);
@@ -71,7 +72,8 @@ pub(super) async fn append(client: &Client, headers: &HeaderMap, body: Body) -> 
     };
     let messages = messages(&content_type, body).await?;
     if messages.is_empty() && (has_body || !close) {
-        let text = "An append needs a message. To close the stream, send Stream-Closed: true and no body.";
+        let text =
+            "An append needs a message. To close the stream, send Stream-Closed: true and no body.";
         return Err(WireError::invalid(text));
     }
     let numbers = producer.as_ref().map(|it| (it.attempt, it.sequence.unwrap_or_default()));

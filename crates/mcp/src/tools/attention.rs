@@ -90,7 +90,10 @@ fn example(problem: &Problem) -> Option<Target> {
         Target::new(WorkKind::FunctionRun, &problem.function_run_id),
         Target::new(WorkKind::Function, &problem.function_id),
         Target::new(WorkKind::Schedule, &problem.schedule_id),
-        Target { run_id: workflow.run_id, ..Target::new(WorkKind::Workflow, &workflow.workflow_id) },
+        Target {
+            run_id: workflow.run_id,
+            ..Target::new(WorkKind::Workflow, &workflow.workflow_id)
+        },
     ];
     candidates.into_iter().find(|target| !target.id.is_empty())
 }

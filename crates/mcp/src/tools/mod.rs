@@ -45,15 +45,21 @@ const RUN_ID: Parameter = Parameter("run_id", Type::Text, "Only for an earlier r
 const ACTIVITY_ID: Parameter = Parameter("activity_id", Type::Text, "An activity of the workflow.");
 const REASON: Parameter = Parameter("reason", Type::Text, "Why, for the people who look later.");
 const INPUT: Parameter = Parameter("input", Type::Json, r#"One JSON value, such as {"order": 7}."#);
-const INPUTS: Parameter =
-    Parameter("arguments", Type::Json, "For a workflow, in place of input: a JSON list of several.");
+const INPUTS: Parameter = Parameter(
+    "arguments",
+    Type::Json,
+    "For a workflow, in place of input: a JSON list of several.",
+);
 const LIMIT: Parameter = Parameter("limit", Type::Count(100), "At most 100. Default: 25.");
 const CURSOR: Parameter =
     Parameter("cursor", Type::Text, "From the last result. Repeat the other arguments.");
 const TEXT_FROM: Parameter =
     Parameter("text_from", Type::Count(1 << 31), "Show long texts from this byte on.");
-const TEXT_BYTES: Parameter =
-    Parameter("text_bytes", Type::Count(16_000), "Cut each text after so many bytes, at most 16000.");
+const TEXT_BYTES: Parameter = Parameter(
+    "text_bytes",
+    Type::Count(16_000),
+    "Cut each text after so many bytes, at most 16000.",
+);
 const TOO_LARGE: &str = r#"{"error":"The result is too large. Ask for less."}"#;
 
 const fn kind(kinds: &'static [&'static str]) -> Parameter {

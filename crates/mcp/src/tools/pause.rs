@@ -47,7 +47,8 @@ async fn set_paused(call: &Call) -> Answer {
             call.change_jobs(&target.id, operation(Nothing {})).await?;
         }
         (WorkKind::Function, true) => {
-            call.ask(PauseFunctionRequest { namespace, function_id, reason: call.reason() }).await?;
+            call.ask(PauseFunctionRequest { namespace, function_id, reason: call.reason() })
+                .await?;
         }
         (WorkKind::Function, false) => {
             call.ask(ResumeFunctionRequest { namespace, function_id }).await?;
@@ -61,14 +62,27 @@ async fn set_paused(call: &Call) -> Answer {
 
 async fn workflow(call: &Call, target: &Target, pauses: bool) -> Result<(), Error> {
     let (namespace, identity, reason) = (call.namespace(), call.identity(), call.reason());
-    let (workflow_id, run_id, request_id) = (target.id.clone(), target.run_id.clone(), request_id());
+    let (workflow_id, run_id, request_id) =
+        (target.id.clone(), target.run_id.clone(), request_id());
     if pauses {
-        let request =
-            PauseWorkflowExecutionRequest { namespace, workflow_id, run_id, identity, reason, request_id };
+        let request = PauseWorkflowExecutionRequest {
+            namespace,
+            workflow_id,
+            run_id,
+            identity,
+            reason,
+            request_id,
+        };
         return call.ask(request).await.map(drop);
     }
-    let request =
-        UnpauseWorkflowExecutionRequest { namespace, workflow_id, run_id, identity, reason, request_id };
+    let request = UnpauseWorkflowExecutionRequest {
+        namespace,
+        workflow_id,
+        run_id,
+        identity,
+        reason,
+        request_id,
+    };
     call.ask(request).await.map(drop)
 }
 
@@ -78,12 +92,24 @@ async fn activity(call: &Call, target: &Target, pauses: bool) -> Result<(), Erro
     let run_id = target.run_id.clone();
     if pauses {
         let request = PauseActivityExecutionRequest {
-            namespace, workflow_id, activity_id, run_id, identity, reason, ..Default::default()
+            namespace,
+            workflow_id,
+            activity_id,
+            run_id,
+            identity,
+            reason,
+            ..Default::default()
         };
         return call.ask(request).await.map(drop);
     }
     let request = UnpauseActivityExecutionRequest {
-        namespace, workflow_id, activity_id, run_id, identity, reason, ..Default::default()
+        namespace,
+        workflow_id,
+        activity_id,
+        run_id,
+        identity,
+        reason,
+        ..Default::default()
     };
     call.ask(request).await.map(drop)
 }

@@ -1,5 +1,6 @@
 //! `read_run`: one workflow, job, function run or other thing, as a summary or as one of its lists.
 
+use prost::Message as _;
 use proto::steadfast::api::v1::{
     DescribeEventRequest, DescribeFunctionRunRequest, FunctionRun, ListActivityAttemptsRequest,
     ListFunctionsRequest, ListTaskQueuesRequest, WorkKind,
@@ -9,7 +10,6 @@ use proto::steadfast::jobs::v1::{Get, Job, ListErrors, ListLogs};
 use proto::temporal::api::workflowservice::v1::{
     DescribeActivityExecutionRequest, DescribeScheduleRequest,
 };
-use prost::Message as _;
 
 use super::{
     ACTIVITY_ID, CURSOR, Effect, ID, LIMIT, NAMESPACE, QUEUE, RUN_ID, TEXT_BYTES, TEXT_FROM, Tool,
@@ -24,7 +24,15 @@ use crate::pages::Pager;
 use crate::target::Target;
 
 const KINDS: &[&str] = &[
-    "workflow", "job", "function_run", "event", "activity", "schedule", "task_queue", "job_queue", "function",
+    "workflow",
+    "job",
+    "function_run",
+    "event",
+    "activity",
+    "schedule",
+    "task_queue",
+    "job_queue",
+    "function",
 ];
 const PARTS: &[&str] = &["summary", "history", "steps", "attempts", "logs"];
 
@@ -91,10 +99,14 @@ async fn read_run(call: &Call) -> Answer {
 
 fn wrong_part(kind: WorkKind) -> Error {
     Error::own(match kind {
-        WorkKind::Workflow => "A workflow has the parts summary, history and attempts. Its logs are in its worker.",
+        WorkKind::Workflow => {
+            "A workflow has the parts summary, history and attempts. Its logs are in its worker."
+        }
         WorkKind::Activity => "An activity has the parts summary and attempts.",
         WorkKind::Job => "A job has the parts summary, attempts and logs.",
-        WorkKind::FunctionRun => "A function run has the parts summary, steps and attempts. Its logs are in its app.",
+        WorkKind::FunctionRun => {
+            "A function run has the parts summary, steps and attempts. Its logs are in its app."
+        }
         _ => "This kind only has the part summary.",
     })
 }
@@ -103,7 +115,8 @@ fn wrong_part(kind: WorkKind) -> Error {
 fn list<M: prost::Name>(call: &Call, key: &'static str, all: &[M]) -> Answer {
     let mut pager = Pager::new(call)?;
     let newest_first = call.arguments.flag("newest_first");
-    let mut ranked = Vec::from_iter((0..).zip(all).map(|(it, item)| (Pager::rank(it, newest_first), item)));
+    let mut ranked =
+        Vec::from_iter((0..).zip(all).map(|(it, item)| (Pager::rank(it, newest_first), item)));
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.retain(|(rank, _)| pager.is_ahead(*rank));
     pager.add_ranked(ranked.into_iter().map(|(rank, item)| (rank, shown(item))), "");
@@ -154,9 +167,14 @@ async fn activity(call: &Call, target: &Target) -> Answer {
 
 async fn attempts(call: &Call, target: &Target) -> Answer {
     let Some((workflow_id, activity_id)) = target.activity() else {
-        return Err(Error::own("Add `activity_id`. The summary and the history have the ids of the activities."));
+        return Err(Error::own(
+            "Add `activity_id`. The summary and the history have the ids of the activities.",
+        ));
     };
-    call.arguments.refuse(&["newest_first"], "the attempts of an activity; the summary has the last failure")?;
+    call.arguments.refuse(
+        &["newest_first"],
+        "the attempts of an activity; the summary has the last failure",
+    )?;
     let mut pager = Pager::new(call)?;
     while let Some(next_page_token) = pager.wants() {
         let request = ListActivityAttemptsRequest {
@@ -188,7 +206,8 @@ async fn logs(call: &Call, target: &Target) -> Answer {
     let (mut pager, mut count) = (Pager::new(call)?, 0);
     while let Some(token) = pager.wants() {
         let skip: u64 = String::from_utf8_lossy(&token).parse().unwrap_or(0);
-        let (reverse, limit) = (call.arguments.flag("newest_first"), pager.page_size().unsigned_abs());
+        let (reverse, limit) =
+            (call.arguments.flag("newest_first"), pager.page_size().unsigned_abs());
         let list = Operation::Logs(ListLogs { id: target.id.clone(), reverse, skip, limit });
         let page = read_jobs!(call, &target.queue, list => Logs);
         let end = skip.saturating_add(page.lines.len() as u64);
@@ -201,8 +220,10 @@ async fn logs(call: &Call, target: &Target) -> Answer {
 }
 
 async fn function_run(call: &Call, target: &Target) -> Result<FunctionRun, Error> {
-    let request =
-        DescribeFunctionRunRequest { namespace: call.namespace(), function_run_id: target.id.clone() };
+    let request = DescribeFunctionRunRequest {
+        namespace: call.namespace(),
+        function_run_id: target.id.clone(),
+    };
     Ok(call.ask(request).await?.run.unwrap_or_default())
 }
 

@@ -21,9 +21,17 @@ pub(super) const TOOL: Tool = Tool {
                   are joined. A `retry` entry means that the producer's earlier messages belong to a failed attempt.",
     effect: Effect::Reads,
     parameters: &[
-        Parameter("id", Type::Text, "Of the stream's owner. Leave it out for a stream without one."),
+        Parameter(
+            "id",
+            Type::Text,
+            "Of the stream's owner. Leave it out for a stream without one.",
+        ),
         kind(KINDS),
-        Parameter("name", Type::Text, "Of the stream. Without it: the only one, or the list of all."),
+        Parameter(
+            "name",
+            Type::Text,
+            "Of the stream. Without it: the only one, or the list of all.",
+        ),
         Parameter("wait_seconds", Type::Count(20), "How long to wait for a message, at most 20."),
         QUEUE,
         RUN_ID,
@@ -45,7 +53,9 @@ async fn read_stream(call: &Call) -> Answer {
     let mut address = StreamAddress { name: call.text("name"), ..StreamAddress::default() };
     if !call.arguments.has("id") {
         return match address.name.is_empty() {
-            true => Err(Error::own("Pass the `id` of the owner, the `name` of the stream, or both.")),
+            true => {
+                Err(Error::own("Pass the `id` of the owner, the `name` of the stream, or both."))
+            }
             false => read(call, address).await,
         };
     }
@@ -101,7 +111,8 @@ async fn read(call: &Call, address: StreamAddress) -> Answer {
         let (run, later) = rest.split_at(joined_count(rest, call.cut.bytes_max));
         let mut entry = joined(run, separator);
         if entry.measure(call.cut).1 {
-            entry = entry.and(object! { "cursor": offset(if cursor.is_empty() { "-1" } else { &cursor }) });
+            entry = entry
+                .and(object! { "cursor": offset(if cursor.is_empty() { "-1" } else { &cursor }) });
         }
         bytes += entry.measure(call.cut).0 + 1;
         if bytes > LIST_MAX - 2000 && !entries.is_empty() {

@@ -35,9 +35,17 @@ pub(super) const TOOL: Tool = Tool {
         QUEUE,
         RUN_ID,
         ACTIVITY_ID,
-        Parameter("event_id", Type::Count(1 << 31), "For a reset: the first step in the history that runs again."),
+        Parameter(
+            "event_id",
+            Type::Count(1 << 31),
+            "For a reset: the first step in the history that runs again.",
+        ),
         Parameter("without_signals", Type::Flag, "For a reset: drop the signals that came later."),
-        Parameter("from_step", Type::Text, "For a function run: keep the results of the steps before this one."),
+        Parameter(
+            "from_step",
+            Type::Text,
+            "For a function run: keep the results of the steps before this one.",
+        ),
         REASON,
         NAMESPACE,
     ],
@@ -105,7 +113,8 @@ async fn reset(call: &Call, target: Target) -> Answer {
         ));
     };
     let reset_to = task_before(call, &target, event_id as i64).await?;
-    let excluded = call.arguments.flag("without_signals").then_some(ResetReapplyExcludeType::Signal);
+    let excluded =
+        call.arguments.flag("without_signals").then_some(ResetReapplyExcludeType::Signal);
     let request = ResetWorkflowExecutionRequest {
         namespace: call.namespace(),
         workflow_execution: target.execution(),
@@ -117,14 +126,18 @@ async fn reset(call: &Call, target: Target) -> Answer {
         ..Default::default()
     };
     let new = Target { run_id: call.ask(request).await?.run_id, ..target };
-    Ok(new.json().and(object! { "done": "Reset the workflow. This is its new run.", "reset_to_event": reset_to }))
+    Ok(new.json().and(
+        object! { "done": "Reset the workflow. This is its new run.", "reset_to_event": reset_to },
+    ))
 }
 
 /// The end of the workflow task from which this event follows. If that is too far back, the event must be such an end itself.
 async fn task_before(call: &Call, target: &Target, event_id: i64) -> Result<i64, Error> {
     let ends_task = |event: &&HistoryEvent| match event.event_type() {
         EventType::WorkflowTaskCompleted => event.event_id <= event_id,
-        EventType::WorkflowTaskFailed | EventType::WorkflowTaskTimedOut => event.event_id == event_id,
+        EventType::WorkflowTaskFailed | EventType::WorkflowTaskTimedOut => {
+            event.event_id == event_id
+        }
         _ => false,
     };
     let (mut token, mut bytes) = (Bytes::new(), 0);

@@ -13,7 +13,11 @@ pub(super) const TOOL: Tool = Tool {
     title: "Read a runbook",
     description: "How to find the cause of one kind of problem, mend it and prevent it. why and needs_attention name the runbook.",
     effect: Effect::Reads,
-    parameters: &[Parameter("name", Type::Text, "Such as stuck-jobs. Without it, the list of all.")],
+    parameters: &[Parameter(
+        "name",
+        Type::Text,
+        "Such as stuck-jobs. Without it, the list of all.",
+    )],
     required: &[],
     run: |call| Box::pin(std::future::ready(runbook(call))),
 };

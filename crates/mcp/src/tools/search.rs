@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use prost::Message as _;
 use proto::steadfast::api::v1::{
     FindWorkRequest, Function, FunctionRunStatus, ListEventsRequest, ListFunctionRunsRequest,
     ListFunctionsRequest, ListTaskQueuesRequest, TaskQueue, WorkFilter, WorkKind,
@@ -11,7 +12,6 @@ use proto::steadfast::jobs::v1::{Job, JobState, ListPage, Nothing, Queue, Search
 use proto::temporal::api::workflowservice::v1::{
     ListActivityExecutionsRequest, ListSchedulesRequest, ListWorkflowExecutionsRequest,
 };
-use prost::Message as _;
 
 use super::{CURSOR, Effect, LIMIT, NAMESPACE, Tool};
 use crate::arguments::{Parameter, Type};
@@ -23,13 +23,33 @@ use crate::pages::Pager;
 use crate::target::{kind_of, row};
 
 const KINDS: &[&str] = &[
-    "workflow", "job", "function_run", "event", "activity", "schedule", "task_queue", "job_queue", "function",
+    "workflow",
+    "job",
+    "function_run",
+    "event",
+    "activity",
+    "schedule",
+    "task_queue",
+    "job_queue",
+    "function",
 ];
 const STATES: &[&str] = &[
-    "running", "stuck", "completed", "failed", "canceled", "terminated", "timed_out", "continued_as_new",
-    "paused", "waiting", "prioritized", "delayed", "waiting_children",
+    "running",
+    "stuck",
+    "completed",
+    "failed",
+    "canceled",
+    "terminated",
+    "timed_out",
+    "continued_as_new",
+    "paused",
+    "waiting",
+    "prioritized",
+    "delayed",
+    "waiting_children",
 ];
-const FILTERS: [&str; 8] = ["state", "name", "error", "queue", "function", "after", "before", "query"];
+const FILTERS: [&str; 8] =
+    ["state", "name", "error", "queue", "function", "after", "before", "query"];
 const FOUND: &str = "found";
 
 pub(super) const TOOL: Tool = Tool {
@@ -39,16 +59,28 @@ pub(super) const TOOL: Tool = Tool {
                   things, the newest first, that match all filters.",
     effect: Effect::Reads,
     parameters: &[
-        Parameter("text", Type::Text, "A part of the id. With the kinds job, function_run and event, also of the data."),
+        Parameter(
+            "text",
+            Type::Text,
+            "A part of the id. With the kinds job, function_run and event, also of the data.",
+        ),
         Parameter("kind", Type::Choice(KINDS), "What to list. The filters need it."),
         Parameter("state", Type::Choice(STATES), "The last four are states of jobs."),
-        Parameter("name", Type::Text, "The whole type of a workflow or activity, or name of a job or event."),
+        Parameter(
+            "name",
+            Type::Text,
+            "The whole type of a workflow or activity, or name of a job or event.",
+        ),
         Parameter("error", Type::Text, "A part of the error of a job or function run."),
         Parameter("queue", Type::Text, "A task queue or job queue."),
         Parameter("function", Type::Text, "The id of the function whose runs to list."),
         Parameter("after", Type::Text, "Such as 2h, yesterday or 2026-03-17T04:00:00Z."),
         Parameter("before", Type::Text, "As after."),
-        Parameter("query", Type::Text, "For workflows: a list filter of Temporal, such as CustomerId = 'c1'."),
+        Parameter(
+            "query",
+            Type::Text,
+            "For workflows: a list filter of Temporal, such as CustomerId = 'c1'.",
+        ),
         LIMIT,
         CURSOR,
         NAMESPACE,
@@ -60,7 +92,9 @@ pub(super) const TOOL: Tool = Tool {
 async fn search(call: &Call) -> Answer {
     let (kind, pager) = (kind_of(call.arguments.get("kind")), Pager::new(call)?);
     let applying: &[&str] = match kind {
-        WorkKind::Workflow | WorkKind::Activity => &["state", "name", "queue", "after", "before", "query"],
+        WorkKind::Workflow | WorkKind::Activity => {
+            &["state", "name", "queue", "after", "before", "query"]
+        }
         WorkKind::Job => &["state", "name", "error", "queue", "after", "before"],
         WorkKind::FunctionRun => &["state", "name", "error", "function", "after", "before"],
         WorkKind::Event => &["name", "after", "before"],
@@ -83,13 +117,17 @@ async fn search(call: &Call) -> Answer {
         WorkKind::Workflow => workflows(call, pager).await,
         WorkKind::Activity => activities(call, pager).await,
         WorkKind::Schedule => schedules(call, pager).await,
-        WorkKind::JobQueue => Ok(pager.all(FOUND, job_queues(call).await?.iter().map(job_queue_row))),
+        WorkKind::JobQueue => {
+            Ok(pager.all(FOUND, job_queues(call).await?.iter().map(job_queue_row)))
+        }
         WorkKind::Function => {
-            let request = ListFunctionsRequest { namespace: call.namespace(), includes_counts: true };
+            let request =
+                ListFunctionsRequest { namespace: call.namespace(), includes_counts: true };
             Ok(pager.all(FOUND, call.ask(request).await?.functions.iter().map(function_row)))
         }
         _ => {
-            let request = ListTaskQueuesRequest { namespace: call.namespace(), ..Default::default() };
+            let request =
+                ListTaskQueuesRequest { namespace: call.namespace(), ..Default::default() };
             Ok(pager.all(FOUND, call.ask(request).await?.task_queues.iter().map(task_queue_row)))
         }
     }
@@ -168,9 +206,11 @@ fn page_size(call: &Call, pager: &Pager) -> i32 {
 async fn workflows(call: &Call, mut pager: Pager) -> Answer {
     let query = query(call, "WorkflowType")?;
     while let Some(next_page_token) = pager.wants() {
-        let (namespace, page_size, query) = (call.namespace(), page_size(call, &pager), query.clone());
-        let page =
-            call.ask(ListWorkflowExecutionsRequest { namespace, page_size, next_page_token, query }).await?;
+        let (namespace, page_size, query) =
+            (call.namespace(), page_size(call, &pager), query.clone());
+        let page = call
+            .ask(ListWorkflowExecutionsRequest { namespace, page_size, next_page_token, query })
+            .await?;
         pager.count_read(page.encoded_len());
         let rows = page.executions.into_iter().filter_map(|it| {
             let state = word(it.status().as_str_name(), "WORKFLOW_EXECUTION_STATUS_");
@@ -189,9 +229,11 @@ async fn workflows(call: &Call, mut pager: Pager) -> Answer {
 async fn activities(call: &Call, mut pager: Pager) -> Answer {
     let query = query(call, "ActivityType")?;
     while let Some(next_page_token) = pager.wants() {
-        let (namespace, page_size, query) = (call.namespace(), page_size(call, &pager), query.clone());
-        let page =
-            call.ask(ListActivityExecutionsRequest { namespace, page_size, next_page_token, query }).await?;
+        let (namespace, page_size, query) =
+            (call.namespace(), page_size(call, &pager), query.clone());
+        let page = call
+            .ask(ListActivityExecutionsRequest { namespace, page_size, next_page_token, query })
+            .await?;
         let rows = page.executions.into_iter().filter(|it| has_text(call, &it.activity_id)).map(|it| {
             let state = word(it.status().as_str_name(), "ACTIVITY_EXECUTION_STATUS_");
             object! {
@@ -230,9 +272,12 @@ fn job_search(call: &Call) -> Result<Search, Error> {
     let state = match call.arguments.get("state") {
         "" => JobState::Unspecified,
         "running" => JobState::Active,
-        state => JobState::from_str_name(&format!("JOB_STATE_{}", state.to_uppercase())).ok_or_else(|| {
-            wrong_state("waiting, prioritized, delayed, waiting_children, running, completed, failed")
-        })?,
+        state => JobState::from_str_name(&format!("JOB_STATE_{}", state.to_uppercase()))
+            .ok_or_else(|| {
+                wrong_state(
+                    "waiting, prioritized, delayed, waiting_children, running, completed, failed",
+                )
+            })?,
     };
     Ok(Search {
         text: call.text("text"),
@@ -284,8 +329,11 @@ async fn function_runs(call: &Call, mut pager: Pager) -> Answer {
     let state = call.arguments.get("state");
     let status = match state {
         "" | "stuck" => FunctionRunStatus::Unspecified,
-        _ => FunctionRunStatus::from_str_name(&format!("FUNCTION_RUN_STATUS_{}", state.to_uppercase()))
-            .ok_or_else(|| wrong_state(&STATES[..5].join(", ")))?,
+        _ => FunctionRunStatus::from_str_name(&format!(
+            "FUNCTION_RUN_STATUS_{}",
+            state.to_uppercase()
+        ))
+        .ok_or_else(|| wrong_state(&STATES[..5].join(", ")))?,
     };
     let filter = WorkFilter {
         after: time_text(call, "after")?,

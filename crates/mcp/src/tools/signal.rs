@@ -51,12 +51,21 @@ async fn signal(call: &Call) -> Answer {
 }
 
 async fn function_run(call: &Call) -> Answer {
-    call.arguments.refuse(&["id", INPUTS.0], "a function run, which the name of the signal finds")?;
-    let data_json = if call.arguments.has(INPUT.0) { call.text(INPUT.0) } else { "null".to_owned() };
-    let request =
-        SignalFunctionRunRequest { namespace: call.namespace(), signal: call.text("name"), data_json };
+    call.arguments
+        .refuse(&["id", INPUTS.0], "a function run, which the name of the signal finds")?;
+    let data_json =
+        if call.arguments.has(INPUT.0) { call.text(INPUT.0) } else { "null".to_owned() };
+    let request = SignalFunctionRunRequest {
+        namespace: call.namespace(),
+        signal: call.text("name"),
+        data_json,
+    };
     match call.ask(request).await?.function_run_id.as_str() {
-        "" => Err(Error::own("No function run waits for this signal. To send an event, use start.")),
-        id => Ok(Target::new(WorkKind::FunctionRun, id).json().and(object! { "done": "The run goes on." })),
+        "" => {
+            Err(Error::own("No function run waits for this signal. To send an event, use start."))
+        }
+        id => Ok(Target::new(WorkKind::FunctionRun, id)
+            .json()
+            .and(object! { "done": "The run goes on." })),
     }
 }

@@ -27,7 +27,11 @@ pub(super) const TOOL: Tool = Tool {
         Parameter("kind", Type::Choice(&["workflow", "job", "event"]), "workflow, job or event."),
         Parameter("name", Type::Text, "The workflow's type, or the name of the job or the event."),
         Parameter("queue", Type::Text, "The workflow's task queue, or the job's queue."),
-        Parameter("id", Type::Text, "With an id, a repeated call starts nothing while the first runs."),
+        Parameter(
+            "id",
+            Type::Text,
+            "With an id, a repeated call starts nothing while the first runs.",
+        ),
         INPUT,
         INPUTS,
         NAMESPACE,
@@ -39,9 +43,9 @@ pub(super) const TOOL: Tool = Tool {
 async fn start(call: &Call) -> Answer {
     match kind_of(call.arguments.get("kind")) {
         WorkKind::Event => event(call).await,
-        _ if !call.arguments.has("queue") => {
-            Err(Error::own("`queue` is missing. overview lists the task queues and the job queues."))
-        }
+        _ if !call.arguments.has("queue") => Err(Error::own(
+            "`queue` is missing. overview lists the task queues and the job queues.",
+        )),
         WorkKind::Job => job(call).await,
         _ => workflow(call).await,
     }
@@ -105,7 +109,9 @@ async fn job(call: &Call) -> Answer {
     let outcome::Kind::Added(added) = call.change_jobs(&queue, Operation::Add(job)).await? else {
         return Err(Error::own("The server has not said which id the job has."));
     };
-    Ok(Target { queue, ..Target::new(WorkKind::Job, &added.id) }.json().and(object! { "done": done }))
+    Ok(Target { queue, ..Target::new(WorkKind::Job, &added.id) }
+        .json()
+        .and(object! { "done": done }))
 }
 
 async fn event(call: &Call) -> Answer {

@@ -54,12 +54,21 @@ async fn stop(call: &Call) -> Answer {
             "Removed the job."
         }
         (WorkKind::Job, _) => {
-            return Err(Error::own("A job can only be stopped with `how`: remove, which deletes it."));
+            return Err(Error::own(
+                "A job can only be stopped with `how`: remove, which deletes it.",
+            ));
         }
-        (_, "remove") => return Err(Error::own("Only jobs are removed. Pass `how`: cancel or terminate.")),
+        (_, "remove") => {
+            return Err(Error::own("Only jobs are removed. Pass `how`: cancel or terminate."));
+        }
         (WorkKind::FunctionRun, _) => {
             let (namespace, function_run_id) = (call.namespace(), target.id.clone());
-            call.ask(CancelFunctionRunRequest { namespace, function_run_id, reason: call.reason() }).await?;
+            call.ask(CancelFunctionRunRequest {
+                namespace,
+                function_run_id,
+                reason: call.reason(),
+            })
+            .await?;
             "Canceled the run. A step that runs now goes on."
         }
         (WorkKind::Activity, how) => activity(call, &target, how == "cancel").await?,
@@ -73,26 +82,47 @@ async fn workflow(call: &Call, target: &Target, cancels: bool) -> Result<&'stati
     let workflow_execution = target.execution();
     if cancels {
         let request = RequestCancelWorkflowExecutionRequest {
-            namespace, workflow_execution, identity, reason, request_id: request_id(), ..Default::default()
+            namespace,
+            workflow_execution,
+            identity,
+            reason,
+            request_id: request_id(),
+            ..Default::default()
         };
         return call.ask(request).await.map(|_| ASKED);
     }
     let request = TerminateWorkflowExecutionRequest {
-        namespace, workflow_execution, identity, reason, ..Default::default()
+        namespace,
+        workflow_execution,
+        identity,
+        reason,
+        ..Default::default()
     };
     call.ask(request).await.map(|_| TERMINATED)
 }
 
 async fn activity(call: &Call, target: &Target, cancels: bool) -> Result<&'static str, Error> {
     let (namespace, identity, reason) = (call.namespace(), call.identity(), call.reason());
-    let (activity_id, run_id, request_id) = (target.id.clone(), target.run_id.clone(), request_id());
+    let (activity_id, run_id, request_id) =
+        (target.id.clone(), target.run_id.clone(), request_id());
     if cancels {
         let request = RequestCancelActivityExecutionRequest {
-            namespace, activity_id, run_id, identity, request_id, reason,
+            namespace,
+            activity_id,
+            run_id,
+            identity,
+            request_id,
+            reason,
         };
         return call.ask(request).await.map(|_| ASKED);
     }
-    let request =
-        TerminateActivityExecutionRequest { namespace, activity_id, run_id, identity, request_id, reason };
+    let request = TerminateActivityExecutionRequest {
+        namespace,
+        activity_id,
+        run_id,
+        identity,
+        request_id,
+        reason,
+    };
     call.ask(request).await.map(|_| TERMINATED)
 }

@@ -87,7 +87,9 @@ pub(super) fn sentence(text: &Option<Text>) -> Json {
 /// The tool that does this, if there is one, and its arguments.
 fn suggested(action: &Action, explained: &Target) -> Option<(&'static str, Json)> {
     let whole = match &action.execution {
-        Some(it) => Target { run_id: it.run_id.clone(), ..Target::new(WorkKind::Workflow, &it.workflow_id) },
+        Some(it) => {
+            Target { run_id: it.run_id.clone(), ..Target::new(WorkKind::Workflow, &it.workflow_id) }
+        }
         None => Target { activity_id: String::new(), ..explained.clone() },
     };
     let activity = match whole.kind {

@@ -21,8 +21,10 @@ use crate::target::Target;
 const PAGE_SIZE: i32 = 32;
 
 pub(super) async fn summary(call: &Call, target: &Target) -> Answer {
-    let request =
-        DescribeWorkflowExecutionRequest { namespace: call.namespace(), execution: target.execution() };
+    let request = DescribeWorkflowExecutionRequest {
+        namespace: call.namespace(),
+        execution: target.execution(),
+    };
     let mut described = call.ask(request).await?;
     let mut info = described.workflow_execution_info.take().unwrap_or_default();
     let execution = info.execution.take();
@@ -80,7 +82,8 @@ pub(super) async fn page(
     newest_first: bool,
     next_page_token: Bytes,
 ) -> Result<(Vec<HistoryEvent>, Bytes), Error> {
-    let (namespace, execution, maximum_page_size) = (call.namespace(), target.execution(), PAGE_SIZE);
+    let (namespace, execution, maximum_page_size) =
+        (call.namespace(), target.execution(), PAGE_SIZE);
     let (history, next) = if newest_first {
         let request = GetWorkflowExecutionHistoryReverseRequest {
             namespace,
@@ -107,7 +110,10 @@ pub(super) async fn page(
 /// An event with its attributes as its own fields.
 fn event(mut event: HistoryEvent) -> Json {
     // Half of a history is these, and they say nothing but their time.
-    if matches!(event.event_type(), EventType::WorkflowTaskScheduled | EventType::WorkflowTaskStarted) {
+    if matches!(
+        event.event_type(),
+        EventType::WorkflowTaskScheduled | EventType::WorkflowTaskStarted
+    ) {
         event.attributes = None;
     }
     let Json::Object(fields) = shown(&event) else { return Json::Absent };

@@ -12,8 +12,8 @@ use tokio::time::timeout;
 
 use crate::Node;
 use crate::cluster::problems;
-use peers::{Contact, Link};
 use crate::shard::SHARD_COUNT;
+use peers::{Contact, Link};
 
 /// Those who ask about the cluster need an answer most when the database gives none.
 const DATABASE_PATIENCE: Duration = Duration::from_secs(2);

@@ -25,8 +25,8 @@ use uuid::Uuid;
 
 use super::diagnostician::Diagnosed;
 use crate::Node;
-use peers::{LEADER_SHARD, Peers};
 use crate::visibility::{closed_recently, count_groups, kind_is, open, stuck};
+use peers::{LEADER_SHARD, Peers};
 
 /// A count is fresh for so many times longer than it took. So scrapes use at most a fiftieth of a core for it.
 const FRESH_FOR: u32 = 50;

@@ -17,9 +17,9 @@ use uuid::Uuid;
 
 use super::diagnostician::Diagnostician;
 use crate::matching::{Matching, Part, QueueKind, Survey};
+use crate::shard::RunningAttempts;
 use peers;
 use peers::{PeerRequest, id_of};
-use crate::shard::RunningAttempts;
 
 /// How many workflows that wait for a worker a list can have. The store starts a list from so few rows at once, however many
 /// others there are.

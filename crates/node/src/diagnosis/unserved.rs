@@ -25,9 +25,9 @@ use super::stranded::{
 };
 use crate::Node;
 use crate::matching::{ListedQueue, Matching, Part, QueueKind, Survey};
-use peers::id_of;
 use crate::shard::{RunningAttempts, Shards};
 use crate::visibility::stuck;
+use peers::id_of;
 
 /// Among how many task queues those without a worker are found. Those whose tasks wait longest come first.
 const QUEUES_MAX: usize = 1000;

@@ -9,8 +9,8 @@ use uuid::Uuid;
 
 use super::reports::{Part, REPORT_BYTES_MAX, ReportedStats};
 use super::{Matching, QueueKind};
-use peers::{Kind, PeerRequest, id_of};
 use crate::registry::task_queues::rate_of;
+use peers::{Kind, PeerRequest, id_of};
 
 #[derive(Debug, Clone, Default)]
 pub struct QueueDescription {

@@ -75,10 +75,10 @@ pub use self::survey::{ListedQueue, Survey};
 pub(crate) use self::task::{NexusRequest, NexusTask, Query, QueryTask, Task, TaskRef};
 use self::waiting::{Location, WaitingTasks};
 use self::worker_shutdown::ShutDown;
-use peers::Peers;
 use crate::registry::routes::Routes;
 use crate::registry::task_queues::TaskQueueConfigs;
 use crate::statistics::Statistics;
+use peers::Peers;
 
 /// The map of queues is split into this many parts. Each has its own lock.
 const STRIPES: usize = 16;

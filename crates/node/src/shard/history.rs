@@ -387,7 +387,8 @@ impl<'a> Journal<'a> {
     async fn seek(&mut self, to_seq: u64, event_id: EventId) -> Result<u64, CallError> {
         let (mut to, mut count_max) = (to_seq, SEEK_RECORDS.0);
         while to > 0 && event_id > 1 {
-            let range = RecordRange { from: 1, to, count_max, bytes_max: PAGE_BYTES, reverse: true };
+            let range =
+                RecordRange { from: 1, to, count_max, bytes_max: PAGE_BYTES, reverse: true };
             for (seq, stored) in self.read(range).await? {
                 let has_it = match chunks::event_ids(&stored) {
                     Some(ids) => !ids.is_empty() && ids.start <= event_id,

@@ -7,8 +7,8 @@ use std::task::{Context, Poll};
 use base::hash::HashMap;
 use bytes::Bytes;
 use engine::execution::{Execution, JournalError, history_of};
-use futures_util::{FutureExt as _, TryFutureExt as _};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use store::{BoxFuture, ExecutionKey, Loaded, RecordRange, Store, StoreError, StoreFuture};
 
 use super::cache::{ExecutionId, ExecutionIdRef};

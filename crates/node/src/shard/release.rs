@@ -143,7 +143,9 @@ pub(super) fn carry_out_effects(
                 drop(outside.function_offers.send((key.clone(), offer)))
             }
             Effect::RunBatchOperation => drop(outside.batch_operations.send(key.clone())),
-            Effect::CheckStream => drop(outside.stream_checks.try_send(StreamCheck::One(key.clone()))),
+            Effect::CheckStream => {
+                drop(outside.stream_checks.try_send(StreamCheck::One(key.clone())))
+            }
             Effect::Observe(observation) => {
                 outside.metrics.observe(key.namespace, &observation);
                 outside.statistics.observe(key.namespace, &observation);

@@ -75,7 +75,8 @@ impl Shards {
         self.read_journal(key, 1..=last, reset, Some(&mut copier)).await?;
         let mut views = chunks::Reader::of(self.store(), key);
         for event_id in reset.missing_inputs().map_err(CallError::Rejected)? {
-            reset.supply_input(event_id, copier.input(event_id, &mut views).await.map_err(refusal)?);
+            reset
+                .supply_input(event_id, copier.input(event_id, &mut views).await.map_err(refusal)?);
             yield_now().await;
         }
         let limit = usize::try_from(self.limits().history_size_error).unwrap_or(0);
@@ -103,7 +104,8 @@ impl Shards {
                 None => last.run_id,
             };
             has_looked_again |= run_id == last.run_id;
-            let next = match self.look(run(Some(run_id)), |cell| JournalSeen::of(&cell.state)).await {
+            let next = match self.look(run(Some(run_id)), |cell| JournalSeen::of(&cell.state)).await
+            {
                 // It has been deleted: the chain ends before it.
                 Err(CallError::Rejected(Rejection::RunNotFound { .. })) => return Ok(base),
                 next => next?,
@@ -196,7 +198,9 @@ impl Shard {
             stepped.push(run_id);
         }
         let commit = match new_run {
-            Some(new_run) => self.open_run_with(&target.namespace, target.slot, new_run, copies, time),
+            Some(new_run) => {
+                self.open_run_with(&target.namespace, target.slot, new_run, copies, time)
+            }
             None => seen,
         };
         for run_id in stepped {

@@ -47,10 +47,10 @@ use super::{
 };
 use crate::formats::Formats;
 use crate::matching::Matching;
-use peers::Peers;
 use crate::registry::catalogs::Catalogs;
 use crate::registry::routes::Routes;
 use crate::statistics::Statistics;
+use peers::Peers;
 
 /// Bytes of large runs that workers and readers of a namespace may keep in memory, even if the caches are smaller.
 const PINNED_MIN: usize = if cfg!(test) { 4 << 20 } else { 64 << 20 };

@@ -255,13 +255,15 @@ impl Shard {
         for (seq, record) in (1..).zip(copied) {
             let mut write = Write::new(cell.key.clone());
             let lean = if let Record::Workflow(lean) = &record { Some(lean) } else { None };
-            write.record = Some(match lean.and_then(|lean| Some((lean, copies.pack(seq, lean)?))) {
-                Some((lean, packed)) => {
-                    let leaves_out = lean.stored.as_ref().is_some_and(|it| !it.left_out.is_empty());
-                    cell.append_packed(seq, first_event_id, packed, leaves_out)
-                }
-                None => cell.append(seq, first_event_id, &record),
-            });
+            write.record =
+                Some(match lean.and_then(|lean| Some((lean, copies.pack(seq, lean)?))) {
+                    Some((lean, packed)) => {
+                        let leaves_out =
+                            lean.stored.as_ref().is_some_and(|it| !it.left_out.is_empty());
+                        cell.append_packed(seq, first_event_id, packed, leaves_out)
+                    }
+                    None => cell.append(seq, first_event_id, &record),
+                });
             // Events of one record: far below the range of an id.
             first_event_id += events::count(record.history()) as EventId;
             if seq == 1 {

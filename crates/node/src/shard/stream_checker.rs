@@ -68,7 +68,9 @@ impl Shards {
         // A deletion cannot be undone, so it waits while the clock is in doubt.
         let is_certain = |namespace: &Namespace| {
             let (time, expiry) = (self.clock().read(), view.expiry(namespace.retention));
-            expiry.is_some_and(|it| time.certain_at(it.since, it.after, Default::default()) <= time.time())
+            expiry.is_some_and(|it| {
+                time.certain_at(it.since, it.after, Default::default()) <= time.time()
+            })
         };
         if !is_certain(&namespace) {
             return self.settled(&namespace, Some(view), NO_ENTRIES).await.map(drop);

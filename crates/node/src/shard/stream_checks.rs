@@ -70,7 +70,10 @@ impl StreamChecks {
             Removal::Some(queue) => {
                 for ids in changed.ids.chunks(100) {
                     let values = ids.iter().map(|id| Value::Text(job_key(&queue, id))).collect();
-                    self.check_all(namespace, Filter::In { column: Column::ParentWorkflowId, values });
+                    self.check_all(
+                        namespace,
+                        Filter::In { column: Column::ParentWorkflowId, values },
+                    );
                 }
                 return;
             }

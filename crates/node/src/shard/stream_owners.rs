@@ -29,9 +29,9 @@ impl Shards {
                 let run = self.run(namespace, execution, address.run_id()).await?;
                 Ok(Some(run.ok_or_else(|| address.no_owner())?.0))
             }
-            (None, Some(job)) => {
-                Ok(self.read_set(namespace, set_of(job.0), |found| read::owner(job, found)).await??)
-            }
+            (None, Some(job)) => Ok(self
+                .read_set(namespace, set_of(job.0), |found| read::owner(job, found))
+                .await??),
             (None, None) => Ok(None),
         }
     }
@@ -66,7 +66,8 @@ impl Shards {
         (kind, id): (Kind, &str),
         run_id: Option<Uuid>,
     ) -> Result<Option<(Owner, Option<Uuid>)>, CallError> {
-        match self.look(target(namespace, kind, id.into(), run_id), |it| it.state.as_owner()).await {
+        match self.look(target(namespace, kind, id.into(), run_id), |it| it.state.as_owner()).await
+        {
             Err(CallError::Rejected(rejection)) if rejection != Rejection::Quarantined => Ok(None),
             seen => seen,
         }

@@ -68,7 +68,8 @@ impl Shards {
         address: &Address,
         owner: &Owner,
     ) -> Result<(), CallError> {
-        let groups = self.store().count(namespace.id, &streams_of(address, Some(owner)), &[]).await?;
+        let groups =
+            self.store().count(namespace.id, &streams_of(address, Some(owner)), &[]).await?;
         let max = self.limits().streams_of_owner_max;
         if groups.iter().map(|(_, count)| count).sum::<u64>() < max as u64 {
             return Ok(());
@@ -134,7 +135,8 @@ impl Shards {
             Ok::<_, CallError>(view.map(|view| info(&view, address)))
         };
         let keys = Vec::from_iter(page.rows.into_iter().map(|(key, _)| key));
-        let all: Vec<_> = stream::iter(keys).map(describe).buffered(AT_A_TIME).try_collect().await?;
+        let all: Vec<_> =
+            stream::iter(keys).map(describe).buffered(AT_A_TIME).try_collect().await?;
         let all = Vec::from_iter(all.into_iter().flatten());
         if all.is_empty() && owner.is_none() {
             return Err(address.no_owner().into());
@@ -151,9 +153,14 @@ impl Shards {
         until: Option<Instant>,
     ) -> Result<own::ReadStreamResponse, CallError> {
         let mut start = Start::parse(&request.offset)?;
-        let Some(mut view) = self.stream_to_read(namespace, address, &mut start, until).await? else {
+        let Some(mut view) = self.stream_to_read(namespace, address, &mut start, until).await?
+        else {
             let next_offset = "-1".to_owned();
-            return Ok(own::ReadStreamResponse { next_offset, up_to_date: true, ..Default::default() });
+            return Ok(own::ReadStreamResponse {
+                next_offset,
+                up_to_date: true,
+                ..Default::default()
+            });
         };
         let from = view.position(start)?;
         let mut renewal = self.renew(namespace, &view).await;
@@ -179,7 +186,11 @@ impl Shards {
                 return Err(address.no_stream().into());
             }
             if !records.iter().zip(from..).all(|((seq, _), expected)| *seq == expected) {
-                tracing::error!(?stream, from, "a stream lacks records; delete it, or restore a backup");
+                tracing::error!(
+                    ?stream,
+                    from,
+                    "a stream lacks records; delete it, or restore a backup"
+                );
                 return Err(Rejection::Quarantined.into());
             }
             page.add(records)?;
@@ -209,14 +220,17 @@ impl Shards {
         loop {
             let found = self.find(namespace, address, start.seq()).await?;
             let open = found.owner.as_ref().filter(|owner| owner.is_open());
-            let (Some(owner), Some(until), None, false) = (open, until, &found.view, goes_on) else {
+            let (Some(owner), Some(until), None, false) = (open, until, &found.view, goes_on)
+            else {
                 return Ok(Some(found.stream(address)?));
             };
             *start = Start::Beginning;
             let created = self.stream_checks().creation(&found.id).notified();
             // It may have come before this task began to listen.
             let view = self.view(namespace, &found.id, None, NO_ENTRIES).await?;
-            if view.is_some_and(|it| it.belongs_to(Some(owner)) && !self.has_expired(namespace, &it)) {
+            if view
+                .is_some_and(|it| it.belongs_to(Some(owner)) && !self.has_expired(namespace, &it))
+            {
                 continue;
             }
             tokio::select! {
@@ -278,7 +292,9 @@ impl Shards {
             view.belongs_to(owner.as_ref()) && is_open(view.owner()) && is_open(owner.as_ref())
         };
         view = match view {
-            Some(view) if is_plain(&view) => Some(view).filter(|it| !self.has_expired(namespace, it)),
+            Some(view) if is_plain(&view) => {
+                Some(view).filter(|it| !self.has_expired(namespace, it))
+            }
             view => self.settled(namespace, view, from).await?,
         };
         // A job's stream outlives the job, but a later job with the same id does not get it.

@@ -148,7 +148,9 @@ mod tests {
         tail.push(1, 1, history(1..3));
         tail.push_view(2, 3, &history(3..5), true);
         tail.push(3, 5, history(5..6));
-        assert!(tail.view_from(1, View::Whole).is_none() && tail.view_from(4, View::Whole).is_none());
+        assert!(
+            tail.view_from(1, View::Whole).is_none() && tail.view_from(4, View::Whole).is_none()
+        );
         assert_eq!(join(tail.view_from(5, View::Whole)), Some(history(5..6)));
         assert_eq!(join(tail.view_from(1, View::Lean)), Some(history(1..6)));
     }

@@ -59,7 +59,13 @@ fn key(env: &TestEnv, run_id: Uuid) -> ExecutionKey {
 }
 
 async fn journal(env: &TestEnv, run_id: Uuid) -> Vec<(u64, Bytes)> {
-    let all = RecordRange { from: 1, to: 1 << 20, count_max: 1 << 20, bytes_max: 1 << 30, reverse: false };
+    let all = RecordRange {
+        from: 1,
+        to: 1 << 20,
+        count_max: 1 << 20,
+        bytes_max: 1 << 30,
+        reverse: false,
+    };
     env.store.records(&key(env, run_id), all).await.unwrap()
 }
 
@@ -95,7 +101,8 @@ async fn a_run_that_leaves_memory_keeps_its_chunks() {
     let snapshot = env.store.load(&key(&env, run_id)).await.unwrap().unwrap().snapshot.unwrap();
     assert!(snapshot.bytes.len() < 8 * KB, "{}", snapshot.bytes.len());
     let (execution, activity_id) = ((Kind::Workflow, ID.to_owned()), Some("model".to_owned()));
-    let request = AttemptsRequest { execution, run_id: None, activity_id, page_size: 100, from: None };
+    let request =
+        AttemptsRequest { execution, run_id: None, activity_id, page_size: 100, from: None };
     assert_eq!(env.node.shards.attempts(&env.namespace, request).await.unwrap().0.len(), 12);
 }
 
@@ -133,13 +140,15 @@ async fn a_reset_copies_stored_bytes_and_has_the_pending_input() {
     env.work(vec![schedule_activity_with("model", conversation(225 * KB))]).await;
     signal(&env, 10).await.unwrap();
     env.work(Vec::new()).await;
-    let finish = env.node.shards.read(&env.namespace, ID, None, |it| it.core.last_completed_event_id);
+    let finish =
+        env.node.shards.read(&env.namespace, ID, None, |it| it.core.last_completed_event_id);
     let request = ResetWorkflowExecutionRequest {
         workflow_task_finish_event_id: finish.await.unwrap(),
         request_id: "reset".to_owned(),
         ..Default::default()
     };
-    let run_id = env.node.shards.reset(&env.namespace, ID, None, request, |_| Ok(())).await.unwrap();
+    let run_id =
+        env.node.shards.reset(&env.namespace, ID, None, request, |_| Ok(())).await.unwrap();
     answer(&env, 225 * KB).await;
     call(&env, 230 * KB).await;
     assert!(stored(&env, run_id).await < stored(&env, base).await + 25 * KB);

@@ -15,7 +15,8 @@ use crate::shard::CallError;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn address() -> Address {
-    let wire = own::StreamAddress { workflow_id: "w".into(), name: "s".into(), ..Default::default() };
+    let wire =
+        own::StreamAddress { workflow_id: "w".into(), name: "s".into(), ..Default::default() };
     Address::checked(Some(&wire), &Default::default()).unwrap()
 }
 
@@ -58,7 +59,8 @@ async fn a_reader_waits_for_the_stream_for_an_entry_and_for_the_end_of_the_owner
     let page = page.unwrap();
     assert_eq!((page.entries.len(), page.closed), (1, false));
     let began = Instant::now();
-    let (end, ()) = tokio::join!(read(&env, &page.next_offset), later(env.work(vec![complete_workflow()])));
+    let (end, ()) =
+        tokio::join!(read(&env, &page.next_offset), later(env.work(vec![complete_workflow()])));
     assert!(end.unwrap().closed && began.elapsed() < 4 * SECOND);
     assert!(append(&env, "late").await.unwrap_err().to_string().ends_with("its owner has ended"));
 }

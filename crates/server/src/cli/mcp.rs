@@ -38,10 +38,13 @@ impl Connection {
             None => connect(&self.remote).await.map_err(Failure::Away)?.named(CLIENT_NAME),
         };
         let answer = client.call_raw(method, request).await;
-        *self.client.lock().await = answer.as_ref().err().is_none_or(client::is_answer).then_some(client);
+        *self.client.lock().await =
+            answer.as_ref().err().is_none_or(client::is_answer).then_some(client);
         answer.map_err(|status| match failure(&self.remote, &status) {
             // Each tool begins with this call, so it has changed nothing yet.
-            why if method.name == "DescribeCaller" && !client::is_answer(&status) => Failure::Away(why),
+            why if method.name == "DescribeCaller" && !client::is_answer(&status) => {
+                Failure::Away(why)
+            }
             message => Failure::Status { code: status.code() as i32, message },
         })
     }

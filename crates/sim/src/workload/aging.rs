@@ -56,7 +56,9 @@ impl Aging {
                 let id = format!("{prefix}-{number}");
                 let is_large = prefix == LASTING && chance::percent(25);
                 aging.large.lock().extend(is_large.then(|| id.clone()));
-                aging.start(namespace, &id, if is_large { large_input(&id) } else { input(&id) }).await;
+                aging
+                    .start(namespace, &id, if is_large { large_input(&id) } else { input(&id) })
+                    .await;
                 if namespace != LASTING && chance::percent(10) {
                     aging.create_stream(namespace, &id).await;
                 }

@@ -327,7 +327,8 @@ impl Writer {
     }
 
     async fn raise_format(&mut self) -> Result<(), WriteError> {
-        let parts = format!(", raised AS ({})", super::schema::raise(super::schema::STREAMS_VERSION));
+        let parts =
+            format!(", raised AS ({})", super::schema::raise(super::schema::STREAMS_VERSION));
         self.node.commit(&CommitStatement { parts, ..CommitStatement::default() }).await.map(drop)
     }
 

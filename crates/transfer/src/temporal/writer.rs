@@ -135,7 +135,8 @@ impl<'a> Writer<'a> {
         is_current: bool,
     ) -> Result<(), StoreError> {
         let key = self.key(state.kind(), state.id(), state.run_id());
-        let is_large = state.kind() == Kind::Workflow && records.iter().any(|it| it.len() >= chunks::LARGE);
+        let is_large =
+            state.kind() == Kind::Workflow && records.iter().any(|it| it.len() >= chunks::LARGE);
         if is_large {
             self.target.raise_format().await?;
         }

@@ -23,7 +23,9 @@ pub(super) fn answer(error: &WireError) -> NexusAnswer {
     let info = ApplicationFailureInfo {
         r#type: reason.as_str_name().to_owned(),
         non_retryable: true,
-        details: Some(Payloads { payloads: vec![wrap(StreamErrorDetails { reason: reason.into() })] }),
+        details: Some(Payloads {
+            payloads: vec![wrap(StreamErrorDetails { reason: reason.into() })],
+        }),
         ..ApplicationFailureInfo::default()
     };
     ended(NexusOutcome::Failed(Failure {
@@ -47,7 +49,9 @@ fn reason(error: &WireError) -> Option<StreamErrorReason> {
         (Reason::Exists, _) | (Reason::Unspecified, Code::AlreadyExists) => {
             StreamErrorReason::AlreadyExists
         }
-        (Reason::NoStream, _) | (Reason::Unspecified, Code::NotFound) => StreamErrorReason::NotFound,
+        (Reason::NoStream, _) | (Reason::Unspecified, Code::NotFound) => {
+            StreamErrorReason::NotFound
+        }
         (Reason::Unspecified, Code::Unimplemented | Code::FailedPrecondition) => {
             StreamErrorReason::Unsupported
         }

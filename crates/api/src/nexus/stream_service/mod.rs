@@ -111,5 +111,9 @@ fn wrap<M: Message + Name>(message: M) -> Payload {
         (MESSAGE_TYPE.to_owned(), M::full_name().into()),
         (SYSTEM_PAYLOAD.to_owned(), "true".into()),
     ];
-    Payload { metadata: metadata.into(), data: message.encode_to_vec().into(), ..Payload::default() }
+    Payload {
+        metadata: metadata.into(),
+        data: message.encode_to_vec().into(),
+        ..Payload::default()
+    }
 }

@@ -31,9 +31,8 @@ pub(super) fn message(record: AppendRecord) -> Result<StreamMessage, WireError> 
 }
 
 fn is_json(body: &Payload) -> bool {
-    let is_one_value = |text: &str| {
-        text.trim() == text && serde_json::from_str::<IgnoredAny>(text).is_ok()
-    };
+    let is_one_value =
+        |text: &str| text.trim() == text && serde_json::from_str::<IgnoredAny>(text).is_ok();
     body.metadata.get(ENCODING).is_some_and(|encoding| encoding.starts_with(b"json/"))
         && body.external_payloads.is_empty()
         && std::str::from_utf8(&body.data).is_ok_and(is_one_value)
@@ -64,7 +63,8 @@ fn unwrapped(data: &[u8]) -> Option<Payload> {
 }
 
 pub(super) fn producer(given: &Producer, request_id: &str) -> Result<StreamProducer, WireError> {
-    let kind = given.kind.as_ref().ok_or_else(|| WireError::invalid("The producer has no kind."))?;
+    let kind =
+        given.kind.as_ref().ok_or_else(|| WireError::invalid("The producer has no kind."))?;
     let (id, attempt) = id_and_attempt(kind);
     // With its sign flipped, a number sorts as its bytes do.
     let order = attempt.into_iter().flat_map(|number| (number ^ i64::MIN).to_be_bytes());
@@ -92,7 +92,9 @@ fn id_and_attempt(kind: &Kind) -> (String, Vec<i64>) {
             let id = format!("activity/{}/{}/{}", it.run_id, it.scheduled_event_id, it.activity_id);
             (id, of_activity(it.attempt))
         }
-        Kind::StandaloneActivity(it) => (format!("activity/{}", it.run_id), of_activity(it.attempt)),
+        Kind::StandaloneActivity(it) => {
+            (format!("activity/{}", it.run_id), of_activity(it.attempt))
+        }
         Kind::Client(it) => (format!("client/{}", it.id), Vec::new()),
     }
 }
@@ -143,10 +145,8 @@ mod tests {
         let of = |seconds, attempt| {
             let attempt_scheduled_time = Some(Timestamp { seconds, nanos: 0 });
             let attempt = Some(ActivityAttempt { attempt_scheduled_time, attempt });
-            let kind = Kind::WorkflowActivity(WorkflowActivityProducer {
-                attempt,
-                ..Default::default()
-            });
+            let kind =
+                Kind::WorkflowActivity(WorkflowActivityProducer { attempt, ..Default::default() });
             producer(&Producer { kind: Some(kind) }, "").unwrap()
         };
         let attempts = [of(-1, 1), of(255, 2), of(255, 3), of(256, 1)];

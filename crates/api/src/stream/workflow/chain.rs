@@ -112,7 +112,8 @@ impl Chain {
 
     /// Whether an open run is part of the stream for sure. It is the current one, so this needs no look at another.
     pub(super) fn surely_has(&self, head: &Head) -> bool {
-        head.is_open && self.named.is_none_or(|named| named == head.run.id || named == head.first_run)
+        head.is_open
+            && self.named.is_none_or(|named| named == head.run.id || named == head.first_run)
     }
 
     /// Refuses a run that a reset has taken out of the stream, unless the address names it.

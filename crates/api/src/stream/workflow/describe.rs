@@ -73,7 +73,9 @@ async fn info(
     let until = Instant::now() + PATIENCE;
     while !is_there(&known.borrow_and_update()) {
         if !news(&mut known, until).await? {
-            return Err(WireError::unavailable("the workflow's history is still being read; try again"));
+            return Err(WireError::unavailable(
+                "the workflow's history is still being read; try again",
+            ));
         }
     }
     let first = match seen.first_run == seen.run.id {

@@ -74,8 +74,10 @@ impl Follower {
             self.ask_if_due(now);
             self.tell_readers(now);
             let times = [self.pace.due(), self.pace.held(now).map(|(_, until)| until)];
-            let wake_at = times.into_iter().flatten().map(|at| self.start + at).fold(check_at, Instant::min);
-            let change = self.head.is_open.then(|| next_record(&self.seat.chain, self.head, check_at));
+            let wake_at =
+                times.into_iter().flatten().map(|at| self.start + at).fold(check_at, Instant::min);
+            let change =
+                self.head.is_open.then(|| next_record(&self.seat.chain, self.head, check_at));
             tokio::select! {
                 Some(seen) = OptionFuture::from(change) => {
                     if let Some(seen) = seen? {

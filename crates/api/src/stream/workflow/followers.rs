@@ -119,7 +119,10 @@ impl Seat {
         self.memory = size;
         if total > MEMORY_MAX && size >= total / count {
             let message = "the workflow streams that are being read on this node take too much memory; try again later";
-            return Err(WireError::exhausted(message.to_owned(), ResourceExhaustedCause::SystemOverloaded));
+            return Err(WireError::exhausted(
+                message.to_owned(),
+                ResourceExhaustedCause::SystemOverloaded,
+            ));
         }
         Ok(())
     }

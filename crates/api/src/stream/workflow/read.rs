@@ -69,13 +69,18 @@ fn patient_until(metadata: &Metadata) -> Instant {
 }
 
 /// Waits until the follower has news. Returns false if the time is up first.
-pub(super) async fn news(known: &mut watch::Receiver<Known>, until: Instant) -> Result<bool, WireError> {
+pub(super) async fn news(
+    known: &mut watch::Receiver<Known>,
+    until: Instant,
+) -> Result<bool, WireError> {
     let changed = timeout_at(until, known.changed()).await;
     if let Some(failure) = &known.borrow().failure {
         return Err(failure.clone());
     }
     match changed {
-        Ok(Err(_)) => Err(WireError::unavailable("the node no longer follows the workflow; try again")),
+        Ok(Err(_)) => {
+            Err(WireError::unavailable("the node no longer follows the workflow; try again"))
+        }
         changed => Ok(changed.is_ok()),
     }
 }
@@ -114,7 +119,8 @@ impl Reader {
         let followed = chain.frontend.followers.find(chain, offset.run.id).filter(|_| waits);
         let followed = followed.and_then(|known| {
             let Known { log, head, .. } = &*known.borrow();
-            let has_offset = head.run == offset.run && offset.position.signaled <= log.end().signaled;
+            let has_offset =
+                head.run == offset.run && offset.position.signaled <= log.end().signaled;
             (has_offset && chain.surely_has(head)).then_some(*head)
         });
         let head = match followed {
@@ -125,17 +131,24 @@ impl Reader {
     }
 
     /// The answer from this run, and its successor if the answer reaches the run's end.
-    async fn read_run(&mut self, head: Head, start: Start) -> Result<(Response, Option<Uuid>), WireError> {
+    async fn read_run(
+        &mut self,
+        head: Head,
+        start: Start,
+    ) -> Result<(Response, Option<Uuid>), WireError> {
         self.chain.check_reset(&head)?;
         let mut known = follow(&self.chain, head);
         let Some(from) = self.position(&mut known, &head, start).await? else {
             return Ok((self.nothing(), None));
         };
         self.next_offset = Offset { run: head.run, position: from }.to_string();
-        if let Some(mark) = retry_mark(&head, from).filter(|_| matches!(start, Start::Continuation)) {
+        if let Some(mark) = retry_mark(&head, from).filter(|_| matches!(start, Start::Continuation))
+        {
             return Ok((Response { entries: vec![mark], ..self.nothing() }, None));
         }
-        let Some(Look { page, head, notice, is_at_end }) = self.wait_for_page(&mut known, from).await? else {
+        let Some(Look { page, head, notice, is_at_end }) =
+            self.wait_for_page(&mut known, from).await?
+        else {
             return Ok((self.nothing(), None));
         };
         let has_ended = is_at_end && !head.is_open;
@@ -175,7 +188,8 @@ impl Reader {
             Start::End => Ok(Some(log.end())),
             Start::At(position) if position.signaled <= log.end().signaled => Ok(Some(position)),
             Start::At(_) => {
-                Err(refusal(Reason::OffsetTooHigh, "the offset is behind the end of the stream").into())
+                Err(refusal(Reason::OffsetTooHigh, "the offset is behind the end of the stream")
+                    .into())
             }
         }
     }
@@ -219,7 +233,12 @@ impl Reader {
     }
 
     /// Gets items again that the follower no longer has in memory.
-    async fn fetch(&self, run_id: Uuid, rest: Rest, fetched: &mut Fetched) -> Result<(), WireError> {
+    async fn fetch(
+        &self,
+        run_id: Uuid,
+        rest: Rest,
+        fetched: &mut Fetched,
+    ) -> Result<(), WireError> {
         if let Rest::InHistory(place) = rest {
             self.fetch_events(run_id, place, fetched).await?;
         } else if let Rest::WithWorker(offset) = rest {
@@ -233,7 +252,12 @@ impl Reader {
         Ok(())
     }
 
-    async fn fetch_events(&self, run_id: Uuid, place: Place, fetched: &mut Fetched) -> Result<(), WireError> {
+    async fn fetch_events(
+        &self,
+        run_id: Uuid,
+        place: Place,
+        fetched: &mut Fetched,
+    ) -> Result<(), WireError> {
         let mut from = Some(place.page);
         while let Some(page) = from.filter(|(_, event_id)| *event_id <= place.event_id) {
             let history = self.chain.history(run_id, page, 0).await?;

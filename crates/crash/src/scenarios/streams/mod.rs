@@ -106,7 +106,9 @@ impl Stream {
         continued?;
         let is_closed_by_writer = !owner.exists() || self.caller.percent(25);
         if is_closed_by_writer {
-            self.caller.must(&self.mark, &AppendStreamRequest { close: true, ..self.append() }).await?;
+            self.caller
+                .must(&self.mark, &AppendStreamRequest { close: true, ..self.append() })
+                .await?;
         }
         owner.end().await?;
         written.into_iter().collect()

@@ -201,7 +201,9 @@ async fn start_activity<'s>(caller: &Caller, mark: &str) -> Option<Kind<'s>> {
 async fn add_job<'s>(caller: &Caller, mark: &str) -> Option<Kind<'s>> {
     let mut session = Session::new(caller, mark);
     let (name, id) = (String::from("owner"), Some(mark.to_owned()));
-    session.must(mark, Operation::Add(NewJob { name, id, data: null(), ..NewJob::default() })).await?;
+    session
+        .must(mark, Operation::Add(NewJob { name, id, data: null(), ..NewJob::default() }))
+        .await?;
     Some(Kind::Job(session))
 }
 

@@ -32,7 +32,8 @@ impl Stream {
             }
             let count = 1 + caller.below(3);
             for sequence in 0..count {
-                let request = self.numbered(&written.producer, attempt, sequence, 1 + caller.below(2));
+                let request =
+                    self.numbered(&written.producer, attempt, sequence, 1 + caller.below(2));
                 self.acknowledge(&request).await?;
                 written.expect(&request, true);
                 caller.sleep(caller.one_of(&[1, 20, 400])).await;
@@ -54,11 +55,16 @@ impl Stream {
 
     /// Called after a reader has got the end.
     pub(super) async fn check_closed(&self) {
-        self.check_refused(&self.numbered("late", 0, 0, 1), "it takes an append after its end").await;
+        self.check_refused(&self.numbered("late", 0, 0, 1), "it takes an append after its end")
+            .await;
     }
 
     async fn check_refused(&self, request: &AppendStreamRequest, problem: &str) {
-        self.caller.check(self.caller.call(&self.mark, request).await.is_err(), &self.mark, problem);
+        self.caller.check(
+            self.caller.call(&self.mark, request).await.is_err(),
+            &self.mark,
+            problem,
+        );
     }
 
     async fn acknowledge(&self, request: &AppendStreamRequest) -> Option<()> {

@@ -89,7 +89,8 @@ mod tests {
 
     #[test]
     fn only_an_append_without_an_answer_may_be_missing() {
-        let entry = |letter| (u64::from(letter > 'b'), (letter != 'm').then(|| String::from(letter)));
+        let entry =
+            |letter| (u64::from(letter > 'b'), (letter != 'm').then(|| String::from(letter)));
         let expected = ['a', 'b', 'm', 'c'].map(|letter| {
             let (attempt, text) = entry(letter);
             Expected { attempt, text, is_certain: letter != 'b' }

@@ -29,16 +29,27 @@ fn play(random: &mut Random) {
                 let id = random.pick(&["p", "q"]);
                 let known = producers.get(id).copied();
                 let (attempt, next) = known.unwrap_or((1, 0));
-                let asked = [(attempt, next), (attempt, next), (attempt + 1, 0), (attempt, 0), (0, 1), (attempt, next + 1)];
+                let asked = [
+                    (attempt, next),
+                    (attempt, next),
+                    (attempt + 1, 0),
+                    (attempt, 0),
+                    (0, 1),
+                    (attempt, next + 1),
+                ];
                 let asked = asked[random.below(asked.len())];
                 // A large one does not fit into the tail.
                 let filling = "x".repeat(if random.percent(3) { 70_000 } else { 0 });
-                let words = Vec::from_iter((0..=random.below(3)).map(|it| format!("{step}.{it}{filling}")));
-                let fits = (asked == (attempt, next) || asked.0 > attempt) && !world.view().unwrap().is_closed();
+                let words =
+                    Vec::from_iter((0..=random.below(3)).map(|it| format!("{step}.{it}{filling}")));
+                let fits = (asked == (attempt, next) || asked.0 > attempt)
+                    && !world.view().unwrap().is_closed();
                 let answer = world.append(by((id, asked.0, asked.1), &words.join(" ")));
                 assert_eq!(answer == "ok", fits, "{answer} for {asked:?} after {known:?}");
                 if fits {
-                    accepted.extend(known.filter(|_| asked.0 > attempt).map(|_| format!("!{id}{}", asked.0)));
+                    accepted.extend(
+                        known.filter(|_| asked.0 > attempt).map(|_| format!("!{id}{}", asked.0)),
+                    );
                     accepted.extend(words);
                     producers.insert(id, (asked.0, asked.1 + 1));
                 }

@@ -43,13 +43,15 @@ fn of_workflow() -> Create {
 }
 
 fn of_job(number: u128, removes_itself: bool) -> Create {
-    let wire = own::StreamAddress { job_queue: "q".into(), job_id: "j".into(), ..Default::default() };
+    let wire =
+        own::StreamAddress { job_queue: "q".into(), job_id: "j".into(), ..Default::default() };
     let owner = Owner { incarnation: id(number), removes_itself, ..Owner::default() };
     Create { address: address(wire), owner: Some(owner), request: Default::default() }
 }
 
 fn messages(words: &str) -> Vec<own::StreamMessage> {
-    let message = |word: &str| own::StreamMessage { data: word.to_owned().into(), ..Default::default() };
+    let message =
+        |word: &str| own::StreamMessage { data: word.to_owned().into(), ..Default::default() };
     words.split_whitespace().map(message).collect()
 }
 
@@ -93,7 +95,10 @@ impl World<State> {
         }
     }
 
-    fn answer(&mut self, request: own::AppendStreamRequest) -> Result<own::AppendStreamResponse, String> {
+    fn answer(
+        &mut self,
+        request: own::AppendStreamRequest,
+    ) -> Result<own::AppendStreamResponse, String> {
         match self.step(Input::Append(Box::new(request))).reply.unwrap() {
             Ok(Reply::Appended(answer)) => Ok(*answer),
             Ok(other) => panic!("{other:?}"),
@@ -102,7 +107,8 @@ impl World<State> {
     }
 
     fn append(&mut self, request: own::AppendStreamRequest) -> String {
-        let word = |it: own::AppendStreamResponse| if it.repeated { "repeat" } else { "ok" }.to_owned();
+        let word =
+            |it: own::AppendStreamResponse| if it.repeated { "repeat" } else { "ok" }.to_owned();
         self.answer(request).map_or_else(|reason| reason, word)
     }
 
@@ -119,7 +125,8 @@ impl World<State> {
         let read = |view| {
             let mut page = Page::new(view, from, &request)?;
             while let Some((seqs, ..)) = page.wanted() {
-                let records = seqs.take(3).map(|seq| (seq, self.journal()[seq as usize - 1].clone()));
+                let records =
+                    seqs.take(3).map(|seq| (seq, self.journal()[seq as usize - 1].clone()));
                 page.add(records.collect())?;
             }
             Ok::<_, Rejection>(page.finish())

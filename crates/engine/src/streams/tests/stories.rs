@@ -44,14 +44,22 @@ fn a_producer_is_stored_once_in_order_and_fenced_by_its_retry() {
 fn a_request_id_gets_its_first_offsets_even_after_a_retry() {
     let asked = |order: &'static str, request_id: &str, words| {
         let (id, request_id) = ("p".to_owned(), request_id.to_owned());
-        let producer = own::StreamProducer { id, request_id, attempt_order: order.into(), ..Default::default() };
+        let producer = own::StreamProducer {
+            id,
+            request_id,
+            attempt_order: order.into(),
+            ..Default::default()
+        };
         own::AppendStreamRequest { producer: Some(producer), ..plain(words) }
     };
     let mut world = world();
     let first = world.answer(asked("m", "r", "a b")).unwrap();
     let retry = world.answer(asked("n", "r", "c d")).unwrap();
     let again = world.answer(asked("m", "r", "a b")).unwrap();
-    assert_eq!((&again.first_offset, &again.last_offset), (&first.first_offset, &first.last_offset));
+    assert_eq!(
+        (&again.first_offset, &again.last_offset),
+        (&first.first_offset, &first.last_offset)
+    );
     assert_eq!(world.append(asked("m", "other", "x")), "Fenced");
     assert_eq!(world.text(), "a b !p2 c d");
     let entries = world.page("", 0).unwrap().entries;
@@ -61,7 +69,8 @@ fn a_request_id_gets_its_first_offsets_even_after_a_retry() {
 #[test]
 fn a_closed_stream_only_knows_the_append_that_has_closed_it() {
     let mut world = world();
-    let ordered = |at: &str| own::AppendStreamRequest { writer_sequence: Some(at.into()), ..plain(at) };
+    let ordered =
+        |at: &str| own::AppendStreamRequest { writer_sequence: Some(at.into()), ..plain(at) };
     let html = own::AppendStreamRequest { content_type: "text/html".into(), ..plain("x") };
     for (request, expected) in [
         (ordered("2"), "ok"),
@@ -80,8 +89,15 @@ fn a_closed_stream_only_knows_the_append_that_has_closed_it() {
 
 #[test]
 fn a_creation_finds_the_stream_with_its_settings() {
-    let text = |content_type: &str| own::CreateStreamRequest { content_type: content_type.into(), ..Default::default() };
-    let first = own::CreateStreamRequest { request_id: "r".into(), messages: messages("a"), ..text("text/plain") };
+    let text = |content_type: &str| own::CreateStreamRequest {
+        content_type: content_type.into(),
+        ..Default::default()
+    };
+    let first = own::CreateStreamRequest {
+        request_id: "r".into(),
+        messages: messages("a"),
+        ..text("text/plain")
+    };
     let mut world = World::with(named(first.clone()));
     for (request, expected) in [
         (first, "created"),
@@ -115,7 +131,8 @@ fn each_wrong_offset_has_its_reason() {
 
 #[test]
 fn an_append_is_small_and_leaves_the_wake_time_alone() {
-    let mut world = World::with(named(own::CreateStreamRequest { ttl: Some(wire(DAY)), ..Default::default() }));
+    let mut world =
+        World::with(named(own::CreateStreamRequest { ttl: Some(wire(DAY)), ..Default::default() }));
     let wake_at = world.state.as_ref().unwrap().wake_at();
     for sequence in 0..400 {
         world.now.time = world.now.time.after(SECOND / 50);
@@ -127,7 +144,10 @@ fn an_append_is_small_and_leaves_the_wake_time_alone() {
 
 #[test]
 fn reads_renew_a_ttl_with_few_records() {
-    let mut world = World::with(named(own::CreateStreamRequest { ttl: Some(wire(2 * SECOND)), ..Default::default() }));
+    let mut world = World::with(named(own::CreateStreamRequest {
+        ttl: Some(wire(2 * SECOND)),
+        ..Default::default()
+    }));
     for _ in 0..10 {
         world.now.time = world.now.time.after(SECOND);
         world.step(Input::Read);

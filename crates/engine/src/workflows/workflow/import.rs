@@ -141,8 +141,13 @@ fn copy(events: Vec<HistoryEvent>, created: Created) -> Vec<Bytes> {
         if is_cut {
             let (history, changes) = (std::mem::take(&mut history), std::mem::take(&mut changes));
             records.push(
-                Record { history: history.into(), changes, time: event_time(&event).0, stored: None }
-                    .encode(),
+                Record {
+                    history: history.into(),
+                    changes,
+                    time: event_time(&event).0,
+                    stored: None,
+                }
+                .encode(),
             );
         }
     }

@@ -10,7 +10,8 @@ pub use crate::values::formats::workflow::change::Kind as ChangeKind;
 pub use crate::values::formats::workflow::{
     ActivityHeartbeat, ActivityOptionsUpdated, ActivityPaused, ActivityReset, ActivityRetried,
     ActivityStarted, ActivityUnpaused, Change, Created, LateChildStarted, LeftOut, Record,
-    ResetFrom, Sticky, Stored, TakenRequest, TakenUpdate, UpdateRefused, VersionTransition, WorkflowTaskAttempt,
+    ResetFrom, Sticky, Stored, TakenRequest, TakenUpdate, UpdateRefused, VersionTransition,
+    WorkflowTaskAttempt,
 };
 
 impl Record {

@@ -65,7 +65,11 @@ pub(crate) fn begin(step: &mut Step<'_>, worker: Worker<'_>) -> Option<WorkflowT
         transition: worker.transition.map(Arc::new),
         target_version_changed,
         pages: None,
-        replay_time: if worker.sticky { Duration::ZERO } else { replay_time(left_out, task.attempt) },
+        replay_time: if worker.sticky {
+            Duration::ZERO
+        } else {
+            replay_time(left_out, task.attempt)
+        },
     });
     let messages = update::send(step.state, event_id, worker.resend);
     answer(step.state, worker.sticky).map(|task| WorkflowTask { messages, ..task })

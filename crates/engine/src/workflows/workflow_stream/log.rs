@@ -126,7 +126,8 @@ impl Log {
                 if signal == self.signals_taken {
                     self.take_signal(event);
                 }
-                if let Ok(index) = self.batches.binary_search_by_key(&signal, |batch| batch.signal) {
+                if let Ok(index) = self.batches.binary_search_by_key(&signal, |batch| batch.signal)
+                {
                     self.batches[index].place = Some(place);
                 }
             }
@@ -287,7 +288,8 @@ impl Log {
     fn align(&mut self, certain: usize) {
         let (stretch, first) = (std::mem::take(&mut self.incoming), self.placed);
         let batches = self.batches[first..].iter().map(|batch| &self.signaled[batch.items.clone()]);
-        let unplaced = Unplaced { batches: batches.collect(), certain: certain.saturating_sub(first) };
+        let unplaced =
+            Unplaced { batches: batches.collect(), certain: certain.saturating_sub(first) };
         let gap = self.incoming_from - self.aligned_to;
         let cut = if gap > 0 { align::cut(&stretch, &unplaced, gap) } else { Cut::default() };
         let found = align::forward(&stretch, &unplaced, (cut.batches, cut.remainder));
@@ -308,7 +310,12 @@ impl Log {
         let after = self.placed_items();
         for index in indexes {
             let offset = self.incoming_from + index as u64;
-            self.own.push(Own { number: offset - self.matched, offset, after, digest: stretch[index] });
+            self.own.push(Own {
+                number: offset - self.matched,
+                offset,
+                after,
+                digest: stretch[index],
+            });
         }
     }
 

@@ -72,7 +72,8 @@ impl Pace {
             Role::Nothing => return,
             Role::Task => {
                 let was_stirred = std::mem::take(&mut self.is_stirred);
-                self.chance = self.chance.max(if was_stirred { Chance::Good } else { Chance::Small });
+                self.chance =
+                    self.chance.max(if was_stirred { Chance::Good } else { Chance::Small });
                 return;
             }
             Role::Input => self.is_stirred = true,
@@ -208,8 +209,13 @@ fn role(event: &HistoryEvent) -> Role {
     match attributes {
         A::WorkflowTaskCompletedEventAttributes(_) => Role::Task,
         A::WorkflowExecutionUpdateAcceptedEventAttributes(accepted) => {
-            let input = accepted.accepted_request.as_ref().and_then(|request| request.input.as_ref());
-            if input.is_some_and(|input| input.name == POLL) { Role::Nothing } else { Role::Command }
+            let input =
+                accepted.accepted_request.as_ref().and_then(|request| request.input.as_ref());
+            if input.is_some_and(|input| input.name == POLL) {
+                Role::Nothing
+            } else {
+                Role::Command
+            }
         }
         A::WorkflowTaskScheduledEventAttributes(_)
         | A::WorkflowTaskStartedEventAttributes(_)

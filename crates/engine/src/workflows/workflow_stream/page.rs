@@ -18,7 +18,8 @@ const BYTES_MAX: usize = 1 << 20;
 const NO_WORKER: &str = "No worker has answered, so messages that the workflow's own code has published may be missing.";
 const WITHHELD: &str = "The workflow's own code has published messages that are missing here, because its SDK does not answer \
                         the poll of Workflow Streams as a query. Publish them from an activity.";
-const ABSENT: &str = "The workflow does not answer the queries of Workflow Streams, so it may not use that library.";
+const ABSENT: &str =
+    "The workflow does not answer the queries of Workflow Streams, so it may not use that library.";
 const UNREADABLE: &str = "The server cannot read the workflow's log, as when a codec encrypts it, so messages that the \
                           workflow's own code has published may be missing.";
 
@@ -31,7 +32,8 @@ pub struct PageSize {
 impl PageSize {
     /// 0 means the server's limit.
     pub fn new(entries_max: u32, bytes_max: u32) -> Self {
-        let within = |asked: u32, max: usize| if asked == 0 { max } else { max.min(asked as usize) };
+        let within =
+            |asked: u32, max: usize| if asked == 0 { max } else { max.min(asked as usize) };
         Self { entries: within(entries_max, ENTRIES_MAX), bytes: within(bytes_max, BYTES_MAX) }
     }
 }
@@ -154,15 +156,20 @@ impl Log {
             _ => page.is_without_worker.then_some(NO_WORKER),
         };
         let lost = (page.lost > 0).then(|| {
-            format!("The workflow has truncated {} of its own messages before they were read.", page.lost)
+            format!(
+                "The workflow has truncated {} of its own messages before they were read.",
+                page.lost
+            )
         });
         let encoded = (self.encoded_signals > 0).then_some(
             "Published signals are left out, because they are encrypted, compressed or stored elsewhere, and the \
              server cannot read them.",
         );
-        let malformed = (self.malformed_signals > 0)
-            .then_some("Published signals are left out in whole or in part, because they are malformed.");
-        Vec::from_iter([encoded, malformed, lost.as_deref(), of_library].into_iter().flatten()).join(" ")
+        let malformed = (self.malformed_signals > 0).then_some(
+            "Published signals are left out in whole or in part, because they are malformed.",
+        );
+        Vec::from_iter([encoded, malformed, lost.as_deref(), of_library].into_iter().flatten())
+            .join(" ")
     }
 }
 

@@ -53,17 +53,24 @@ fn event(attributes: A) -> HistoryEvent {
 
 fn signal_with(input: Option<Payloads>) -> HistoryEvent {
     let signal_name = "__temporal_workflow_stream_publish".to_owned();
-    let signal = history::WorkflowExecutionSignaledEventAttributes { signal_name, input, ..Default::default() };
+    let signal = history::WorkflowExecutionSignaledEventAttributes {
+        signal_name,
+        input,
+        ..Default::default()
+    };
     event(A::WorkflowExecutionSignaledEventAttributes(signal))
 }
 
 fn signal(publisher: &str, sequence: i64, letters: &str) -> HistoryEvent {
-    signal_with(input(&json!({"items": items(0, letters), "publisher_id": publisher, "sequence": sequence})))
+    signal_with(input(
+        &json!({"items": items(0, letters), "publisher_id": publisher, "sequence": sequence}),
+    ))
 }
 
 fn start(input: Option<Payloads>) -> HistoryEvent {
     let initiator = ContinueAsNewInitiator::Workflow.into();
-    let start = history::WorkflowExecutionStartedEventAttributes { input, initiator, ..Default::default() };
+    let start =
+        history::WorkflowExecutionStartedEventAttributes { input, initiator, ..Default::default() };
     event(A::WorkflowExecutionStartedEventAttributes(start))
 }
 
@@ -84,7 +91,9 @@ fn result(value: &Value) -> WorkflowQueryResult {
 
 fn polled(from: u64, letters: &str, more_ready: bool) -> WorkflowQueryResult {
     let next_offset = from + letters.len() as u64;
-    result(&json!({"items": items(from, letters), "next_offset": next_offset, "more_ready": more_ready}))
+    result(
+        &json!({"items": items(from, letters), "next_offset": next_offset, "more_ready": more_ready}),
+    )
 }
 
 fn take(log: &mut Log, result: &WorkflowQueryResult) -> Learned {
@@ -118,16 +127,25 @@ fn notice(log: &Log) -> String {
 
 #[test]
 fn a_repeated_batch_is_dropped_by_the_rule_of_the_library() {
-    let batches =
-        [("p", 1, "ab"), ("p", 1, "ab"), ("q", 1, "c"), ("p", 3, "d"), ("p", 2, "x"), ("", 0, "e"), ("", 0, "e")];
-    let log = log_of(&batches.map(|(publisher, sequence, letters)| signal(publisher, sequence, letters)));
+    let batches = [
+        ("p", 1, "ab"),
+        ("p", 1, "ab"),
+        ("q", 1, "c"),
+        ("p", 3, "d"),
+        ("p", 2, "x"),
+        ("", 0, "e"),
+        ("", 0, "e"),
+    ];
+    let log =
+        log_of(&batches.map(|(publisher, sequence, letters)| signal(publisher, sequence, letters)));
     assert_eq!(all(&log), "abcdee");
     assert_eq!(notice(&log), "");
 }
 
 #[test]
 fn a_buffered_signal_is_read_at_once_and_only_once() {
-    let (mut log, buffered) = (signaled("a"), ["b", "c"].map(|letters| Arc::new(signal("", 0, letters))));
+    let (mut log, buffered) =
+        (signaled("a"), ["b", "c"].map(|letters| Arc::new(signal("", 0, letters))));
     log.take_buffered(&buffered[..1]);
     log.take_buffered(&buffered);
     assert_eq!(all(&log), "abc");
@@ -167,7 +185,10 @@ fn each_offset_resumes_exactly_with_another_follower() {
     let entries = page(&first, first.beginning(), &Fetched::default()).entries;
     assert!(entries.is_sorted_by(|a, b| a.offset < b.offset));
     for (index, entry) in entries.iter().enumerate() {
-        assert_eq!(read(&second, Offset::parse(&entry.offset).unwrap().position), "AaaaBbb"[index + 1..]);
+        assert_eq!(
+            read(&second, Offset::parse(&entry.offset).unwrap().position),
+            "AaaaBbb"[index + 1..]
+        );
     }
 }
 
@@ -228,7 +249,8 @@ fn a_continue_as_new_tells_the_last_own_items_without_a_worker() {
     let mut log = signaled("ab c");
     answer(&mut log, 0, "Aab");
     let input = input(&json!({"log": items(0, "bcB"), "base_offset": 2, "publishers": {}}));
-    let close = history::WorkflowExecutionContinuedAsNewEventAttributes { input, ..Default::default() };
+    let close =
+        history::WorkflowExecutionContinuedAsNewEventAttributes { input, ..Default::default() };
     log.take_event(&event(A::WorkflowExecutionContinuedAsNewEventAttributes(close)), (9, 9));
     assert_eq!((all(&log), log.question()), ("AabcB".into(), None));
 }
@@ -242,8 +264,11 @@ fn a_state_that_may_be_hidden_is_not_read_twice() {
 
 #[test]
 fn a_worker_without_the_poll_query_is_asked_for_the_count() {
-    let failed = WorkflowQueryResult { result_type: QueryResultType::Failed.into(), ..Default::default() };
-    for (count, expected) in [(result(&json!(2)), ""), (result(&json!(3)), "own code"), (failed.clone(), "may not use")] {
+    let failed =
+        WorkflowQueryResult { result_type: QueryResultType::Failed.into(), ..Default::default() };
+    for (count, expected) in
+        [(result(&json!(2)), ""), (result(&json!(3)), "own code"), (failed.clone(), "may not use")]
+    {
         let mut log = signaled("ab");
         assert_eq!(take(&mut log, &failed), Learned::Part);
         assert_eq!(log.question(), Some(Question::Count));

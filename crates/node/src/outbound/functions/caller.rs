@@ -17,8 +17,8 @@ use super::outages::Callee;
 use super::over_http::Invocation;
 use super::{Functions, connect, fetch, over_http};
 use crate::outbound::calls::{CallsMax, Executions, Permits, guarded, make_all};
-use peers::Peers;
 use crate::shard::shard_of;
+use peers::Peers;
 
 /// A destination is a function.
 const CALLS_MAX: CallsMax = CallsMax { of_destination: 250, of_namespace: 1000, of_node: 4000 };

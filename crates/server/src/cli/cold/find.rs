@@ -41,7 +41,9 @@ pub(super) async fn find(asked: &Find, look: Look) -> Result<ExitCode, String> {
     remark(&String::from_iter(found.unreadable.iter().map(warning)));
     match asked.output {
         _ if asked.history => print_history(&reader, &found).await,
-        TextOrJson::Json => print(&document(&raw(&written(&Vec::from_iter(found.runs.iter().map(json)))))),
+        TextOrJson::Json => {
+            print(&document(&raw(&written(&Vec::from_iter(found.runs.iter().map(json))))))
+        }
         TextOrJson::Text => print(&text(&found.runs, look)),
     }?;
     if found.more && asked.limit.limit.is_none() {

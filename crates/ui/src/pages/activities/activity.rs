@@ -80,7 +80,11 @@ pub(super) async fn show(
     view.decode([&mut found as &mut dyn AnyMessage]).await;
     let info = found.info.clone().unwrap_or_default();
     let (activity_id, run_id) = (info.activity_id.clone(), info.run_id.clone());
-    let owner = StreamAddress { activity_id: activity_id.clone(), run_id: run_id.clone(), ..Default::default() };
+    let owner = StreamAddress {
+        activity_id: activity_id.clone(),
+        run_id: run_id.clone(),
+        ..Default::default()
+    };
     let about = ExplainExecutionRequest { activity_id, run_id, ..Default::default() };
     let execution = WorkflowExecution { run_id: info.run_id.clone(), ..Default::default() };
     let (explanation, mut attempts, streams) = tokio::join!(

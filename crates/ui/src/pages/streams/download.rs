@@ -48,7 +48,11 @@ pub(super) async fn get(view: View, query: Values) -> Result<Response, Failure> 
 /// A line for each entry of a JSON stream, and the bytes of any other stream.
 fn bytes(page: &ReadStreamResponse) -> Vec<u8> {
     if is_json(&page.content_type) {
-        return page.entries.iter().flat_map(|it| line(it, &page.content_type).into_bytes()).collect();
+        return page
+            .entries
+            .iter()
+            .flat_map(|it| line(it, &page.content_type).into_bytes())
+            .collect();
     }
     let messages = page.entries.iter().filter_map(|entry| entry.message.as_ref());
     messages.flat_map(|message| message.data.iter().copied()).collect()
@@ -60,7 +64,10 @@ fn line(entry: &StreamEntry, content_type: &str) -> String {
     let mut fields = vec![string("offset", &entry.offset)];
     fields.extend(time(entry.time.as_ref()).map(|time| string("time", &time.to_string())));
     if let Some(producer) = entry.producer.as_ref().filter(|producer| !producer.id.is_empty()) {
-        fields.extend([string("producer", &producer.id), format!("\"attempt\":{}", producer.attempt)]);
+        fields.extend([
+            string("producer", &producer.id),
+            format!("\"attempt\":{}", producer.attempt),
+        ]);
     }
     if !entry.topic.is_empty() {
         fields.push(string("topic", &entry.topic));

@@ -31,7 +31,9 @@ pub(super) async fn get(view: View, query: Values) -> Response {
     let page = match message::read(&view, &address::read(&query), query.raw("offset"), wait).await {
         Ok(page) => page,
         // The offset is one of an earlier stream with this address.
-        Err(failure) if failure.code == Failure::OUT_OF_RANGE => return StatusCode::GONE.into_response(),
+        Err(failure) if failure.code == Failure::OUT_OF_RANGE => {
+            return StatusCode::GONE.into_response();
+        }
         Err(failure) => return (failure.status(), failure.message).into_response(),
     };
     let entries = page.entries.iter().map(|it| entry(it, &page.content_type, &view.zone));
@@ -53,7 +55,8 @@ pub(super) async fn get(view: View, query: Values) -> Response {
 
 /// A mark has no `raw`. Messages go to the browser as strings, because JavaScript would change their large numbers.
 fn entry(entry: &StreamEntry, content_type: &str, zone: &TimeZone) -> Value {
-    let mut shown = entry.message.as_ref().map_or_else(|| json!({}), |it| message(it, content_type));
+    let mut shown =
+        entry.message.as_ref().map_or_else(|| json!({}), |it| message(it, content_type));
     if let Some(time) = time(entry.time.as_ref()) {
         shown["time"] = time.to_zoned(zone.clone()).strftime("%H:%M:%S%.3f").to_string().into();
         shown["at"] = time.as_millisecond().into();
@@ -101,7 +104,8 @@ fn message(message: &StreamMessage, content_type: &str) -> Value {
 
 /// The type of a piece that is no text, such as a piece of a tool's arguments. Hundreds of them follow one another.
 fn kind(message: &Value) -> Option<String> {
-    let mut types = ["type", "event_kind", "object"].iter().filter_map(|it| message.get(it)?.as_str());
+    let mut types =
+        ["type", "event_kind", "object"].iter().filter_map(|it| message.get(it)?.as_str());
     let is_piece = |kind: &&str| kind.contains("delta") || kind.contains("chunk");
     types.find(is_piece).map(|kind| prose::cut(kind, 100))
 }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use proto::steadfast::api::v1::{ReadStreamRequest, ReadStreamResponse, StreamAddress, StreamMessage};
+use proto::steadfast::api::v1::{
+    ReadStreamRequest, ReadStreamResponse, StreamAddress, StreamMessage,
+};
 use proto::temporal::api::common::v1::Payload;
 use serde::de::IgnoredAny;
 use ui_kit::api::Failure;
@@ -74,7 +76,9 @@ pub(super) fn content<'a>(message: &'a StreamMessage, content_type: &str) -> Con
     // Logs have tabs and line ends, and escape sequences for colours.
     let is_binary = |byte: &u8| *byte < b' ' && !b"\x07\x08\t\n\x0c\r\x1b".contains(byte);
     match std::str::from_utf8(&message.data) {
-        Ok(text) if is_json && serde_json::from_str::<IgnoredAny>(text).is_ok() => Content::Json(text),
+        Ok(text) if is_json && serde_json::from_str::<IgnoredAny>(text).is_ok() => {
+            Content::Json(text)
+        }
         _ if message.data.iter().any(is_binary) => Content::Binary,
         Ok(text) => Content::Text(text),
         Err(_) if is_split_text(&message.data) => Content::SplitText,

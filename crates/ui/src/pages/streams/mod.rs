@@ -26,9 +26,11 @@ const UNFOLDED: usize = 3;
 const REFRESH_PATIENCE: Duration = Duration::from_secs(5);
 
 pub(super) fn routes() -> Routes {
-    Routes::new()
-        .page("/namespaces/{namespace}/streams/entries", READ, entries::get)
-        .page("/namespaces/{namespace}/streams/download", READ, download::get)
+    Routes::new().page("/namespaces/{namespace}/streams/entries", READ, entries::get).page(
+        "/namespaces/{namespace}/streams/download",
+        READ,
+        download::get,
+    )
 }
 
 /// The streams of an owner. Its page is useful without them.
@@ -92,7 +94,8 @@ impl Streams {
     }
 
     fn stream(&self, view: &View, info: &StreamInfo, is_unfolded: bool) -> Markup {
-        let query = address::query(&StreamAddress { name: name_of(info).to_owned(), ..self.owner.clone() });
+        let query =
+            address::query(&StreamAddress { name: name_of(info).to_owned(), ..self.owner.clone() });
         let messages = i64::try_from(info.messages).unwrap_or(i64::MAX);
         html! {
             details.stream id=(id(info)) open[is_unfolded] data-closed[info.closed]
@@ -163,6 +166,9 @@ mod tests {
         let Ok(view) = View::from_request_parts(&mut head, &Server(Arc::new(OlderNode))).await;
         let streams = Streams::of(&view, StreamAddress::default()).await;
         assert_eq!((streams.version(), streams.are_late()), (String::new(), false));
-        assert_eq!(streams.section(&view).0, r#"<div id="streams" data-live data-unknown hidden></div>"#);
+        assert_eq!(
+            streams.section(&view).0,
+            r#"<div id="streams" data-live data-unknown hidden></div>"#
+        );
     }
 }

@@ -38,7 +38,8 @@ fn the_events_of_an_older_snapshot_are_of_no_kind() {
     older.core.as_mut().expect("a core").event_sizes.clear();
     let mut stored = BytesMut::from(&bytes[..1]);
     stored.put_slice(&older.encode_to_vec());
-    let loaded = load(state.workflow_id.clone(), state.run_id, Some(stored.freeze()), []).expect("a state");
+    let loaded =
+        load(state.workflow_id.clone(), state.run_id, Some(stored.freeze()), []).expect("a state");
     assert!(loaded.same_durable(&state));
     let fillers: Vec<_> = loaded.fillers().iter().map(|it| (it.filler, it.stored)).collect();
     assert_eq!(fillers, [(Filler::Other, state.core.history_size)]);
