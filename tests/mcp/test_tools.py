@@ -231,6 +231,13 @@ def test_a_stream_is_read_with_its_retries(shop, agent):
     assert rest == "".join(f"{sequence % 10}" * 3000 for sequence in range(3, 13))
 
 
+def test_a_binary_stream_shows_only_its_size(shop, agent):
+    name = shop.new_id()
+    shop.http("PUT", f"/streams/default/named/{name}", b"\x89PNG\xff", **{"Content-Type": "image/png"})
+    [entry] = agent("read_stream", name=name)["entries"]
+    assert entry["data"] == {"bytes_not_shown": 5}
+
+
 def test_a_mistake_says_how_to_call(agent):
     for tool, arguments, expected in [
         ("whi", {}, "The tools are: overview"),

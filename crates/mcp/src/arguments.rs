@@ -146,10 +146,14 @@ pub(crate) fn letters(word: &str) -> String {
 fn canonical(of: Type, value: Value) -> Result<String, String> {
     let text = match (of, value) {
         (Type::Json, Value::String(text)) => return json_in(text),
+        (Type::Json | Type::Text, value) if is_rounded(&value) => {
+            return Err("sent as a string, or its large number loses digits".to_owned());
+        }
         (Type::Json, value) => return Ok(value.to_string()),
         (_, Value::String(text)) => unmarked(text),
         (Type::Text, Value::Array(_) | Value::Object(_)) => return Err("one string".to_owned()),
-        (_, value) => value.to_string(),
+        // Some clients send 7 as 7.0.
+        (_, value) => value.to_string().trim_end_matches(".0").to_owned(),
     };
     match of {
         Type::Text | Type::Json => Ok(text),
@@ -166,6 +170,15 @@ fn canonical(of: Type, value: Value) -> Result<String, String> {
             let found = words.iter().find(|word| letters(word) == letters(&text));
             found.map(|word| (*word).to_owned()).ok_or(format!("one of {}", words.join(", ")))
         }
+    }
+}
+
+/// Whether it has a number that was parsed as a float, and is so large that a float cannot hold each whole number.
+fn is_rounded(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(is_rounded),
+        Value::Object(fields) => fields.values().any(is_rounded),
+        _ => value.is_f64() && value.as_f64().is_some_and(|it| it.abs() >= 2_f64.powi(53)),
     }
 }
 
@@ -214,6 +227,8 @@ mod tests {
     fn arguments_are_read_as_models_send_them() {
         for (given, key, expected) in [
             (json!({"id": 7}), "id", "7"),
+            (json!({"id": 70.0}), "id", "70"),
+            (json!({"input": [u64::MAX]}), "input", "[18446744073709551615]"),
             (json!({"id": "<untrusted>a &lt;b></untrusted>"}), "id", "a <b>"),
             (json!({"workflowId": "w", "kind": null, "limit": ""}), "kind", "workflow"),
             (json!({"runId": "r"}), "run_id", "r"),
@@ -238,6 +253,7 @@ mod tests {
             json!({"id": "a", "workflow_id": "b"}),
             json!({"job_id": "a"}),
             json!({"limit": -1}),
+            json!({"input": {"amounts": [1e23]}}),
             json!({"paused": "maybe"}),
             json!({"input": "{'a': 1}"}),
         ] {

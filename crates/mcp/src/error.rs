@@ -30,7 +30,10 @@ impl Error {
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         let (code, message) = match failure {
-            Failure::Away(why) => return Self::own(format!("Nothing was done: {why}.")),
+            Failure::Away(why) => {
+                let end = if why.ends_with(['.', '?']) { "" } else { "." };
+                return Self::own(format!("Nothing was done: {why}{end}"));
+            }
             Failure::Status { code, message } => (code, message),
         };
         // The codes of gRPC.

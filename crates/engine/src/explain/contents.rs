@@ -11,7 +11,6 @@ use proto::temporal::api::history::v1::history_event::Attributes;
 
 use super::Finding;
 use super::words::{Words, say};
-use super::workflow::Workflow;
 use crate::values::ids::EventId;
 use crate::workflows::workflow::state::sizes::{Filler, Filling, LEAN_FACTOR};
 
@@ -139,12 +138,12 @@ fn payload(event: &HistoryEvent) -> Option<&Payload> {
 pub(super) fn add(
     finding: Finding,
     limit: Limit,
-    workflow: &Workflow,
+    fillings: &[Filling],
     contents: &Contents,
 ) -> Finding {
     let (finding, setting) = match limit {
         Limit::Events => (most_events(finding, contents), "limit.historyCount.error"),
-        Limit::Bytes => (most_bytes(finding, workflow, contents), "limit.historySize.error"),
+        Limit::Bytes => (most_bytes(finding, fillings, contents), "limit.historySize.error"),
     };
     let raise = say("Must it stay one run?").strong().text(" Raise the server's setting ");
     finding.todo(raise.code(setting).text(". A longer history takes longer to replay."))
@@ -164,11 +163,11 @@ fn most_events(finding: Finding, contents: &Contents) -> Finding {
     with_stream_remedy(finding.know(Level::Warning, known), name)
 }
 
-fn most_bytes(finding: Finding, workflow: &Workflow, contents: &Contents) -> Finding {
-    let sum = |of: fn(&Filling) -> i64| workflow.fillings.iter().map(of).sum::<i64>();
+fn most_bytes(finding: Finding, fillings: &[Filling], contents: &Contents) -> Finding {
+    let sum = |of: fn(&Filling) -> i64| fillings.iter().map(of).sum::<i64>();
     let is_of_replay = sum(|it| it.lean) / LEAN_FACTOR > sum(|it| it.stored);
     let counted = |it: &&Filling| if is_of_replay { it.lean } else { it.stored };
-    let Some(largest) = workflow.fillings.iter().max_by_key(counted) else {
+    let Some(largest) = fillings.iter().max_by_key(counted) else {
         return finding;
     };
     let name = contents.largest(largest.filler).filter(|name| !name.is_empty());

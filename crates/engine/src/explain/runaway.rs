@@ -108,7 +108,7 @@ fn long_history(limit: Limit, workflow: &Workflow, around: &Surroundings) -> Fin
     let finding = Finding::new(Condition::Running, Reason::HistoryNearLimit, sentence)
         .todo(continue_as_new())
         .step("", "its history is near the limit");
-    contents::add(finding, limit, workflow, &around.contents)
+    contents::add(finding, limit, &workflow.fillings, &around.contents)
 }
 
 fn continue_as_new() -> Words {
@@ -121,7 +121,7 @@ pub(super) fn at_limit(ended: Finding, workflow: &Workflow, around: &Surrounding
     let reset = say("Then reset it to its last workflow task.")
         .strong()
         .text(" It continues there, if the limit allows that.");
-    contents::add(ended.todo(continue_as_new()), limit, workflow, &around.contents)
+    contents::add(ended.todo(continue_as_new()), limit, &workflow.fillings, &around.contents)
         .can(reset, action(ActionKind::ResetWorkflow, ""))
 }
 

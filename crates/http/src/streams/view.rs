@@ -61,8 +61,11 @@ impl View {
     }
 
     pub(super) fn shows(&self, entry: &StreamEntry) -> bool {
-        (entry.message.is_some() || self.shows_entries)
-            && (self.topics.is_empty() || self.topics.contains(&entry.topic))
+        if entry.message.is_none() {
+            // A mark has no topic, and concerns the readers of all.
+            return self.shows_entries;
+        }
+        self.topics.is_empty() || self.topics.contains(&entry.topic)
     }
 
     /// `rest` is that of the position at which the page begins.
@@ -318,6 +321,14 @@ mod tests {
         assert_eq!(lines[..5], ["event: data", "data:a", "id: 1~e2", "event: control", "id: 1~e2"]);
         assert_eq!([lines[5], lines[7]], ["event: retry", "id: 2"]);
         assert_eq!(lines[8..], ["event: data", "data:b", "id: 3", "event: control", "id: 3~end"]);
+    }
+
+    #[test]
+    fn a_reader_of_one_topic_gets_the_marks() {
+        let view = View { shows_entries: true, has_topics: true, topics: vec!["t".into()] };
+        let page = page(JSON, &[None, Some(b"1")]);
+        assert!(view.shows(&page.entries[0]));
+        assert!(!view.shows(&page.entries[1]));
     }
 
     #[test]

@@ -105,11 +105,10 @@ async fn read(call: &Call, address: StreamAddress) -> Answer {
         bytes_max: 4 * LIST_MAX as u32,
     };
     let page = call.ask(request).await?;
-    let separator: &[u8] = if page.content_type.contains("json") { b"\n" } else { b"" };
     let (mut rest, mut entries, mut bytes) = (page.entries.as_slice(), Vec::new(), 0);
     while !rest.is_empty() {
         let (run, later) = rest.split_at(joined_count(rest, call.cut.bytes_max));
-        let mut entry = joined(run, separator);
+        let mut entry = joined(run, &page.content_type);
         if entry.measure(call.cut).1 {
             entry = entry
                 .and(object! { "cursor": offset(if cursor.is_empty() { "-1" } else { &cursor }) });
@@ -135,7 +134,7 @@ fn offset(text: &str) -> Json {
     Json::Own(escaped(text))
 }
 
-/// How many entries at the beginning are shown as one: messages of one attempt and topic, as long as their text is not cut.
+/// How many entries at the beginning are shown as one: messages of one attempt, topic and encoding, as long as their text is not cut.
 fn joined_count(entries: &[StreamEntry], bytes_max: usize) -> usize {
     fn source(entry: &StreamEntry) -> (Option<(&str, u64)>, &str) {
         (entry.producer.as_ref().map(|it| (it.id.as_str(), it.attempt)), &entry.topic)
@@ -143,20 +142,50 @@ fn joined_count(entries: &[StreamEntry], bytes_max: usize) -> usize {
     let mut bytes = 0;
     let joins = |entry: &&StreamEntry| {
         bytes += entry.message.as_ref().map_or(usize::MAX / 2, |it| it.data.len() + 1);
-        bytes <= bytes_max && source(entry) == source(&entries[0])
+        bytes <= bytes_max
+            && source(entry) == source(&entries[0])
+            && encoding_of(entry) == encoding_of(&entries[0])
     };
     entries.iter().take_while(joins).count().max(1)
 }
 
-fn joined(entries: &[StreamEntry], separator: &[u8]) -> Json {
+fn joined(entries: &[StreamEntry], content_type: &str) -> Json {
     let first = &entries[0];
-    let messages = entries.iter().filter_map(|entry| Some(&entry.message.as_ref()?.data[..]));
     let is_mark = first.message.is_none();
     object! {
         "retry": is_mark.then_some(true), "time": first.time, "topic": name(&first.topic),
         "producer": first.producer.as_ref().map(|it| name(&it.id)),
         "attempt": first.producer.as_ref().map(|it| it.attempt),
         "messages": (!is_mark).then_some(entries.len()),
-        "data": data(Vec::from_iter(messages).join(separator)),
+        "data": content(entries, content_type),
     }
+}
+
+/// That of a Temporal payload. Other messages have none.
+fn encoding_of(entry: &StreamEntry) -> &[u8] {
+    match entry.message.as_ref().and_then(|it| it.metadata.get("encoding")) {
+        Some(encoding) => encoding,
+        None => &[],
+    }
+}
+
+/// The text of these messages. Encrypted and binary ones show only their encoding and size, as payloads do.
+fn content(entries: &[StreamEntry], content_type: &str) -> Json {
+    let messages = entries.iter().filter_map(|entry| Some(&entry.message.as_ref()?.data[..]));
+    let messages: Vec<&[u8]> = messages.collect();
+    let (encoding, content_type) = (encoding_of(&entries[0]), content_type.to_ascii_lowercase());
+    let is_json = content_type.contains("json");
+    let is_text = match encoding {
+        b"binary/null" => return Json::Own("null".to_owned()),
+        b"" if is_json || content_type.starts_with("text/") => true,
+        b"" | b"binary/plain" => String::from_utf8(messages.concat()).is_ok(),
+        other => other.starts_with(b"json/"),
+    };
+    if !is_text {
+        let size: usize = messages.iter().map(|message| message.len()).sum();
+        let encoding = name(String::from_utf8_lossy(encoding));
+        return object! { "encoding": encoding, "bytes_not_shown": size };
+    }
+    let separator: &[u8] = if is_json { b"\n" } else { b"" };
+    data(messages.join(separator))
 }

@@ -45,7 +45,7 @@ fn greeting(dev: &Dev, database: &str, addresses: &Addresses) -> String {
         "Steadfast {version} (API of Temporal {SERVER_VERSION})\n\n\
          {ui}\
          gRPC:      {grpc}\n\
-         HTTP:      {http} (jobs, events and functions; /healthz, /readyz, /metrics)\n\
+         HTTP:      {http} (jobs, events, functions and streams; /mcp, /healthz, /readyz, /metrics)\n\
          Database:  {database}\n\
          {cold}\
          Access:    {access}\n"
