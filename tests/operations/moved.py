@@ -1,5 +1,6 @@
 """What the tests of moves and backups share: the commands, and a deployment that has some of everything."""
 
+import os
 import subprocess
 from contextlib import contextmanager
 
@@ -58,7 +59,7 @@ class Deployment:
         # So many records get a snapshot, and so many bytes need several blocks of an export.
         execution = {"workflow_id": "open"}
         for number in range(80):
-            scene.signal("note", number, "x" * 30_000, workflow_execution=execution)
+            scene.signal("note", number, os.urandom(15_000).hex(), workflow_execution=execution)
         action = {"workflow_id": "nightly", "workflow_type": {"name": "T"}, "task_queue": queue}
         schedule = {"action": {"start_workflow": action}, "state": {"paused": True}}
         call("CreateSchedule", schedule_id="nightly", schedule=schedule, request_id="r", search_attributes=attributes)

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
-from client import Client, eventually, payloads
+from client import Client, eventually
 from moved import Deployment, serving, steadfast
 from own_server import free_port
 from postgres import Postgres, program
@@ -167,7 +167,7 @@ def test_the_log_warns_if_a_long_read_lets_the_wal_grow(tmp_path):
     file = tmp_path / "steadfast.db"
     with serving("--db-filename", file, killed=True) as server, closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as reader:
         reader.executescript("BEGIN; SELECT count(*) FROM sqlite_master")
-        client, large = Client(server.address), payloads("x" * 1_900_000)
+        client, large = Client(server.address), {"payloads": [{"data": os.urandom(1_900_000)}]}
         while Path(f"{file}-wal").stat().st_size < 270 << 20:
             Scene(client).start(input=large)
         eventually(lambda: Path(f"/proc/self/fd/{server.log.fileno()}").read_text().count("-wal file has grown") == 1)

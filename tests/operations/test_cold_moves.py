@@ -28,7 +28,7 @@ def test_cold_runs_move_to_postgres_and_back(tmp_path, postgres):
     assert "give --cold-store" in run("export", "-f", first.store, tmp_path / "a", code=1)
     assert set(tmp_path.iterdir()) == files
     assert "0 open, 2 closed" in exported(first, tmp_path / "a")
-    assert (tmp_path / "a").read_bytes().startswith(b"steadfast export 2\n")
+    assert (tmp_path / "a").read_bytes().startswith(b"steadfast export 3\n")
 
     run("import", tmp_path / "a", "--store", url)
     with ColdServer(folders[1], store=url) as second:

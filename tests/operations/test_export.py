@@ -86,7 +86,7 @@ def test_bad_input_changes_nothing(exported, tmp_path):
     for content, refusal in [
         (whole[:-1], "incomplete"),
         (whole[:-99] + bytes([whole[-99] ^ 1]) + whole[-98:], "damaged"),
-        (whole.replace(b"export 2", b"export 4", 1), "use a newer one"),
+        (b"steadfast export 99" + whole[whole.index(b"\n") :], "use a newer one"),
         ((folder / "app.db").read_bytes(), "not from `steadfast export`"),
         (b"", "empty"),
     ]:

@@ -28,7 +28,8 @@ ALLOWS = {
 }
 # Their handlers have rules of their own, because a caller may use them on itself.
 DECIDED_BY_HANDLER = {"EndSessions", "ListPrincipals", "SetPassword"}
-READING = "Count Describe Explain Fetch Find Get List Poll Preview Query Read Scan Summarize Validate".split()
+# A token for a stream only reads, and the server keeps nothing of it.
+READING = "Count CreateStreamToken Describe Explain Fetch Find Get List Poll Preview Query Read Scan Summarize Validate".split()
 
 
 def documented_rules():

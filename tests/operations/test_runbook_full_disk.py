@@ -54,7 +54,7 @@ def start_until_refused(trial, name):
     def fill():
         nonlocal accepted, size
         path = f"/api/v1/namespaces/default/workflows/{name}-{accepted}"
-        reply = request("POST", path, {**body, "input": ["x" * size]}, headers, address=trial.http)
+        reply = request("POST", path, {**body, "input": [os.urandom(size // 2).hex()]}, headers, address=trial.http)
         if reply.status == 200:
             accepted += 1
             return None
@@ -87,7 +87,7 @@ async def test_full_disk(tmp_path, disk):
         async with await trial.worker([Order], bank.activities):
             order, large = await start(client, "Order", "order-1", "large")
             await waiting(order, large)
-            await large.signal("approve", os.urandom(200_000).hex())
+            await large.signal("approve", os.urandom(800_000).hex())
             await results(large)
 
         disk.fill(trial.pid)

@@ -23,9 +23,10 @@ def program(path):
 
 
 def change_format(file):
+    """The next few numbers are formats that this build knows."""
     with closing(sqlite3.connect(file)) as database:
         (version,) = database.execute("PRAGMA user_version").fetchone()
-        database.execute(f"PRAGMA user_version = {version + 1}")
+        database.execute(f"PRAGMA user_version = {version + 100}")
 
 
 async def test_upgrade(tmp_path):

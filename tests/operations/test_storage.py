@@ -70,8 +70,8 @@ def counts_each_kind(server, client):
         return found
 
     found = eventually(counted, every=0.3)
-    # The input is in the journal, and in the snapshot.
-    assert 4 * LARGE < found["closed-workflows"][1] < 4.2 * LARGE
+    # Each input is stored once, and hex digits are compressed to half.
+    assert LARGE < found["closed-workflows"][1] < 1.2 * LARGE
     assert 100_000 < found["jobs"][1] < 200_000
     assert "isEstimate" not in json.dumps(report(server))
 
@@ -82,7 +82,7 @@ def test_the_report_counts_each_kind(store, stack, tmp_path):
     stack.callback(server.kill)
     counts_each_kind(server, server.client)
     text = run("status", "--address", server.address)
-    assert "closed workflows 80" in text and ("room for" in text) == (store == "sqlite"), text
+    assert "closed workflows 21" in text and ("room for" in text) == (store == "sqlite"), text
 
 
 def test_a_user_of_one_namespace_sees_only_that(secured, ours, theirs):

@@ -141,3 +141,8 @@ pub fn application_failure(message: &str) -> failure::Failure {
         ..Default::default()
     }
 }
+
+/// Bytes that do not compress.
+pub fn noise(size: usize) -> Bytes {
+    std::iter::repeat_with(|| uuid::Uuid::new_v4().into_bytes()).flatten().take(size).collect()
+}

@@ -85,7 +85,6 @@ use ::access::SignInOptions;
 Examples:
   steadfast init hello       write a project with a first workflow; or with --kind job or function
   steadfast dev              serve on 127.0.0.1:7233, with the web UI on http://127.0.0.1:8233
-  steadfast status           what needs attention?
   steadfast why order-1      why does this workflow, job or run not progress?"
 )]
 pub(crate) struct CommandLine {

@@ -1,6 +1,7 @@
 """Why something is stuck: there is no worker for it, or its workers have other things to do."""
 
 import asyncio
+import os
 import resource
 
 import grpc
@@ -236,7 +237,7 @@ async def test_the_disk_of_the_server_is_full(tmp_path):
                         "SignalWorkflowExecution",
                         workflow_execution={"workflow_id": path.split("/")[1]},
                         signal_name="x" * 10,
-                        input=payloads("x" * size),
+                        input=payloads(os.urandom(size // 2).hex()),
                     )
         await until(path, "STUCK", "SERVER_REFUSES_WRITES", "safe", address=server.http_address)
     finally:

@@ -244,7 +244,7 @@ fn decide(id: &str, events: &[HistoryEvent]) -> Vec<Command> {
     match scheduled {
         0 => vec![schedule(0), schedule(1)],
         _ if completed < scheduled => Vec::new(),
-        ..STEPS => vec![schedule(scheduled)],
+        1..STEPS => vec![schedule(scheduled)],
         _ => Vec::from_iter(may_end.then(|| parts::complete(None))),
     }
 }

@@ -82,7 +82,7 @@ impl DiskLimit for FileLimit {
 }
 
 async fn start(client: &Client, id: &str) -> Result<String, Status> {
-    let input = payload::of_bytes(vec![b'x'; 100_000].into());
+    let input = payload::of_bytes(api::noise(100_000));
     client.call(api::start(QUEUE, id, Some(input))).await.map(|answer| answer.run_id)
 }
 
@@ -136,7 +136,7 @@ async fn lose_no_work(mut limit: impl DiskLimit, folder: &Path) {
         // What is on the disk can still be read.
         let events = api::whole_history(&client, &sure, "").await.unwrap();
         assert_eq!(events.len(), 2, "{events:?}");
-        let big = payload::of_bytes(vec![b'y'; 1 << 20].into());
+        let big = payload::of_bytes(api::noise(1 << 20));
         let signal = client.call(api::signal(&sure, "s", Some(big))).await;
         assert_eq!(signal.unwrap_err().code(), Code::Unavailable);
         limit.release(&server);

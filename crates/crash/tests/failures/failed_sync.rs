@@ -38,7 +38,7 @@ async fn write_until_it_ends(scene: &Scene) -> String {
     let mut last = String::new();
     // Enough for several checkpoints.
     for id in (0..60).map(|number| format!("w{number}")) {
-        let input = payload::of_bytes(vec![b'x'; 1 << 20].into());
+        let input = payload::of_bytes(api::noise(1 << 20));
         if scene.client.call(api::start(QUEUE, &id, Some(input))).await.is_err() {
             break;
         }

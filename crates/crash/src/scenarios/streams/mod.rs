@@ -20,10 +20,12 @@ use self::producer::Written;
 use super::functions::Functions;
 use super::world::{Caller, NAMESPACE, lock};
 
+/// A stream that has ended, and its entries. `None` if it was deleted.
+type Ended = (Arc<Stream>, Option<Vec<StreamEntry>>);
+
 pub(super) struct Streams {
     caller: Caller,
-    /// Each stream that has ended, and its entries. `None` if it was deleted.
-    ended: Mutex<Vec<(Arc<Stream>, Option<Vec<StreamEntry>>)>>,
+    ended: Mutex<Vec<Ended>>,
 }
 
 /// What the clients of one stream share.

@@ -143,9 +143,13 @@ impl<'s> Owner<'s> {
         let namespace = NAMESPACE.to_owned();
         match &mut self.kind {
             Kind::Workflow => {
-                let workflow_execution = parts::execution(mark, "");
-                let request = DeleteWorkflowExecutionRequest { namespace, workflow_execution };
-                caller.may(mark, &request, Code::NotFound).await?;
+                let query = format!("WorkflowId = '{mark}'");
+                let list = ListWorkflowExecutionsRequest { namespace, query, ..Default::default() };
+                for run in caller.must(mark, &list).await?.executions {
+                    let (namespace, workflow_execution) = (NAMESPACE.to_owned(), run.execution);
+                    let request = DeleteWorkflowExecutionRequest { namespace, workflow_execution };
+                    caller.may(mark, &request, Code::NotFound).await?;
+                }
             }
             Kind::Activity => {
                 let (activity_id, run_id) = (mark.to_owned(), String::new());
