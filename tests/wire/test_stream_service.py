@@ -72,9 +72,7 @@ class Stream:
 
 
 def body(value):
-    if value is ENCRYPTED:
-        return value
-    return {"metadata": dict(payload(value).metadata), "data": payload(value).data}
+    return value if value is ENCRYPTED else payload(value)
 
 
 def attempt(number):
@@ -148,7 +146,7 @@ def test_bad_input_is_refused_with_its_reason(stream):
             call()
     with pytest.raises(StreamError, match="UNSUPPORTED"):
         stream.result(stream.start("Truncate", payload(None)))
-    with refused("NOT_FOUND", contains=ENDPOINT):
+    with refused("NOT_FOUND", contains=ENDPOINT, detail="NotFoundFailure"):
         stream.start("CreateStream", payload(None), service="other")
 
 
