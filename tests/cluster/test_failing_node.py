@@ -38,6 +38,10 @@ def start_behind_gates(cluster):
 def test_a_takeover_does_not_stretch_a_short_timeout(cluster):
     own, killed = cluster.start(2)
     client, ids = own.client(), {f"a{number}" for number in range(12)}
+    # Only pings tell a node how long a downtime has lasted. The first ones have passed when an attempt has timed out.
+    start_activity(client, "first", timeout=2)
+    while client("PollActivityTaskQueue", task_queue=QUEUE).attempt < 2:
+        pass
     for id in ids:
         start_activity(client, id, timeout=2)
     waiting = set(ids)
