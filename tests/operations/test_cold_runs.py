@@ -165,12 +165,13 @@ def test_a_lost_pack_is_named_and_blocks_nothing(warm, fault):
     w, other = finished(warm.client), finished(warm.client)
     events, described = history_bytes(w), w.describe()
     with cooled(warm, 2, w, other) as server:
-        (pack,) = server.packs()
-        kept = pack.read_bytes()
-        if fault == "missing":
-            pack.unlink()
-        else:
-            pack.write_bytes(bytes(byte ^ 1 for byte in kept))
+        # The two runs need not share a pack.
+        kept = {pack: pack.read_bytes() for pack in server.packs()}
+        for pack, content in kept.items():
+            if fault == "missing":
+                pack.unlink()
+            else:
+                pack.write_bytes(bytes(byte ^ 1 for byte in content))
         result = {"execution": w.execution(), "history_event_filter_type": "HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT"}
         for read in (
             w.events,
@@ -180,11 +181,12 @@ def test_a_lost_pack_is_named_and_blocks_nothing(warm, fault):
             lambda: w.call("GetWorkflowExecutionHistory", **result),
             lambda: w.call("GetWorkflowExecutionHistoryReverse", execution=w.execution()),
         ):
-            with refused("DATA_LOSS", contains=pack.name):
-                read()
+            code, message, _ = outcome(read)
+            assert code == "DATA_LOSS" and any(pack.name in message for pack in kept)
         other.call("DeleteWorkflowExecution", workflow_execution=other.execution())
         server.await_cold(1)
-        pack.write_bytes(kept)
+        for pack, content in kept.items():
+            pack.write_bytes(content)
         assert eventually(lambda: history_bytes(w), despite=(grpc.RpcError,)) == events
         assert w.describe() == described
 
