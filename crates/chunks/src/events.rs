@@ -21,9 +21,6 @@ const ACTIVITY_SCHEDULED: u32 = 15;
 /// The number of `ActivityTaskScheduledEventAttributes.input`.
 const INPUT: u32 = 6;
 
-/// The key in the metadata of the payload that stands for an input.
-const LEFT_OUT: &str = "steadfast-left-out-bytes";
-
 pub(crate) struct Event<'a> {
     pub(crate) id: EventId,
     pub(crate) bytes: &'a [u8],
@@ -106,7 +103,7 @@ pub(crate) fn with_inputs(history: &Bytes, inputs: &BTreeMap<EventId, Bytes>) ->
 pub(crate) fn placeholder(size: usize) -> Bytes {
     let metadata = [
         ("encoding".to_owned(), Bytes::from_static(b"binary/null")),
-        (LEFT_OUT.to_owned(), size.to_string().into()),
+        (proto::LEFT_OUT_BYTES.to_owned(), size.to_string().into()),
     ];
     let payload = Payload { metadata: metadata.into(), ..Payload::default() };
     Payloads { payloads: vec![payload] }.encode_to_vec().into()
@@ -115,7 +112,7 @@ pub(crate) fn placeholder(size: usize) -> Bytes {
 /// The size of the input that a lean view has replaced by these payloads. `None` if they are an ordinary input.
 pub fn left_out_size(input: &Payloads) -> Option<u64> {
     let [payload] = input.payloads.as_slice() else { return None };
-    std::str::from_utf8(payload.metadata.get(LEFT_OUT)?).ok()?.parse().ok()
+    std::str::from_utf8(payload.metadata.get(proto::LEFT_OUT_BYTES)?).ok()?.parse().ok()
 }
 
 /// The size of a message in which a field gets a body of another size.

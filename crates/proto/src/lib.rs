@@ -22,6 +22,9 @@ include!(concat!(env!("OUT_DIR"), "/causes.rs"));
 /// The version of Temporal's server whose API this one serves. Clients compare it with the versions that they support.
 pub const SERVER_VERSION: &str = "1.32.0";
 
+/// A lean event has a small payload in place of a large input. This key of its metadata gives the size of that input.
+pub const LEFT_OUT_BYTES: &str = "steadfast-left-out-bytes";
+
 /// The encoded `FileDescriptorSet` of the API and its imports, for reflection.
 pub const DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 

@@ -50,7 +50,7 @@ pub use existing::{Execution, Input, Stub, callback_answered, completed, nexus_a
 pub use reset::{JournalSeen, Reset, ResetOutcome};
 pub use row_requests::{RowAnswer, RowRequest};
 pub use start::{NewRun, StartInput, StartOutcome, StartReply, start, start_answer, start_message};
-pub use stub::{COLD_KINDS, is_stub, stub_of};
+pub use stub::{COLD_KINDS, is_stub};
 pub use workflow_requests::{child_deleted, history_of};
 
 static NO_HISTORY: Bytes = Bytes::new();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use prose::size;
 use prost::Message as _;
+use proto::LEFT_OUT_BYTES;
 use proto::steadfast::api::v1::Level;
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::history::v1::HistoryEvent;
@@ -13,12 +14,8 @@ use super::Finding;
 use super::words::{Words, say};
 use crate::values::ids::EventId;
 use crate::workflows::workflow::state::sizes::{Filler, Filling, LEAN_FACTOR};
+use crate::workflows::workflow_stream::{POLL as STREAM_POLL, PUBLISH as STREAM_PUBLISH};
 
-/// The signal and the update of Temporal's library Workflow Streams.
-const STREAM_PUBLISH: &str = "__temporal_workflow_stream_publish";
-const STREAM_POLL: &str = "__temporal_workflow_stream_poll";
-/// The metadata of the payload that stands for an input in a lean event.
-const LEFT_OUT: &str = "steadfast-left-out-bytes";
 /// The encodings of the SDKs' own converters. Others come from a codec.
 const PLAIN_ENCODINGS: [&str; 5] =
     ["json/plain", "json/protobuf", "binary/plain", "binary/protobuf", "binary/null"];
@@ -119,7 +116,7 @@ fn source<'e>(
 
 /// The bytes of an input that a lean event has left out.
 fn left_out(event: &HistoryEvent) -> Option<usize> {
-    str::from_utf8(payload(event)?.metadata.get(LEFT_OUT)?).ok()?.parse().ok()
+    str::from_utf8(payload(event)?.metadata.get(LEFT_OUT_BYTES)?).ok()?.parse().ok()
 }
 
 /// The first payload of the most common events.
@@ -322,7 +319,7 @@ mod tests {
     #[test]
     fn inputs_and_results_are_named_apart() {
         let mut input = encoded("binary/null", 0);
-        input.metadata.insert(LEFT_OUT.to_owned(), "800000".into());
+        input.metadata.insert(LEFT_OUT_BYTES.to_owned(), "800000".into());
         let model =
             call(5, "model", Some(Payloads { payloads: vec![input] }), encoded("json/plain", 10));
         let tool = call(

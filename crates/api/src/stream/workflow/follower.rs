@@ -1,17 +1,22 @@
-//! The task that reads one run's journal and asks its workers, for all readers of the run. It writes nothing.
+//! The task that reads one run's journal and asks its workers, for all readers of the run.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use engine::values::ids::EventId;
 use engine::workflows::workflow::State;
-use engine::workflows::workflow_stream::{Head, Learned, Pace, Question, buffered_batches};
+use engine::workflows::workflow_stream::{
+    Head, Learned, Log, Pace, Poll, Question, buffered_batches, count_query, items_query,
+};
 use futures_util::future::{BoxFuture, OptionFuture};
+use node::UpdateWait;
 use node::shard::{CallError, When};
+use proto::temporal::api::enums::v1::UpdateWorkflowExecutionLifecycleStage as Stage;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
+use uuid::Uuid;
 
 use super::chain::Chain;
 use super::followers::{Known, Seat};
@@ -19,6 +24,8 @@ use crate::WireError;
 
 /// How often a follower looks whether it still has readers. It outlasts the pause between two calls of a reader.
 const IDLE_CHECK: Duration = Duration::from_secs(3);
+/// How long a follower waits for the end of a poll, before it sends the same one again.
+const POLL_WAIT: Duration = Duration::from_secs(10);
 
 /// Starts the run's follower, unless it has one.
 pub(super) fn follow(chain: &Chain, head: Head) -> watch::Receiver<Known> {
@@ -32,7 +39,8 @@ pub(super) fn follow(chain: &Chain, head: Head) -> watch::Receiver<Known> {
 async fn run(seat: Seat) {
     let (mut stopping, head) = (seat.chain.frontend.stopping.clone(), seat.known.borrow().head);
     let (pace, start) = (Pace::default(), Instant::now());
-    let mut follower = Follower { seat, head, pace, start, next: (1, 1), asking: None };
+    let mut follower =
+        Follower { seat, head, pace, start, polled_at: None, next: (1, 1), asking: None };
     let ended = tokio::select! {
         ended = follower.follow() => ended,
         true = async { stopping.wait_for(|is_stopping| *is_stopping).await.is_ok() } => Ok(()),
@@ -58,6 +66,7 @@ struct Follower {
     head: Head,
     pace: Pace,
     start: Instant,
+    polled_at: Option<Instant>,
     /// The first record and the first event that the log has not got.
     next: (u64, EventId),
     asking: Option<BoxFuture<'static, Answer>>,
@@ -71,7 +80,7 @@ impl Follower {
         let mut check_at = Instant::now() + IDLE_CHECK;
         loop {
             let now = self.start.elapsed();
-            self.ask_if_due(now);
+            self.ask_if_due(now)?;
             self.tell_readers(now);
             let times = [self.pace.due(), self.pace.held(now).map(|(_, until)| until)];
             let wake_at =
@@ -142,8 +151,8 @@ impl Follower {
 
     async fn take_answer(&mut self, (asked, result): Answer) -> Result<(), WireError> {
         self.asking = None;
-        // Otherwise the items of the latest signals would pass for own ones.
-        if self.head.is_open && result.is_some() {
+        // Otherwise the items of the latest signals would pass for own ones. The history also has the result of a poll.
+        if self.head.is_open && (result.is_some() || matches!(asked.0, Question::Poll(_))) {
             self.catch_up().await?;
         }
         let mut learned = Learned::Silence;
@@ -153,24 +162,40 @@ impl Follower {
         Ok(())
     }
 
-    fn ask_if_due(&mut self, now: Duration) {
+    fn ask_if_due(&mut self, now: Duration) -> Result<(), WireError> {
+        let needs_poll = matches!(self.seat.known.borrow().log.question(), Some(Question::Poll(_)));
+        let takes_polls = self.head.takes_polls(&self.seat.chain.frontend.limits);
+        if needs_poll && !takes_polls && self.asking.is_none() {
+            self.seat.change(Log::forgo_polls)?;
+        }
         let (question, signaled) = {
             let log = &self.seat.known.borrow().log;
             (log.question(), log.end().signaled)
         };
-        let Some(question) = question else {
-            self.asking = None;
-            return self.pace.finish();
-        };
-        if self.pace.due().is_some_and(|due| due <= now) {
-            self.pace.ask();
-            let (chain, run_id) = (self.seat.chain.clone(), self.seat.run_id());
-            self.asking = Some(Box::pin(async move {
-                let Chain { frontend, namespace, workflow_id, .. } = &chain;
-                let result = frontend.node.peek(namespace, workflow_id, run_id, question.query());
-                ((question, signaled), result.await)
-            }));
+        match question {
+            None => {
+                self.asking = None;
+                self.pace.finish();
+            }
+            Some(question) if self.pace.due().is_some_and(|due| due <= now) => {
+                self.pace.ask();
+                let (chain, run_id) = (self.seat.chain.clone(), self.seat.run_id());
+                let at = self.time_for(question);
+                self.asking = Some(Box::pin(async move {
+                    sleep_until(at).await;
+                    ((question, signaled), ask(&chain, run_id, question).await)
+                }));
+            }
+            Some(_) => {}
         }
+        Ok(())
+    }
+
+    fn time_for(&mut self, question: Question) -> Instant {
+        let now = Instant::now();
+        let Question::Poll(poll) = question else { return now };
+        let at = self.polled_at.map_or(now, |last| now.max(last + poll.pause()));
+        *self.polled_at.insert(at)
     }
 
     fn tell_readers(&self, now: Duration) {
@@ -181,6 +206,29 @@ impl Follower {
             known.is_silent = self.pace.is_silent(now);
             known.is_settled = self.pace.is_settled();
         });
+    }
+}
+
+/// The answer to a query.
+async fn ask(chain: &Chain, run_id: Uuid, question: Question) -> Option<WorkflowQueryResult> {
+    let query = match question {
+        Question::Items(from) => items_query(from),
+        Question::Count => count_query(),
+        Question::Poll(poll) => {
+            send(chain, run_id, poll).await;
+            return None;
+        }
+    };
+    chain.frontend.node.peek(&chain.namespace, &chain.workflow_id, run_id, query).await
+}
+
+/// A poll that is refused leaves nothing in the history, so the log asks for it again.
+async fn send(chain: &Chain, run_id: Uuid, poll: Poll) {
+    let Chain { frontend, namespace, workflow_id, .. } = chain;
+    let wait = UpdateWait::new(Stage::Completed, None, POLL_WAIT);
+    let sent = frontend.node.update(namespace, workflow_id, Some(run_id), poll.update(), wait);
+    if let Err(error) = sent.await {
+        tracing::debug!(%workflow_id, ?error, "a poll of a workflow's stream is refused");
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use engine::streams::{Reason, refusal};
 use engine::values::time;
 use engine::workflows::workflow_stream::{
-    Fetched, Head, Offset, Page, PageSize, Place, Position, Question, Rest, retry_mark,
+    Fetched, Head, Offset, Page, PageSize, Place, Position, Rest, items_query, retry_mark,
 };
 use proto::steadfast::api::v1 as own;
 use tokio::sync::watch;
@@ -243,7 +243,7 @@ impl Reader {
             self.fetch_events(run_id, place, fetched).await?;
         } else if let Rest::WithWorker(offset) = rest {
             let Chain { frontend, namespace, workflow_id, .. } = &self.chain;
-            let query = Question::Items(offset).query();
+            let query = items_query(offset);
             let result = frontend.node.peek(namespace, workflow_id, run_id, query);
             if let Ok(result) = timeout_at(self.patient_until, result).await {
                 fetched.take_answer(offset, result.as_ref());

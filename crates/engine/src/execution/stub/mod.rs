@@ -20,20 +20,6 @@ pub const COLD_KINDS: &[Kind] =
 /// The first byte of a stub. A snapshot has its version there.
 const MARK: u8 = 0xff;
 
-/// Makes the stub of a whole journal without envelopes. `None` if the run must stay: it is open, has something to deliver or is being deleted, or its kind
-/// does not become cold.
-///
-/// # Errors
-/// The journal is damaged, or this version does not know the kind.
-pub fn stub_of(
-    kind: u8,
-    id: Arc<str>,
-    run_id: Uuid,
-    records: &mut dyn Iterator<Item = Bytes>,
-) -> Result<Option<Bytes>, JournalError> {
-    Ok(encode(&Execution::load(kind, id, run_id, None, records)?))
-}
-
 /// Whether the store has given a stub in place of a snapshot.
 pub fn is_stub(snapshot: &[u8]) -> bool {
     snapshot.first() == Some(&MARK)
@@ -83,7 +69,7 @@ impl Execution {
         Ok(Self::Stub(Box::new(Stub(inner))))
     }
 
-    /// Its stub. `None` if the run must stay, as for [`stub_of`].
+    /// Its stub. `None` if the run must stay: it is open, has something to deliver or is being deleted, or its kind does not become cold.
     pub fn stub(&self) -> Option<Bytes> {
         encode(self)
     }

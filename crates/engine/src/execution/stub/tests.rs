@@ -49,7 +49,8 @@ impl Run {
 
     fn encoded_stub(&self) -> Option<Bytes> {
         let (run, records) = (&self.state, &mut self.journal.iter().cloned());
-        stub_of(run.kind().number(), Arc::clone(run.id()), run.run_id(), records).unwrap()
+        let (kind, id) = (run.kind().number(), Arc::clone(run.id()));
+        Execution::load(kind, id, run.run_id(), None, records).unwrap().stub()
     }
 
     fn stub(&self) -> Execution {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::query::v1::WorkflowQueryResult;
 
+use super::poll::Poll;
 use super::wire::{self, Digest, Item};
 
 /// What an item takes besides its bytes, most of it for the map of its metadata.
@@ -58,9 +59,10 @@ pub struct Fetched {
 
 impl Fetched {
     pub fn take_event(&mut self, event: &HistoryEvent) {
-        let items = match wire::is_publish(event) {
-            true => wire::published(event).ok().map(|batch| batch.items),
-            false => wire::carried(event).map(|state| state.log.items),
+        let items = match Poll::ended_by(event) {
+            Some((_, result)) => wire::polled(result).map(|(stretch, _)| stretch.items),
+            None if wire::is_publish(event) => wire::published(event).ok().map(|batch| batch.items),
+            None => wire::carried(event).map(|state| state.log.items),
         };
         self.bodies.extend(items.unwrap_or_default());
     }

@@ -8,6 +8,7 @@ use uuid::Uuid;
 use super::offset::RunName;
 use super::wire::is_publish;
 use crate::values::ids::EventId;
+use crate::values::limits::Limits;
 use crate::values::time::Timestamp;
 use crate::workflows::workflow::State;
 
@@ -23,6 +24,7 @@ pub struct Head {
     pub seq: u64,
     pub next_event_id: EventId,
     pub has_signals: bool,
+    pub updates: usize,
     pub is_open: bool,
     pub successor: Option<Uuid>,
     /// The run that a reset has opened in place of this one.
@@ -43,11 +45,21 @@ impl Head {
             seq: core.seq,
             next_event_id: core.next_event_id,
             has_signals: core.signal_count + core.buffered_signals > 0,
+            updates: state.updates_total(),
             is_open: state.is_open(),
             successor: state.successor_run_id().and_then(|id| id.parse().ok()),
             reset_to: core.reset_run_id,
             is_replaced: core.reset_run_id.is_some() || core.ended_by_reset,
         }
+    }
+
+    /// The server's polls leave half of a run's updates to its clients.
+    pub fn takes_polls(&self, limits: &Limits) -> bool {
+        let updates_max = match limits.updates_total_max {
+            0 => Limits::default().updates_total_max,
+            max => max,
+        };
+        self.is_open && self.updates < updates_max / 2
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::enums::v1::{ContinueAsNewInitiator, QueryResultType};
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
@@ -12,6 +13,7 @@ use proto::temporal::api::query::v1::WorkflowQueryResult;
 use super::align::{self, Cut, Unplaced};
 use super::bodies::Bodies;
 use super::offset::Position;
+use super::poll::Poll;
 use super::wire::{self, Digest, Published, Question, Stretch, Unreadable};
 use crate::values::ids::EventId;
 
@@ -50,12 +52,14 @@ pub(super) struct Own {
 /// What the run's workers can tell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Library {
-    /// The items, as far as is known.
+    /// The items, to a query, as far as is known.
     #[default]
-    Polls,
-    /// Only their number, and it shows no own ones.
+    Tells,
+    /// Only their number, and it shows no new own ones.
     Counts,
-    /// Only their number, and it shows own ones.
+    /// Their number shows new own ones, which this poll gets.
+    Offers(Poll),
+    /// Their number shows new own ones, but no poll can get them.
     Withholds,
     /// Nothing: both queries have failed.
     Absent,
@@ -85,6 +89,9 @@ pub struct Log {
     pub(super) carried_in: Range<u64>,
     /// The event that hands the log to the next run, and the offset of its first item.
     pub(super) carried_out: Option<(Place, u64)>,
+    /// The results of polls in the history, each with the library's offsets of its items.
+    pub(super) polled: Vec<(Range<u64>, Place)>,
+    polls_ended: u32,
     /// The last sequence number of each publisher.
     publishers: BTreeMap<String, i64>,
     /// Published signals in the history, and those with the buffered ones.
@@ -131,7 +138,11 @@ impl Log {
                     self.batches[index].place = Some(place);
                 }
             }
-            _ => {}
+            _ => {
+                if let Some((poll, result)) = Poll::ended_by(event) {
+                    self.take_poll(poll, result, place);
+                }
+            }
         }
     }
 
@@ -170,6 +181,32 @@ impl Log {
         }
     }
 
+    fn take_poll(&mut self, poll: Poll, result: Option<&Payloads>, place: Place) {
+        self.polls_ended += 1;
+        let first = self.next_offset();
+        if self.library == Library::Unreadable {
+            return;
+        }
+        // A reset has applied a poll again, which was meant for another log.
+        if poll.from > first {
+            self.library = Library::Counts;
+            return;
+        }
+        if result.is_none() {
+            // The library refuses an offset that it has truncated.
+            self.library =
+                if poll.from > 0 { self.offer(0, poll.signaled) } else { Library::Withholds };
+            return;
+        }
+        let learned = self.take_items(wire::polled(result), poll.signaled);
+        self.polled.push((first..self.next_offset(), place));
+        self.library = match (self.library, learned) {
+            (Library::Unreadable, _) => Library::Unreadable,
+            (_, Learned::Part) => self.offer(self.next_offset(), poll.signaled),
+            _ => Library::Counts,
+        };
+    }
+
     fn take_signal(&mut self, event: &HistoryEvent) {
         let signal = self.signals_taken;
         self.signals_taken += 1;
@@ -204,9 +241,8 @@ impl Log {
     /// What a worker could tell, if anything.
     pub fn question(&self) -> Option<Question> {
         match self.library {
-            Library::Polls | Library::Absent => {
-                Some(Question::Items(self.incoming_from + self.incoming.len() as u64))
-            }
+            Library::Tells | Library::Absent => Some(Question::Items(self.next_offset())),
+            Library::Offers(poll) => Some(Question::Poll(poll)),
             Library::Counts => Some(Question::Count),
             Library::Withholds | Library::Unreadable | Library::HandedOver => None,
         }
@@ -214,11 +250,25 @@ impl Log {
 
     /// Whether an answer may have own items.
     pub fn may_get_own_items(&self) -> bool {
-        self.library == Library::Polls
+        matches!(self.library, Library::Tells | Library::Counts | Library::Offers(_))
+    }
+
+    /// The run takes no more polls.
+    pub fn forgo_polls(&mut self) {
+        self.library = Library::Withholds;
+    }
+
+    /// The library's offset of the first item that no answer has had.
+    fn next_offset(&self) -> u64 {
+        self.incoming_from + self.incoming.len() as u64
+    }
+
+    fn offer(&self, from: u64, signaled: u64) -> Library {
+        Library::Offers(Poll { number: self.polls_ended, from, signaled })
     }
 
     /// Takes a worker's answer. The log must have got all signals that were durable when the answer came. `signaled` is the
-    /// position of its end when the worker was asked.
+    /// position of its end when the worker was asked. The result of a poll comes with the history instead.
     pub fn take_answer(
         &mut self,
         (question, signaled): (Question, u64),
@@ -227,7 +277,7 @@ impl Log {
         if self.question().is_none() {
             return Learned::NoOwnItems;
         }
-        let Some(result) = result else { return Learned::Silence };
+        let Some(result) = result else { return self.without_result(question) };
         let has_failed = result.result_type() == QueryResultType::Failed || result.answer.is_none();
         let answer = result.answer.as_ref();
         match (question, has_failed) {
@@ -236,17 +286,28 @@ impl Log {
                 return Learned::Part;
             }
             (Question::Items(_), false) => return self.take_items(wire::polled(answer), signaled),
-            (Question::Count, true) => self.library = Library::Absent,
-            (Question::Count, false) => {
-                let known = self.own_end() + self.signaled.len() as u64;
-                self.library = match wire::counted(answer) {
-                    Some(count) if count > known => Library::Withholds,
-                    Some(_) => Library::Counts,
-                    None => Library::Unreadable,
-                };
-            }
+            (_, true) => self.library = Library::Absent,
+            (_, false) => return self.take_count(wire::counted(answer), signaled),
         }
         Learned::NoOwnItems
+    }
+
+    fn without_result(&self, question: Question) -> Learned {
+        match (question, self.library) {
+            (Question::Poll(asked), Library::Offers(next)) if next != asked => Learned::Part,
+            (Question::Poll(_), Library::Counts) => Learned::OwnItems,
+            _ => Learned::Silence,
+        }
+    }
+
+    fn take_count(&mut self, count: Option<u64>, signaled: u64) -> Learned {
+        let known = self.own_end() + self.signaled.len() as u64;
+        self.library = match count {
+            Some(count) if count > known => self.offer(self.next_offset(), signaled),
+            Some(_) => Library::Counts,
+            None => Library::Unreadable,
+        };
+        if matches!(self.library, Library::Offers(_)) { Learned::Part } else { Learned::NoOwnItems }
     }
 
     fn take_items(&mut self, polled: Option<(Stretch, bool)>, signaled: u64) -> Learned {
@@ -255,7 +316,7 @@ impl Log {
             self.library = Library::Unreadable;
             return Learned::NoOwnItems;
         };
-        self.library = Library::Polls;
+        self.library = Library::Tells;
         if has_more {
             return Learned::Part;
         }
@@ -266,7 +327,7 @@ impl Log {
 
     /// Returns false if the stretch ends before what is known: then it is not of the log that was expected.
     fn take_stretch(&mut self, Stretch { from, mut items }: Stretch) -> bool {
-        let expected = self.incoming_from + self.incoming.len() as u64;
+        let expected = self.next_offset();
         if from + (items.len() as u64) < expected {
             return false;
         }
@@ -353,6 +414,7 @@ impl Log {
         self.own_bodies.shrink_to(size_max);
         (self.signaled.capacity() + self.incoming.capacity()) * size_of::<Digest>()
             + self.batches.capacity() * size_of::<Batch>()
+            + self.polled.capacity() * size_of::<(Range<u64>, Place)>()
             + self.own.capacity() * size_of::<Own>()
             + self.publishers.len() * 2 * size_of::<(String, i64)>()
             + self.text_size

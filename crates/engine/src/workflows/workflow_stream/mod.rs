@@ -1,11 +1,11 @@
-//! How to read a stream of Temporal's Workflow Streams without writing to its workflow (docs/internals/workflow-streams.md).
+//! How to read a stream of Temporal's Workflow Streams once for all its readers (docs/internals/workflow-streams.md).
 //!
 //! The library keeps a log of items in the workflow's memory. Activities and clients publish batches of items by a signal, so the
 //! journal has those. What workflow code publishes, the run's *own* items, only a worker knows.
 //!
 //! - `wire`: the library's JSON. `offset`: where a reader is. `head`: what the state of a run says.
 //! - `log`: what is known of a run's items. `align`: tells own items from the others. `page`: what a reader gets next.
-//! - `bodies`: the items that are in memory. `pace`: when to ask a worker.
+//! - `bodies`: the items that are in memory. `pace`: when to ask a worker. `poll`: how to ask one that needs an update.
 
 mod align;
 mod bodies;
@@ -14,6 +14,7 @@ mod log;
 mod offset;
 mod pace;
 mod page;
+mod poll;
 #[cfg(test)]
 mod tests;
 mod wire;
@@ -24,4 +25,5 @@ pub use self::log::{Learned, Log, Place};
 pub use self::offset::{Offset, Position, RunName};
 pub use self::pace::Pace;
 pub use self::page::{Page, PageSize, Rest, retry_mark};
-pub use self::wire::{POLL, Question, shows_stream};
+pub use self::poll::Poll;
+pub use self::wire::{POLL, PUBLISH, Question, count_query, items_query, shows_stream};

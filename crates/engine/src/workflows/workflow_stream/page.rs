@@ -16,8 +16,8 @@ const ENTRIES_MAX: usize = 1000;
 const BYTES_MAX: usize = 1 << 20;
 
 const NO_WORKER: &str = "No worker has answered, so messages that the workflow's own code has published may be missing.";
-const WITHHELD: &str = "The workflow's own code has published messages that are missing here, because its SDK does not answer \
-                        the poll of Workflow Streams as a query. Publish them from an activity.";
+const WITHHELD: &str = "The workflow's own code has published messages that are missing here. Its SDK gives them only to an \
+                        update, and the run has closed or has used up half of its updates.";
 const ABSENT: &str =
     "The workflow does not answer the queries of Workflow Streams, so it may not use that library.";
 const UNREADABLE: &str = "The server cannot read the workflow's log, as when a codec encrypts it, so messages that the \
@@ -126,7 +126,9 @@ impl Log {
         if self.carried_in.contains(&own.offset) {
             return Some(Place { page: (1, 1), event_id: 1 });
         }
-        self.carried_out.filter(|(_, from)| own.offset >= *from).map(|(place, _)| place)
+        let polled = self.polled.iter().find(|(offsets, _)| offsets.contains(&own.offset));
+        let carried = self.carried_out.filter(|(_, from)| own.offset >= *from);
+        polled.map(|(_, place)| *place).or(carried.map(|(place, _)| place))
     }
 
     fn own_entry(&self, own: &Own, head: &Head, fetched: &Fetched) -> Result<StreamEntry, Rest> {
@@ -152,7 +154,7 @@ impl Log {
             Library::Withholds => Some(WITHHELD),
             Library::Absent => Some(ABSENT),
             Library::Unreadable => Some(UNREADABLE),
-            Library::Polls | Library::Counts if is_silent => Some(NO_WORKER),
+            Library::Tells | Library::Counts | Library::Offers(_) if is_silent => Some(NO_WORKER),
             _ => page.is_without_worker.then_some(NO_WORKER),
         };
         let lost = (page.lost > 0).then(|| {

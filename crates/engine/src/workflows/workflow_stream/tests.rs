@@ -9,10 +9,12 @@ use proto::temporal::api::enums::v1::{ContinueAsNewInitiator, QueryResultType};
 use proto::temporal::api::history::v1::history_event::Attributes as A;
 use proto::temporal::api::history::v1::{self as history, HistoryEvent};
 use proto::temporal::api::query::v1::WorkflowQueryResult;
+use proto::temporal::api::update::v1::{self as update, outcome::Value as Outcome};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::*;
+use crate::values::limits::Limits;
 use crate::values::time::Timestamp;
 
 const HEAD: Head = Head {
@@ -23,6 +25,7 @@ const HEAD: Head = Head {
     seq: 1,
     next_event_id: 1,
     has_signals: true,
+    updates: 0,
     is_open: true,
     successor: None,
     reset_to: None,
@@ -52,7 +55,7 @@ fn event(attributes: A) -> HistoryEvent {
 }
 
 fn signal_with(input: Option<Payloads>) -> HistoryEvent {
-    let signal_name = "__temporal_workflow_stream_publish".to_owned();
+    let signal_name = PUBLISH.to_owned();
     let signal = history::WorkflowExecutionSignaledEventAttributes {
         signal_name,
         input,
@@ -262,20 +265,101 @@ fn a_state_that_may_be_hidden_is_not_read_twice() {
     assert!(log.question().is_none() && notice(&log).contains("cannot read"));
 }
 
+fn failed() -> WorkflowQueryResult {
+    WorkflowQueryResult { result_type: QueryResultType::Failed.into(), ..Default::default() }
+}
+
 #[test]
 fn a_worker_without_the_poll_query_is_asked_for_the_count() {
-    let failed =
-        WorkflowQueryResult { result_type: QueryResultType::Failed.into(), ..Default::default() };
-    for (count, expected) in
-        [(result(&json!(2)), ""), (result(&json!(3)), "own code"), (failed.clone(), "may not use")]
-    {
+    for (count, expected) in [(result(&json!(2)), ""), (failed(), "may not use")] {
         let mut log = signaled("ab");
-        assert_eq!(take(&mut log, &failed), Learned::Part);
+        assert_eq!(take(&mut log, &failed()), Learned::Part);
         assert_eq!(log.question(), Some(Question::Count));
-        take(&mut log, &count);
+        assert_eq!(take(&mut log, &count), Learned::NoOwnItems);
         assert_eq!((all(&log), notice(&log).is_empty()), ("ab".into(), expected.is_empty()));
-        assert!(notice(&log).contains(expected) && !log.may_get_own_items());
+        assert!(notice(&log).contains(expected));
     }
+}
+
+/// The poll that follows on this count.
+fn offered(log: &mut Log, count: u64) -> Poll {
+    if log.question() != Some(Question::Count) {
+        take(log, &failed());
+    }
+    assert_eq!(take(log, &result(&json!(count))), Learned::Part);
+    next_poll(log)
+}
+
+fn next_poll(log: &Log) -> Poll {
+    let Some(Question::Poll(poll)) = log.question() else { panic!("{:?}", log.question()) };
+    poll
+}
+
+fn end_of(poll: Poll, result: &WorkflowQueryResult) -> HistoryEvent {
+    let value =
+        result.answer.clone().map_or(Outcome::Failure(Default::default()), Outcome::Success);
+    let completed = history::WorkflowExecutionUpdateCompletedEventAttributes {
+        meta: poll.update().request.meta,
+        outcome: Some(update::Outcome { value: Some(value) }),
+        ..Default::default()
+    };
+    event(A::WorkflowExecutionUpdateCompletedEventAttributes(completed))
+}
+
+fn end_poll(log: &mut Log, poll: Poll, result: &WorkflowQueryResult) -> Learned {
+    log.take_event(&end_of(poll, result), (1, 1));
+    log.take_answer((Question::Poll(poll), 0), None)
+}
+
+#[test]
+fn the_results_of_polls_serve_every_later_follower() {
+    let mut log = signaled("ab");
+    let first = offered(&mut log, 4);
+    assert_eq!(log.take_answer((Question::Poll(first), 0), None), Learned::Silence);
+    assert_eq!(end_poll(&mut log, first, &polled(0, "Aa", true)), Learned::Part);
+    let second = next_poll(&log);
+    assert_eq!((second.number, second.from), (1, 2));
+    assert_eq!(end_poll(&mut log, second, &polled(2, "bB", false)), Learned::OwnItems);
+    assert_eq!((all(&log), log.question()), ("AabB".into(), Some(Question::Count)));
+
+    let ends = [end_of(first, &polled(0, "Aa", true)), end_of(second, &polled(2, "bB", false))];
+    let mut later = log_of(&[signal("", 0, "ab"), ends[0].clone(), ends[1].clone()]);
+    assert_eq!((all(&later), later.question()), ("AabB".into(), Some(Question::Count)));
+    later.shrink_to(0);
+    let mut fetched = Fetched::default();
+    assert!(matches!(page(&later, later.beginning(), &fetched).rest, Rest::InHistory(_)));
+    ends.iter().for_each(|event| fetched.take_event(event));
+    assert_eq!(text(&page(&later, later.beginning(), &fetched)), "AabB");
+}
+
+#[test]
+fn a_poll_for_truncated_items_is_followed_by_one_for_the_rest() {
+    let mut log = signaled("");
+    let first = offered(&mut log, 1);
+    end_poll(&mut log, first, &polled(0, "A", false));
+    let second = offered(&mut log, 4);
+    assert_eq!(end_poll(&mut log, second, &failed()), Learned::Part);
+    let third = next_poll(&log);
+    assert_eq!((second.from, third.from), (1, 0));
+    end_poll(&mut log, third, &polled(3, "D", false));
+    assert!(all(&log) == "AD" && notice(&log).contains("truncated 2"));
+}
+
+#[test]
+fn a_poll_that_a_reset_has_applied_again_is_ignored() {
+    let foreign = Poll { number: 7, from: 5, signaled: 0 };
+    let mut log = log_of(&[end_of(foreign, &polled(5, "F", false))]);
+    assert_eq!((all(&log), offered(&mut log, 6).from), (String::new(), 0));
+}
+
+#[test]
+fn a_closed_run_and_one_with_many_updates_take_no_polls() {
+    let heads = [HEAD, Head { updates: 1000, ..HEAD }, Head { is_open: false, ..HEAD }];
+    assert_eq!(heads.map(|head| head.takes_polls(&Limits::default())), [true, false, false]);
+    let mut log = signaled("ab");
+    offered(&mut log, 3);
+    log.forgo_polls();
+    assert!(log.question().is_none() && notice(&log).contains("own code"));
 }
 
 #[test]

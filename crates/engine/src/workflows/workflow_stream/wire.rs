@@ -15,7 +15,9 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-const PUBLISH: &str = "__temporal_workflow_stream_publish";
+use super::poll::Poll;
+
+pub const PUBLISH: &str = "__temporal_workflow_stream_publish";
 /// The name of an update in all SDKs. Only Python's also answers it as a query.
 pub const POLL: &str = "__temporal_workflow_stream_poll";
 const COUNT: &str = "__temporal_workflow_stream_offset";
@@ -203,24 +205,29 @@ pub enum Question {
     Items(u64),
     /// How many items the workflow has had.
     Count,
+    /// The items, by an update.
+    Poll(Poll),
 }
 
-impl Question {
-    pub fn query(self) -> WorkflowQuery {
-        let Self::Items(from) = self else {
-            return WorkflowQuery { query_type: COUNT.to_owned(), ..WorkflowQuery::default() };
-        };
-        let argument = Payload {
-            metadata: [(ENCODING.to_owned(), Bytes::from_static(JSON))].into(),
-            data: format!(r#"{{"topics":[],"from_offset":{from}}}"#).into(),
-            ..Payload::default()
-        };
-        let query_args = Some(Payloads { payloads: vec![argument] });
-        WorkflowQuery { query_type: POLL.to_owned(), query_args, ..WorkflowQuery::default() }
-    }
+pub fn count_query() -> WorkflowQuery {
+    WorkflowQuery { query_type: COUNT.to_owned(), ..WorkflowQuery::default() }
 }
 
-/// The answer to [`Question::Items`], and whether the library has more.
+pub fn items_query(from: u64) -> WorkflowQuery {
+    let query_args = Some(poll_arguments(from));
+    WorkflowQuery { query_type: POLL.to_owned(), query_args, ..WorkflowQuery::default() }
+}
+
+pub(super) fn poll_arguments(from: u64) -> Payloads {
+    let argument = Payload {
+        metadata: [(ENCODING.to_owned(), Bytes::from_static(JSON))].into(),
+        data: format!(r#"{{"topics":[],"from_offset":{from}}}"#).into(),
+        ..Payload::default()
+    };
+    Payloads { payloads: vec![argument] }
+}
+
+/// The answer to [`Question::Items`] or a poll, and whether the library has more.
 pub(super) fn polled(answer: Option<&Payloads>) -> Option<(Stretch, bool)> {
     #[derive(Deserialize)]
     struct Answer {

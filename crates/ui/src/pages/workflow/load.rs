@@ -74,7 +74,7 @@ pub(crate) async fn events(
 fn mark_left_out_input(event: &mut HistoryEvent) {
     if let Some(Attributes::ActivityTaskScheduledEventAttributes(scheduled)) = &mut event.attributes
         && let Some(input) = scheduled.input.as_mut().and_then(|input| input.payloads.first_mut())
-        && input.metadata.contains_key("steadfast-left-out-bytes")
+        && input.metadata.contains_key(proto::LEFT_OUT_BYTES)
     {
         input.metadata.insert("encoding".to_owned(), LEFT_OUT.into());
     }
