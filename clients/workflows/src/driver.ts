@@ -1,0 +1,214 @@
+// Drives one run, from a workflow task until the run waits or ends: it replays the history, runs steps, and commits their outcomes.
+
+import type { Attempt, Attempts } from './attempts.js';
+import type { Step } from './calls.js';
+import type { Connection } from './connection.js';
+import { CancelledError, ClosedError, WorkflowStuckError } from './errors.js';
+import { Lease, isLostTask } from './lease.js';
+import { Machine } from './machine.js';
+import type { Command, HistoryEvent, WorkflowTask } from './messages.js';
+import { answer } from './queries.js';
+import type { Workflow } from './workflow.js';
+
+/** When an attempt gets its first marker with the state "running", and how often it gets another. */
+const RUNNING_AFTER = 2000;
+/** The server ends a task after 30 minutes of heartbeats without commands. */
+const RUNNING_EVERY = 300_000;
+/** A longer last step gets a commit of its own. */
+const SHORT_STEP = 50;
+/** The time that the server may need to fire a timer. */
+const TIMER_MARGIN = 10;
+/** How long after its timeout a lost task may take to come back. */
+const ADOPTION_MARGIN = 10_000;
+
+/** What a driver needs of its worker. */
+export interface Host {
+  readonly connection: Connection;
+  readonly workflows: ReadonlyMap<string, Workflow>;
+  readonly attempts: Attempts;
+  readonly taskQueue: string;
+  readonly instanceKey: string;
+  readonly bytesMax: number;
+  isStopping: boolean;
+}
+
+/** The event that has closed the run, or its fault. Undefined if it goes on. */
+export type Ending = HistoryEvent | WorkflowStuckError | undefined;
+
+type Move = 'work' | 'renew' | 'wait' | 'close' | 'fail' | 'hand over';
+
+export class Driver {
+  readonly #machine: Machine;
+  readonly #lease: Lease;
+  /** The attempts without a final marker, each with the time of its next marker "running". */
+  readonly #running = new Map<Step, { attempt: Attempt; markAt: number }>();
+  /** Those whose final markers wait for a commit. */
+  readonly #recorded: Attempt[] = [];
+  #taskTimeout = 0;
+  #renewAt = 0;
+  #isGivenUp = false;
+  #wake?: () => void;
+
+  constructor(private readonly host: Host, task: WorkflowTask) {
+    const { workflowId = '', runId = '' } = task.workflowExecution ?? {};
+    this.#machine = new Machine({ workflowId, runId, taskQueue: host.taskQueue, bytesMax: host.bytesMax }, host.workflows);
+    this.#lease = new Lease(host.connection, task, { name: host.instanceKey, normalName: host.taskQueue }, (query) => answer(query, this.#machine));
+  }
+
+  /** Never rejects: after an error, the server gives the run's task to a worker again. */
+  async drive(): Promise<Ending> {
+    try {
+      const events = await this.#lease.newEvents();
+      this.#taskTimeout = events[0]?.workflowExecutionStarted?.workflowTaskTimeout || 10_000;
+      await this.#take(events);
+      const ending = this.#lease.isQuery ? await this.#lease.answerQuery() : await this.#advance();
+      this.#releaseAttempts(!ending);
+      return ending;
+    } catch (error) {
+      this.#releaseAttempts(!(isLostTask(error) && error.message.includes('already completed')));
+      if (!isLostTask(error) && !(error instanceof ClosedError)) this.#report(error as Error);
+      return undefined;
+    }
+  }
+
+  /** Stops waiting for the attempts that are still running. */
+  giveUp(): void {
+    this.#isGivenUp = true;
+    this.#wake?.();
+  }
+
+  async #advance(): Promise<Ending> {
+    for (;;) {
+      await this.#recordOutcomes();
+      const { close, fault, commands } = this.#machine;
+      if (close || fault) commands.withdrawAllButMarkers();
+      const move = this.#nextMove();
+      if (move === 'work') await this.#work();
+      else if (move !== 'renew') return this.#letGo(move);
+      else if (!(await this.#renew())) return undefined;
+    }
+  }
+
+  #nextMove(): Move {
+    const { close, fault, commands, dueSteps } = this.#machine;
+    if (close) return this.#mayClose(close) ? 'close' : 'renew';
+    if (!fault && dueSteps.length === 0 && commands.fitOneCommit) return 'wait';
+    // A step begins only when all earlier outcomes are on disk.
+    if (!commands.isEmpty || Date.now() >= this.#renewAt) return 'renew';
+    if (this.#running.size > 0 && !this.#isGivenUp) return 'work';
+    if (fault) return 'fail';
+    return this.host.isStopping ? 'hand over' : 'work';
+  }
+
+  /** If an event has arrived during the task, the server refuses a close, and the markers with it. So they go together only where that is unlikely. */
+  #mayClose(close: Command): boolean {
+    const { commands, expectsEvents } = this.#machine;
+    const isShort = ({ startedAt, endedAt = Infinity }: Attempt): boolean => endedAt - startedAt < SHORT_STEP;
+    return commands.isEmpty || (!expectsEvents && commands.hasRoomFor(close) && this.#recorded.every(isShort));
+  }
+
+  async #letGo(move: Move): Promise<Ending> {
+    const { close, fault, commands, facts } = this.#machine;
+    if (move === 'hand over') {
+      await this.#lease.handOver();
+    } else if (fault) {
+      this.#report(fault);
+      await this.#lease.fail(fault);
+      return new WorkflowStuckError(facts.workflowId, fault);
+    } else {
+      await this.#lease.release(close ? [...commands.take(), close] : commands.take());
+      this.#forgetRecorded();
+    }
+    return close && closeEvent(close);
+  }
+
+  async #renew(): Promise<boolean> {
+    const isHeld = await this.#lease.renew(this.#machine.commands.take());
+    this.#forgetRecorded();
+    if (isHeld) await this.#take(await this.#lease.newEvents());
+    return isHeld;
+  }
+
+  /** The server holds events back until the next commit. So that commit is due when a timer fires, or well before the task times out. */
+  async #take(events: HistoryEvent[]): Promise<void> {
+    await this.#machine.take(events);
+    // If the timer is overdue, the pauses double.
+    const untilTimer = Math.abs(this.#machine.timers.nextDue - (events.at(-1)?.eventTime ?? 0)) + TIMER_MARGIN;
+    this.#renewAt = this.#lease.takenAt + Math.min(untilTimer, (this.#taskTimeout * 2) / 3);
+  }
+
+  /** Begins the steps that are due, and returns when there is something to commit. */
+  async #work(): Promise<void> {
+    const machine = this.#machine;
+    const waiting = machine.fault || this.host.isStopping ? [] : machine.dueSteps.filter((step) => !this.#running.has(step));
+    for (const step of waiting) if (step.isCancelled && !this.#begin(step)) return this.#recordCancelled(step);
+    for (const step of waiting) if (!step.isCancelled) this.#begin(step);
+    for (const [step, { attempt }] of this.#running) if (step.isCancelled) attempt.abort(new CancelledError());
+    await this.#pause([...this.#running.values()].reduce((at, { markAt }) => Math.min(at, markAt), this.#renewAt));
+    await this.#recordRunning();
+  }
+
+  #begin(step: Step): boolean {
+    const attempt = this.host.attempts.hold(step, this.#machine.facts);
+    if (!attempt) return false;
+    this.#running.set(step, { attempt, markAt: Date.now() + RUNNING_AFTER });
+    void attempt.ended.then(() => this.#wake?.());
+    return true;
+  }
+
+  /** Returns at this time, or when an attempt ends. */
+  async #pause(until: number): Promise<void> {
+    if (this.#firstEnded()) return;
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+      timer = setTimeout(resolve, Math.max(until - Date.now(), 1));
+    });
+    clearTimeout(timer);
+  }
+
+  #firstEnded(): [Step, Attempt] | undefined {
+    let first: [Step, Attempt] | undefined;
+    for (const [step, { attempt }] of this.#running) {
+      if ((attempt.endedAt ?? Infinity) < (first?.[1].endedAt ?? Infinity)) first = [step, attempt];
+    }
+    return first;
+  }
+
+  async #recordOutcomes(): Promise<void> {
+    for (let ended = this.#firstEnded(); ended; ended = this.#firstEnded()) {
+      const [step, attempt] = ended;
+      if (!(await this.#machine.record(step, attempt.marker(step)))) return;
+      this.#running.delete(step);
+      this.#recorded.push(attempt);
+    }
+  }
+
+  async #recordRunning(): Promise<void> {
+    for (const [step, running] of this.#running) {
+      if (running.attempt.endedAt !== undefined || running.markAt > Date.now()) continue;
+      if (await this.#machine.record(step, running.attempt.marker(step))) running.markAt = Date.now() + RUNNING_EVERY;
+    }
+  }
+
+  async #recordCancelled(step: Step): Promise<void> {
+    await this.#machine.record(step, { number: step.number, name: step.name, attempt: step.attempt, state: 'cancelled' });
+  }
+
+  #forgetRecorded(): void {
+    for (const attempt of this.#recorded.splice(0)) this.host.attempts.release(attempt, 0);
+  }
+
+  #releaseAttempts(mayBeAdopted: boolean): void {
+    const attempts = [...this.#recorded, ...Array.from(this.#running.values(), ({ attempt }) => attempt)];
+    for (const attempt of attempts) this.host.attempts.release(attempt, mayBeAdopted ? this.#taskTimeout + ADOPTION_MARGIN : 0);
+  }
+
+  #report(error: Error): void {
+    this.host.connection.report(new Error(`workflow "${this.#machine.facts.workflowId}" cannot go on: ${error.message}`, { cause: error }));
+  }
+}
+
+function closeEvent({ completeWorkflowExecution, failWorkflowExecution, cancelWorkflowExecution }: Command): HistoryEvent {
+  return { workflowExecutionCompleted: completeWorkflowExecution, workflowExecutionFailed: failWorkflowExecution, workflowExecutionCanceled: cancelWorkflowExecution };
+}

@@ -1,0 +1,48 @@
+// Errors as a history has them.
+
+import { inspect } from 'node:util';
+import { NonRetryableError } from './errors.js';
+import type { Failure } from './messages.js';
+
+export const SDK_NAME = 'steadfast-workflows';
+const TEXT_MAX = 8000;
+const CAUSES_MAX = 5;
+
+/** A mistake in a workflow's code. It fails the workflow task and not the run, so a deployment can mend it. */
+export class Fault extends Error {
+  constructor(
+    override readonly name: 'ChangedCode' | 'UnknownWorkflow' | 'DuplicateStep' | 'ForeignAwait' | 'UnknownMarker',
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+export function toFailure(thrown: unknown, depth = 0): Failure {
+  // An error of another realm is no instance of Error.
+  const error: Partial<Error> = typeof thrown === 'object' && thrown !== null ? thrown : {};
+  const message = typeof error.message === 'string' ? error.message : typeof thrown === 'string' ? thrown : inspect(thrown);
+  const ownName = typeof error.name === 'string' ? error.name : 'Error';
+  // A subclass of Error need not set its name.
+  const type = ownName === 'Error' && thrown instanceof Error ? thrown.constructor.name : ownName;
+  const cause = error.cause ?? (thrown instanceof AggregateError ? thrown.errors[0] : undefined);
+  return {
+    message: cut(message || type),
+    source: SDK_NAME,
+    stackTrace: typeof error.stack === 'string' ? cut(error.stack) : undefined,
+    applicationFailureInfo: { type: cut(type), nonRetryable: thrown instanceof NonRetryableError },
+    cause: cause !== undefined && depth < CAUSES_MAX ? toFailure(cause, depth + 1) : undefined,
+  };
+}
+
+/** The result equals what comes back from the server, so code sees the same text at a replay. */
+function cut(text: string): string {
+  return Buffer.from(text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX)}…` : text).toString();
+}
+
+export function toError(failure: Failure = {}): Error {
+  const error = new Error(failure.message, failure.cause && { cause: toError(failure.cause) });
+  error.name = failure.applicationFailureInfo?.type || (failure.timeoutFailureInfo ? 'TimeoutError' : 'Error');
+  error.stack = failure.stackTrace || `${error.name}: ${error.message}`;
+  return error;
+}

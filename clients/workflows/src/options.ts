@@ -1,0 +1,71 @@
+// Checks of what users pass. JavaScript has no compiler that would notice a wrong name.
+
+import { inspect } from 'node:util';
+import type { Duration, Retry } from './workflow.js';
+
+/** The longest delay that setTimeout takes. */
+export const DELAY_MAX = 2 ** 31 - 1;
+
+const UNITS: [RegExp, number][] = [
+  [/^(ms|msecs?|milliseconds?)$/, 1],
+  [/^(s|secs?|seconds?)$/, 1000],
+  [/^(m|mins?|minutes?)$/, 60_000],
+  [/^(h|hrs?|hours?)$/, 3_600_000],
+  [/^(d|days?)$/, 86_400_000],
+  [/^(w|weeks?)$/, 604_800_000],
+];
+const PART = /(\d+(?:\.\d+)?|\.\d+)\s*([a-z]+)[\s,]*/g;
+const CENTURY = 36_500 * 86_400_000;
+
+/** At least one millisecond, and at most a century. */
+export function toMilliseconds(duration: Duration, what: string): number {
+  const ms = typeof duration === 'string' ? parseDuration(duration.trim().toLowerCase()) : duration;
+  if (typeof ms !== 'number' || Number.isNaN(ms)) {
+    throw new TypeError(`${what} must be milliseconds, or text such as "30s" or "2 hours", but is ${inspect(duration)}`);
+  }
+  return Math.min(Math.max(Math.ceil(ms), 1), CENTURY);
+}
+
+function parseDuration(text: string): number {
+  if (/^\d+$/.test(text)) return Number(text);
+  if (text === '' || text.replace(PART, '') !== '') return NaN;
+  const unit = (name = ''): number => UNITS.find(([names]) => names.test(name))?.[1] ?? NaN;
+  return [...text.matchAll(PART)].reduce((sum, [, count, name]) => sum + Number(count) * unit(name), 0);
+}
+
+export function optionalMilliseconds(duration: Duration | undefined, what: string): number | undefined {
+  return duration === undefined ? undefined : toMilliseconds(duration, what);
+}
+
+export function checkOptions(options: unknown, names: readonly string[], what: string): void {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
+    throw new TypeError(`${what} takes an object with the options ${names.join(', ')}, but got ${inspect(options)}`);
+  }
+  const unknown = Object.keys(options).find((name) => !names.includes(name));
+  if (unknown !== undefined) throw new TypeError(`${what} has no option "${unknown}"; it has ${names.join(', ')}`);
+}
+
+export function checkName(name: unknown, what: string): asserts name is string {
+  if (typeof name !== 'string' || name === '') throw new TypeError(`${what} must be a text that is not empty, but is ${inspect(name)}`);
+}
+
+export function checkCount(count: number, what: string): void {
+  if (!(count >= 1 && (Number.isInteger(count) || count === Infinity))) throw new TypeError(`${what} must be a whole number from 1 on, but is ${inspect(count)}`);
+}
+
+export type RetryPolicy = Record<keyof Retry, number>;
+
+export function toRetryPolicy(retry: Retry = {}): RetryPolicy {
+  checkOptions(retry, ['attempts', 'initialDelay', 'factor', 'maxDelay'], 'retry');
+  const { attempts = 10, factor = 2 } = retry;
+  checkCount(attempts, 'retry.attempts');
+  if (!(Number.isFinite(factor) && factor >= 1)) throw new TypeError(`retry.factor must be a number from 1 on, but is ${inspect(factor)}`);
+  const initialDelay = toMilliseconds(retry.initialDelay ?? 1000, 'retry.initialDelay');
+  const maxDelay = toMilliseconds(retry.maxDelay ?? Math.max(initialDelay, 300_000), 'retry.maxDelay');
+  return { attempts, initialDelay: Math.min(initialDelay, maxDelay), factor, maxDelay };
+}
+
+/** The pause after a failed attempt, unless it was the last one. */
+export function retryDelay({ attempts, initialDelay, factor, maxDelay }: RetryPolicy, attempt: number): number | undefined {
+  return attempt < attempts ? Math.ceil(Math.min(initialDelay * factor ** (attempt - 1), maxDelay)) : undefined;
+}

@@ -1,0 +1,173 @@
+// Polls for tasks, and stops gracefully.
+
+import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { type Activity, runActivity } from './activities.js';
+import { Attempts } from './attempts.js';
+import { CLIENT_OPTIONS, type ClientOptions, type EagerPermit, type Starter, createStarter, taskQueueOf } from './client.js';
+import { Connection } from './connection.js';
+import { Driver, type Ending, type Host } from './driver.js';
+import type { Response, WorkflowTask } from './messages.js';
+import { DELAY_MAX, checkCount, checkOptions, toMilliseconds } from './options.js';
+import { Permits } from './permits.js';
+import type { Duration, Workflow } from './workflow.js';
+
+const POLLERS = 8;
+const POLL_TIMEOUT = 20_000;
+/** The pause after a poll that the server has refused. */
+const REFUSAL_PAUSE = 2000;
+/** At a stop: how long polls may take to end, and how long the last commits. */
+const WIND_DOWN = 2000;
+const DEFAULT_BYTES_MAX = 2 << 20;
+
+export interface WorkerOptions extends ClientOptions {
+  workflows?: readonly Workflow[];
+  /** Functions that `ctx.activity`, or a workflow in another SDK, can call by name. */
+  activities?: Readonly<Record<string, Activity>>;
+  /** How many runs it works on at a time, and how many activities. Runs that wait do not count. The default is 200. */
+  concurrency?: number;
+}
+
+export interface Worker extends Starter {
+  /** Lets running steps end and commits them, but leaves further ones to other workers. After `grace`, 30 seconds by default, it aborts them. */
+  stop(options?: { grace?: Duration }): Promise<void>;
+}
+
+/** Returns when the server has answered. The worker keeps the process alive until it stops. */
+export async function serve(options: WorkerOptions): Promise<Worker> {
+  checkOptions(options, ['workflows', 'activities', 'concurrency', ...CLIENT_OPTIONS], 'serve');
+  const worker = new Polling(options);
+  await worker.start();
+  let stopped: Promise<void> | undefined;
+  return {
+    ...createStarter(worker.connection, worker.taskQueue, (workflow, taskQueue) => worker.eagerPermit(workflow, taskQueue)),
+    async stop(stopOptions = {}) {
+      checkOptions(stopOptions, ['grace'], 'stop');
+      await (stopped ??= worker.stop(toMilliseconds(stopOptions.grace ?? 30_000, 'grace')));
+    },
+  };
+}
+
+type Poll = 'PollWorkflowTaskQueue' | 'PollActivityTaskQueue';
+
+class Polling implements Host {
+  readonly connection: Connection;
+  readonly workflows: ReadonlyMap<string, Workflow>;
+  readonly attempts = new Attempts();
+  readonly taskQueue: string;
+  readonly instanceKey = randomUUID();
+  bytesMax = DEFAULT_BYTES_MAX;
+  isStopping = false;
+  readonly #activities: ReadonlyMap<string, Activity>;
+  readonly #concurrency: number;
+  readonly #runPermits: Permits;
+  readonly #endOfPolls = new AbortController();
+  readonly #drivers = new Set<Driver>();
+  readonly #polls = new Set<Promise<unknown>>();
+  readonly #tasks = new Set<Promise<unknown>>();
+
+  constructor(options: WorkerOptions) {
+    this.workflows = byName(options.workflows ?? []);
+    this.#activities = new Map(Object.entries(options.activities ?? {}).filter(([, activity]) => typeof activity === 'function'));
+    if (this.workflows.size + this.#activities.size === 0) throw new TypeError('serve needs workflows or activities');
+    this.#concurrency = options.concurrency ?? 200;
+    checkCount(this.#concurrency, 'concurrency');
+    this.#runPermits = new Permits(this.#concurrency);
+    this.taskQueue = taskQueueOf(options);
+    this.connection = new Connection(options);
+    setMaxListeners(0, this.#endOfPolls.signal);
+  }
+
+  async start(): Promise<void> {
+    const { namespaceInfo } = await this.connection.call('DescribeNamespace', {});
+    this.bytesMax = namespaceInfo?.limits?.blobSizeLimitError || DEFAULT_BYTES_MAX;
+    const activityPermits = new Permits(this.#concurrency);
+    for (let poller = 0; poller < Math.min(POLLERS, this.#concurrency); poller++) {
+      if (this.workflows.size > 0) void this.#poll('PollWorkflowTaskQueue', this.#runPermits, (task) => this.#drive(task));
+      if (this.#activities.size > 0) void this.#poll('PollActivityTaskQueue', activityPermits, (task) => runActivity(this, this.#activities, task));
+    }
+  }
+
+  eagerPermit(workflow: string, taskQueue: string): EagerPermit | undefined {
+    if (this.isStopping || taskQueue !== this.taskQueue || !this.workflows.has(workflow) || !this.#runPermits.tryAcquire()) return undefined;
+    let use!: (task?: WorkflowTask) => void;
+    const arrival = new Promise<WorkflowTask | undefined>((resolve) => (use = resolve));
+    const ending = this.#track(this.#runPermits, arrival.then((task) => (task?.taskToken?.length ? this.#drive(task) : undefined)));
+    return (task) => {
+      use(task);
+      return ending;
+    };
+  }
+
+  async stop(grace: number): Promise<void> {
+    const end = Date.now() + grace;
+    this.isStopping = true;
+    // The server ends the polls, so that no task is on its way here when they are aborted.
+    const request = { stickyTaskQueue: this.instanceKey, workerInstanceKey: this.instanceKey, taskQueue: this.taskQueue };
+    this.connection.call('ShutdownWorker', request, { patience: 0 }).catch(() => this.#endOfPolls.abort());
+    await drained(this.#polls, WIND_DOWN);
+    this.#endOfPolls.abort();
+    await drained(this.#tasks, end - Date.now());
+    for (const driver of this.#drivers) driver.giveUp();
+    if (this.#drivers.size > 0) await drained(this.#tasks, WIND_DOWN);
+    this.connection.close();
+    this.attempts.forgetAll();
+  }
+
+  async #poll<Name extends Poll>(name: Name, permits: Permits, run: (task: Response<Name>) => Promise<unknown>): Promise<void> {
+    for (await permits.acquire(); !this.isStopping; await permits.acquire()) {
+      const polled = this.#pollOnce(name).then((task) => (task ? void this.#track(permits, run(task)) : permits.release()));
+      this.#polls.add(polled);
+      await polled;
+      this.#polls.delete(polled);
+    }
+  }
+
+  async #pollOnce<Name extends Poll>(name: Name): Promise<Response<Name> | undefined> {
+    const { signal } = this.#endOfPolls;
+    const request = { taskQueue: { name: this.taskQueue }, workerInstanceKey: this.instanceKey };
+    try {
+      const task = await this.connection.call<Poll>(name, request, { timeout: POLL_TIMEOUT, patience: Infinity, signal });
+      return task.taskToken?.length ? (task as Response<Name>) : undefined;
+    } catch (error) {
+      if (this.isStopping) return undefined;
+      this.connection.report(new Error(`the worker cannot poll the task queue "${this.taskQueue}": ${(error as Error).message}`, { cause: error }));
+      await this.connection.pause(REFUSAL_PAUSE, signal);
+      return undefined;
+    }
+  }
+
+  async #drive(task: WorkflowTask): Promise<Ending> {
+    const driver = new Driver(this, task);
+    this.#drivers.add(driver);
+    const ending = await driver.drive();
+    this.#drivers.delete(driver);
+    return ending;
+  }
+
+  /** The task holds its permit until it ends, and a stop waits for it. */
+  async #track<T>(permits: Permits, task: Promise<T>): Promise<T> {
+    this.#tasks.add(task);
+    const value = await task;
+    this.#tasks.delete(task);
+    permits.release();
+    return value;
+  }
+}
+
+function byName(workflows: readonly Workflow[]): Map<string, Workflow> {
+  if (!Array.isArray(workflows) || workflows.some((it) => typeof it?.run !== 'function')) {
+    throw new TypeError('workflows must be an array of what workflow(name, function) returns');
+  }
+  const named = new Map<string, Workflow>(workflows.map((it) => [it.name, it]));
+  const twin = workflows.find((it) => named.get(it.name) !== it);
+  if (twin) throw new TypeError(`two workflows have the name "${twin.name}"`);
+  return named;
+}
+
+/** Returns when the promises that are in the set have settled, or after so many milliseconds. */
+async function drained(promises: ReadonlySet<Promise<unknown>>, within: number): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  await Promise.race([Promise.all(promises), new Promise((resolve) => (timer = setTimeout(resolve, Math.min(Math.max(within, 0), DELAY_MAX))))]);
+  clearTimeout(timer);
+}
