@@ -1,5 +1,6 @@
 """Starts and stops the servers. It ends only processes that it has started."""
 
+import argparse
 import os
 import re
 import shutil
@@ -158,6 +159,16 @@ def build(repository: Path, packages: list[str]) -> Path:
     return repository / target / "release"
 
 
+def programs(repository: Path, options: argparse.Namespace, packages: list[str]) -> Path:
+    """The folder with the binaries of these packages. They are built unless `--programs` or `--no-build` is given."""
+    if not (options.programs or options.no_build):
+        return build(repository, packages)
+    folder = (options.programs or repository / "target" / "release").resolve()
+    if missing := [package for package in packages if not (folder / package).is_file()]:
+        sys.exit(f"{folder} lacks {', '.join(missing)}: cargo build --release -p {' -p '.join(missing)}")
+    return folder
+
+
 def sql(url: str, statement: str) -> str:
     return subprocess.run(["psql", url, "-Atc", statement], capture_output=True, text=True, check=True).stdout.strip()
 
@@ -171,6 +182,16 @@ def postgres(binaries: Path):
         sql(url, "ALTER SYSTEM SET fsync = on")
         sql(url, "SELECT pg_reload_conf()")
         yield url
+
+
+def restart_postgres(url: str, settings: dict[str, str]) -> None:
+    """Applies settings that need a restart."""
+    for name, value in settings.items():
+        sql(url, f"ALTER SYSTEM SET {name} = '{value}'")
+    data = Path(sql(url, "SHOW data_directory"))
+    control = Path(sql(url, "SELECT setting FROM pg_config WHERE name = 'BINDIR'")) / "pg_ctl"
+    command = [control, "restart", "--silent", "--pgdata", data, "--log", data.parent / "log"]
+    subprocess.run(command, user=data.stat().st_uid, group=data.stat().st_gid, cwd="/", stdin=subprocess.DEVNULL, check=True)
 
 
 def postgres_pid(url: str) -> int:

@@ -1,5 +1,6 @@
-// Runs workflows with one step: `node load.js SYSTEM ADDRESS [SETTING ...]`. load.py is the same for Python.
-// Each line of input, `IN_FLIGHT SECONDS`, is a load. Its answer is a line with the latencies in ms.
+// Runs workflows: `node load.js SYSTEM ROLE ADDRESS [SETTING ...]`. The role is `caller`, `worker` or `both`.
+// Each line of input, `STEPS IN_FLIGHT SECONDS`, is a load. Its answer is a line of JSON: the `latencies` in ms, and how many `steps`
+// this process has run since its start. A load with nothing in flight only asks for that number. load.py and load.go do the same.
 'use strict';
 const assert = require('node:assert/strict');
 const readline = require('node:readline');
@@ -19,18 +20,18 @@ async function load(run, inFlight, seconds) {
   return latencies;
 }
 
-async function main([system, address, ...settings]) {
-  let [started, steps] = [0, 0];
-  const step = async (number) => (steps++, number + 1);
-  const execute = await require(`./${system}`)(address, step, settings);
-  const run = async () => {
+async function main([system, role, address, ...settings]) {
+  let [started, stepsRun] = [0, 0];
+  const step = async (number) => (stepsRun++, number + 1);
+  const execute = await require(`./${system}`)({ role, address, step, settings });
+  const run = async (steps) => {
     const number = started++;
-    assert.equal(await execute(`w${number}`, number), number + 1);
+    assert.equal(await execute(`w${number}`, { number, steps }), number + steps);
   };
   for await (const line of readline.createInterface({ input: process.stdin })) {
-    const latencies = await load(run, ...line.split(' ').map(Number));
-    assert.equal(steps, started, 'each workflow must run its step once');
-    console.log(JSON.stringify(latencies));
+    const [steps, inFlight, seconds] = line.split(' ').map(Number);
+    const latencies = await load(() => run(steps), inFlight, seconds);
+    console.log(JSON.stringify({ latencies, steps: stepsRun }));
   }
   process.exit();
 }

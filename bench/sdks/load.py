@@ -1,4 +1,4 @@
-"""Like load.js, for Temporal's Python SDK: `python load.py ADDRESS [SETTING ...]`."""
+"""Like load.js, for Temporal's Python SDK: `python load.py both ADDRESS [SETTING ...]`. Its workflows have one step."""
 
 import asyncio
 import json
@@ -41,19 +41,19 @@ class Load:
             latencies.append((time.monotonic() - began) * 1000)
 
 
-async def main(address: str, *settings: str) -> None:
+async def main(role: str, address: str, *settings: str) -> None:
+    assert role == "both", "this program is caller and worker"
     compression = GrpcCompression.NONE if "no-gzip" in settings else GrpcCompression.GZIP
     client = await Client.connect(address, grpc_compression=compression)
     load = Load(client, list(settings))
     options = {name: value for setting in settings for name, value in WORKER_OPTIONS.get(setting, {}).items()}
     async with Worker(client, task_queue="bench", workflows=[workflows.Remote, workflows.Local], activities=[load.step], **options):
         while line := await asyncio.to_thread(sys.stdin.readline):
-            in_flight, seconds = line.split()
+            _steps, in_flight, seconds = line.split()
             end, latencies = time.monotonic() + float(seconds), []
             loops = asyncio.gather(*(load.loop(end, latencies) for _ in range(int(in_flight))))
             await asyncio.wait_for(loops, float(seconds) + LATE_SECONDS_MAX)
-            assert load.steps == load.started, f"{load.started} workflows ran {load.steps} steps"
-            print(json.dumps(latencies), flush=True)
+            print(json.dumps({"latencies": latencies, "steps": load.steps}), flush=True)
 
 
 asyncio.run(main(*sys.argv[1:]))

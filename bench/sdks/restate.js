@@ -5,6 +5,7 @@ const { once } = require('node:events');
 const http2 = require('node:http2');
 const restate = require('@restatedev/restate-sdk');
 const { connect } = require('@restatedev/restate-sdk-clients');
+const chain = require('./chain');
 
 // The SDK needs this, and Node has it only from version 22 on.
 Promise.withResolvers ??= () => {
@@ -13,8 +14,9 @@ Promise.withResolvers ??= () => {
   return made;
 };
 
-module.exports = async (address, step) => {
-  const workflow = restate.workflow({ name: 'one', handlers: { run: (context, number) => context.run('step', () => step(number)) } });
+async function serve(address, step) {
+  const run = (context, input) => chain(input, (number, name) => context.run(name, () => step(number)));
+  const workflow = restate.workflow({ name: 'chain', handlers: { run } });
   const endpoint = http2.createServer(restate.createEndpointHandler({ services: [workflow] })).listen(0, '127.0.0.1');
   await once(endpoint, 'listening');
   const [host, port] = address.split(':');
@@ -22,7 +24,11 @@ module.exports = async (address, step) => {
   const headers = { 'content-type': 'application/json' };
   const reply = await fetch(`http://${host}:${Number(port) + 1}/deployments`, { method: 'POST', headers, body });
   if (!reply.ok) throw new Error(await reply.text());
+}
+
+module.exports = async ({ role, address, step }) => {
+  if (role !== 'caller') await serve(address, step);
   const ingress = connect({ url: `http://${address}` });
   // One request starts the workflow and waits for it. The typed client would need two.
-  return (key, parameter) => ingress.call({ service: 'one', handler: 'run', key, parameter });
+  return (key, parameter) => ingress.call({ service: 'chain', handler: 'run', key, parameter });
 };

@@ -11,16 +11,21 @@ const WORKER_OPTIONS = {
   autoscaling: pollers({ type: 'autoscaling' }),
 };
 
-module.exports = async (address, step, settings) => {
-  const has = (setting) => settings.includes(setting);
+async function serve(address, step, settings) {
   Runtime.install({ logger: new DefaultLogger('WARN') });
-  const connection = await NativeConnection.connect({ address, ...(has('no-gzip') && { grpcCompression: { codec: 'none' } }) });
+  const connection = await NativeConnection.connect({ address, ...(settings.includes('no-gzip') && { grpcCompression: { codec: 'none' } }) });
   const options = { connection, taskQueue: 'bench', workflowsPath: require.resolve('./workflows'), activities: { step } };
   const worker = await Worker.create(Object.assign(options, ...settings.map((setting) => WORKER_OPTIONS[setting])));
   void worker.run();
+  return connection;
+}
+
+module.exports = async ({ role, address, step, settings }) => {
+  const has = (setting) => settings.includes(setting);
+  const ofWorker = role !== 'caller' && (await serve(address, step, settings));
   const requestEagerStart = has('eager-start');
   const isShared = requestEagerStart || has('one-connection');
-  const client = new Client({ connection: isShared ? connection : await Connection.connect({ address }) });
+  const client = new Client({ connection: isShared ? ofWorker : await Connection.connect({ address }) });
   const type = has('local-activity') ? 'local' : 'remote';
-  return (workflowId, number) => client.workflow.execute(type, { workflowId, taskQueue: 'bench', args: [number], requestEagerStart });
+  return (workflowId, input) => client.workflow.execute(type, { workflowId, taskQueue: 'bench', args: [input], requestEagerStart });
 };

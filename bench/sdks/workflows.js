@@ -1,8 +1,9 @@
 'use strict';
 const { proxyActivities, proxyLocalActivities } = require('@temporalio/workflow');
+const chain = require('./chain');
 
 const options = { startToCloseTimeout: 60_000 };
 const [activities, localActivities] = [proxyActivities(options), proxyLocalActivities(options)];
 
-exports.remote = async (number) => activities.step(number);
-exports.local = async (number) => localActivities.step(number);
+exports.remote = (input) => chain(input, (number) => activities.step(number));
+exports.local = (input) => chain(input, (number) => localActivities.step(number));
