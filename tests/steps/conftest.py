@@ -1,0 +1,35 @@
+import pytest
+from servers import SITES, OneServer, ThreeNodes
+from stage import Stage
+
+# So many random workflows share their crashes.
+GROUP = 40
+
+
+def pytest_addoption(parser):
+    parser.addoption("--seeds", type=int, default=GROUP, help="the number of random workflows")
+    parser.addoption("--first-seed", type=int, default=0, help="the seed of the first random workflow")
+
+
+def pytest_generate_tests(metafunc):
+    if "seeds" in metafunc.fixturenames:
+        first = metafunc.config.getoption("first_seed")
+        seeds = range(first, first + metafunc.config.getoption("seeds"))
+        groups = [seeds[index : index + GROUP] for index in range(0, len(seeds), GROUP)]
+        metafunc.parametrize("seeds", groups, ids=lambda it: f"seeds_{it[0]}_to_{it[-1]}")
+
+
+@pytest.fixture(scope="session", params=SITES)
+def site(request, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("site")
+    site = OneServer(folder) if request.param == "one_server" else ThreeNodes(request.getfixturevalue("postgres"), folder)
+    yield site
+    site.close()
+
+
+@pytest.fixture
+def stage(site, tmp_path):
+    site.revive()
+    stage = Stage(site, tmp_path)
+    yield stage
+    stage.close()
