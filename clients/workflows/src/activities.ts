@@ -1,13 +1,13 @@
 // Runs one attempt of an activity.
 
 import { outcomeOf } from './attempts.js';
-import type { Host } from './driver.js';
 import { ClosedError } from './errors.js';
 import { isLostTask } from './lease.js';
 import { quoted } from './machine.js';
 import type { ActivityTask } from './messages.js';
 import { DELAY_MAX } from './options.js';
 import { unpack } from './payloads.js';
+import type { Host } from './worker.js';
 
 export type Activity = (...args: never) => unknown;
 

@@ -6,8 +6,7 @@
 import { createHash } from 'node:crypto';
 import type { Step } from './calls.js';
 import type { RunFacts } from './context.js';
-import { NonRetryableError, PayloadError } from './errors.js';
-import { toFailure } from './failures.js';
+import { SDK_NAME, toFailure } from './failures.js';
 import { type Marker, markerOverhead } from './marker.js';
 import type { Failure, Payload } from './messages.js';
 import { DELAY_MAX, retryDelay } from './options.js';
@@ -30,8 +29,7 @@ export async function outcomeOf(body: () => unknown, label: string, bytesMax: nu
   try {
     return { result: pack([value], `the result of ${label}`, bytesMax) };
   } catch (error) {
-    const failure = toFailure(new NonRetryableError((error as PayloadError).message));
-    return { failure: { ...failure, stackTrace: undefined, applicationFailureInfo: { type: PayloadError.name, nonRetryable: true } } };
+    return { failure: { message: (error as Error).message, source: SDK_NAME, applicationFailureInfo: { type: 'PayloadError', nonRetryable: true } } };
   }
 }
 

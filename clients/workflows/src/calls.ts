@@ -22,17 +22,14 @@ export interface Run {
   settled(call: Call, error?: unknown): void;
 }
 
-/** A promise that knows whether any code waits for its value. */
+/** A promise that knows whether any code waits for it, or for one that `then` or `catch` has made of it. */
 class Watched extends Promise<unknown> {
-  isAwaited = false;
-
-  static override get [Symbol.species](): PromiseConstructor {
-    return Promise;
-  }
+  use = { isAwaited: false };
 
   override then<A, B>(onValue?: ((value: unknown) => A | PromiseLike<A>) | null, onError?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<A | B> {
-    if (onValue) this.isAwaited = true;
-    return super.then(onValue, onError);
+    // `await`, Promise.race and the like pass both functions.
+    if (onValue && onError) this.use.isAwaited = true;
+    return Object.assign(super.then(onValue, onError), { use: this.use });
   }
 }
 
@@ -58,7 +55,7 @@ export abstract class Call {
   reject(error: unknown): void {
     this.cancelTimer?.();
     this.run.settled(this, error);
-    // The code may await the call later. Until then, its error must not end the process.
+    // The code may await the call later.
     this.promise.catch(() => {});
     this.#reject(error);
   }
@@ -106,19 +103,14 @@ export class SignalWait extends Call {
   }
 }
 
+export const cancelKey = (scheduledEventId?: number): string => `cancel activity ${scheduledEventId}`;
+
 export class Activity extends Call {
+  readonly key = `activity ${this.number}`;
   scheduledEventId?: number;
 
   constructor(run: Run, readonly name: string, private readonly attributes: Command['scheduleActivityTask']) {
     super(run, `activity "${name}"`);
-  }
-
-  get key(): string {
-    return `activity ${this.number}`;
-  }
-
-  get cancelKey(): string {
-    return `cancel activity ${this.number}`;
   }
 
   begin(): void {
@@ -129,14 +121,14 @@ export class Activity extends Call {
   override cancel(): void {
     if (!this.run.commands.withdraw(this.key)) {
       const requestCancelActivityTask = { scheduledEventId: this.scheduledEventId };
-      this.run.commands.add(this.cancelKey, { commandType: CommandType.requestCancelActivityTask, requestCancelActivityTask });
+      this.run.commands.add(cancelKey(this.scheduledEventId), { commandType: CommandType.requestCancelActivityTask, requestCancelActivityTask });
     }
     super.cancel();
   }
 
   end({ result, failure }: { result?: Payload[]; failure?: Failure }): void {
     // The server would refuse to cancel it now.
-    this.run.commands.withdraw(this.cancelKey);
+    this.run.commands.withdraw(cancelKey(this.scheduledEventId));
     if (failure) this.reject(new ActivityError(this.name, toError(failure)));
     else this.resolve(result);
   }
@@ -148,13 +140,7 @@ export class Step extends Call {
   isDue = false;
   isCancelled = false;
 
-  constructor(
-    run: Run,
-    readonly name: string,
-    readonly body: (info: StepInfo) => unknown,
-    readonly retry: RetryPolicy,
-    readonly timeout?: number,
-  ) {
+  constructor(run: Run, readonly name: string, readonly body: (info: StepInfo) => unknown, readonly retry: RetryPolicy, readonly timeout?: number) {
     super(run, `step "${name}"`);
   }
 

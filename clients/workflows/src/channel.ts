@@ -4,6 +4,7 @@ import http2, { type ClientHttp2Session, type IncomingHttpHeaders, type Outgoing
 import { unescape } from 'node:querystring';
 import type { Endpoint } from './endpoints.js';
 import { ServerError, UnreachableError } from './errors.js';
+import { denial } from './messages.js';
 
 /** A byte that says "not compressed", and the size. */
 const FRAME_HEADER = 5;
@@ -13,6 +14,11 @@ const WINDOW = 4 << 20;
 const CONNECT_TIMEOUT = 5000;
 /** A live server answers by the deadline. So much later, the connection counts as dead. */
 const DEADLINE_MARGIN = 3000;
+const HINTS: [RegExp, string][] = [
+  [/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|ETIMEDOUT/, 'Is it running?'],
+  [/ALERT_(UNKNOWN_CA|.*CERTIFICATE|DECRYPT_ERROR)/, 'It wants a valid client certificate, in tls.cert and tls.key.'],
+  [/SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/, 'For a private CA, pass its certificate as tls.ca.'],
+];
 
 export function toFrame(message: string): Buffer {
   const frame = Buffer.from('\0'.repeat(FRAME_HEADER) + message, 'latin1');
@@ -64,10 +70,7 @@ export class Channel {
       clearTimeout(watch);
       if (!session.destroyed) session.setLocalWindowSize(WINDOW);
     });
-    session.once('close', () => {
-      clearTimeout(watch);
-      this.#sessions.delete(session);
-    });
+    session.once('close', () => this.#sessions.delete(session));
     return session;
   }
 
@@ -86,8 +89,8 @@ function exchange(session: ClientHttp2Session, headers: OutgoingHttpHeaders, fra
     const chunks: Buffer[] = [];
     const cancel = (): void => void stream.destroy(new Error('the call is aborted'));
     const takeStatus = (fields: IncomingHttpHeaders): void => {
-      const refusal = refusalIn(fields);
-      if (refusal) reject(refusal);
+      const error = refusalIn(fields);
+      if (error) reject(error);
       else if (fields['grpc-status'] === '0') isComplete = true;
     };
     let isComplete = false;
@@ -105,16 +108,21 @@ function exchange(session: ClientHttp2Session, headers: OutgoingHttpHeaders, fra
 
 function refusalIn(fields: IncomingHttpHeaders): ServerError | undefined {
   const { 'grpc-status': code, 'grpc-message': text = '', 'content-type': type, ':status': status } = fields;
-  if (code !== undefined) return code === '0' ? undefined : new ServerError(CODES[Number(code)] ?? 'UNKNOWN', unescape(String(text)));
+  if (code !== undefined) return code === '0' ? undefined : refusal(CODES[Number(code)] ?? 'UNKNOWN', unescape(String(text)), fields['grpc-status-details-bin']);
   if (status === undefined || type?.startsWith('application/grpc')) return undefined;
   // A load balancer answers like this while it has no node.
   if (Number(status) >= 500 || Number(status) === 429) return new ServerError('UNAVAILABLE', `a proxy has answered with the HTTP status ${status}`);
   return new ServerError('UNIMPLEMENTED', `the answer has the HTTP status ${status}, and is not gRPC; the address must name the server's gRPC port`);
 }
 
+function refusal(code: string, text: string, details: string | string[] = ''): ServerError {
+  const reason = code === 'PERMISSION_DENIED' && denial.decode(Buffer.from(String(details), 'base64')).details?.value?.reason;
+  return new ServerError(code, reason ? `${text} ${reason}` : text);
+}
+
 function unreachable({ authority, tls }: Endpoint, error: Error): UnreachableError {
   const cause = (error.cause ?? error) as NodeJS.ErrnoException & { reason?: string };
-  const isAbsent = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|ETIMEDOUT)$/.test(cause.code ?? '');
-  const hint = isAbsent ? 'Is it running?' : `Is that its gRPC port, and is it right to connect ${tls ? 'with these options of' : 'without'} TLS?`;
+  const doubt = `Is that its gRPC port, and is it right to connect ${tls ? 'with these options of' : 'without'} TLS?`;
+  const hint = HINTS.find(([codes]) => codes.test(cause.code ?? ''))?.[1] ?? doubt;
   return new UnreachableError(`the server at ${authority} cannot be reached: ${cause.reason || cause.message || cause.code}. ${hint}`, { cause });
 }

@@ -99,12 +99,14 @@ function startRequest(name: string, options: StartOptions, defaultQueue: string)
   checkName(taskQueue, 'taskQueue');
   if (!Array.isArray(args)) throw new TypeError(`args must be an array with the arguments of workflow "${name}"`);
   if (ifExists !== 'fail' && ifExists !== 'join') throw new TypeError(`ifExists must be "fail" or "join", but is "${ifExists}"`);
+  const workflowTaskTimeout = optionalMilliseconds(options.taskTimeout, 'taskTimeout');
+  if (workflowTaskTimeout && workflowTaskTimeout < 1000) throw new TypeError(`taskTimeout must be a second or more, but is ${workflowTaskTimeout} ms`);
   return {
     workflowId: id,
     workflowType: { name },
     taskQueue: { name: taskQueue },
     input: pack(args, `the input of workflow "${name}"`),
-    workflowTaskTimeout: optionalMilliseconds(options.taskTimeout, 'taskTimeout'),
+    workflowTaskTimeout,
     workflowIdReusePolicy: ifExists === 'join' ? REJECT_DUPLICATE : undefined,
     requestId: randomUUID(),
   };

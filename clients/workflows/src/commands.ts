@@ -21,7 +21,13 @@ export class Commands {
   }
 
   get fitOneCommit(): boolean {
-    return this.#unsent.size <= 1 || this.#bytes <= COMMIT_BYTES_MAX;
+    return this.#unsent.size <= 1 || (this.#bytes <= COMMIT_BYTES_MAX && !this.#defersActivities);
+  }
+
+  /** The server may refuse an activity, and its whole commit with it. So markers go first. */
+  get #defersActivities(): boolean {
+    const unsent = [...this.#unsent.values()];
+    return unsent.some((command) => command.scheduleActivityTask) && unsent.some((command) => command.recordMarker);
   }
 
   hasRoomFor(command: Command): boolean {
@@ -53,8 +59,10 @@ export class Commands {
   /** The commands of the next commit. */
   take(): Command[] {
     const taken: Command[] = [];
+    const defersActivities = this.#defersActivities;
     let bytes = 0;
     for (const [key, command] of this.#unsent) {
+      if (defersActivities && command.scheduleActivityTask) continue;
       bytes += commandSize(command);
       if (bytes > COMMIT_BYTES_MAX && taken.length > 0) break;
       taken.push(command);

@@ -12,6 +12,7 @@ import { toMilliseconds } from './options.js';
 import type { Message } from './protobuf.js';
 import type { Duration } from './workflow.js';
 
+export const IDENTITY = `${process.pid}@${hostname()}`;
 const SERVICE = '/temporal.api.workflowservice.v1.WorkflowService/';
 const TIMEOUT = 10_000;
 const PAUSE = { first: 25, max: 1000 };
@@ -51,12 +52,11 @@ export class Connection {
   readonly #channels: { calls: Channel; results: Channel };
   readonly #closing = new AbortController();
   readonly #reported = new Set<string>();
-  #reportedSince = 0;
 
   constructor(options: ConnectionOptions) {
     const namespace = options.namespace?.trim() || fromEnvironment('STEADFAST_NAMESPACE', 'TEMPORAL_NAMESPACE') || 'default';
     const address = options.address || fromEnvironment('STEADFAST_ADDRESS', 'TEMPORAL_ADDRESS') || '127.0.0.1';
-    this.#sender = { namespace, identity: `${process.pid}@${hostname()}` };
+    this.#sender = { namespace, identity: IDENTITY };
     this.#apiKey = options.apiKey ?? fromEnvironment('STEADFAST_API_KEY', 'TEMPORAL_API_KEY');
     this.#patience = toMilliseconds(options.patience ?? 10_000, 'patience');
     this.#onError = options.onError ?? print;
@@ -93,12 +93,9 @@ export class Connection {
   }
 
   report(error: Error): void {
-    if (Date.now() - this.#reportedSince > REPORT_EVERY) {
-      this.#reported.clear();
-      this.#reportedSince = Date.now();
-    }
     if (this.#reported.has(error.message)) return;
     this.#reported.add(error.message);
+    void setTimeout(REPORT_EVERY, error.message, { ref: false }).then((message) => this.#reported.delete(message));
     try {
       this.#onError(error);
     } catch {

@@ -1,9 +1,9 @@
 // The `ctx` of a run. It checks the arguments, and makes calls.
 
-import { Activity, type Call, type Run, SignalWait, Sleep, Step } from './calls.js';
+import { Activity, SignalWait, Sleep, Step } from './calls.js';
+import type { Machine } from './machine.js';
 import { checkName, checkOptions, optionalMilliseconds, toMilliseconds, toRetryPolicy } from './options.js';
 import { pack } from './payloads.js';
-import type { Payload } from './messages.js';
 import type { ActivityOptions, Context, Duration, StepInfo, StepOptions } from './workflow.js';
 
 const ACTIVITY_TIMEOUT = 300_000;
@@ -18,14 +18,7 @@ export interface RunFacts {
   readonly bytesMax: number;
 }
 
-export interface Calling extends Run {
-  readonly facts: RunFacts;
-  /** Makes a call, if the code may do so now. */
-  call<T>(make: () => Call): Promise<T>;
-  arrivedSignals(name: string): Payload[][];
-}
-
-export function createContext(run: Calling): Context {
+export function createContext(run: Machine): Context {
   return {
     workflowId: run.facts.workflowId,
     runId: run.facts.runId,
@@ -36,20 +29,20 @@ export function createContext(run: Calling): Context {
   };
 }
 
-function step(run: Calling, name: string, body: (info: StepInfo) => unknown, options: StepOptions = {}): Step {
+function step(run: Machine, name: string, body: (info: StepInfo) => unknown, options: StepOptions = {}): Step {
   checkName(name, 'the name of a step');
   if (typeof body !== 'function') throw new TypeError(`step "${name}" needs a function, as in ctx.step(name, () => work())`);
   checkOptions(options, ['retry', 'timeout'], 'ctx.step');
   return new Step(run, name, body, toRetryPolicy(options.retry), optionalMilliseconds(options.timeout, 'the timeout of a step'));
 }
 
-function signal(run: Calling, name: string, options: { timeout?: Duration } = {}): SignalWait {
+function signal(run: Machine, name: string, options: { timeout?: Duration } = {}): SignalWait {
   checkName(name, 'the name of a signal');
   checkOptions(options, ['timeout'], 'ctx.signal');
   return new SignalWait(run, name, run.arrivedSignals(name), optionalMilliseconds(options.timeout, 'the timeout of ctx.signal'));
 }
 
-function activity(run: Calling, name: string, args: readonly unknown[] = [], options: ActivityOptions = {}): Activity {
+function activity(run: Machine, name: string, args: readonly unknown[] = [], options: ActivityOptions = {}): Activity {
   checkName(name, 'the name of an activity');
   if (!Array.isArray(args)) throw new TypeError(`the arguments of activity "${name}" must be an array`);
   checkOptions(options, ['taskQueue', 'timeout', 'heartbeatTimeout', 'retry', 'fairnessKey'], 'ctx.activity');

@@ -1,14 +1,15 @@
 // Drives one run, from a workflow task until the run waits or ends: it replays the history, runs steps, and commits their outcomes.
 
-import type { Attempt, Attempts } from './attempts.js';
+import { setImmediate } from 'node:timers/promises';
+import type { Attempt } from './attempts.js';
 import type { Step } from './calls.js';
-import type { Connection } from './connection.js';
 import { CancelledError, ClosedError, WorkflowStuckError } from './errors.js';
 import { Lease, isLostTask } from './lease.js';
 import { Machine } from './machine.js';
 import type { Command, HistoryEvent, WorkflowTask } from './messages.js';
 import { answer } from './queries.js';
-import type { Workflow } from './workflow.js';
+import { waitUntil } from './wait.js';
+import type { Host } from './worker.js';
 
 /** When an attempt gets its first marker with the state "running", and how often it gets another. */
 const RUNNING_AFTER = 2000;
@@ -18,19 +19,10 @@ const RUNNING_EVERY = 300_000;
 const SHORT_STEP = 50;
 /** The time that the server may need to fire a timer. */
 const TIMER_MARGIN = 10;
-/** How long after its timeout a lost task may take to come back. */
-const ADOPTION_MARGIN = 10_000;
-
-/** What a driver needs of its worker. */
-export interface Host {
-  readonly connection: Connection;
-  readonly workflows: ReadonlyMap<string, Workflow>;
-  readonly attempts: Attempts;
-  readonly taskQueue: string;
-  readonly instanceKey: string;
-  readonly bytesMax: number;
-  isStopping: boolean;
-}
+/** The time that a worker needs to poll again when the server is back. */
+const RECONNECT_TIME = 1500;
+/** How long after its timeout a lost task may take to come back. The server may first give it to polls whose connection is dead. */
+const ADOPTION_MARGIN = 60_000;
 
 /** The event that has closed the run, or its fault. Undefined if it goes on. */
 export type Ending = HistoryEvent | WorkflowStuckError | undefined;
@@ -41,7 +33,7 @@ export class Driver {
   readonly #machine: Machine;
   readonly #lease: Lease;
   /** The attempts without a final marker, each with the time of its next marker "running". */
-  readonly #running = new Map<Step, { attempt: Attempt; markAt: number }>();
+  readonly #running = new Map<Step, { step: Step; attempt: Attempt; markAt: number }>();
   /** Those whose final markers wait for a commit. */
   readonly #recorded: Attempt[] = [];
   #taskTimeout = 0;
@@ -52,7 +44,7 @@ export class Driver {
   constructor(private readonly host: Host, task: WorkflowTask) {
     const { workflowId = '', runId = '' } = task.workflowExecution ?? {};
     this.#machine = new Machine({ workflowId, runId, taskQueue: host.taskQueue, bytesMax: host.bytesMax }, host.workflows);
-    this.#lease = new Lease(host.connection, task, { name: host.instanceKey, normalName: host.taskQueue }, (query) => answer(query, this.#machine));
+    this.#lease = new Lease(host.connection, task, host.stickyQueue, (query) => answer(query, this.#machine));
   }
 
   /** Never rejects: after an error, the server gives the run's task to a worker again. */
@@ -60,6 +52,7 @@ export class Driver {
     try {
       const events = await this.#lease.newEvents();
       this.#taskTimeout = events[0]?.workflowExecutionStarted?.workflowTaskTimeout || 10_000;
+      if (await this.#lease.handBack(events, Math.min(RECONNECT_TIME, this.#taskTimeout / 2))) return undefined;
       await this.#take(events);
       const ending = this.#lease.isQuery ? await this.#lease.answerQuery() : await this.#advance();
       this.#releaseAttempts(!ending);
@@ -109,16 +102,13 @@ export class Driver {
 
   async #letGo(move: Move): Promise<Ending> {
     const { close, fault, commands, facts } = this.#machine;
-    if (move === 'hand over') {
-      await this.#lease.handOver();
-    } else if (fault) {
+    if (fault) {
       this.#report(fault);
       await this.#lease.fail(fault);
       return new WorkflowStuckError(facts.workflowId, fault);
-    } else {
-      await this.#lease.release(close ? [...commands.take(), close] : commands.take());
-      this.#forgetRecorded();
     }
+    await this.#lease.release(close ? [...commands.take(), close] : commands.take(), move === 'hand over');
+    this.#forgetRecorded();
     return close && closeEvent(close);
   }
 
@@ -134,50 +124,41 @@ export class Driver {
     await this.#machine.take(events);
     // If the timer is overdue, the pauses double.
     const untilTimer = Math.abs(this.#machine.timers.nextDue - (events.at(-1)?.eventTime ?? 0)) + TIMER_MARGIN;
-    this.#renewAt = this.#lease.takenAt + Math.min(untilTimer, (this.#taskTimeout * 2) / 3);
+    this.#renewAt = Math.min(Date.now() + untilTimer, this.#lease.heldSince + (this.#taskTimeout * 2) / 3);
   }
 
   /** Begins the steps that are due, and returns when there is something to commit. */
   async #work(): Promise<void> {
     const machine = this.#machine;
     const waiting = machine.fault || this.host.isStopping ? [] : machine.dueSteps.filter((step) => !this.#running.has(step));
-    for (const step of waiting) if (step.isCancelled && !this.#begin(step)) return this.#recordCancelled(step);
+    const unbegun = waiting.filter((step) => step.isCancelled && !this.#begin(step));
+    for (const step of unbegun) await machine.record(step, { number: step.number, name: step.name, attempt: step.attempt, state: 'cancelled' });
+    if (unbegun.length > 0) return;
     for (const step of waiting) if (!step.isCancelled) this.#begin(step);
     for (const [step, { attempt }] of this.#running) if (step.isCancelled) attempt.abort(new CancelledError());
-    await this.#pause([...this.#running.values()].reduce((at, { markAt }) => Math.min(at, markAt), this.#renewAt));
+    const until = [...this.#running.values()].reduce((at, { markAt }) => Math.min(at, markAt), this.#renewAt);
+    if (this.#ended().length === 0) await waitUntil(until, new Promise<void>((resolve) => (this.#wake = resolve)));
+    // Attempts that end in the same turn of the event loop share a commit.
+    if (this.#running.size > 1) await setImmediate();
     await this.#recordRunning();
   }
 
   #begin(step: Step): boolean {
     const attempt = this.host.attempts.hold(step, this.#machine.facts);
     if (!attempt) return false;
-    this.#running.set(step, { attempt, markAt: Date.now() + RUNNING_AFTER });
+    this.#running.set(step, { step, attempt, markAt: Date.now() + RUNNING_AFTER });
     void attempt.ended.then(() => this.#wake?.());
     return true;
   }
 
-  /** Returns at this time, or when an attempt ends. */
-  async #pause(until: number): Promise<void> {
-    if (this.#firstEnded()) return;
-    let timer: NodeJS.Timeout | undefined;
-    await new Promise<void>((resolve) => {
-      this.#wake = resolve;
-      timer = setTimeout(resolve, Math.max(until - Date.now(), 1));
-    });
-    clearTimeout(timer);
-  }
-
-  #firstEnded(): [Step, Attempt] | undefined {
-    let first: [Step, Attempt] | undefined;
-    for (const [step, { attempt }] of this.#running) {
-      if ((attempt.endedAt ?? Infinity) < (first?.[1].endedAt ?? Infinity)) first = [step, attempt];
-    }
-    return first;
+  /** The attempts that have ended, in that order. */
+  #ended(): { step: Step; attempt: Attempt }[] {
+    const ended = [...this.#running.values()].filter(({ attempt }) => attempt.endedAt !== undefined);
+    return ended.sort((a, b) => Number(a.attempt.endedAt) - Number(b.attempt.endedAt));
   }
 
   async #recordOutcomes(): Promise<void> {
-    for (let ended = this.#firstEnded(); ended; ended = this.#firstEnded()) {
-      const [step, attempt] = ended;
+    for (const { step, attempt } of this.#ended()) {
       if (!(await this.#machine.record(step, attempt.marker(step)))) return;
       this.#running.delete(step);
       this.#recorded.push(attempt);
@@ -189,10 +170,6 @@ export class Driver {
       if (running.attempt.endedAt !== undefined || running.markAt > Date.now()) continue;
       if (await this.#machine.record(step, running.attempt.marker(step))) running.markAt = Date.now() + RUNNING_EVERY;
     }
-  }
-
-  async #recordCancelled(step: Step): Promise<void> {
-    await this.#machine.record(step, { number: step.number, name: step.name, attempt: step.attempt, state: 'cancelled' });
   }
 
   #forgetRecorded(): void {

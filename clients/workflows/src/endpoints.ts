@@ -20,10 +20,11 @@ export function fromEnvironment(...names: string[]): string | undefined {
 
 export function toEndpoints(addresses: string | readonly string[], tls: boolean | TlsOptions | undefined, hasKey: boolean): Endpoint[] {
   const list = [addresses].flat().flatMap((text) => String(text).split(',')).map((text) => text.trim()).filter(Boolean);
+  if (typeof tls === 'string') throw new TypeError('tls must be true, false or the options of node:tls, but is a text');
   if (list.length === 0) throw new TypeError('the address of the server is empty');
   return list.map((address) => {
     const [, scheme, host, port] = ADDRESS.exec(address) ?? [];
-    if (!host || Number(port) > 65535) throw new TypeError(`"${address}" is no address; write HOST:PORT, such as 127.0.0.1:${DEFAULT_PORT}`);
+    if (!host || /^\d+$/.test(host) || !URL.canParse(`http://${host}:${port ?? ''}`)) throw new TypeError(`"${address}" is no address; write HOST:PORT, such as 127.0.0.1:${DEFAULT_PORT}`);
     // A key does not leave this machine in plain text, unless the user asks for that.
     const isSecure = tls ?? (scheme ? /s$/i.test(scheme) : hasKey && !LOOPBACK.test(host));
     const authority = `${host}:${port ?? (scheme?.toLowerCase() === 'https' ? '443' : DEFAULT_PORT)}`;

@@ -32,11 +32,7 @@ export class CancelledError extends Error {
 /** A run has ended without a result. */
 export class WorkflowFailedError extends Error {
   override name = 'WorkflowFailedError';
-  constructor(
-    readonly workflowId: string,
-    readonly status: 'failed' | 'cancelled' | 'terminated' | 'timed out',
-    override readonly cause?: Error,
-  ) {
+  constructor(readonly workflowId: string, readonly status: 'failed' | 'cancelled' | 'terminated' | 'timed out', override readonly cause?: Error) {
     const verb = status === 'cancelled' || status === 'terminated' ? 'was ' : '';
     super(`workflow "${workflowId}" ${verb}${status}${cause ? `: ${cause.message}` : ''}`);
   }

@@ -10,10 +10,7 @@ const CAUSES_MAX = 5;
 
 /** A mistake in a workflow's code. It fails the workflow task and not the run, so a deployment can mend it. */
 export class Fault extends Error {
-  constructor(
-    override readonly name: 'ChangedCode' | 'UnknownWorkflow' | 'DuplicateStep' | 'ForeignAwait' | 'UnknownMarker',
-    message: string,
-  ) {
+  constructor(override readonly name: 'ChangedCode' | 'UnknownWorkflow' | 'DuplicateStep' | 'ForeignAwait' | 'UnknownMarker', message: string) {
     super(message);
   }
 }

@@ -15,6 +15,7 @@ const CLOSE_EVENT = 2;
 const WAIT = { first: 4000, max: 32_000 };
 /** So many of the last events are searched for a failed task. Signals may have followed it. */
 const RECENT_EVENTS = 50;
+const REFUSED_COMMAND = /^(Bad\w+Attributes|Pending\w+LimitExceeded)/;
 
 export interface Handle<Result = unknown> {
   readonly workflowId: string;
@@ -80,7 +81,7 @@ export class RunHandle<Result> implements Handle<Result> {
     const { history } = await this.#connection.call('GetWorkflowExecutionHistoryReverse', { execution, maximumPageSize: RECENT_EVENTS }, options);
     const lastEnd = history?.events?.find((event) => event.workflowTaskCompleted ?? event.workflowTaskFailed);
     const failure = lastEnd?.workflowTaskFailed?.failure;
-    if (isFailing && failure?.source === SDK_NAME) throw new WorkflowStuckError(this.workflowId, toError(failure));
+    if (isFailing && (failure?.source === SDK_NAME || REFUSED_COMMAND.test(failure?.message ?? ''))) throw new WorkflowStuckError(this.workflowId, toError(failure));
     if (!isFailing && !lastEnd) this.#connection.report(new Error(`a run waits for a worker of the task queue "${executionConfig?.taskQueue?.name}"`));
   }
 

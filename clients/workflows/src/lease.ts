@@ -1,36 +1,32 @@
 // A worker's hold on a run: the workflow task that it has now. Each commit ends that task, and may bring the next one.
 
-import type { Connection } from './connection.js';
+import { type Connection, IDENTITY } from './connection.js';
 import { ServerError } from './errors.js';
 import { SDK_NAME, toFailure } from './failures.js';
-import type { Command, HistoryEvent, Query, QueryResult, Request, WorkflowTask } from './messages.js';
+import type { Command, HistoryEvent, Query, QueryResult, Request, TaskQueue, WorkflowTask } from './messages.js';
 
 const SDK_METADATA = { sdkName: SDK_NAME, sdkVersion: '0.1.0' };
-const STICKY = 2;
+/** How long a task that a restart of the server has lost waits for this worker, which may be running its steps. */
+const STICKY_TIMEOUT = 5000;
+const HANDS_BACK = ' (hands back)';
 const Cause = { workflowWorkerUnhandledFailure: 14, nonDeterministicError: 24 };
 /** Later attempts of a failing task are left to time out, which spaces them. Temporal's SDKs do the same. */
 export const FAILURES_REPORTED = 3;
 const PERSISTENT = { patience: Infinity };
 
 export class Lease {
-  /** When the task has arrived. */
-  takenAt = Date.now();
+  /** The earliest time at which the task may have begun. Its way here may have taken longer than its timeout. */
+  heldSince: number;
+  /** The task only asks a query, and takes no commit. */
+  readonly isQuery: boolean;
   #task: WorkflowTask;
   #lastEventId = 0;
 
-  /** The sticky queue is never polled. Naming one makes the server send only the new events with the next task. */
-  constructor(
-    private readonly connection: Connection,
-    task: WorkflowTask,
-    private readonly queues: { name: string; normalName: string },
-    private readonly answer: (query: Query) => QueryResult,
-  ) {
+  /** Naming a sticky queue makes the server send only the new events with the next task. */
+  constructor(private readonly connection: Connection, task: WorkflowTask, private readonly stickyQueue: TaskQueue, private readonly answer: (query: Query) => QueryResult) {
     this.#task = task;
-  }
-
-  /** The task only asks a query, and takes no commit. */
-  get isQuery(): boolean {
-    return this.#task.query !== undefined;
+    this.isQuery = task.query !== undefined;
+    this.heldSince = Math.min(task.startedTime ?? Infinity, Date.now());
   }
 
   async answerQuery(): Promise<undefined> {
@@ -59,22 +55,31 @@ export class Lease {
 
   /** Commits, and keeps the run. Without commands, this is a workflow task heartbeat. Returns false if the server gives no new task. */
   async renew(commands: Command[]): Promise<boolean> {
-    const stickyAttributes = { workerTaskQueue: { ...this.queues, kind: STICKY }, scheduleToStartTimeout: 1000 };
-    const next = await this.#commit({ commands, stickyAttributes, forceCreateNewWorkflowTask: true, returnNewWorkflowTask: true });
+    const stickyAttributes = { workerTaskQueue: this.stickyQueue, scheduleToStartTimeout: STICKY_TIMEOUT };
+    this.heldSince = Date.now();
+    const next = await this.#commit({ commands, stickyAttributes, forceCreateNewWorkflowTask: true, returnNewWorkflowTask: true }).catch((error) => {
+      // A paused run takes the commands, but gives no new task.
+      if (!(error instanceof ServerError && error.code === 'FAILED_PRECONDITION')) throw error;
+      return this.#commit({ commands });
+    });
     if (!next?.taskToken?.length) return false;
     this.#task = next;
-    this.takenAt = Date.now();
     return true;
   }
 
-  /** Commits, and lets go of a run that waits or ends. */
-  async release(commands: Command[]): Promise<void> {
-    await this.#commit({ commands });
+  /** Commits, and lets go of the run. After a hand-over, another worker goes on at once. */
+  async release(commands: Command[], isHandOver: boolean): Promise<void> {
+    await this.#commit({ commands, forceCreateNewWorkflowTask: isHandOver });
   }
 
-  /** Lets another worker go on at once. */
-  async handOver(): Promise<void> {
-    await this.#commit({ forceCreateNewWorkflowTask: true });
+  /** If the server has lost another worker's task, that worker may still be running steps. It gets the run back once, after a pause in which it can connect again. */
+  async handBack(events: readonly HistoryEvent[], pause: number): Promise<boolean> {
+    const queue = events.findLast((event) => event.workflowTaskScheduled)?.workflowTaskScheduled?.taskQueue;
+    const lastWorker = events.findLast((event) => event.workflowTaskCompleted)?.workflowTaskCompleted?.identity;
+    if (this.isQuery || !queue || queue.kind !== this.stickyQueue.kind || queue.name === this.stickyQueue.name || lastWorker?.endsWith(HANDS_BACK)) return false;
+    await this.connection.pause(pause);
+    await this.#commit({ identity: IDENTITY + HANDS_BACK, stickyAttributes: { workerTaskQueue: queue, scheduleToStartTimeout: STICKY_TIMEOUT }, forceCreateNewWorkflowTask: true });
+    return true;
   }
 
   async fail(fault: Error): Promise<void> {
@@ -86,10 +91,8 @@ export class Lease {
 
   async #commit(request: Request<'RespondWorkflowTaskCompleted'>): Promise<WorkflowTask | undefined> {
     const { taskToken, queries } = this.#task;
-    request.taskToken = taskToken;
-    request.queryResults = queries && Object.fromEntries(Object.entries(queries).map(([id, query = {}]) => [id, this.answer(query)]));
-    request.sdkMetadata = SDK_METADATA;
-    return (await this.connection.call('RespondWorkflowTaskCompleted', request, PERSISTENT)).workflowTask;
+    const queryResults = queries && Object.fromEntries(Object.entries(queries).map(([id, query = {}]) => [id, this.answer(query)]));
+    return (await this.connection.call('RespondWorkflowTaskCompleted', { ...request, taskToken, queryResults, sdkMetadata: SDK_METADATA }, PERSISTENT)).workflowTask;
   }
 }
 

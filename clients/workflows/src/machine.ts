@@ -3,10 +3,9 @@
 // The code gets one outcome at a time, and runs until it waits again. The history has the outcomes in the same order, so a replay
 // makes the same calls in the same order, also from parallel branches.
 
-import { setImmediate } from 'node:timers/promises';
-import { Activity, type Call, SignalWait, Step } from './calls.js';
+import { Activity, type Call, type Run, SignalWait, Step, cancelKey } from './calls.js';
 import { Commands } from './commands.js';
-import { type Calling, type RunFacts, createContext } from './context.js';
+import { type RunFacts, createContext } from './context.js';
 import { CancelledError, NonRetryableError, PayloadError } from './errors.js';
 import { Fault, toFailure } from './failures.js';
 import { type Marker, markerCommand, readMarker } from './marker.js';
@@ -15,7 +14,9 @@ import { pack, unpack } from './payloads.js';
 import { Timers } from './timers.js';
 import type { Workflow } from './workflow.js';
 
-export class Machine implements Calling {
+const FOREIGN_AWAIT = 'the workflow awaits something other than a call of ctx; put I/O and timeouts into ctx.step';
+
+export class Machine implements Run {
   readonly commands = new Commands();
   readonly timers = new Timers(this.commands);
   /** Why the code cannot go on. */
@@ -42,9 +43,10 @@ export class Machine implements Calling {
     return [...new Set([...this.#open].filter((call) => call instanceof SignalWait).map((call) => call.name))];
   }
 
-  /** The command that ends the run, once the function has ended, and so has all work that it did not await. */
+  /** The command that ends the run, once the function has ended, and so have the work that it did not await and all cancelled steps. */
   get close(): Command | undefined {
-    const isOwed = (call: Call): boolean => (call instanceof Step || call instanceof Activity) && !call.promise.isAwaited;
+    const isOwed = (call: Call): boolean =>
+      (call instanceof Step && call.isCancelled) || ((call instanceof Step || call instanceof Activity) && !call.promise.use.isAwaited);
     return this.#close && !this.fault && ![...this.#open].some(isOwed) ? this.#close : undefined;
   }
 
@@ -58,7 +60,8 @@ export class Machine implements Calling {
     for (const event of events) {
       if (this.fault) return;
       try {
-        this.#apply(event);
+        if (event.workflowExecutionCancelRequested) await this.#cancel();
+        else this.#apply(event);
       } catch (error) {
         this.fault ??= error as Error;
       }
@@ -77,12 +80,11 @@ export class Machine implements Calling {
     return true;
   }
 
-  /** The code only waits for promises, so it has come to rest when the event loop goes on. */
+  /** The code only waits for promises, so it has come to rest when the microtasks have run. No timer and no I/O comes in between. */
   async #runCode(): Promise<void> {
-    await setImmediate();
+    await new Promise((resolve) => process.nextTick(resolve));
     this.#isAwake = false;
-    if (this.#close || this.#open.size > 0) return;
-    this.fault ??= new Fault('ForeignAwait', 'the workflow awaits something other than a call of ctx; put I/O and timeouts into ctx.step');
+    if (!this.#close && this.#open.size === 0) this.fault ??= new Fault('ForeignAwait', FOREIGN_AWAIT);
   }
 
   #apply(event: HistoryEvent): void {
@@ -90,14 +92,13 @@ export class Machine implements Calling {
     if (event.workflowExecutionStarted) this.#start(event.workflowExecutionStarted);
     else if (event.markerRecorded) this.#replayMarker(readMarker(event.markerRecorded));
     else if (event.timerStarted) this.#replayTimer(event.timerStarted, event.eventTime);
-    else if (event.timerFired) this.timers.fired(event.timerFired.timerId ?? '');
-    else if (event.timerCanceled) this.timers.cancelled(event.timerCanceled.timerId ?? '');
+    else if (event.timerFired) this.timers.ended(event.timerFired.timerId ?? '', 'fired');
+    else if (event.timerCanceled) this.timers.ended(event.timerCanceled.timerId ?? '', 'cancelled');
     else if (event.activityTaskScheduled) this.#replayActivity(event.activityTaskScheduled, event.eventId);
     else if (activityEnd) this.#activities.get(activityEnd.scheduledEventId)?.end(activityEnd);
-    else if (event.activityTaskCancelRequested) this.#confirmCancel(event.activityTaskCancelRequested.scheduledEventId);
+    else if (event.activityTaskCancelRequested) this.commands.confirm(cancelKey(event.activityTaskCancelRequested.scheduledEventId));
     else if (event.activityTaskCanceled) this.#activities.get(event.activityTaskCanceled.scheduledEventId)?.end({ failure: { message: 'it was cancelled' } });
     else if (event.workflowExecutionSignaled) this.#signal(event.workflowExecutionSignaled);
-    else if (event.workflowExecutionCancelRequested) this.#cancel();
   }
 
   #start({ workflowType, input }: NonNullable<HistoryEvent['workflowExecutionStarted']>): void {
@@ -108,7 +109,7 @@ export class Machine implements Calling {
     const run = async (): Promise<void> => {
       const value = await workflow.run(createContext(this), ...(args as never));
       const result = pack([value], `the result of workflow "${name}"`, this.facts.bytesMax);
-      this.#close = { commandType: CommandType.completeWorkflowExecution, completeWorkflowExecution: { result } };
+      this.#end({ commandType: CommandType.completeWorkflowExecution, completeWorkflowExecution: { result } });
     };
     this.#isAwake = true;
     run().catch((error) => this.#fail(error));
@@ -116,8 +117,13 @@ export class Machine implements Calling {
 
   #fail(error: unknown): void {
     if (error instanceof TypeError || error instanceof ReferenceError || error instanceof PayloadError) this.fault ??= error;
-    else if (error instanceof CancelledError) this.#close = { commandType: CommandType.cancelWorkflowExecution, cancelWorkflowExecution: {} };
-    else this.#close = { commandType: CommandType.failWorkflowExecution, failWorkflowExecution: { failure: toFailure(error) } };
+    else if (error instanceof CancelledError) this.#end({ commandType: CommandType.cancelWorkflowExecution, cancelWorkflowExecution: {} });
+    else this.#end({ commandType: CommandType.failWorkflowExecution, failWorkflowExecution: { failure: toFailure(error) } });
+  }
+
+  #end(close: Command): void {
+    if (this.#isAwake) this.#close = close;
+    else this.fault ??= new Fault('ForeignAwait', FOREIGN_AWAIT);
   }
 
   #replayMarker(marker: Marker): void {
@@ -143,11 +149,6 @@ export class Machine implements Calling {
     this.#activities.set(eventId, activity);
   }
 
-  #confirmCancel(scheduledEventId?: number): void {
-    const activity = this.#activities.get(scheduledEventId);
-    if (activity) this.commands.confirm(activity.cancelKey);
-  }
-
   #changed(number: number, recorded: string): Fault {
     const waiting = [...this.#open].map((call) => call.label).slice(0, 3);
     const instead = waiting.length > 0 ? `waits for ${waiting.join(' and ')}` : 'ends';
@@ -161,9 +162,12 @@ export class Machine implements Calling {
     [...this.#open].find((call): call is SignalWait => call instanceof SignalWait && call.name === signalName)?.take();
   }
 
-  #cancel(): void {
-    this.#owesCancellation = true;
+  async #cancel(): Promise<void> {
+    const callsBefore = this.#calls.length;
     for (const call of [...this.#open]) call.cancel();
+    await this.#runCode();
+    // If the code does not react, the calls that were rejected may all be losers of earlier races.
+    this.#owesCancellation = this.#calls.length === callsBefore;
   }
 
   arrivedSignals(name: string): Payload[][] {
@@ -172,6 +176,7 @@ export class Machine implements Calling {
     return arrived;
   }
 
+  /** Makes a call, if the code may do so now. */
   call<T>(make: () => Call): Promise<T> {
     // A replay would not make this call.
     if (!this.#isAwake) throw new NonRetryableError('ctx was called inside a step, or after an await of something other than ctx');

@@ -12,6 +12,8 @@ const milliseconds: Type<number> = converted(
 );
 const empty = message({});
 const named = message({ name: [1, string] });
+const taskQueue = message({ name: [1, string], kind: [2, int], normalName: [3, string] });
+export type TaskQueue = Of<typeof taskQueue>;
 const execution = message({ workflowId: [1, string], runId: [2, string] });
 
 const payload = message({ metadata: [1, map(bytes)], data: [2, bytes] });
@@ -80,11 +82,12 @@ const activityFailed = message({ failure: [1, failure], scheduledEventId: [2, in
 const event = message({
   eventId: [1, int],
   eventTime: [2, milliseconds],
-  workflowExecutionStarted: [6, message({ workflowType: [1, named], taskQueue: [5, named], input: [6, payloads], workflowTaskTimeout: [9, milliseconds] })],
+  workflowExecutionStarted: [6, message({ workflowType: [1, named], input: [6, payloads], workflowTaskTimeout: [9, milliseconds] })],
   workflowExecutionCompleted: [7, message({ result: [1, payloads] })],
   workflowExecutionFailed: [8, message({ failure: [1, failure], newExecutionRunId: [4, string] })],
   workflowExecutionTimedOut: [9, message({ newExecutionRunId: [2, string] })],
-  workflowTaskCompleted: [12, empty],
+  workflowTaskScheduled: [10, message({ taskQueue: [1, taskQueue] })],
+  workflowTaskCompleted: [12, message({ identity: [3, string] })],
   workflowTaskFailed: [14, message({ failure: [4, failure] })],
   activityTaskScheduled: [15, message({ activityId: [1, string], activityType: [2, named] })],
   activityTaskCompleted: [17, message({ result: [1, payloads], scheduledEventId: [2, int] })],
@@ -113,26 +116,26 @@ export type QueryResult = Of<typeof queryResult>;
 const workflowTask = message({
   taskToken: [1, bytes],
   workflowExecution: [2, execution],
-  workflowType: [3, named],
   startedEventId: [5, int],
   attempt: [6, int],
   history: [8, history],
   nextPageToken: [9, bytes],
   query: [10, query],
+  startedTime: [13, milliseconds],
   queries: [14, map(query)],
 });
 export type WorkflowTask = Of<typeof workflowTask>;
 const activityTask = message({ taskToken: [1, bytes], activityType: [5, named], input: [8, payloads], heartbeatTimeout: [16, milliseconds] });
 export type ActivityTask = Of<typeof activityTask>;
 
-const poll = message({ namespace: [1, string], taskQueue: [2, named], identity: [3, string], workerInstanceKey: [8, string] });
+const poll = message({ namespace: [1, string], taskQueue: [2, taskQueue], identity: [3, string], workerInstanceKey: [8, string] });
 const historyPage = message({ history: [1, history], nextPageToken: [3, bytes] });
-const stickyQueue = message({ name: [1, string], kind: [2, int], normalName: [3, string] });
 const sender = { identity: [3, string], namespace: [4, string] } as const;
 
-function rpc<Request, Response>(request: Message<Request>, response: Message<Response>): { request: Message<Request>; response: Message<Response> } {
-  return { request, response };
-}
+/** gRPC's status of a refusal. Its detail is a PermissionDeniedFailure, if the code says so. */
+export const denial = message({ details: [3, message({ value: [2, message({ reason: [1, string] })] })] });
+
+const rpc = <Request, Response>(request: Message<Request>, response: Message<Response>) => ({ request, response });
 
 export const rpcs = {
   DescribeNamespace: rpc(message({ namespace: [1, string] }), message({ namespaceInfo: [1, message({ limits: [8, message({ blobSizeLimitError: [1, int] })] })] })),
@@ -174,7 +177,7 @@ export const rpcs = {
       taskToken: [1, bytes],
       commands: [2, repeated(command)],
       identity: [3, string],
-      stickyAttributes: [4, message({ workerTaskQueue: [1, stickyQueue], scheduleToStartTimeout: [2, milliseconds] })],
+      stickyAttributes: [4, message({ workerTaskQueue: [1, taskQueue], scheduleToStartTimeout: [2, milliseconds] })],
       returnNewWorkflowTask: [5, bool],
       forceCreateNewWorkflowTask: [6, bool],
       queryResults: [8, map(queryResult)],

@@ -10,9 +10,7 @@ export class Timers {
 
   /** When the next one fires, by the server's clock. */
   get nextDue(): number {
-    let next = Infinity;
-    for (const { dueAt } of this.#open.values()) next = Math.min(next, dueAt);
-    return next;
+    return [...this.#open.values()].reduce((next, { dueAt }) => Math.min(next, dueAt), Infinity);
   }
 
   /** Returns a function that cancels the timer. */
@@ -32,16 +30,11 @@ export class Timers {
     return this.commands.confirm(`timer ${timerId}`);
   }
 
-  cancelled(timerId: string): void {
-    this.commands.confirm(`cancel timer ${timerId}`);
-    this.#open.delete(timerId);
-  }
-
-  fired(timerId: string): void {
+  ended(timerId: string, how: 'fired' | 'cancelled'): void {
     // The server would refuse to cancel it now.
-    this.commands.withdraw(`cancel timer ${timerId}`);
+    this.commands.confirm(`cancel timer ${timerId}`);
     const timer = this.#open.get(timerId);
     this.#open.delete(timerId);
-    timer?.fire();
+    if (how === 'fired') timer?.fire();
   }
 }

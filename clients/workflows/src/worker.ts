@@ -6,13 +6,16 @@ import { type Activity, runActivity } from './activities.js';
 import { Attempts } from './attempts.js';
 import { CLIENT_OPTIONS, type ClientOptions, type EagerPermit, type Starter, createStarter, taskQueueOf } from './client.js';
 import { Connection } from './connection.js';
-import { Driver, type Ending, type Host } from './driver.js';
-import type { Response, WorkflowTask } from './messages.js';
-import { DELAY_MAX, checkCount, checkOptions, toMilliseconds } from './options.js';
+import { Driver, type Ending } from './driver.js';
+import { ActivityError, CancelledError, NonRetryableError, StepError } from './errors.js';
+import type { Response, TaskQueue, WorkflowTask } from './messages.js';
+import { checkCount, checkOptions, toMilliseconds } from './options.js';
 import { Permits } from './permits.js';
+import { waitUntil } from './wait.js';
 import type { Duration, Workflow } from './workflow.js';
 
 const POLLERS = 8;
+const STICKY = 2;
 const POLL_TIMEOUT = 20_000;
 /** The pause after a poll that the server has refused. */
 const REFUSAL_PAUSE = 2000;
@@ -36,7 +39,7 @@ export interface Worker extends Starter {
 /** Returns when the server has answered. The worker keeps the process alive until it stops. */
 export async function serve(options: WorkerOptions): Promise<Worker> {
   checkOptions(options, ['workflows', 'activities', 'concurrency', ...CLIENT_OPTIONS], 'serve');
-  const worker = new Polling(options);
+  const worker = new Host(options);
   await worker.start();
   let stopped: Promise<void> | undefined;
   return {
@@ -50,12 +53,13 @@ export async function serve(options: WorkerOptions): Promise<Worker> {
 
 type Poll = 'PollWorkflowTaskQueue' | 'PollActivityTaskQueue';
 
-class Polling implements Host {
+/** What the runs and the activities of a worker share. */
+export class Host {
   readonly connection: Connection;
   readonly workflows: ReadonlyMap<string, Workflow>;
   readonly attempts = new Attempts();
   readonly taskQueue: string;
-  readonly instanceKey = randomUUID();
+  readonly stickyQueue: TaskQueue;
   bytesMax = DEFAULT_BYTES_MAX;
   isStopping = false;
   readonly #activities: ReadonlyMap<string, Activity>;
@@ -74,6 +78,7 @@ class Polling implements Host {
     checkCount(this.#concurrency, 'concurrency');
     this.#runPermits = new Permits(this.#concurrency);
     this.taskQueue = taskQueueOf(options);
+    this.stickyQueue = { name: randomUUID(), kind: STICKY, normalName: this.taskQueue };
     this.connection = new Connection(options);
     setMaxListeners(0, this.#endOfPolls.signal);
   }
@@ -81,6 +86,9 @@ class Polling implements Host {
   async start(): Promise<void> {
     const { namespaceInfo } = await this.connection.call('DescribeNamespace', {});
     this.bytesMax = namespaceInfo?.limits?.blobSizeLimitError || DEFAULT_BYTES_MAX;
+    process.off('unhandledRejection', spareBranches).on('unhandledRejection', spareBranches);
+    // This queue only brings lost tasks back, whose runs still hold their permits.
+    if (this.workflows.size > 0) void this.#poll('PollWorkflowTaskQueue', new Permits(Infinity), (task) => this.#drive(task), this.stickyQueue);
     const activityPermits = new Permits(this.#concurrency);
     for (let poller = 0; poller < Math.min(POLLERS, this.#concurrency); poller++) {
       if (this.workflows.size > 0) void this.#poll('PollWorkflowTaskQueue', this.#runPermits, (task) => this.#drive(task));
@@ -103,29 +111,29 @@ class Polling implements Host {
     const end = Date.now() + grace;
     this.isStopping = true;
     // The server ends the polls, so that no task is on its way here when they are aborted.
-    const request = { stickyTaskQueue: this.instanceKey, workerInstanceKey: this.instanceKey, taskQueue: this.taskQueue };
+    const request = { stickyTaskQueue: this.stickyQueue.name, workerInstanceKey: this.stickyQueue.name, taskQueue: this.taskQueue };
     this.connection.call('ShutdownWorker', request, { patience: 0 }).catch(() => this.#endOfPolls.abort());
-    await drained(this.#polls, WIND_DOWN);
+    await waitUntil(Date.now() + WIND_DOWN, Promise.all(this.#polls));
     this.#endOfPolls.abort();
-    await drained(this.#tasks, end - Date.now());
+    await waitUntil(end, Promise.all(this.#tasks));
     for (const driver of this.#drivers) driver.giveUp();
-    if (this.#drivers.size > 0) await drained(this.#tasks, WIND_DOWN);
+    if (this.#drivers.size > 0) await waitUntil(Date.now() + WIND_DOWN, Promise.all(this.#tasks));
     this.connection.close();
     this.attempts.forgetAll();
   }
 
-  async #poll<Name extends Poll>(name: Name, permits: Permits, run: (task: Response<Name>) => Promise<unknown>): Promise<void> {
+  async #poll<Name extends Poll>(name: Name, permits: Permits, run: (task: Response<Name>) => Promise<unknown>, taskQueue: TaskQueue = { name: this.taskQueue }): Promise<void> {
     for (await permits.acquire(); !this.isStopping; await permits.acquire()) {
-      const polled = this.#pollOnce(name).then((task) => (task ? void this.#track(permits, run(task)) : permits.release()));
+      const polled = this.#pollOnce(name, taskQueue).then((task) => (task ? void this.#track(permits, run(task)) : permits.release()));
       this.#polls.add(polled);
       await polled;
       this.#polls.delete(polled);
     }
   }
 
-  async #pollOnce<Name extends Poll>(name: Name): Promise<Response<Name> | undefined> {
+  async #pollOnce<Name extends Poll>(name: Name, taskQueue: TaskQueue): Promise<Response<Name> | undefined> {
     const { signal } = this.#endOfPolls;
-    const request = { taskQueue: { name: this.taskQueue }, workerInstanceKey: this.instanceKey };
+    const request = { taskQueue, workerInstanceKey: this.stickyQueue.name };
     try {
       const task = await this.connection.call<Poll>(name, request, { timeout: POLL_TIMEOUT, patience: Infinity, signal });
       return task.taskToken?.length ? (task as Response<Name>) : undefined;
@@ -137,12 +145,10 @@ class Polling implements Host {
     }
   }
 
-  async #drive(task: WorkflowTask): Promise<Ending> {
+  #drive(task: WorkflowTask): Promise<Ending> {
     const driver = new Driver(this, task);
     this.#drivers.add(driver);
-    const ending = await driver.drive();
-    this.#drivers.delete(driver);
-    return ending;
+    return driver.drive().finally(() => this.#drivers.delete(driver));
   }
 
   /** The task holds its permit until it ends, and a stop waits for it. */
@@ -165,9 +171,8 @@ function byName(workflows: readonly Workflow[]): Map<string, Workflow> {
   return named;
 }
 
-/** Returns when the promises that are in the set have settled, or after so many milliseconds. */
-async function drained(promises: ReadonlySet<Promise<unknown>>, within: number): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  await Promise.race([Promise.all(promises), new Promise((resolve) => (timer = setTimeout(resolve, Math.min(Math.max(within, 0), DELAY_MAX))))]);
-  clearTimeout(timer);
+/** A branch of a workflow may fail before the code awaits it. That must not end the process, as other unhandled rejections do. */
+function spareBranches(error: unknown): void {
+  const isOfCall = [StepError, ActivityError, CancelledError, NonRetryableError].some((kind) => error instanceof kind);
+  if (!isOfCall && process.listenerCount('unhandledRejection') === 1) throw error;
 }
