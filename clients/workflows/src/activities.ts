@@ -27,7 +27,5 @@ export async function runActivity({ connection, bytesMax }: Host, activities: Re
   const heartbeats = heartbeatTimeout ? setInterval(beat, Math.min(heartbeatTimeout / 3, DELAY_MAX)).unref() : undefined;
   const { result, failure } = await outcomeOf(run, `activity "${name}"`, bytesMax);
   clearInterval(heartbeats);
-  const options = { patience: Infinity };
-  const answered = result ? connection.call('RespondActivityTaskCompleted', { taskToken, result }, options) : connection.call('RespondActivityTaskFailed', { taskToken, failure }, options);
-  await answered.catch(report);
+  await connection.call(result ? 'RespondActivityTaskCompleted' : 'RespondActivityTaskFailed', { taskToken, result, failure }, { patience: Infinity }).catch(report);
 }

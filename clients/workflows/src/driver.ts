@@ -58,8 +58,8 @@ export class Driver {
       this.#releaseAttempts(!ending);
       return ending;
     } catch (error) {
-      this.#releaseAttempts(!(isLostTask(error) && error.message.includes('already completed')));
       if (!isLostTask(error) && !(error instanceof ClosedError)) this.#report(error as Error);
+      this.#releaseAttempts(this.#running.size === 0 || (await this.#lease.mayComeBack()));
       return undefined;
     }
   }

@@ -82,6 +82,12 @@ export class Lease {
     return true;
   }
 
+  /** After the loss of a task. If the run has no other one, it has closed, or another worker has finished its steps. */
+  async mayComeBack(): Promise<boolean> {
+    const described = this.connection.call('DescribeWorkflowExecution', { execution: this.#task.workflowExecution }, { patience: 0 });
+    return described.then(({ pendingWorkflowTask }) => pendingWorkflowTask !== undefined, () => true);
+  }
+
   async fail(fault: Error): Promise<void> {
     const { taskToken, attempt = 1 } = this.#task;
     if (attempt > FAILURES_REPORTED) return;
@@ -97,6 +103,6 @@ export class Lease {
 }
 
 /** Whether an error only says that the task is gone: it has timed out, the run has closed, or an event has come before the close. */
-export function isLostTask(error: unknown): error is ServerError {
+export function isLostTask(error: unknown): boolean {
   return error instanceof ServerError && (error.code === 'NOT_FOUND' || error.message.includes('UnhandledCommand'));
 }

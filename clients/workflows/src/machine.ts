@@ -74,8 +74,7 @@ export class Machine implements Run {
     const command = markerCommand(marker);
     if (!this.commands.hasRoomFor(command)) return false;
     this.commands.add(markerKey(marker), command);
-    if (this.fault) return true;
-    step.apply(marker);
+    if (!this.fault) step.apply(marker);
     if (this.#isAwake) await this.#runCode();
     return true;
   }

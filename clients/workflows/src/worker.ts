@@ -21,7 +21,6 @@ const POLL_TIMEOUT = 20_000;
 const REFUSAL_PAUSE = 2000;
 /** At a stop: how long polls may take to end, and how long the last commits. */
 const WIND_DOWN = 2000;
-const DEFAULT_BYTES_MAX = 2 << 20;
 
 export interface WorkerOptions extends ClientOptions {
   workflows?: readonly Workflow[];
@@ -60,7 +59,7 @@ export class Host {
   readonly attempts = new Attempts();
   readonly taskQueue: string;
   readonly stickyQueue: TaskQueue;
-  bytesMax = DEFAULT_BYTES_MAX;
+  bytesMax = 2 << 20;
   isStopping = false;
   readonly #activities: ReadonlyMap<string, Activity>;
   readonly #concurrency: number;
@@ -85,7 +84,7 @@ export class Host {
 
   async start(): Promise<void> {
     const { namespaceInfo } = await this.connection.call('DescribeNamespace', {});
-    this.bytesMax = namespaceInfo?.limits?.blobSizeLimitError || DEFAULT_BYTES_MAX;
+    this.bytesMax = namespaceInfo?.limits?.blobSizeLimitError || this.bytesMax;
     process.off('unhandledRejection', spareBranches).on('unhandledRejection', spareBranches);
     // This queue only brings lost tasks back, whose runs still hold their permits.
     if (this.workflows.size > 0) void this.#poll('PollWorkflowTaskQueue', new Permits(Infinity), (task) => this.#drive(task), this.stickyQueue);
