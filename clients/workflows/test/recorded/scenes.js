@@ -1,0 +1,121 @@
+// The workflows of the recorded histories, each with what happens to its run. A scene never changes once its history is recorded.
+
+import { NonRetryableError } from '../../dist/index.js';
+import { gate, raise, until, untilAborted } from '../stage.js';
+
+const once = { retry: { attempts: 1 } };
+const errorOf = (promise) => promise.catch((error) => `${error.name}: ${error.message}`);
+const hasState = (stage, state) => until(async () => (await stage.states()).includes(state));
+
+export const activities = {
+  add: (a, b) => a + b,
+  refuse: () => raise(new NonRetryableError('refused')),
+  hang: () => new Promise(() => {}),
+};
+
+export const scenes = {
+  values: {
+    args: [7, 'é'],
+    async code(stage, ctx, ...args) {
+      const json = await stage.step(ctx, 'json', () => ({ args, at: new Date(0) }));
+      const bytes = await stage.step(ctx, 'bytes', () => Buffer.from([0, 255]));
+      const nothing = await stage.step(ctx, 'nothing "注文"', () => {});
+      return [args, json, bytes.toString('hex'), typeof nothing];
+    },
+  },
+
+  retries: {
+    async code(stage, ctx) {
+      const retry = { attempts: Infinity, initialDelay: 10 };
+      return [
+        await stage.step(ctx, 'flaky', ({ attempt }) => (attempt < 3 ? raise(new Error('again')) : attempt), { retry }),
+        await errorOf(stage.step(ctx, 'broken', () => raise(new RangeError('never')), { retry: { ...retry, attempts: 2 } })),
+        await errorOf(stage.step(ctx, 'refused', activities.refuse)),
+        await errorOf(stage.step(ctx, 'late', untilAborted, { timeout: 10, ...once })),
+        await errorOf(stage.step(ctx, 'unstorable', () => 1n)),
+        await stage.step(ctx, `long name ${'😀'.repeat(150)}`, ({ attempt }) => (attempt < 2 ? raise(new Error('again')) : attempt), { retry }),
+      ];
+    },
+  },
+
+  failure: {
+    code: (stage, ctx) => stage.step(ctx, 'charge', activities.refuse),
+  },
+
+  parallel: {
+    async code(stage, ctx) {
+      const order = [];
+      const turns = { a: gate(), b: gate(), c: Promise.resolve() };
+      const branch = async (name, next) => {
+        order.push(await stage.step(ctx, name, () => turns[name].then(() => name)));
+        await stage.step(ctx, `${name} is number ${order.length}`, () => turns[next]?.open());
+      };
+      await Promise.all([branch('a', 'b'), branch('b'), branch('c', 'a')]);
+      void stage.step(ctx, 'unawaited');
+      return [order, await Promise.race([stage.step(ctx, 'loser', untilAborted), stage.step(ctx, 'winner')])];
+    },
+  },
+
+  'long-step': {
+    async code(stage, ctx) {
+      const long = stage.step(ctx, 'long', () => hasState(stage, 'long 1 running'));
+      return [await Promise.race([long, ctx.sleep(100).then(() => 'timer')]), await long];
+    },
+  },
+
+  waits: {
+    async code(stage, ctx) {
+      await ctx.sleep(10);
+      const missed = await ctx.signal('approve', { timeout: 10 });
+      await stage.step(ctx, 'ask');
+      const answers = [await ctx.signal('approve', { timeout: '1h' }), await ctx.signal('early'), await ctx.signal('early')];
+      await stage.step(ctx, 'thank');
+      return [typeof missed, answers];
+    },
+    async play(stage, handle) {
+      await handle.signal('early', 1);
+      await stage.begun('ask');
+      await stage.idle();
+      await handle.signal('approve', true);
+      await stage.idle();
+      await handle.signal('early', 2);
+    },
+  },
+
+  activities: {
+    code: (stage, ctx) => Promise.all([ctx.activity('add', [3, 4]), errorOf(ctx.activity('refuse')), errorOf(ctx.activity('hang', [], { timeout: 200, ...once }))]),
+  },
+
+  cancellation: {
+    async code(stage, ctx) {
+      const outcomes = await Promise.allSettled([
+        stage.step(ctx, 'aborted', untilAborted),
+        stage.step(ctx, 'succeeds', (info) => untilAborted(info).catch(() => 'paid')),
+        stage.step(ctx, 'waits', () => raise(new Error('again')), { retry: { initialDelay: '1h' } }),
+        ctx.sleep('1h'),
+        ctx.activity('add', [], { taskQueue: 'nobody' }),
+      ]);
+      await stage.step(ctx, `undo ${outcomes.map(({ value, reason }) => value ?? reason.name)}`);
+      throw outcomes[0].reason;
+    },
+    play: (stage, handle) => hasState(stage, 'waits 1 failed').then(() => handle.cancel()),
+  },
+
+  'late-cancellation': {
+    async code(stage, ctx) {
+      await Promise.race([ctx.sleep(1), ctx.signal('loser')]);
+      const paid = await stage.step(ctx, 'pay', (info) => untilAborted(info).catch(() => 'paid'));
+      return [paid, await errorOf(stage.step(ctx, 'ship')), await stage.step(ctx, 'undo')];
+    },
+    play: (stage, handle) => stage.begun('pay').then(() => handle.cancel()),
+  },
+
+  reset: {
+    code: async (stage, ctx) => [await stage.step(ctx, 'kept', () => stage.ran.length), await stage.step(ctx, 'repeated', () => stage.ran.length)],
+    async play(stage, handle) {
+      await handle.result();
+      const workflowTaskFinishEventId = (await stage.markers()).at(-1).commit;
+      await stage.http('/reset', { workflowTaskFinishEventId, reason: 'a recording', requestId: 'reset' });
+    },
+  },
+};

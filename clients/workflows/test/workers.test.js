@@ -1,0 +1,137 @@
+import assert from 'node:assert/strict';
+import { gate, launch, suite, until } from './support.js';
+
+suite('concurrency', (it) => {
+  for (const concurrency of [1, 12]) {
+    it(`a worker has ${concurrency} runs at a time, whoever starts them`, async (stage) => {
+      const end = gate();
+      let [running, most] = [0, 0];
+      const work = async () => {
+        most = Math.max(most, ++running);
+        await end;
+        running--;
+      };
+      const worker = await stage.serve((ctx, index) => ctx.step('work', work).then(() => index), { concurrency });
+      const indexes = Array.from({ length: 20 }, (_, index) => index);
+      const handles = await Promise.all(indexes.map((index) => (index % 2 ? worker : stage.client).start('main', { args: [index] })));
+      await until(() => running >= concurrency);
+      end.open();
+      assert.deepEqual(await Promise.all(handles.map((handle) => handle.result())), indexes);
+      assert.equal(most, concurrency);
+    });
+  }
+
+  it('runs that wait, and starts that are refused, do not count', async (stage) => {
+    const handle = await stage.start((ctx, waits) => (waits ? ctx.signal('go') : ctx.activity('one')), { args: [true] }, { concurrency: 10, activities: { one: () => 1 } });
+    for (let count = 0; count < 12; count++) {
+      await stage.worker.start('main', { args: [true] });
+      await assert.rejects(stage.worker.start('main', { id: handle.workflowId }), { name: 'AlreadyStartedError' });
+    }
+    assert.equal(await stage.worker.run('main'), 1);
+  });
+});
+
+suite('a stop', (it) => {
+  // With this timeout, a run that is not handed over outlasts the test.
+  const taskTimeout = '2m';
+
+  it('it commits the running step, and hands the run over at once', async (stage) => {
+    const end = gate();
+    const code = (name) => async (ctx) => [await stage.step(ctx, 'first', () => end), await stage.step(ctx, 'second', () => name)];
+    await stage.start(code('old'), { taskTimeout });
+    await stage.begun('first');
+    await stage.serve(code('new'));
+    const stopped = Promise.all([stage.worker.stop(), stage.worker.stop()]);
+    end.open('old');
+    await stopped;
+    assert.deepEqual(await stage.client.handle(stage.id).result(), ['old', 'new']);
+    assert.deepEqual([stage.ran, await stage.events('workflowTaskTimedOut'), stage.errors], [['first', 'second'], [], []]);
+  });
+
+  it('after the grace it aborts the step, which runs again as the same attempt', async (stage) => {
+    let signal;
+    const handle = await stage.start((ctx) => stage.step(ctx, 'long', (info) => new Promise(() => (signal = info.signal))), { taskTimeout });
+    await stage.begun('long');
+    await stage.worker.stop({ grace: '100ms' });
+    assert.ok(signal.aborted);
+    await assert.rejects(handle.result(), { name: 'ClosedError' });
+    await stage.serve((ctx) => ctx.step('long', ({ attempt }) => attempt));
+    assert.equal(await stage.client.handle(stage.id).result(), 1);
+  });
+
+  it('it waits for a running activity', async (stage) => {
+    const [begun, end] = [gate(), gate()];
+    const long = () => {
+      begun.open();
+      return end;
+    };
+    const worker = await stage.serve(undefined, { activities: { long } });
+    const handle = await stage.start((ctx) => ctx.activity('long'));
+    await begun;
+    const stopped = worker.stop();
+    await stage.idle();
+    end.open('done');
+    await stopped;
+    assert.equal(await handle.result(), 'done');
+  });
+
+  it('no task is lost while workers come and go', async (stage) => {
+    const code = async (ctx, index) => {
+      for (const name of ['a', 'b', 'c']) await stage.step(ctx, `${name}${index}`);
+      return index;
+    };
+    const indexes = Array.from({ length: 30 }, (_, index) => index);
+    const results = Promise.all(indexes.map((index) => stage.client.run('main', { args: [index], taskTimeout })));
+    for (let count = 0; count < 4; count++) await (await stage.serve(code)).stop();
+    await stage.serve(code);
+    assert.deepEqual(await results, indexes);
+    assert.equal(stage.ran.length, 90);
+  });
+
+  it('it ends while the server is away', async (stage) => {
+    const proxy = await stage.proxy();
+    const end = gate();
+    const handle = await stage.start((ctx) => stage.step(ctx, 'long', () => end), {}, { address: proxy.address });
+    await stage.begun('long');
+    proxy.stop();
+    end.open();
+    await stage.worker.stop({ grace: 100 });
+    await assert.rejects(handle.result(), { name: 'ClosedError' });
+  });
+});
+
+suite('processes', (it) => {
+  it('a worker lives until SIGTERM, and then exits by itself, though a step and an activity hang', async (stage) => {
+    const program = launch(stage, 'worker.js');
+    await stage.client.start('hangs', { taskTimeout: '2m' });
+    await until(() => program.stdout.includes('step') && program.stdout.includes('activity'));
+    program.child.kill('SIGTERM');
+    assert.deepEqual([await program.exited, program.stderr], [0, '']);
+  });
+
+  it('a step that blocks the event loop beyond the task timeout runs once', async (stage) => {
+    const program = launch(stage, 'worker.js');
+    assert.equal(await stage.client.run('blocks', { id: stage.id, taskTimeout: '1s' }), 1);
+    await stage.event('workflowTaskTimedOut');
+    assert.equal(await stage.client.run('count'), 1);
+    assert.equal(program.stderr, '');
+  });
+
+  it('a branch that fails before it is awaited does not end the worker', async (stage) => {
+    const program = launch(stage, 'worker.js');
+    assert.equal(await Promise.race([stage.client.run('branches'), program.exited]), 'step "mail" failed: no address');
+  });
+
+  it('other unhandled rejections still end it', async (stage) => {
+    const program = launch(stage, 'worker.js');
+    await stage.client.start('leaks');
+    assert.notEqual(await program.exited, 0);
+    assert.match(program.stderr, /nobody handles this/);
+  });
+
+  it('`require` loads the package, and an idle client lets the process exit', async (stage) => {
+    await stage.serve(async () => 'required');
+    const program = launch(stage, 'caller.cjs');
+    assert.deepEqual([await program.exited, program.stdout, program.stderr], [0, 'required\nrequired\n', '']);
+  });
+});
