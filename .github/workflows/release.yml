@@ -91,7 +91,7 @@ jobs:
           # Only the files of this platform.
           path: |
             target/packages/*.tar.gz
-            target/packages/*.whl
+            target/packages/steadfast_server-*.whl
             target/packages/*.deb
             target/packages/steadfast-server-*-*-*.tgz
 
@@ -122,7 +122,7 @@ jobs:
           # Only the files of this platform.
           path: |
             target/packages/*.tar.gz
-            target/packages/*.whl
+            target/packages/steadfast_server-*.whl
             target/packages/*.deb
             target/packages/steadfast-server-*-*-*.tgz
 
@@ -158,11 +158,16 @@ jobs:
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
           cargo xtask dist gather --out out/dist --url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/v$VERSION"
           mv out/dist/registry out/
-          cp out/dist/steadfast-bullmq-*.tgz out/registry/
+          mkdir out/clients
+          cp out/dist/steadfast-{bullmq,workflows}-*.tgz out/dist/steadfast_bullmq-*.whl out/clients/
       - uses: actions/upload-artifact@v6
         with:
           name: registry
           path: out/registry
+      - uses: actions/upload-artifact@v6
+        with:
+          name: clients
+          path: out/clients
       - name: Push the image
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
@@ -178,7 +183,7 @@ jobs:
       - name: Publish the release
         run: gh release create "v$VERSION" out/dist/* --verify-tag --notes "See CHANGELOG.md. The image is \`$IMAGE:$VERSION\`."
 
-  # Set the repository's variable PUBLISH_TO_PYPI to true when PyPI has this workflow as a trusted publisher.
+  # Set the repository's variable PUBLISH_TO_PYPI to true when PyPI has this workflow as a trusted publisher of both packages.
   pypi:
     if: vars.PUBLISH_TO_PYPI == 'true'
     needs: publish
@@ -191,8 +196,15 @@ jobs:
           pattern: packages-*
           path: out
           merge-multiple: true
+      - uses: actions/download-artifact@v7
+        with:
+          name: clients
+          path: out
       - run: mkdir dist && mv out/*.whl dist/
       - uses: pypa/gh-action-pypi-publish@release/v1
+        with:
+          # The client has its own version, which an earlier release may have published.
+          skip-existing: true
 
   # Without the secret NPM_TOKEN, this publishes nothing.
   npm:
@@ -214,6 +226,17 @@ jobs:
         with:
           name: registry
           path: registry
+      - uses: actions/download-artifact@v7
+        with:
+          name: clients
+          path: clients
       # The platforms go first. If one of their names belongs to somebody else, the launcher that depends on it is not published.
       - if: env.NODE_AUTH_TOKEN != ''
         run: for package in ./platforms/*.tgz ./registry/*.tgz; do npm publish "$package"; done
+      # Each client has its own version, which an earlier release may have published.
+      - if: env.NODE_AUTH_TOKEN != ''
+        run: |
+          for package in ./clients/*.tgz; do
+            name="$(tar -xOf "$package" package/package.json | jq -r '.name + "@" + .version')"
+            [[ -n "$(npm view "$name" version 2>/dev/null)" ]] || npm publish "$package"
+          done

@@ -30,9 +30,9 @@ cargo xtask test installs
 cargo xtask test release FILE
                          the API's behaviour with this program, and the packages in target/packages, which must hold it
 cargo xtask dist [--target TRIPLE] [--binary FILE] [--out FOLDER] [--url BASE]
-                         builds the program, or takes FILE, and packs it into target/packages; BASE is where that will be served
+                         builds the program, or takes FILE, and packs it and the clients into target/packages; BASE is where that will be served
 cargo xtask dist gather [--out FOLDER] [--url BASE]
-                         the install script, the formula, npm's launcher and the sums, for the packages of all platforms in FOLDER
+                         the install script, the formula, npm's launcher, the clients and the sums, for the packages of all platforms in FOLDER
 cargo xtask sim          a cluster under faults: --seeds N runs many seeds, --seed S shows one
 cargo xtask tidy         the project's own rules for its source";
 

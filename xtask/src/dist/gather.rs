@@ -1,4 +1,4 @@
-//! Writes the files that depend on the packages of all platforms: the install script, the formula, npm's launcher and the sums.
+//! Writes the files that are for all platforms: the install script, the formula, npm's launcher, the clients and the sums.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,6 +13,13 @@ use crate::step;
 
 const INSTALL_SCRIPT: &str = include_str!("../../../deploy/install.sh");
 const FORMULA: &str = include_str!("../../../deploy/homebrew/steadfast.rb");
+
+/// The packers of the clients. Each client has its own version, in its manifest.
+const CLIENTS: [(&str, &str); 3] = [
+    ("the small SDK", "deploy/clients/workflows"),
+    ("BullMQ's client for Node.js", "deploy/clients/bullmq"),
+    ("BullMQ's client for Python", "deploy/clients/bullmq-python"),
+];
 
 /// The SHA-256 sums of files, by their names.
 type Sums = BTreeMap<String, String>;
@@ -31,13 +38,18 @@ pub(super) fn run(options: &Options) -> Result<(), String> {
 
     let mut npm = Command::new(root().join("deploy/npm/gather"));
     npm.arg(VERSION).arg(out);
-    // The install script needs the sums, and no npm.
-    let packed = step::run("the npm packages for all platforms", npm);
+    // The install script needs the sums, and neither npm nor Python.
+    let mut failures = Vec::from_iter(step::run("npm's launcher", npm).err());
+    for (name, script) in CLIENTS {
+        let mut packer = Command::new(root().join(script));
+        packer.arg(out);
+        failures.extend(step::run(name, packer).err());
+    }
 
     let sums = sums(out, |name| name.starts_with("steadfast") || name == "install.sh")?;
     let lines = Vec::from_iter(sums.iter().map(|(name, sum)| format!("{sum}  {name}\n")));
     write(&out.join("SHA256SUMS"), &lines.concat(), 0o644)?;
-    packed
+    if failures.is_empty() { Ok(()) } else { Err(failures.join("\n")) }
 }
 
 fn write(file: &Path, text: &str, mode: u32) -> Result<(), String> {
