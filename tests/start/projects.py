@@ -12,7 +12,8 @@ from own_server import binary, free_port
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = {"typescript": "node_modules", "python": ".venv"}
 KINDS = ["workflow", "job", "function"]
-TEMPLATES = [(language, kind) for language in PACKAGES for kind in KINDS]
+TUTORIALS = [(language, kind) for language in PACKAGES for kind in KINDS]
+TEMPLATES = [*TUTORIALS, ("typescript", "steps"), ("python", "bullmq")]
 RESULT = "Result: Greeted Ada"
 PATIENCE = 240
 

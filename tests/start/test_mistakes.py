@@ -45,9 +45,12 @@ def test_a_file_in_the_folders_place_stays(tmp_path):
     assert (tmp_path / "hello").read_text() == "mine"
 
 
-@pytest.mark.parametrize(("language", "kind"), [("go", "job"), ("java", "function")])
-def test_a_kind_that_the_language_lacks(tmp_path, language, kind):
-    assert f"no {kind} template" in refusal(tmp_path / "hello", "--language", language, "--kind", kind)
+@pytest.mark.parametrize(
+    ("language", "kind", "others"), [("go", "job", "typescript or python"), ("java", "function", "typescript or python"), ("python", "steps", "typescript")]
+)
+def test_a_kind_that_the_language_lacks(tmp_path, language, kind, others):
+    line = refusal(tmp_path / "hello", "--language", language, "--kind", kind)
+    assert f"no {kind} template" in line and line.endswith(f"use --language {others}")
     assert not list(tmp_path.iterdir())
 
 

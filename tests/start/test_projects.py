@@ -23,13 +23,15 @@ def test_the_first_run_installs_the_packages_and_the_second_does_not(tmp_path, l
 def test_its_test_passes_and_ignores_the_users_server(tmp_path, language, kind):
     project = Project.create(tmp_path, language, kind).with_packages()
     output = project.run("test", TEMPORAL_NAMESPACE="missing")
-    count = 2 if kind == "job" else 1
+    count = 2 if kind in ("job", "bullmq") else 1
     assert f"pass {count}" in output or f"{count} passed" in output
 
 
-@pytest.mark.parametrize(("language", "file"), [("typescript", "src/greet.ts"), ("python", "greet.py")])
-def test_its_test_fails_for_wrong_code(tmp_path, language, file):
-    project = Project.create(tmp_path, language, "job").with_packages()
+@pytest.mark.parametrize(
+    ("language", "kind", "file"), [("typescript", "job", "src/greet.ts"), ("typescript", "steps", "src/workflows.ts"), ("python", "job", "greet.py")]
+)
+def test_its_test_fails_for_wrong_code(tmp_path, language, kind, file):
+    project = Project.create(tmp_path, language, kind).with_packages()
     project.edit(file, "Greeted", "Ignored")
     assert "Ignored Grace" in project.run("test", code=1)
 
@@ -42,7 +44,7 @@ def test_it_uses_a_running_server_with_a_namespace_and_a_key(tmp_path, secured, 
     assert not (project.folder / ".steadfast/steadfast.db").exists()
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", [*KINDS, "bullmq"])
 def test_python_has_correct_types(tmp_path, kind):
     """TypeScript's are checked by each run."""
     folder = Project.create(tmp_path, "python", kind).with_packages().folder

@@ -6,7 +6,7 @@ import shlex
 from urllib.request import urlopen
 
 import pytest
-from projects import RESULT, ROOT, TEMPLATES, Project, init, until
+from projects import RESULT, ROOT, TUTORIALS, Project, init, until
 
 FENCES = {"typescript": "ts", "python": "python"}
 BLOCK = re.compile(r"(?:`([^`\n]+)`:\n\n)?```(\w*)\n(.*?)```", re.DOTALL)
@@ -27,7 +27,7 @@ def is_in_pause(project):
         with urlopen(project.url + path) as response:
             return json.load(response)
 
-    if project.kind == "workflow":
+    if project.kind in ("workflow", "steps"):
         workflows = "/api/v1/namespaces/default/workflows"
         ids = [found["execution"]["workflowId"] for found in get(workflows).get("executions", []) if "closeTime" not in found]
         return any("TIMER_STARTED" in str(get(f"{workflows}/{workflow_id}/history")) for workflow_id in ids)
@@ -52,7 +52,7 @@ def interrupt(project):
 
 # Ctrl-C must come within the pause of the workflow or the function.
 @pytest.mark.timed(5)
-@pytest.mark.parametrize(("language", "kind"), TEMPLATES)
+@pytest.mark.parametrize(("language", "kind"), TUTORIALS)
 def test_a_reader_gets_what_the_tutorial_says(tmp_path, language, kind):
     page = (ROOT / f"docs/start/first-{kind}.md").read_text()
     blocks = BLOCK.findall(page)
@@ -70,5 +70,14 @@ def test_a_reader_gets_what_the_tutorial_says(tmp_path, language, kind):
     expected = interrupt(project)
     assert f"prints `{expected}`" in page
     with project.start(*restart.removeprefix("./run").split()) as script:
+        script.prints(expected)
+        assert re.findall(r"\w+, Ada!", script.interrupt()) == [expected]
+
+
+@pytest.mark.timed(5)
+def test_the_project_with_steps_goes_on_after_a_restart_as_its_readme_says(tmp_path):
+    project = Project.create(tmp_path, "typescript", "steps").with_packages()
+    expected = interrupt(project)
+    with project.start("worker") as script:
         script.prints(expected)
         assert re.findall(r"\w+, Ada!", script.interrupt()) == [expected]

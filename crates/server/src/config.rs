@@ -83,7 +83,7 @@ use ::access::SignInOptions;
     mut_subcommands = file::with_flag,
     after_help = "\
 Examples:
-  steadfast init hello       write a project with a first workflow; or with --kind job or function
+  steadfast init hello       write a project with a first workflow; or --kind steps, job or function
   steadfast dev              serve on 127.0.0.1:7233, with the web UI on http://127.0.0.1:8233
   steadfast why order-1      why does this workflow, job or run not progress?"
 )]

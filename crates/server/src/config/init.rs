@@ -14,7 +14,7 @@ pub(crate) struct Init {
     #[arg(short, long, alias = "template", ignore_case = true, default_value = "workflow")]
     pub kind: Kind,
 
-    /// Its language. Go and Java have only a workflow.
+    /// Its language. Go and Java have only a workflow, and only TypeScript has steps.
     #[arg(short, long, alias = "lang", ignore_case = true, default_value = "typescript")]
     pub language: Language,
 }
@@ -25,11 +25,16 @@ pub(crate) enum Kind {
     #[value(alias = "workflows", alias = "temporal")]
     Workflow,
     /// A background job and its worker. In TypeScript, it uses BullMQ.
-    #[value(alias = "jobs", alias = "bullmq")]
+    #[value(alias = "jobs")]
     Job,
     /// A function that an event starts, for Inngest's SDK.
     #[value(alias = "functions", alias = "inngest")]
     Function,
+    /// A workflow with steps, for the small SDK steadfast-workflows. It needs no bundler.
+    #[value(alias = "step", alias = "small-sdk", alias = "steadfast-workflows")]
+    Steps,
+    /// A job that uses BullMQ in Python too.
+    Bullmq,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

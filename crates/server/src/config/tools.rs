@@ -14,6 +14,7 @@ pub(crate) enum Tool {
     #[command(after_help = "\
 Examples:
   steadfast init hello                            a workflow in TypeScript, in the new folder hello
+  steadfast init hello --kind steps               the same with the small SDK
   steadfast init hello --kind job --language python
   hello/run                                       installs its packages, and runs it")]
     Init(super::init::Init),

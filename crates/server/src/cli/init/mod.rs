@@ -21,8 +21,8 @@ const HARMLESS: [&str; 4] = [".git", ".venv", "venv", ".DS_Store"];
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum InitError {
-    #[error("there is no {kind} template for {language}; use --language typescript or python")]
-    NoTemplate { kind: String, language: String },
+    #[error("there is no {kind} template for {language}; use --language {others}")]
+    NoTemplate { kind: String, language: String, others: String },
     #[error(
         "the folder {0:?} is not empty, so nothing was written; name a new one, as in: steadfast init hello"
     )]
@@ -36,8 +36,11 @@ pub(super) enum InitError {
 /// Writes the project, and returns what to tell the user.
 pub(super) fn init(flags: &Init) -> Result<String, InitError> {
     let Init { folder, kind, language } = flags;
-    let project = template::project(*language, *kind)
-        .ok_or_else(|| InitError::NoTemplate { kind: name(*kind), language: name(*language) })?;
+    let project = template::project(*language, *kind).ok_or_else(|| InitError::NoTemplate {
+        kind: name(*kind),
+        language: name(*language),
+        others: template::languages(*kind).join(" or "),
+    })?;
     prepare(folder)?;
     let mut created = Vec::new();
     write(folder, &project, &mut created).inspect_err(|_| remove(folder, &created))?;
@@ -103,8 +106,8 @@ fn next_steps(Init { folder, kind, language }: &Init) -> String {
     let script = if script.starts_with('-') { format!("./{script}") } else { script };
     let script = quoted(&script).unwrap_or_else(|| printable(&script));
     let what = match kind {
-        Kind::Workflow => "a workflow, its worker",
-        Kind::Job => "a job, its worker",
+        Kind::Workflow | Kind::Steps => "a workflow, its worker",
+        Kind::Job | Kind::Bullmq => "a job, its worker",
         Kind::Function => "a function, its app",
     };
     let missing = template::runtimes(*language).iter().find(|(program, _)| !is_on_path(program));

@@ -15,11 +15,21 @@ pub(super) type Project = BTreeMap<&'static str, &'static str>;
 
 /// `None` if the language has no such template.
 pub(super) fn project(language: Language, kind: Kind) -> Option<Project> {
+    let kind = match (language, kind) {
+        (Language::TypeScript, Kind::Bullmq) => Kind::Job,
+        _ => kind,
+    };
     let (language, kind) = (name(language), name(kind));
     let own = format!("{language}/{kind}/");
     layer(&own).next()?;
     let layers = ["common/", &format!("{language}/common/"), &own];
     Some(layers.into_iter().flat_map(layer).collect())
+}
+
+/// The names of the languages that have this template.
+pub(super) fn languages(kind: Kind) -> Vec<String> {
+    let all = Language::value_variants().iter().copied();
+    all.filter(|language| project(*language, kind).is_some()).map(name).collect()
 }
 
 fn layer(folder: &str) -> impl Iterator<Item = (&'static str, &'static str)> {

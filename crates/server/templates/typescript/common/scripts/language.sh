@@ -15,7 +15,10 @@ install_and_compile() {
             fail "npm could not install the packages"
         cp package.json node_modules/.installed
     fi
-    supervise node_modules/.bin/tsc || fail "the code does not compile"
+    local config
+    for config in vendor/*/tsconfig.json tsconfig.json; do
+        [[ ! -f $config ]] || supervise node_modules/.bin/tsc --project "$config" || fail "the code does not compile"
+    done
 }
 
 exec_worker() { exec node dist/worker.js; }

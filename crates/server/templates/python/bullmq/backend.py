@@ -1,0 +1,12 @@
+import os
+
+import steadfast_bullmq
+
+
+def use_steadfast() -> None:
+    """Call this before the first queue or worker is made."""
+    steadfast_bullmq.register(
+        os.environ.get("STEADFAST_URL"),
+        namespace=os.environ.get("TEMPORAL_NAMESPACE"),
+        api_key=os.environ.get("TEMPORAL_API_KEY"),
+    )
