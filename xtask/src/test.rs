@@ -2,6 +2,7 @@
 //! delay can fail run in the background, on the time that the others leave.
 
 use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::SystemTime;
 
 use crate::server::Server;
@@ -25,12 +26,14 @@ pub(crate) fn each_change() -> Result<(), String> {
         Background::start("a program that embeds the server", &embedded())?,
     ];
     let server = Server::start()?;
+    let taken = AtomicUsize::new(0);
     let mut failures = std::thread::scope(|scope| {
-        let beside = scope.spawn(with_own_servers);
+        let beside = scope.spawn(|| [with_own_servers(), in_either_lane(&taken)].concat());
         let mut failures = end_to_end(&server, "not quirk and not pending");
         let mut agent = Command::new("samples/run");
         agent.args(["agent", "--check"]);
         failures.extend(failures_of([("the sample of an agent, which kills its server", agent)]));
+        failures.extend(in_either_lane(&taken));
         failures.extend(beside.join().unwrap_or_else(|_| vec!["a suite did not end".to_owned()]));
         failures
     });
@@ -61,6 +64,21 @@ fn with_own_servers() -> Vec<String> {
     cold.args(["test_history.py", "test_reset.py"]);
     let name = "history and reset, with every closed run cold";
     failures.extend(step::run_suite(name, cold, Output::OnlyInError).err());
+    failures
+}
+
+/// The last suites, the longest first. A lane that is free takes the next one, so that both end at about the same time. They start
+/// their own servers. Returns the failures of those that this lane has taken.
+fn in_either_lane(taken: &AtomicUsize) -> Vec<String> {
+    let suites = [
+        ("steps of the small SDK, with kills of servers and workers", "tests/steps/run"),
+        ("the small SDK", "clients/workflows/test/run"),
+        ("job queues, with BullMQ for Python", "clients/bullmq-python/test/run"),
+    ];
+    let mut failures = Vec::new();
+    while let Some((name, path)) = suites.get(taken.fetch_add(1, Ordering::Relaxed)) {
+        failures.extend(step::run_suite(name, with_xtask(path), Output::OnlyInError).err());
+    }
     failures
 }
 
