@@ -15,6 +15,7 @@ import type { Duration } from './workflow.js';
 export const IDENTITY = `${process.pid}@${hostname()}`;
 const SERVICE = '/temporal.api.workflowservice.v1.WorkflowService/';
 const TIMEOUT = 10_000;
+const BYTES_PER_MS = 100;
 const PAUSE = { first: 25, max: 1000 };
 const TRANSIENT = new Set(['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'RESOURCE_EXHAUSTED', 'ABORTED', 'CANCELLED', 'INTERNAL', 'UNKNOWN']);
 /** The same error is reported once in this time. */
@@ -66,9 +67,9 @@ export class Connection {
   }
 
   async call<Name extends Rpc>(name: Name, fields: Request<Name>, options: CallOptions = {}): Promise<Response<Name>> {
-    const { timeout = TIMEOUT, patience = this.#patience, signal } = options;
     const { request, response } = rpcs[name] as { request: Message<unknown>; response: Message<unknown> };
     const frame = toFrame(request.encode({ ...this.#sender, ...fields }));
+    const { timeout = TIMEOUT + Math.floor(frame.length / BYTES_PER_MS), patience = this.#patience, signal } = options;
     const channel = options.awaitsResult ? this.#channels.results : this.#channels.calls;
     let failingSince: number | undefined;
     for (let pause = PAUSE.first; ; pause = Math.min(pause * 2, PAUSE.max)) {

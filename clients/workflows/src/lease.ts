@@ -44,7 +44,7 @@ export class Lease {
     const hasGap = (events[0]?.eventId ?? Infinity) > this.#lastEventId + 1;
     if (hasGap) [events, nextPageToken] = [[], undefined];
     for (let hasMore = hasGap || Boolean(nextPageToken?.length); hasMore; hasMore = Boolean(nextPageToken?.length)) {
-      const page = await this.connection.call('GetWorkflowExecutionHistory', { execution, nextPageToken }, PERSISTENT);
+      const page = await this.connection.call('GetWorkflowExecutionHistory', { execution, nextPageToken }, { ...PERSISTENT, timeout: 30_000 });
       events = events.concat(page.history?.events ?? []);
       nextPageToken = page.nextPageToken;
     }

@@ -11,6 +11,5 @@ const ResultType = { answered: 1, failed: 2 };
 export function answer({ queryType }: Query, { fault, awaitedSignals }: Machine): QueryResult {
   if (queryType !== METADATA) return { resultType: ResultType.failed, errorMessage: `a workflow of ${SDK_NAME} answers no query "${queryType}"` };
   if (fault) return { resultType: ResultType.failed, errorMessage: fault.message };
-  const signalDefinitions = awaitedSignals.map((name) => ({ name }));
-  return { resultType: ResultType.answered, answer: [jsonPayload({ definition: { signalDefinitions } })] };
+  return { resultType: ResultType.answered, answer: [jsonPayload({ definition: { signalDefinitions: awaitedSignals.map((name) => ({ name })) } })] };
 }

@@ -111,7 +111,7 @@ export class Host {
     this.isStopping = true;
     // The server ends the polls, so that no task is on its way here when they are aborted.
     const request = { stickyTaskQueue: this.stickyQueue.name, workerInstanceKey: this.stickyQueue.name, taskQueue: this.taskQueue };
-    this.connection.call('ShutdownWorker', request, { patience: 0 }).catch(() => this.#endOfPolls.abort());
+    await waitUntil(end, this.connection.call('ShutdownWorker', request, { patience: 0 }).catch(() => this.#endOfPolls.abort()));
     await waitUntil(Date.now() + WIND_DOWN, Promise.all(this.#polls));
     this.#endOfPolls.abort();
     await waitUntil(end, Promise.all(this.#tasks));

@@ -75,13 +75,13 @@ suite('a stop', (it) => {
     assert.equal(await handle.result(), 'done');
   });
 
-  it('no task is lost while workers come and go', async (stage) => {
+  it('no step runs twice while workers come and go', async (stage) => {
     const code = async (ctx, index) => {
       for (const name of ['a', 'b', 'c']) await stage.step(ctx, `${name}${index}`);
       return index;
     };
     const indexes = Array.from({ length: 30 }, (_, index) => index);
-    const results = Promise.all(indexes.map((index) => stage.client.run('main', { args: [index], taskTimeout })));
+    const results = Promise.all(indexes.map((index) => stage.client.run('main', { args: [index] })));
     for (let count = 0; count < 4; count++) await (await stage.serve(code)).stop();
     await stage.serve(code);
     assert.deepEqual(await results, indexes);
