@@ -1,9 +1,21 @@
 import pytest
-from servers import SITES, OneServer, ThreeNodes
+from servers import OneServer, ThreeNodes
 from stage import Stage
+from xdist.scheduler import LoadScopeScheduling
 
 # So many random workflows share their crashes.
 GROUP = 40
+
+
+class Lanes(LoadScopeScheduling):
+    """The tests mostly wait, so they run side by side. Those of one file and site stay together, and share their servers."""
+
+    def _split_scope(self, nodeid):
+        return nodeid.split("::")[0], "three_nodes" in nodeid
+
+
+def pytest_xdist_make_scheduler(config, log):
+    return Lanes(config, log)
 
 
 def pytest_addoption(parser):
@@ -19,7 +31,7 @@ def pytest_generate_tests(metafunc):
         metafunc.parametrize("seeds", groups, ids=lambda it: f"seeds_{it[0]}_to_{it[-1]}")
 
 
-@pytest.fixture(scope="session", params=SITES)
+@pytest.fixture(scope="session", params=["one_server", "three_nodes"])
 def site(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("site")
     site = OneServer(folder) if request.param == "one_server" else ThreeNodes(request.getfixturevalue("postgres"), folder)

@@ -19,6 +19,7 @@ const requests = {
   run: (options) => client.run(plan, options),
   result: ({ id }) => client.handle(id).result(),
   signal: ({ id, name, value }) => client.handle(id).signal(name, value),
+  cancel: ({ id }) => client.handle(id).cancel(),
   async stop(options) {
     await client.stop(options);
     // The process must now end by itself.

@@ -6,9 +6,7 @@ import pytest
 from members import Cluster, RepeatingClient
 from own_server import Server
 
-# The tests mostly wait, so those of each file and site have a lane of their own.
-SITES = [pytest.param(it, marks=pytest.mark.xdist_group(it)) for it in ("one_server", "three_nodes")]
-on_one_server = pytest.mark.parametrize("site", SITES[:1], indirect=True)
+on_one_server = pytest.mark.parametrize("site", ["one_server"], indirect=True)
 
 
 class OneServer:

@@ -16,8 +16,6 @@ from programs import Rejected
 from secured import ADMIN_KEY, Secured
 from stage import Stage
 
-pytestmark = pytest.mark.xdist_group("access")
-
 PLAN = sequence(step("a", failures=1), parallel(activity("work"), sleep(1)), step("b"))
 # A call that cannot succeed gives up after this time.
 IMPATIENT = {"patience": "100ms"}

@@ -3,9 +3,11 @@
 import time
 
 import pytest
-from client import eventually
+from audit import audit
+from client import HOUR, eventually
 from history import event_name
 from plans import activity, halt, parallel, sequence, signal, sleep, step
+from programs import Rejected
 
 # The seconds in which a worker must report, or else its steps go to the other one.
 TASK_TIMEOUT = 6
@@ -106,6 +108,20 @@ def test_long_steps_stay_with_their_workers_when_a_node_dies(stage):
     stage.open("late")
     stage.check_all(workers[0])
     assert_that_nothing_ran_twice(stage)
+
+
+def test_a_cancellation_outlasts_a_kill_of_the_worker(stage):
+    worker, caller = stage.worker(), stage.caller()
+    branches = parallel(step("b", gate="never"), step("c", failures=1, pause=HOUR * 1000), sleep(HOUR * 1000), activity("work", gate="never"))
+    stage.start(caller, run=sequence(step("a"), branches, step("d")))
+    eventually(lambda: stage.recorded("run", "failed") == {"c"})
+    worker.kill()
+    caller("cancel", id=stage.id("run"))
+    stage.worker()
+    with pytest.raises(Rejected, match="^WorkflowFailedError: .* was cancelled"):
+        caller("result", id=stage.id("run"))
+    audit(stage.history("run"), stage.ledger("step", "run"))
+    assert stage.executions("run") == {"a": 1, "b": 1, "c": 1}
 
 
 @pytest.mark.parametrize("victim", ["worker", "server"])

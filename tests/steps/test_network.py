@@ -7,8 +7,6 @@ from plans import sequence, signal, step
 from proxy import Proxy
 from servers import on_one_server
 
-pytestmark = pytest.mark.xdist_group("network")
-
 # The first request with this text is the commit of the step's result.
 COMMIT = {"a": '"number":1,', "c": '"number":3,'}
 THREE = sequence(step("a"), step("b"), step("c"))

@@ -6,12 +6,9 @@ The moments of the crashes depend on the machine, so a failure may need several 
 import random
 import signal
 
-import pytest
 from client import PATIENCE, eventually
 from plans import random_plan, walk
 from servers import on_one_server
-
-pytestmark = pytest.mark.xdist_group("random")
 
 # So many workflows start before each crash.
 BATCH = 5
