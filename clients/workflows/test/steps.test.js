@@ -170,7 +170,7 @@ suite('large runs', (it) => {
       await ctx.sleep(1);
       return values.map(Number);
     };
-    assert.deepEqual(await stage.run(code, { taskTimeout: '2m' }), range(1200));
+    assert.deepEqual(await stage.run(code, { taskTimeout: '30s' }), range(1200));
     assert.equal(stage.ran.length, 1200);
     assert.ok(new Set((await stage.markers()).map(({ commit }) => commit)).size > 1);
   });
@@ -181,7 +181,7 @@ suite('large runs', (it) => {
       await ctx.sleep(1);
       return texts.map((text) => `${text.at(-1)} ${text.length}`);
     };
-    assert.deepEqual(await stage.run(code, { taskTimeout: '2m' }), range(4).map((index) => `${index} 1200000`));
+    assert.deepEqual(await stage.run(code, { taskTimeout: '30s' }), range(4).map((index) => `${index} 1200000`));
     assert.deepEqual([stage.ran.length, stage.errors], [4, []]);
   });
 });

@@ -72,14 +72,14 @@ for (const [title, limit, settings] of [['the default limit', 2 << 20], ['a limi
         const largest = limit - (has - fit);
         return [await sized(2, largest), await sized(3, largest + 1).catch((error) => error.cause.name)];
       };
-      const [largest, refusal] = await stage.run(code, { taskTimeout: '2m' });
+      const [largest, refusal] = await stage.run(code, { taskTimeout: '30s' });
       assert.ok(largest > limit - 1000, `only ${largest} bytes fit`);
       assert.equal(refusal, 'PayloadError');
     });
 
     it('the largest value passes through an activity, and is the result of the run', async (stage) => {
       const value = Buffer.alloc(limit - 48, 1);
-      const result = await stage.run((ctx) => ctx.activity('echo', [value]), { taskTimeout: '2m' }, { activities: { echo: (bytes) => bytes } });
+      const result = await stage.run((ctx) => ctx.activity('echo', [value], { timeout: '30s' }), { taskTimeout: '30s' }, { activities: { echo: (bytes) => bytes } });
       assert.ok(value.equals(result));
     });
   }, settings);

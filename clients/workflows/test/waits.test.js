@@ -119,8 +119,8 @@ suite('activities', (it) => {
   });
 
   it('large inputs are spread over commits', async (stage) => {
-    const code = (ctx) => Promise.all([1, 2, 3, 4].map((index) => ctx.activity('measure', ['x'.repeat(1_200_000 + index)])));
-    assert.deepEqual(await stage.run(code, { taskTimeout: '2m' }, { activities: { measure: (text) => text.length } }), [1_200_001, 1_200_002, 1_200_003, 1_200_004]);
+    const code = (ctx) => Promise.all([1, 2, 3, 4].map((index) => ctx.activity('measure', ['x'.repeat(1_200_000 + index)], { timeout: '30s' })));
+    assert.deepEqual(await stage.run(code, { taskTimeout: '30s' }, { activities: { measure: (text) => text.length } }), [1_200_001, 1_200_002, 1_200_003, 1_200_004]);
   });
 });
 
