@@ -5,7 +5,7 @@ use proto::temporal::api::enums::v1::TimeoutType;
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 
-use crate::{ALL, Place, Sdk, Thrown, USUAL, said};
+use crate::{ALL, Place, Sdk, Thrown, USUAL, said, small};
 
 /// The longest error in a sentence, in characters.
 const CHARS_MAX: usize = 200;
@@ -79,9 +79,10 @@ pub fn wraps_non_retryable(failure: &Failure) -> bool {
     })
 }
 
-/// The link that names the activity, child or Nexus operation whose failure this is, if it is one.
+/// The link that names the activity, child, Nexus operation or step of the small SDK whose failure this is, if it is one.
 pub fn step(failure: &Failure) -> Option<&Failure> {
-    let depth = if sdk_of(failure).wraps_errors { usize::MAX } else { 1 };
+    let is_searched = sdk_of(failure).wraps_errors || failure.source == small::NAME;
+    let depth = if is_searched { usize::MAX } else { 1 };
     chain(failure).take(depth).find(|link| is_step(link))
 }
 
@@ -202,7 +203,7 @@ fn is_step(link: &Failure) -> bool {
                 | FailureInfo::ChildWorkflowExecutionFailureInfo(_)
                 | FailureInfo::NexusOperationExecutionFailureInfo(_)
         )
-    )
+    ) || small::FailedCall::read(link).is_some()
 }
 
 fn wraps(link: &Failure) -> bool {
@@ -218,7 +219,7 @@ fn wraps(link: &Failure) -> bool {
         }
         Some(FailureInfo::ApplicationFailureInfo(info)) => {
             let says_nothing = link.message.is_empty() && typed(&info.r#type, "").is_empty();
-            says_nothing || ALL.iter().any(|sdk| (sdk.is_wrapper)(thrown(link)))
+            says_nothing || is_step(link) || ALL.iter().any(|sdk| (sdk.is_wrapper)(thrown(link)))
         }
         _ => is_step(link),
     }

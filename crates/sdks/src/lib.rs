@@ -3,6 +3,7 @@
 //!
 //! - [`failure`]: a failure in a few words, and its group. [`said`]: the phrases that mean the same in each SDK.
 //! - [`marker`]: local activities. [`session`]: Go's sessions.
+//! - [`small`]: Steadfast's own small SDK. [`step`]: its steps.
 //!
 //! `testdata` has what real workers have sent. The forms of .NET, Ruby and PHP are from their source: these SDKs have never run
 //! against this server.
@@ -18,6 +19,8 @@ mod ruby;
 pub mod said;
 mod sdk_core;
 pub mod session;
+pub mod small;
+pub mod step;
 #[cfg(test)]
 mod tests;
 mod typescript;
@@ -67,7 +70,7 @@ const USUAL: Sdk = Sdk {
     has_bare_errors: false,
 };
 
-const ALL: [&Sdk; 9] = [
+const ALL: [&Sdk; 10] = [
     &USUAL,
     &sdk_core::SDK,
     &python::SDK,
@@ -77,6 +80,7 @@ const ALL: [&Sdk; 9] = [
     &ruby::SDK,
     &php::SDK,
     &typescript::SDK,
+    &small::SDK,
 ];
 
 /// One error of a chain.

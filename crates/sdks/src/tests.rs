@@ -13,6 +13,7 @@ use proto::temporal::api::history::v1::MarkerRecordedEventAttributes;
 use serde_json::{Value, json};
 
 use crate::marker::LocalActivity;
+use crate::small::{self, FailedCall};
 use crate::{Place, awaited_signals, failure, said};
 
 fn text(json: &Value) -> String {
@@ -266,4 +267,25 @@ fn only_the_beginning_of_a_huge_trace_is_read() {
     let after =
         |lines| Place::in_trace(&("\n".repeat(lines) + "main.Pay()\n\t/app/pay.go:7 +0x1\n"));
     assert_eq!([after(1000), after(1_000_000)], [Place::new("Pay", "7"), None]);
+}
+
+#[test]
+fn a_call_of_the_small_sdk_is_named_and_shown_by_its_cause() {
+    let failed = |source, kind, message| caused(error(source, kind, message), error(source, "BankError", "503"));
+    let name = |failure| failure::step(&failure).and_then(FailedCall::read).map(|it| (it.is_step, it.name));
+    let step = failed(small::NAME, "StepError", r#"step "pay \"now\"" failed 3 times: 503"#);
+    assert_eq!(failure::summary(&step), "BankError: 503");
+    assert_eq!(name(step), Some((true, r#"pay "now""#.to_owned())));
+    let activity = failed(small::NAME, "ActivityError", r#"activity "ship" failed: 503"#);
+    assert_eq!(name(activity), Some((false, "ship".to_owned())));
+    assert_eq!(name(failed("TypeScriptSDK", "StepError", r#"step "pay" failed: 503"#)), None);
+    assert_eq!(name(failed(small::NAME, "StepError", "step \"")), None);
+}
+
+#[test]
+fn the_faults_of_the_small_sdk_are_understood() {
+    let changed = r#"the workflow's code has changed: call 2 was step "charge", and is now activity "bill""#;
+    assert!(said::is_mismatch(changed));
+    assert_eq!(said::mismatched_steps(changed), ["charge", "bill"]);
+    assert!(said::is_unknown_workflow(r#"the worker has no workflow "x"; it has "a", "b""#));
 }
