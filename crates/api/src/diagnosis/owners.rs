@@ -260,6 +260,9 @@ impl Around<'_> {
     ) -> Result<Answer, WireError> {
         let workflow = self.read_soon(id, run_id).await?;
         let mut known = self.of(&workflow, server).await;
+        if workflow.may_be_held_by_step(server.now) {
+            known.recent = self.recent(id, run_id).await;
+        }
         // A list has many workflows, so it looks at only four children of each.
         known.children = self.awaited(&workflow, server, 1, false).await;
         Ok(Answer {

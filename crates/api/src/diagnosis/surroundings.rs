@@ -52,6 +52,8 @@ const SEARCHES_MAX: usize = 8;
 const NAMESPACES_MAX: usize = 100;
 /// How many of the last steps of a history are read.
 const SEARCHED_MAX: usize = 20;
+/// How many of the last pages are read for the markers of the small SDK. A long step repeats its marker after five minutes.
+const STEPS_PAGES_MAX: usize = 2;
 /// How many of the last pages of a long history are read to name what fills it. Each has at most 2 MiB, or one event.
 const CONTENTS_PAGES_MAX: usize = 6;
 
@@ -200,8 +202,13 @@ impl Around<'_> {
                 && (workflow.code_fails()
                     || workflow.waits_for_news()
                     || workflow.has_canceled_itself())
+                || workflow.may_be_held_by_step(server.now)
+                || depth == 0 && workflow.may_be_in_step()
             {
                 around.recent = self.recent(id, run_id).await;
+            }
+            if depth == 0 && around.recent.has_steps() && workflow.may_be_in_step() {
+                around.recent = Recent::read(&self.latest_events(id, run_id, 0, STEPS_PAGES_MAX).await);
             }
             if depth == 0 && workflow.has_long_history(&around) {
                 let latest = self.latest_events(id, run_id, 0, CONTENTS_PAGES_MAX).await;
@@ -401,7 +408,7 @@ impl Around<'_> {
         })
     }
 
-    async fn recent(self, id: &str, run_id: Option<Uuid>) -> Recent {
+    pub(crate) async fn recent(self, id: &str, run_id: Option<Uuid>) -> Recent {
         Recent::read(&self.latest_events(id, run_id, SEARCHED_MAX, 1).await)
     }
 

@@ -1,23 +1,18 @@
 //! The workflow's code: does a worker run it, and does it fail?
 
-use std::time::Duration;
-
 use prose::counted;
 use proto::steadfast::api::v1::{Action, ActionKind, Condition, Level, Reason};
 use proto::temporal::api::failure::v1::Failure;
-use sdks::{failure, said};
+use sdks::{failure, said, small};
 
 use super::around::{Queue, Surroundings};
 use super::words::{Target, Words, error_in_code, say};
-use super::workflow::{Task, Workflow};
-use super::{Finding, action, queue};
+use super::workflow::{NORMAL_TIME, Task, Workflow};
+use super::{Finding, action, queue, step};
 use crate::machine::STUCK_AFTER;
 use crate::values::time::Timestamp;
 use crate::workflows::workflow::state::Problem;
 use crate::workflows::workflow::{helps_to_wait, task_problem};
-
-/// A workflow task takes milliseconds. After this time, something is worth saying.
-const NORMAL_TIME: Duration = Duration::from_secs(2);
 
 pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
     let task = workflow.task.as_ref()?;
@@ -25,9 +20,12 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
     let waits = around.queue(&name).filter(|_| task.started.is_none());
     let waiting = queue::Waiting { what: say("It"), since: task.scheduled, moves: anew(workflow) };
     let no_worker = waits.and_then(|queue| queue::without_worker(&name, queue, around, &waiting));
-    let failing = failing(workflow, task).filter(|_| !is_taken_over(workflow, task, around));
+    let has_died = workflow.problem.as_ref().is_some_and(is_unanswered);
+    let no_worker = no_worker.map(|found| step::without_worker(found, has_died, around));
+    let failing = failing(workflow, task, around).filter(|_| !is_taken_over(workflow, task, around));
     let failing =
         failing.map(|failing| with_other_input(without_signal(failing, around), workflow));
+    let of_step = step::runs(task, around);
     match (no_worker, failing) {
         (Some(no_worker), Some(failing)) => {
             // Without a worker, the old error may be mended already. A timeout is no news: the worker has left.
@@ -40,10 +38,9 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
             )
         }
         (Some(found), None) | (None, Some(found)) => Some(found),
+        (None, None) if of_step.is_some() => of_step,
         (None, None) => match &task.started {
-            Some((worker, since))
-                if around.now.since(*since) >= NORMAL_TIME || task.local_since.is_some() =>
-            {
+            Some((worker, since)) if task.is_long(around.now) => {
                 Some(runs(worker, *since, task, around))
             }
             Some(_) => Some(Finding::new(
@@ -56,7 +53,8 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
                     let cached = in_cache(workflow, task, queue, around);
                     cached.or_else(|| queue::in_turn(&name, queue, around.now, task.scheduled))
                 });
-                waits.or_else(|| {
+                let died = step::died(1, around).filter(|_| has_died);
+                waits.or(died).or_else(|| {
                     let sentence = say("Its code is about to run on a worker.").strong();
                     Some(Finding::new(Condition::Running, Reason::WorkflowCodeRuns, sentence))
                 })
@@ -79,6 +77,11 @@ pub(super) fn put_first(findings: &mut [Finding], workflow: &Workflow) {
     }
 }
 
+/// Whether a worker had the last task, and has said nothing.
+fn is_unanswered(problem: &Problem) -> bool {
+    problem.failure.is_none() && problem.cause.ends_with("StartToClose")
+}
+
 /// Whether a connected worker runs the task after one timeout. Most likely the worker before has crashed.
 fn is_taken_over(workflow: &Workflow, task: &Task, around: &Surroundings) -> bool {
     let timed_out = workflow
@@ -93,9 +96,9 @@ fn is_taken_over(workflow: &Workflow, task: &Task, around: &Surroundings) -> boo
 pub(super) fn cannot_replay(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
     let message = around.query_error.as_deref()?;
     let finding = if said::is_mismatch(message) {
-        mismatch(Condition::Stuck, workflow, message, Words::default())
+        mismatch(Condition::Stuck, workflow, message, Words::default(), around.recent.has_steps())
     } else if said::is_unknown_workflow(message) {
-        unknown_type(workflow, message)
+        unknown_type(workflow, message, around.recent.has_steps())
     } else {
         return None;
     };
@@ -193,7 +196,7 @@ fn runs(worker: &str, since: Timestamp, task: &Task, around: &Surroundings) -> F
 }
 
 /// Its workflow task fails again and again.
-fn failing(workflow: &Workflow, task: &Task) -> Option<Finding> {
+fn failing(workflow: &Workflow, task: &Task, around: &Surroundings) -> Option<Finding> {
     let problem = workflow.problem.as_ref()?;
     let failures = problem.failures(task.attempt);
     if failures < 1 {
@@ -205,11 +208,12 @@ fn failing(workflow: &Workflow, task: &Task) -> Option<Finding> {
     let attempts = counted(usize::try_from(failures).unwrap_or(1), "attempt");
     let tail = say(" ").text(attempts).text(" since ").time(problem.since).text(".");
     let message = problem.failure.as_deref().map_or("", |f| failure::origin(f).message.as_str());
+    let is_small_sdk = problem.failure.as_deref().is_some_and(|f| failure::origin(f).source == small::NAME);
     let finding = match (reason, &problem.failure) {
         (Reason::WorkflowCodeTimesOut, Some(failure)) => blocked(condition, failure, tail),
-        (Reason::WorkflowCodeTimesOut, None) => timed_out(condition, failures),
-        (Reason::Nondeterminism, _) => mismatch(condition, workflow, message, tail),
-        (Reason::UnknownWorkflowType, _) => unknown_type(workflow, message),
+        (Reason::WorkflowCodeTimesOut, None) => step::died(failures, around).unwrap_or_else(|| timed_out(condition, failures)),
+        (Reason::Nondeterminism, _) => mismatch(condition, workflow, message, tail, is_small_sdk),
+        (Reason::UnknownWorkflowType, _) => unknown_type(workflow, message, is_small_sdk),
         (_, Some(failure)) => fails(condition, problem, failure, tail),
         (_, None) => {
             let cause = problem.cause.trim_start_matches("WorkflowTaskFailedCause");
@@ -251,7 +255,11 @@ fn without_signal(failing: Finding, around: &Surroundings) -> Finding {
 
 fn fails(condition: Condition, problem: &Problem, failure: &Failure, tail: Words) -> Finding {
     let text = failure::summary(failure);
-    let fix = say("Deploy a fix.").strong().text(" The workflow then continues by itself.");
+    let fix = match small::is_duplicate_step(failure::origin(failure)) {
+        true => say("Give the second step a name of its own.").strong().text(" In a loop, add the index or an id. Keep the names of the steps that have run."),
+        false => say("Deploy a fix.").strong(),
+    };
+    let fix = fix.text(CONTINUES);
     let cause = problem.cause.trim_start_matches("WorkflowTaskFailedCause");
     // The server has refused a command.
     if cause.starts_with("Bad")
@@ -318,7 +326,11 @@ fn anew(workflow: &Workflow) -> Action {
     }
 }
 
-fn unknown_type(workflow: &Workflow, message: &str) -> Finding {
+fn unknown_type(workflow: &Workflow, message: &str, is_small_sdk: bool) -> Finding {
+    let register = match is_small_sdk {
+        true => say("Add it to the ").code("workflows").text(" of ").code("serve()").text(".").strong(),
+        false => say("Register the type").strong().text(" in the worker."),
+    };
     let sentence = say("No worker on ")
         .code(&*workflow.task_queue)
         .link(Target::TaskQueue(workflow.task_queue.to_string()))
@@ -329,14 +341,12 @@ fn unknown_type(workflow: &Workflow, message: &str) -> Finding {
     // It does not help to wait, however few attempts there were.
     Finding::new(Condition::Stuck, Reason::UnknownWorkflowType, sentence)
         .know(Level::Info, say("The worker said: ").code(first_line(message)))
-        .todo(
-            say("Register the type").strong().text(" in the worker. The workflow then continues."),
-        )
+        .todo(register.text(" The workflow then continues."))
         .wrong_name(anew(workflow))
         .step("Workflow code", "unknown workflow type")
 }
 
-fn mismatch(condition: Condition, workflow: &Workflow, message: &str, tail: Words) -> Finding {
+fn mismatch(condition: Condition, workflow: &Workflow, message: &str, tail: Words, is_small_sdk: bool) -> Finding {
     let event = said::mismatched_event(message);
     let sentence = match &workflow.directive.version {
         Some(version) => say("It cannot continue on build ").code(&*version.build_id),
@@ -351,13 +361,19 @@ fn mismatch(condition: Condition, workflow: &Workflow, message: &str, tail: Word
         ["; the difference is about ", " and "].into_iter().zip(said::mismatched_steps(message));
     let sentence =
         steps.fold(sentence, |sentence, (before, step)| sentence.text(before).code(step));
-    Finding::new(condition, Reason::Nondeterminism, sentence.text(".").strong().words(tail))
-        .know(Level::Info, say("The worker said: ").code(first_line(message)))
-        .todo(
+    let finding = Finding::new(condition, Reason::Nondeterminism, sentence.text(".").strong().words(tail))
+        .know(Level::Info, say("The worker said: ").code(first_line(message)));
+    let finding = match is_small_sdk {
+        true => finding
+            .todo(say("Restore the order and the names of its calls of ").code("ctx").text(".").strong().text(CONTINUES))
+            .todo(say("Do new runs need the change?").strong().text(" This SDK has no patches. Keep the old function until its runs have ended, and give the new one a new name.")),
+        false => finding.todo(
             say("Roll back the worker")
                 .strong()
                 .text(" to the version that ran it before. The workflow then continues."),
-        )
+        ),
+    };
+    finding
         .can(
             say("Must the new code stay?")
                 .strong()

@@ -9,6 +9,7 @@ use proto::steadfast::api::v1::Level;
 use proto::temporal::api::common::v1::Payload;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
+use sdks::step::{Marker, Steps};
 
 use super::Finding;
 use super::words::{Words, say};
@@ -19,6 +20,9 @@ use crate::workflows::workflow_stream::{POLL as STREAM_POLL, PUBLISH as STREAM_P
 /// The encodings of the SDKs' own converters. Others come from a codec.
 const PLAIN_ENCODINGS: [&str; 5] =
     ["json/plain", "json/protobuf", "binary/plain", "binary/protobuf", "binary/null"];
+
+/// A workflow task is scheduled, started and completed.
+const EVENTS_OF_TASK: usize = 3;
 
 /// The limit that a history nears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +37,11 @@ pub struct Contents {
     sources: Vec<Source>,
     /// The encoding of payloads that a codec has changed.
     codec: Option<String>,
+    pub(super) is_small_sdk: bool,
+    /// How many of the events only keep long steps alive, and how many there are.
+    heartbeats: (usize, usize),
+    /// The step with the largest marker.
+    largest_step: Option<String>,
 }
 
 /// The events of one kind and name. Timers are [`Filler::Other`].
@@ -61,7 +70,15 @@ impl Contents {
         let encodings = events.iter().filter_map(|event| payload(event)?.metadata.get("encoding"));
         let mut encodings = encodings.map(|encoding| String::from_utf8_lossy(encoding));
         let codec = encodings.find(|encoding| !PLAIN_ENCODINGS.contains(&&**encoding));
-        Self { sources: sources.into_values().collect(), codec: codec.map(Into::into) }
+        let steps = Steps::read(events);
+        let markers = events.iter().filter_map(|event| Some((event.encoded_len(), Marker::read(event)?.name)));
+        Self {
+            sources: sources.into_values().collect(),
+            codec: codec.map(Into::into),
+            is_small_sdk: steps.is_small_sdk,
+            heartbeats: (steps.heartbeats.len() * EVENTS_OF_TASK, events.len()),
+            largest_step: markers.max().map(|(_, name)| name),
+        }
     }
 
     /// The name with the most bytes among the events of a kind.
@@ -147,6 +164,13 @@ pub(super) fn add(
 }
 
 fn most_events(finding: Finding, contents: &Contents) -> Finding {
+    let (of_heartbeats, all) = contents.heartbeats;
+    if of_heartbeats > all / 2 {
+        let longer = say("Start such runs with a longer ").code("taskTimeout").text(".").strong();
+        return finding
+            .know(Level::Warning, say("Most of its latest events only keep a long step alive."))
+            .todo(longer.text(" Or make the step an activity, whose heartbeats are not in the history."));
+    }
     let sources = contents.sources.iter().filter(|it| it.filler != Filler::ActivityResults);
     let Some(Source { filler, name, .. }) = sources.max_by_key(|source| source.count) else {
         return finding;
@@ -154,6 +178,7 @@ fn most_events(finding: Finding, contents: &Contents) -> Finding {
     let what = match filler {
         Filler::ActivityInputs => say("the activity ").code(name),
         Filler::Other => say("timers"),
+        Filler::Markers if contents.is_small_sdk => say("steps"),
         _ => described(*filler, Some(name)),
     };
     let known = say("Most of its latest events come from ").words(what).text(".");
@@ -169,7 +194,11 @@ fn most_bytes(finding: Finding, fillings: &[Filling], contents: &Contents) -> Fi
     };
     let name = contents.largest(largest.filler).filter(|name| !name.is_empty());
     let bytes = |bytes: i64| size(bytes.unsigned_abs());
-    let known = say("Its largest part: ").words(described(largest.filler, name));
+    let what = match contents.largest_step.as_ref().filter(|_| largest.filler == Filler::Markers) {
+        Some(step) => say("the results of steps, such as ").code(step),
+        None => described(largest.filler, name),
+    };
+    let known = say("Its largest part: ").words(what);
     let known = known.text(match is_of_replay {
         true => format!(
             ". Such events have {}. They take little room, but a worker must replay them, so 1 byte in {LEAN_FACTOR} counts.",

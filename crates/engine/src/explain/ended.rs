@@ -6,12 +6,14 @@ use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
 use sdks::failure;
+use sdks::small::FailedCall;
 
 use super::around::Surroundings;
 use super::words::{Words, child_link, error_in_code, say, workflow as link};
 use super::workflow::Workflow;
 use super::{Finding, action, session};
 use crate::machine::failure::SERVER_IDENTITY;
+use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
 
 pub(super) fn ended(workflow: &Workflow, around: &Surroundings) -> Option<Finding> {
@@ -23,8 +25,8 @@ pub(super) fn ended(workflow: &Workflow, around: &Surroundings) -> Option<Findin
         Attributes::WorkflowExecutionCompletedEventAttributes(_) => {
             Finding::new(Condition::Completed, Reason::Completed, after(say("Completed")))
         }
-        Attributes::WorkflowExecutionFailedEventAttributes(a) => failed(a.failure.as_ref()),
-        Attributes::WorkflowExecutionTimedOutEventAttributes(_) => timed_out(workflow),
+        Attributes::WorkflowExecutionFailedEventAttributes(a) => failed(a.failure.as_ref(), around),
+        Attributes::WorkflowExecutionTimedOutEventAttributes(_) => timed_out(workflow, around),
         Attributes::WorkflowExecutionCanceledEventAttributes(_)
             if workflow.has_canceled_itself() =>
         {
@@ -70,7 +72,7 @@ fn start_again(finding: Finding) -> Finding {
     )
 }
 
-fn failed(failure: Option<&Failure>) -> Finding {
+fn failed(failure: Option<&Failure>, around: &Surroundings) -> Finding {
     let Some(failure) = failure else {
         let sentence = say("Its code failed without saying why.").strong();
         return start_again(Finding::new(Condition::Failed, Reason::Failed, sentence));
@@ -107,7 +109,10 @@ fn failed(failure: Option<&Failure>) -> Finding {
             let sentence = sentence.text(" failed with ").code(&text);
             (sentence, operation.operation.clone(), operation.scheduled_event_id)
         }
-        _ => (say("Its code failed with ").words(error_in_code(failure)), String::new(), 0),
+        _ => match of_step.and_then(FailedCall::read) {
+            Some(call) => failed_call(call, &text, around),
+            None => (say("Its code failed with ").words(error_in_code(failure)), String::new(), 0),
+        },
     };
     let added =
         failure::added(failure).map(|added| say(", and its code passed that on with ").code(added));
@@ -128,12 +133,31 @@ fn failed(failure: Option<&Failure>) -> Finding {
     start_again(finding)
 }
 
-fn timed_out(workflow: &Workflow) -> Finding {
+/// The sentence about a step or an activity of the small SDK, its name, and its first event.
+fn failed_call(call: FailedCall, error: &str, around: &Surroundings) -> (Words, String, EventId) {
+    let FailedCall { is_step, name } = call;
+    if !is_step {
+        let mut failed = around.recent.steps.iter().flat_map(|steps| &steps.failed_activities);
+        let event = failed.rfind(|(kind, _)| *kind == name).map_or(0, |(_, scheduled)| *scheduled);
+        return (say("The activity ").code(&name).text(" failed with ").code(error), name, event);
+    }
+    let step = around.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.name == name);
+    let sentence = say("The step ").code(&name).text(" failed with ").code(error);
+    let sentence = match step {
+        Some(step) if step.attempts_max != Some(step.failures) => sentence.text(", which is not retried"),
+        Some(step) if step.failures > 1 => sentence.text(format!(" on the last of its {} attempts", step.failures)),
+        _ => sentence,
+    };
+    (sentence, name, step.map_or(0, |step| step.event_id))
+}
+
+fn timed_out(workflow: &Workflow, around: &Surroundings) -> Finding {
     let limits = [workflow.run_timeout, workflow.execution_timeout];
     let limit = limits.into_iter().filter(|limit| !limit.is_zero()).min().unwrap_or_default();
     let sentence = say("It exceeded its limit of ").span(limit);
     let running = workflow.activities.iter().find(|activity| activity.started.is_some());
     let pending = running.or(workflow.activities.first());
+    let open = around.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.is_open);
     let (sentence, step) = match (pending, workflow.children.first()) {
         (Some(activity), _) => {
             let doing = if activity.started.is_some() { " was running" } else { " was waiting" };
@@ -146,16 +170,18 @@ fn timed_out(workflow: &Workflow) -> Finding {
         (None, None) if !workflow.has_run => {
             (sentence.text(" before a worker ran its code"), String::new())
         }
-        (None, None) => (sentence, String::new()),
+        (None, None) => match open {
+            Some(step) => (sentence.text(" in the step ").code(&step.name), step.name.clone()),
+            None => (sentence, String::new()),
+        },
     };
     let finding = Finding::new(Condition::TimedOut, Reason::TimedOut, sentence.text(".").strong());
-    let finding = match pending.and_then(|activity| activity.fault.as_ref()) {
-        Some(fault) => {
-            finding.know(Level::Warning, say("Its last error: ").code(&fault.text).text("."))
-        }
-        None => finding,
+    let error = match pending {
+        Some(activity) => activity.fault.as_ref().map(|fault| &fault.text),
+        None => open.and_then(|step| step.fault.as_ref()).map(|fault| &fault.text),
     };
     finding
+        .know(Level::Warning, error.map(|error| say("Its last error: ").code(error).text(".")))
         .can(
             say("Start it again with more time.").strong().text(" Every step runs again."),
             action(ActionKind::StartAgain, ""),

@@ -7,7 +7,7 @@
 //!
 //! - `workflow`: what the rules read of a workflow. `recent`: what the end of its history adds. `around`: what they must
 //!   know besides. `attempt`: whether the worker of an activity is gone.
-//! - `whole`, `code`, `activity`, `elsewhere`, `waiting`, `ended`: the rules, in this order. `limit` corrects them.
+//! - `whole`, `code`, `activity`, `step`, `elsewhere`, `waiting`, `ended`: the rules, in this order. `limit` corrects them.
 //!   `runaway` adds what grows or repeats without an end, and `contents` what fills a history. `awaited_job`: the jobs that a workflow waits for.
 //! - `standalone`, `schedule`, `job`, `function_run`: the same for the other kinds.
 //! - [`problem`]: problems that several executions share.
@@ -36,6 +36,7 @@ mod schedule;
 mod session;
 mod standalone;
 pub mod statistics;
+mod step;
 mod waiting;
 mod whole;
 mod words;
@@ -209,6 +210,7 @@ fn findings(workflow: &Workflow, around: &Surroundings) -> Vec<Finding> {
         lost.is_none() || matches!(it.reason, Reason::ActivityFails | Reason::ActivityPaused)
     });
     found.extend(lost.into_iter().chain(troubled));
+    found.extend(step::troubled(workflow, around));
     found.extend(elsewhere::children(workflow, around));
     found.extend(elsewhere::nexus_operations(workflow, around));
     found.extend(activity::in_turn(workflow, around));

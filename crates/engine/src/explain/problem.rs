@@ -130,7 +130,11 @@ pub fn stuck(group: &Group, oldest: Option<(WorkflowExecution, Explanation)>) ->
     let reason = group.reason();
     let be = if group.count == 1 { " is" } else { " are" };
     let sentence = group.workflows(&query);
+    // The state of a run has the error of an activity, and not that of a step of the small SDK.
+    let is_step = reason == Reason::ActivityFails && group.error.is_empty();
     let sentence = match reason {
+        _ if is_step && group.activity.is_empty() => sentence.text(be).text(" stuck at a step"),
+        _ if is_step => sentence.text(be).text(" stuck at the step ").code(&group.activity),
         Reason::ActivityFails => {
             sentence.text(be).text(" stuck at the activity ").code(&group.activity)
         }
@@ -162,6 +166,13 @@ pub fn stuck(group: &Group, oldest: Option<(WorkflowExecution, Explanation)>) ->
         }
         _ => detail,
     };
+    let detail = match example.clone().zip(why.and_then(|why| why.sentence)).filter(|_| is_step) {
+        Some((run, sentence)) => {
+            let said = Words::from(sentence).of(&Target::Workflow(run.clone()));
+            detail.text(" In ").code(run.workflow_id).text(": ").words(said.inside())
+        }
+        None => detail,
+    };
     Problem {
         level: Level::Warning.into(),
         reason: reason.into(),
@@ -171,7 +182,7 @@ pub fn stuck(group: &Group, oldest: Option<(WorkflowExecution, Explanation)>) ->
         since,
         query,
         example,
-        activity_type: group.activity.clone(),
+        activity_type: if is_step { String::new() } else { group.activity.clone() },
         ..Problem::default()
     }
 }
@@ -495,6 +506,19 @@ mod tests {
             sentence,
             "No worker of the 2 needed builds is polling payments; 2 workflows are waiting."
         );
+    }
+
+    #[test]
+    fn a_stuck_step_is_no_activity_and_has_the_error_of_an_example() {
+        let (problem, activity) = ("ActivityFails".to_owned(), "charge".to_owned());
+        let group = Group { workflow_type: "order".to_owned(), problem, activity, count: 2, ..Group::default() };
+        let run = WorkflowExecution { workflow_id: "order-7".to_owned(), run_id: String::new() };
+        let sentence = Some(say("The step charge keeps failing with 503.").end());
+        let found = stuck(&group, Some((run, Explanation { sentence, ..Explanation::default() })));
+        let text = |text: Option<_>| plain(&text.unwrap_or_default(), &TimeZone::UTC);
+        assert_eq!(text(found.sentence), "2 order workflows are stuck at the step charge.");
+        assert!(text(found.detail).ends_with("In order-7: the step charge keeps failing with 503."));
+        assert_eq!(found.activity_type, "");
     }
 
     #[test]

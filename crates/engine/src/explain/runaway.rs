@@ -106,12 +106,15 @@ fn long_history(limit: Limit, workflow: &Workflow, around: &Surroundings) -> Fin
         .strong()
         .text(" At the limit, the server terminates it.");
     let finding = Finding::new(Condition::Running, Reason::HistoryNearLimit, sentence)
-        .todo(continue_as_new())
+        .todo(continue_as_new(around))
         .step("", "its history is near the limit");
     contents::add(finding, limit, &workflow.fillings, &around.contents)
 }
 
-fn continue_as_new() -> Words {
+fn continue_as_new(around: &Surroundings) -> Words {
+    if around.contents.is_small_sdk {
+        return say("Split the work among several runs.").strong().text(" The last step of one can start the next.");
+    }
     say("Let its code continue as new.").strong().text(" The new run begins with an empty history.")
 }
 
@@ -121,7 +124,7 @@ pub(super) fn at_limit(ended: Finding, workflow: &Workflow, around: &Surrounding
     let reset = say("Then reset it to its last workflow task.")
         .strong()
         .text(" It continues there, if the limit allows that.");
-    contents::add(ended.todo(continue_as_new()), limit, &workflow.fillings, &around.contents)
+    contents::add(ended.todo(continue_as_new(around)), limit, &workflow.fillings, &around.contents)
         .can(reset, action(ActionKind::ResetWorkflow, ""))
 }
 

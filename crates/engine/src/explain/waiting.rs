@@ -17,6 +17,8 @@ const MISSPELT: &str = " Send it again under the right name. If the name was rig
                         code handles it, and it would arrive twice.";
 
 pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
+    let told = with_awaited_signals(workflow, around);
+    let around = told.as_ref().unwrap_or(around);
     let mut code = around.code.clone().unwrap_or_default();
     if around.recent.has_session || !workflow.sessions.is_empty() {
         code.signals.retain(|name| !sdks::session::is_session_id(name));
@@ -38,6 +40,11 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
     let begin = say(if is_fine { "Nothing is wrong. It " } else { "It " });
     // A workflow without a timer can only wait for news. One with a timer may just sleep.
     let (reason, sentence, detail) = match workflow.next_timer {
+        Some(at) if workflow.awaited_signals.iter().any(|(_, until)| *until == at) => {
+            let sentence = begin.text("is waiting for ").words(news(&code)).text(".").strong();
+            let sentence = sentence.text(" The wait times out at ").time(at).text(".");
+            (Reason::WaitsForSignal, sentence, "waits for a signal")
+        }
         Some(at) if handles => {
             let sentence = begin
                 .text("sleeps until its timer fires at ")
@@ -53,6 +60,7 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
             let sentence = begin.text("sleeps until ").time(at).text(".").strong();
             match around.code {
                 Some(_) => (Reason::Sleeps, sentence, "sleeps"),
+                None if around.recent.has_steps() => (Reason::Sleeps, sentence, "sleeps"),
                 None => (
                     Reason::Sleeps,
                     sentence.text(" A signal or an update may wake it before."),
@@ -81,6 +89,18 @@ pub(super) fn waiting(workflow: &Workflow, around: &Surroundings) -> Finding {
         let send = say("Send the signal ").code(name).strong().text(", if it waits for you.");
         finding.can(send, action(ActionKind::SignalWorkflow, name))
     })
+}
+
+/// Adds the signals that the ids of its timers name to what a worker has said. `None` if there are none.
+fn with_awaited_signals(workflow: &Workflow, around: &Surroundings) -> Option<Surroundings> {
+    workflow.awaited_signals.first()?;
+    let mut code = around.code.clone().unwrap_or_default();
+    for (name, _) in &workflow.awaited_signals {
+        if !code.signals.contains(name) {
+            code.signals.push(name.clone());
+        }
+    }
+    Some(Surroundings { code: Some(code), ..around.clone() })
 }
 
 /// Why the workflow may not wait as its author has planned. People often read only the first line, so it has these.
@@ -138,7 +158,7 @@ fn place(code: &Code) -> Option<Words> {
 
 /// The last signal that the code handles.
 fn received(around: &Surroundings) -> Option<Words> {
-    let code = around.code.as_ref()?;
+    let code = around.code.as_ref().filter(|_| !around.recent.has_steps())?;
     let last = around.recent.signal.as_ref().filter(|last| code.handles_signal(&last.name))?;
     let words = say("The last signal, ").code(&last.name).text(", arrived at ").time(last.time);
     Some(words.text(
@@ -152,6 +172,10 @@ fn unnamed(around: &Surroundings) -> Option<(Words, bool)> {
     let last = around.recent.signal.as_ref().filter(|last| !code.handles_signal(&last.name))?;
     let is_like_another =
         similar(&last.name, code.signals.iter().map(|name| (name.as_str(), 1))).is_some();
+    // The small SDK names only the signals that it waits for now, and not those that it has taken.
+    if around.recent.has_steps() && !is_like_another {
+        return None;
+    }
     let words = say("It received the signal ").code(&last.name).text(" at ").time(last.time);
     Some((words, is_like_another || !code.reads_signals_late))
 }

@@ -14,6 +14,8 @@ use proto::temporal::api::enums::v1::{
 use proto::temporal::api::failure::v1::Failure;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::HistoryEvent;
+use proto::temporal::api::history::v1::history_event::Attributes;
+use sdks::small::{FailedCall, Timer};
 use sdks::{failure, said};
 
 use super::limit;
@@ -31,6 +33,9 @@ use crate::workflows::workflow::{Cause, State};
 
 /// How many pending activities, children and operations the rules look at. Those in trouble come first.
 pub const LOOKED_AT_MAX: usize = 50;
+
+/// A workflow task takes milliseconds. After this time, something is worth saying.
+pub(super) const NORMAL_TIME: Duration = Duration::from_secs(2);
 
 /// A workflow, as far as the rules need it. Small enough to leave the shard.
 #[derive(Clone, Debug)]
@@ -63,6 +68,10 @@ pub struct Workflow {
     /// When the next of its timers fires, and how many there are.
     pub(super) next_timer: Option<Timestamp>,
     pub(super) timer_count: usize,
+    /// The steps of the small SDK that wait for their next attempts, the worst first.
+    pub(super) retries: Vec<Retry>,
+    /// The signals that its code waits for with a timeout, and until when. Only the small SDK's timers say this.
+    pub(super) awaited_signals: Vec<(String, Timestamp)>,
     /// Updates that its code has accepted and not completed.
     pub(super) update_count: usize,
     /// Whether a workflow task was completed.
@@ -105,8 +114,18 @@ pub(super) struct Task {
     pub(super) started: Option<(Arc<str>, Timestamp)>,
     /// The queue of the worker that has the workflow in its cache, and when the task goes to the normal queue.
     pub(super) sticky: Option<(Arc<str>, Timestamp)>,
-    /// Since when a worker keeps the task alive because it runs local activities.
+    /// Since when a worker keeps the task alive because it runs local activities or steps.
     pub(super) local_since: Option<Timestamp>,
+}
+
+/// The timer after a failed attempt of a step.
+#[derive(Clone, Debug)]
+pub(super) struct Retry {
+    pub(super) call: u32,
+    pub(super) step: String,
+    pub(super) failures: i32,
+    /// `None` once it has fired.
+    pub(super) at: Option<Timestamp>,
 }
 
 /// Why the last attempt of an activity failed.
@@ -262,6 +281,8 @@ impl Workflow {
                 .collect(),
             next_timer: timers().min(),
             timer_count: timers().count(),
+            retries: Retry::all(state),
+            awaited_signals: awaited_signals(state),
             update_count: state.updates.len(),
             unstarted: limit::unstarted(Limited::Workflow(state), None),
             has_run: core.previous_started_event_id > 0,
@@ -363,6 +384,24 @@ impl Workflow {
         self.problem.is_some()
     }
 
+    /// Whether a step of the small SDK may fail or take long. Then even a row of a list needs its recent events.
+    pub fn may_be_held_by_step(&self, now: Timestamp) -> bool {
+        let is_long = self.task.as_ref().is_some_and(|task| task.is_long(now));
+        self.close.is_none() && self.has_run && (is_long || !self.retries.is_empty())
+    }
+
+    /// Whether its recent events may name a step of the small SDK that runs, or at which it has ended.
+    pub fn may_be_in_step(&self) -> bool {
+        match self.close.as_ref().and_then(|event| event.attributes.as_ref()) {
+            None => self.has_run && (self.task.is_some() || !self.retries.is_empty()),
+            Some(Attributes::WorkflowExecutionFailedEventAttributes(failed)) => {
+                failed.failure.as_ref().and_then(failure::step).and_then(FailedCall::read).is_some()
+            }
+            Some(Attributes::WorkflowExecutionTimedOutEventAttributes(_)) => self.has_run,
+            Some(_) => false,
+        }
+    }
+
     /// Whether only its code can say what it waits for.
     pub fn waits_for_news(&self) -> bool {
         self.close.is_none()
@@ -377,6 +416,35 @@ impl Workflow {
     pub(super) fn queue_name(&self) -> QueueName {
         QueueName { kind: TaskQueueType::Workflow.into(), name: self.task_queue.clone() }
     }
+}
+
+impl Task {
+    /// Whether a worker has it for longer than usual.
+    pub(super) fn is_long(&self, now: Timestamp) -> bool {
+        let is_long = |(_, since): &(_, Timestamp)| now.since(*since) >= NORMAL_TIME || self.local_since.is_some();
+        self.started.as_ref().is_some_and(is_long)
+    }
+}
+
+impl Retry {
+    fn all(state: &State) -> Vec<Self> {
+        let retries = state.timers.iter().filter_map(|(id, timer)| match Timer::read(id)? {
+            Timer::Retry { call, attempt, step } => Some((Reverse(attempt), call, step, timer.fires_at)),
+            _ => None,
+        });
+        let mut retries: Vec<_> = retries.collect();
+        retries.sort();
+        let retry = |(Reverse(failures), call, step, at): (_, _, &str, _)| Self { call, step: step.to_owned(), failures, at };
+        retries.into_iter().take(LOOKED_AT_MAX).map(retry).collect()
+    }
+}
+
+fn awaited_signals(state: &State) -> Vec<(String, Timestamp)> {
+    let awaited = state.timers.iter().filter_map(|(id, timer)| match Timer::read(id)? {
+        Timer::Signal(name) => Some((name.to_owned(), timer.fires_at?)),
+        _ => None,
+    });
+    awaited.take(LOOKED_AT_MAX).collect()
 }
 
 impl Origin {

@@ -4,6 +4,7 @@
 use proto::steadfast::api::v1::Reason;
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::history::v1::history_event::Attributes;
+use sdks::small::{FailedCall, Timer};
 use sdks::{failure, said};
 
 use super::State;
@@ -11,6 +12,9 @@ use super::state::Problem;
 use crate::machine::STUCK_AFTER;
 use crate::search::search_attributes::{PROBLEM, PROBLEM_ACTIVITY, PROBLEM_ERROR, Value};
 use crate::values::spelling::camel;
+
+/// The name of a step comes from a message, which has no limit of its own.
+const STEP_CHARS_MAX: usize = 200;
 
 /// Why a workflow is stuck or has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +53,10 @@ impl Cause {
             let error = worst.last_failure.as_deref().map(failure::group);
             return Some(Self::new(Reason::ActivityFails, worst.type_name(), error));
         }
+        // The state has no error of a step, and knows the step only between two attempts.
+        if let Some(step) = stuck_step(state) {
+            return Some(Self::new(Reason::ActivityFails, step, None));
+        }
         let failure = state.nexus_operations.stuck().next()?.start.last_failure.as_deref()?;
         Some(Self::new(Reason::NexusOperationFails, "", Some(failure::group(failure))))
     }
@@ -57,12 +65,13 @@ impl Cause {
         match state.core.close.as_ref()?.attributes.as_ref()? {
             Attributes::WorkflowExecutionFailedEventAttributes(a) => {
                 let failure = a.failure.as_ref()?;
-                let activity =
-                    match failure::step(failure).and_then(|step| step.failure_info.as_ref()) {
-                        Some(FailureInfo::ActivityFailureInfo(info)) => info.activity_type.clone(),
-                        _ => None,
-                    };
-                let activity = activity.unwrap_or_default().name;
+                let activity = failure::step(failure).and_then(|step| match &step.failure_info {
+                    Some(FailureInfo::ActivityFailureInfo(info)) => {
+                        info.activity_type.clone().map(|kind| kind.name)
+                    }
+                    _ => FailedCall::read(step).map(|call| prose::cut(&call.name, STEP_CHARS_MAX)),
+                });
+                let activity = activity.unwrap_or_default();
                 Some(Self::new(Reason::Failed, &activity, Some(failure::group(failure))))
             }
             Attributes::WorkflowExecutionTimedOutEventAttributes(_) => {
@@ -92,6 +101,16 @@ impl Cause {
         let all = all.into_iter().filter(|(_, text)| !text.is_empty());
         all.map(|(name, text)| (name, Value::Keyword(text)))
     }
+}
+
+/// The name of the step of the small SDK that has failed most often, if it is stuck.
+fn stuck_step(state: &State) -> Option<&str> {
+    state.timers.stuck().next()?;
+    let retries = state.timers.iter().filter_map(|(id, _)| match Timer::read(id)? {
+        Timer::Retry { attempt, step, .. } => Some((attempt, step)),
+        _ => None,
+    });
+    retries.max().map(|(_, step)| step)
 }
 
 /// The rule for a workflow task that does not complete.

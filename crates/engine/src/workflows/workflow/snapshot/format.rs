@@ -159,10 +159,7 @@ impl Snapshot {
             state.jobs.insert(job.scheduled_event_id, job);
         }
         for entry in self.timers {
-            let timer = UserTimer {
-                started_event_id: entry.started_event_id,
-                fires_at: entry.fires_at.map(Timestamp),
-            };
+            let timer = UserTimer::new(&entry.id, entry.started_event_id, entry.fires_at.map(Timestamp));
             state.timers.insert(entry.id.into(), timer);
         }
         for entry in self.children {

@@ -94,8 +94,7 @@ impl State {
             }
             A::TimerStartedEventAttributes(a) => {
                 let fires_at = event_time(event).after(duration(a.start_to_fire_timeout.as_ref()));
-                let timer =
-                    UserTimer { started_event_id: event.event_id, fires_at: Some(fires_at) };
+                let timer = UserTimer::new(&a.timer_id, event.event_id, Some(fires_at));
                 self.timers.insert(a.timer_id.as_str().into(), timer);
             }
             A::TimerFiredEventAttributes(a) => {

@@ -1,5 +1,8 @@
 //! A user timer.
 
+use sdks::small::Timer;
+
+use crate::machine::STUCK_AFTER;
 use crate::values::ids::EventId;
 use crate::values::time::Timestamp;
 
@@ -8,6 +11,16 @@ pub struct UserTimer {
     pub started_event_id: EventId,
     /// When it fires. `None` once its TIMER_FIRED event is buffered.
     pub fires_at: Option<Timestamp>,
+    /// Whether a step of the small SDK that fails again and again waits for it. Its id says so, and this is not stored.
+    is_of_stuck_step: bool,
+}
+
+impl UserTimer {
+    pub(crate) fn new(id: &str, started_event_id: EventId, fires_at: Option<Timestamp>) -> Self {
+        let is_of_stuck_step =
+            matches!(Timer::read(id), Some(Timer::Retry { attempt: STUCK_AFTER.., .. }));
+        Self { started_event_id, fires_at, is_of_stuck_step }
+    }
 }
 
 impl super::table::Entry for UserTimer {
@@ -16,5 +29,8 @@ impl super::table::Entry for UserTimer {
     }
     fn ready(&self) -> bool {
         false
+    }
+    fn stuck(&self) -> bool {
+        self.is_of_stuck_step
     }
 }

@@ -12,10 +12,10 @@ use proto::temporal::api::workflowservice::v1::respond_workflow_task_completed_r
 
 use super::deployment::version_override;
 use super::requests::{payloads, queue, workflow_type};
-use super::{requests, updates};
+use super::{requests, small_sdk, updates};
 use crate::tests::words::Words;
 
-/// `commands=(...) sticky=Q sticky-timeout=5s force-new return-new`.
+/// `commands=(...) sticky=Q sticky-timeout=5s force-new return-new small-sdk`.
 pub(super) fn completion(words: &mut Words) -> RespondWorkflowTaskCompletedRequest {
     let sticky = words.text("sticky").map(|name| StickyExecutionAttributes {
         worker_task_queue: Some(queue(&name)),
@@ -35,6 +35,7 @@ pub(super) fn completion(words: &mut Words) -> RespondWorkflowTaskCompletedReque
         intermediate_page: words.flag("more"),
         force_create_new_workflow_task: words.flag("force-new"),
         return_new_workflow_task: words.flag("return-new"),
+        sdk_metadata: words.flag("small-sdk").then(small_sdk::metadata),
         binary_checksum: words.text_or("checksum", ""),
         worker_version_stamp: words
             .text("build")
@@ -71,6 +72,8 @@ fn attributes(name: &str, words: &mut Words) -> A {
         "Cancel" => cancel(words),
         "ContinueAsNew" => continue_as_new(words),
         "RecordMarker" => record_marker(words),
+        "Step" => small_sdk::marker(words),
+        "FailInStep" => small_sdk::fail_in_step(words),
         "Upsert" => upsert(words),
         "ModifyMemo" => modify(words),
         "StartChild" => start_child(words),

@@ -23,6 +23,7 @@ mod script;
 mod show;
 mod show_event;
 mod sizes;
+mod small_sdk;
 mod stub;
 mod updates;
 mod why;

@@ -1,5 +1,7 @@
 //! `why`: the explanation of a run in a story, with surroundings from the words.
 
+use proto::steadfast::api::v1::Condition;
+
 use super::script::{Played, Script};
 use crate::explain;
 use crate::explain::Workflow;
@@ -23,6 +25,9 @@ impl Script {
             return Ok(shown(&explain::activity(&workflow, &around)));
         }
         around.recent = explain::Recent::read(&self.world.runs[run].audit.history);
+        if around.recent.has_steps() {
+            around.contents = explain::Contents::read(&self.world.runs[run].audit.history);
+        }
         for (initiated, id) in workflow.awaited("default") {
             let Some(child) = self.world.current(id) else { continue };
             let child = Workflow::of(&self.world.runs[child].state, self.world.now);
@@ -63,5 +68,21 @@ fn long_texts_from_outside_are_cut() {
         play(&format!("{line}{long}"));
         let why = play("why");
         assert!(why.contains("xx…") && why.len() < 2000, "{line}: {} bytes", why.len());
+    }
+}
+
+/// Lists and filters have no markers. They know a step by the timer of its retry.
+#[test]
+fn a_step_is_stuck_for_filters_when_it_is_for_why() {
+    for (attempt, condition, problem) in [(4, Condition::Retrying, None), (5, Condition::Stuck, Some("ActivityFails"))] {
+        let mut script = Script::new();
+        script.play("start").map_err(|fault| fault.to_string()).unwrap();
+        let line = format!("worker completes commands=(StartTimer id=1-retry-{attempt}-charge after=16s)");
+        script.play(&line).map_err(|fault| fault.to_string()).unwrap();
+        let workflow = Workflow::of(&script.world.runs[0].state, script.world.now);
+        let row = explain::workflow_summary(&workflow, &explain::Surroundings::default());
+        assert_eq!((row.condition(), &*row.step), (condition, "charge"));
+        let group = workflow.group().map(|group| (group.problem, group.activity));
+        assert_eq!(group, problem.map(|problem| (problem.to_owned(), "charge".to_owned())));
     }
 }

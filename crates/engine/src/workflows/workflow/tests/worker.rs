@@ -50,7 +50,10 @@ impl Script {
                 let cause = words.text_or("cause", "WorkflowWorkerUnhandledFailure");
                 let request = RespondWorkflowTaskFailedRequest {
                     cause: requests::task_failed_cause(&cause),
-                    failure: words.text("failure").map(|t| requests::failure_of(&t)),
+                    failure: words.text("failure").map(|message| match words.text("small-sdk") {
+                        Some(kind) => super::small_sdk::error(&kind, &message),
+                        None => requests::failure_of(&message),
+                    }),
                     identity: "worker".to_owned(),
                     ..RespondWorkflowTaskFailedRequest::default()
                 };
