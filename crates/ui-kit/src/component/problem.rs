@@ -54,7 +54,8 @@ fn action_on_all(view: &View, problem: &Problem) -> Option<(String, &'static str
     let Problem { query, job_queue, function_id, error, .. } = problem;
     let with_error = Values::of([("error", &error[..])]);
     Some(match problem.reason() {
-        Reason::ActivityFails if !query.is_empty() => {
+        // Without the type of an activity, a step of the small SDK fails. Only its worker retries that.
+        Reason::ActivityFails if !query.is_empty() && !problem.activity_type.is_empty() => {
             let all = [("about", "workflows"), ("all", "1"), ("action", "retry"), ("query", query)];
             (Values::of(all).after(&view.link(["start-batch-operation"])), "Retry all…")
         }

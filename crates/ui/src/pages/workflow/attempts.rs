@@ -1,4 +1,4 @@
-//! The attempts of an activity: equal failures in a row are one line.
+//! The attempts of an activity, or of a step of the small SDK: equal failures in a row are one line.
 
 use std::collections::HashMap;
 
@@ -7,20 +7,33 @@ use maud::{Markup, html};
 use proto::steadfast::api::v1::{ActivityAttempt, Condition, ListActivityAttemptsRequest};
 use proto::temporal::api::common::v1::WorkflowExecution;
 use proto::temporal::api::failure::v1::Failure;
+use proto::temporal::api::failure::v1::failure::FailureInfo;
+use sdks::step::{Attempt, State};
 use ui_kit::component::execution_failure::{stack_trace, title};
 use ui_kit::component::{condition, count, icon};
 use ui_kit::payloads::AnyMessage;
 use ui_kit::view::View;
 use ui_kit::words::{number, span_text, time};
 
-use super::steps::{Kind, Row};
+use super::steps::{Kind, Row, Step};
 use super::target::Target;
 
 /// So many activities of a page are asked for their attempts. The others show their last one.
 const ACTIVITIES_MAX: usize = 20;
 
-/// By the id of the activity.
-pub(crate) type Attempts = HashMap<String, Vec<ActivityAttempt>>;
+/// A step shows its latest attempts: at most so many, and fewer once the failures on the page have so many bytes.
+const OF_STEP_MAX: usize = 100;
+const FAILURES_ROOM: usize = 30_000;
+/// No failure takes more of a page.
+const FAILURE_BYTES_MAX: usize = 5_000;
+
+/// By [`key`].
+pub(crate) type Attempts = HashMap<(i64, String), Vec<ActivityAttempt>>;
+
+/// An activity that began before the events that were read has only its id, and a step only its event.
+pub(super) fn key(step: &Step<'_>) -> (i64, String) {
+    (step.event_id, step.id.to_owned())
+}
 
 /// Reads the attempts of the activities that did not succeed at once.
 pub(crate) async fn read(view: &View, target: &Target, rows: &[Row<'_>]) -> Attempts {
@@ -28,11 +41,61 @@ pub(crate) async fn read(view: &View, target: &Target, rows: &[Row<'_>]) -> Atte
     let retried = steps
         .filter(|step| step.kind == Kind::Activity && (step.attempt > 1 || step.failure.is_some()));
     let calls = retried.take(ACTIVITIES_MAX).map(|step| async move {
-        (step.id.to_owned(), of_activity(view, target.execution(), step.id).await)
+        (key(step), of_activity(view, target.execution(), step.id).await)
     });
     let mut attempts: Attempts = futures_util::future::join_all(calls).await.into_iter().collect();
     decode(view, attempts.values_mut()).await;
+    attempts.extend(of_steps(rows));
     attempts
+}
+
+/// The attempts of the steps that did not succeed at once. Those that have not succeeded at all come first.
+fn of_steps(rows: &[Row<'_>]) -> Attempts {
+    let steps = rows.iter().filter_map(Row::one).filter(|step| step.attempt > 1 || step.failure.is_some());
+    let mut steps: Vec<_> = steps.filter_map(|step| Some((step, step.recorded.as_ref()?))).collect();
+    steps.sort_by_key(|(step, _)| step.condition == Condition::Completed);
+    let mut room = FAILURES_ROOM;
+    let steps = steps.into_iter().take(ACTIVITIES_MAX);
+    steps.map(|(step, recorded)| (key(step), latest(&recorded.attempts, &mut room))).collect()
+}
+
+fn latest(attempts: &[Attempt<'_>], room: &mut usize) -> Vec<ActivityAttempt> {
+    let mut shown: Vec<ActivityAttempt> = Vec::new();
+    let mut later = None;
+    // A step that is canceled between two attempts has a marker, but no attempt.
+    let has_run = |it: &&Attempt<'_>| it.state != State::Canceled || it.started < it.ended;
+    for attempt in attempts.iter().rev().filter(has_run).take(OF_STEP_MAX) {
+        if let Some(failure) = attempt.failure.filter(|failure| Some(*failure) != later) {
+            if *room == 0 && later.is_some() {
+                break;
+            }
+            *room = room.saturating_sub((failure.message.len() + failure.stack_trace.len()).min(FAILURE_BYTES_MAX));
+            later = Some(failure);
+        }
+        shown.push(of_marker(attempt));
+    }
+    shown.reverse();
+    find_equal(&mut shown);
+    shown
+}
+
+fn of_marker(attempt: &Attempt<'_>) -> ActivityAttempt {
+    let wire = |millis: i64| proto::Timestamp { seconds: millis / 1000, nanos: (millis % 1000) as i32 * 1_000_000 };
+    let failure = match attempt.state {
+        State::Running | State::Completed => None,
+        State::Retrying | State::Failed => Some(attempt.failure.cloned().unwrap_or_default()),
+        State::Canceled => {
+            let failure_info = Some(FailureInfo::CanceledFailureInfo(Default::default()));
+            Some(Failure { failure_info, ..Failure::default() })
+        }
+    };
+    ActivityAttempt {
+        attempt: attempt.number,
+        started_time: Some(wire(attempt.started)),
+        ended_time: (attempt.state != State::Running).then(|| wire(attempt.ended)),
+        failure,
+        ..ActivityAttempt::default()
+    }
 }
 
 /// Decodes the attempts of some activities.
@@ -196,6 +259,27 @@ mod tests {
         find_equal(&mut attempts);
         let same = attempts.map(|attempt| attempt.same_failure);
         assert_eq!(same, [false, true, true, false, false]);
+    }
+
+    #[test]
+    fn a_step_shows_as_many_of_its_latest_attempts_as_fit() {
+        let failure = |number: usize| Failure { message: number.to_string(), stack_trace: "x".repeat(9000), ..Default::default() };
+        let failures: Vec<_> = (0..200).map(failure).collect();
+        let shown = |failure_of: fn(usize) -> usize| {
+            let attempt = |index: usize| Attempt {
+                number: index as i32 + 1,
+                state: State::Retrying,
+                started: 0,
+                ended: 0,
+                failure: Some(&failures[failure_of(index)]),
+                result: &[],
+                event_id: 0,
+            };
+            let mut room = FAILURES_ROOM;
+            let shown = latest(&Vec::from_iter((0..200).map(attempt)), &mut room);
+            (shown[0].attempt, fold(&shown).len())
+        };
+        assert_eq!((shown(|_| 0), shown(|index| index)), ((101, 1), (195, 6)));
     }
 
     #[test]

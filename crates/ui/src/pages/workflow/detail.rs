@@ -20,7 +20,7 @@ const DETAILS_MAX: usize = 4;
 
 pub(super) fn show(timeline: &Timeline<'_>, step: &Step<'_>, tries: &[ActivityAttempt]) -> Markup {
     let troubled = step.failure.is_some() || step.attempt > 1 || step.pending.is_some();
-    if step.kind == Kind::Activity && troubled {
+    if step.kind == Kind::Activity && troubled || !tries.is_empty() {
         return html! {
             div.cols.main {
                 div {
@@ -37,6 +37,9 @@ pub(super) fn show(timeline: &Timeline<'_>, step: &Step<'_>, tries: &[ActivityAt
         p { (sentence(timeline, step)) }
         @if let Some(failure) = step.failure { ul.tree { (execution_failure::causes(failure, 0)) } }
         @if !step.input.is_empty() { details { summary.soft { "Input" } (input(timeline, step)) } }
+        @if step.kind == Kind::SdkStep && step.result.iter().any(|result| result.data.len() > SHORT_BYTES) {
+            details { summary.soft { "Result" } (result(timeline, step)) }
+        }
     }
 }
 
@@ -73,6 +76,9 @@ fn sentence(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
                 a.id href=(workflow_address(view, step.id, step.run_id)) { (prose::cut(step.id, NAME_MAX)) }
                 @if step.is_pending() { " runs since " (view.when(step.start)) } @else { ": " (word.to_lowercase()) }
             },
+            (Kind::SdkStep, Condition::Waiting) => {
+                "It was running" (by("on")) ". It begins again when a worker takes the workflow."
+            },
             _ if step.is_pending() => { (word) (by("on")) ", began " (count::ago(view, step.start)) },
             _ => { (word) (by("by")) " at " @if let Some(end) = step.end { (view.when(end)) } },
         }
@@ -100,7 +106,8 @@ fn input(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
 }
 
 fn result(timeline: &Timeline<'_>, step: &Step<'_>) -> Markup {
-    data(timeline, "Result", step.result, step.result_event_id, "result")
+    let field = if step.kind == Kind::SdkStep { "details.result" } else { "result" };
+    data(timeline, "Result", step.result, step.result_event_id, field)
 }
 
 /// What the activity said last, for example how far it has got.
@@ -163,6 +170,16 @@ pub(crate) fn retries(policy: &RetryPolicy) -> String {
 }
 
 fn settings(step: &Step<'_>) -> Markup {
+    if let Some(recorded) = &step.recorded {
+        return html! {
+            dl.list {
+                dt { "Attempts" }
+                dd { @if let Some(max) = recorded.attempts_max { "at most " (max) } @else { "no limit" } }
+                @if !step.identity.is_empty() { dt { "Last worker" } dd { (prose::cut(step.identity, NAME_MAX)) } }
+                @if let Some(took) = span_of(step) { dt { "Took" } dd { (span_text(took)) " with all attempts" } }
+            }
+        };
+    }
     let changed = step.pending.and_then(|pending| pending.activity_options.as_ref());
     let scheduled = step.scheduled;
     let policy = changed.and_then(|options| options.retry_policy.as_ref());

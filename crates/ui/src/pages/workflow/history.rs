@@ -9,6 +9,7 @@ use proto::steadfast::api::v1::{Explanation, link::Target as LinkTarget};
 use proto::temporal::api::enums::v1::{EventType, WorkflowTaskFailedCause};
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
+use sdks::step::{Marker, State};
 use ui_kit::component::form::hidden;
 use ui_kit::component::payload::{Room, figures};
 use ui_kit::component::{execution_failure, icon};
@@ -292,6 +293,9 @@ impl<'a> History<'a> {
 /// What matters most about an event, and how its name looks.
 fn note(event: &HistoryEvent, step: Option<&Step<'_>>) -> (String, &'static str) {
     let short = |text: &str| prose::cut(text, NAME_MAX);
+    if let Some(marker) = Marker::read(event) {
+        return note_of_attempt(&marker);
+    }
     if let Some(step) = step {
         let begins = step.event_id == event.event_id;
         let name = short(&step.name);
@@ -352,8 +356,26 @@ fn note(event: &HistoryEvent, step: Option<&Step<'_>>) -> (String, &'static str)
             (short(&ended.reason), "")
         }
         Some(Attributes::MarkerRecordedEventAttributes(marker)) => (short(&marker.marker_name), ""),
+        Some(Attributes::TimerStartedEventAttributes(timer)) => (short(&timer.timer_id), ""),
+        Some(Attributes::TimerFiredEventAttributes(timer)) => (short(&timer.timer_id), ""),
         _ => (String::new(), ""),
     }
+}
+
+/// "charge, attempt 2, TypeError"
+fn note_of_attempt(Marker { name, attempt, .. }: &Marker<'_>) -> (String, &'static str) {
+    let error = || attempt.failure.map_or("failed".to_owned(), execution_failure::kind);
+    let took = std::time::Duration::from_millis(attempt.ended.abs_diff(attempt.started));
+    let (outcome, class) = match attempt.state {
+        State::Running => ("running".to_owned(), ""),
+        State::Retrying => (error(), "c is-warn"),
+        State::Completed => (span_text(took), ""),
+        State::Failed => (error(), "c is-bad"),
+        State::Canceled => ("canceled".to_owned(), ""),
+    };
+    let is_only = attempt.number == 1 && attempt.state != State::Retrying;
+    let number = if is_only { String::new() } else { format!(", attempt {}", attempt.number) };
+    (format!("{}{number}, {}", prose::cut(name, NAME_MAX), prose::cut(&outcome, NAME_MAX)), class)
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! What a workflow did and still does, as steps: computed from its events and from what is pending.
 
+mod small_sdk;
+
 use std::borrow::Cow;
 use std::collections::HashMap;
 
@@ -14,6 +16,8 @@ use proto::temporal::api::update::v1::outcome;
 use proto::temporal::api::workflow::v1::PendingActivityInfo;
 use proto::temporal::api::workflowservice::v1::DescribeWorkflowExecutionResponse;
 use sdks::marker::LocalActivity;
+use sdks::small::Timer;
+use sdks::step::Attempt;
 use ui_kit::component::payload::string;
 use ui_kit::words::{span, time};
 
@@ -28,6 +32,8 @@ const ATTENTION: usize = 20;
 pub(crate) enum Kind {
     Activity,
     LocalActivity,
+    /// A call of `ctx.step` in the small SDK.
+    SdkStep,
     Timer,
     /// A signal that the workflow received.
     Signal,
@@ -70,6 +76,17 @@ pub(crate) struct Step<'a> {
     pub(crate) pending: Option<&'a PendingActivityInfo>,
     /// The timeouts and retries with which the activity began.
     pub(crate) scheduled: Option<&'a ActivityTaskScheduledEventAttributes>,
+    /// What only a step of the small SDK has.
+    pub(crate) recorded: Option<Recorded<'a>>,
+}
+
+/// What the markers of a step say.
+#[derive(Debug, Clone)]
+pub(crate) struct Recorded<'a> {
+    pub(crate) attempts: Vec<Attempt<'a>>,
+    /// `None` is no limit.
+    pub(crate) attempts_max: Option<i32>,
+    retry_at: Option<Timestamp>,
 }
 
 impl Step<'_> {
@@ -91,6 +108,9 @@ impl Step<'_> {
     }
 
     pub(crate) fn next_attempt(&self) -> Option<Timestamp> {
+        if let Some(recorded) = &self.recorded {
+            return recorded.retry_at;
+        }
         let pending = self.pending.filter(|pending| !pending.paused)?;
         let scheduled = pending.state() == PendingActivityState::Scheduled;
         time(pending.next_attempt_schedule_time.as_ref()).filter(|_| scheduled)
@@ -124,11 +144,13 @@ pub(crate) fn steps<'a>(
     now: Option<&'a DescribeWorkflowExecutionResponse>,
 ) -> Steps<'a> {
     let mut steps = Steps::default();
-    for event in events {
+    let recorded = sdks::step::Steps::read(events);
+    for event in events.iter().filter(|event| !small_sdk::is_part_of_step(event, &recorded)) {
         if let (Some(attributes), Some(at)) = (&event.attributes, time(event.event_time.as_ref())) {
             steps.read(event, attributes, at);
         }
     }
+    steps.all.extend(small_sdk::steps(recorded, events, now));
     if let Some(now) = now {
         steps.add_pending(now);
     }
@@ -257,7 +279,12 @@ impl<'a> Steps<'a> {
             }
             Attributes::TimerStartedEventAttributes(timer) => {
                 let step = self.begin(event, at, Kind::Timer, "Timer");
-                step.name = step.summary.take().map_or(Cow::Borrowed("Timer"), Cow::Owned);
+                step.name = match (step.summary.take(), Timer::read(&timer.timer_id)) {
+                    (Some(summary), _) => summary.into(),
+                    (None, Some(Timer::Sleep)) => "Sleep".into(),
+                    (None, Some(Timer::Signal(name))) => format!("Timeout for {name}").into(),
+                    (None, _) => "Timer".into(),
+                };
                 step.id = &timer.timer_id;
                 step.decided = timer.workflow_task_completed_event_id;
                 step.condition = Waiting;
@@ -441,6 +468,7 @@ impl<'a> Step<'a> {
             attempt: 0,
             pending: None,
             scheduled: None,
+            recorded: None,
         }
     }
 }

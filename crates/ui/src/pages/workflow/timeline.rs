@@ -12,7 +12,7 @@ use ui_kit::values::Values;
 use ui_kit::view::View;
 use ui_kit::words::{counted, number, span_text, time};
 
-use super::attempts::{Attempts, took};
+use super::attempts::{Attempts, key as attempts_key, took};
 use super::axis::{Axis, LabelKind};
 use super::steps::{CodeRuns, Kind, Row, Step};
 use super::target::Target;
@@ -287,7 +287,7 @@ impl Timeline<'_> {
             _ => "",
         };
         let open = self.options.raw("step") == id;
-        let tries = self.attempts.get(step.id).filter(|_| step.kind == Kind::Activity);
+        let tries = self.attempts.get(&attempts_key(step));
         let when = self.view.when(step.start);
         let spoken = format!("{}, began {when}", look.word);
         html! {
@@ -306,7 +306,7 @@ impl Timeline<'_> {
                                 Kind::Signal => (mark(axis.x(step.start), "is-run", DIAMOND, "", &when)),
                                 Kind::Update => (mark(axis.x(step.start), "is-run", DIAMOND, "o", &when)),
                                 Kind::Timer => (self.timer(axis, step)),
-                                Kind::Activity => (self.activity(axis, step, tries.map_or(&[], Vec::as_slice))),
+                                Kind::Activity | Kind::SdkStep => (self.activity(axis, step, tries.map_or(&[], Vec::as_slice))),
                                 Kind::Child | Kind::NexusOperation | Kind::SentSignal => (self.plain(axis, step, " o")),
                             }
                         }
@@ -355,8 +355,10 @@ impl Timeline<'_> {
                 (_, Condition::Retrying | Condition::Stuck) => (counted(i64::from(step.failures()), "attempt")),
                 (_, Condition::Running) if self.close.is_none() => {
                     "running " (count::since(self.view, step.started.unwrap_or(step.start)))
+                    @if step.kind == Kind::SdkStep && step.attempt > 1 { ", attempt " (step.attempt) }
                 },
                 (_, Condition::Running | Condition::Waiting) if self.close.is_some() => "left open",
+                (Kind::SdkStep, Condition::Waiting) => "interrupted",
                 (_, condition) => (look(condition).word.to_lowercase()),
             }
         }
@@ -463,7 +465,7 @@ pub(crate) fn anchor(step: &Step<'_>) -> String {
 
 pub(super) fn kind_icon(kind: Kind) -> &'static str {
     match kind {
-        Kind::Activity | Kind::LocalActivity => "k-act",
+        Kind::Activity | Kind::LocalActivity | Kind::SdkStep => "k-act",
         Kind::Timer => "k-timer",
         Kind::Signal | Kind::SentSignal => "k-signal",
         Kind::Update => "k-update",

@@ -43,7 +43,7 @@ fn fate(step: &Step<'_>, event_id: i64) -> Fate {
     let open = step.is_pending() || step.result_event_id > event_id;
     match step.kind {
         _ if step.decided >= event_id => Fate::RunsAgain,
-        Kind::Activity if open => Fate::RunsAgain,
+        Kind::Activity | Kind::SdkStep if open => Fate::RunsAgain,
         _ if open => Fate::WaitedFor,
         _ => Fate::Kept,
     }
@@ -200,8 +200,8 @@ fn rows(view: &View, point: &Point<'_>, chosen: i64) -> Markup {
 
 fn outcome(step: &Step<'_>) -> Markup {
     let look = look(step.condition);
-    let cause =
-        step.failure.map(|failure| execution_failure::kind(execution_failure::root(failure)));
+    let failure = step.failure.filter(|_| step.condition != Condition::Completed);
+    let cause = failure.map(|failure| execution_failure::kind(execution_failure::root(failure)));
     let value = step.result.first().and_then(text).and_then(first_value).map(ToOwned::to_owned);
     let word = cause.or(value).unwrap_or_else(|| look.word.to_owned());
     st(&look, prose::cut(&word, TEXT_MAX))

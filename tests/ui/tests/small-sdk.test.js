@@ -1,0 +1,126 @@
+// The page of a run and `why` show the steps of the small SDK, as a real worker records them.
+
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import test, { after, before, describe } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { connect } from '../../../clients/workflows/dist/index.js';
+import { checkLayout, open, reloadUntil, text } from '../src/browser.js';
+import { binary } from '../src/own_server.js';
+import { ADDRESS, space } from '../src/space.js';
+import { PATIENCE_MS, until } from '../src/until.js';
+
+const HTTP = process.env.STEADFAST_HTTP_ADDRESS ?? '127.0.0.1:7243';
+const workers = [];
+let s;
+let client;
+
+before(async () => {
+  s = await space('small-sdk');
+  client = connect({ address: ADDRESS, namespace: s.namespace, taskQueue: 'orders', patience: PATIENCE_MS });
+  startWorker('orders');
+});
+after(async () => {
+  workers.forEach((worker) => worker.kill('SIGKILL'));
+  client.close();
+  await s.close();
+});
+
+function startWorker(...args) {
+  const program = fileURLToPath(new URL('../src/small_sdk_worker.js', import.meta.url));
+  const env = { ...process.env, STEADFAST_ADDRESS: ADDRESS };
+  workers.push(spawn(process.execPath, [program, s.namespace, ...args], { env, stdio: 'inherit' }));
+  return workers.at(-1);
+}
+
+const start = (type, id, options) => client.start(type, { id, taskTimeout: PATIENCE_MS, ...options });
+
+/// Starts a workflow on a task queue that has a worker of its own, and returns that worker.
+async function startAlone(type, id, options) {
+  const own = connect({ address: ADDRESS, namespace: s.namespace, taskQueue: id, patience: PATIENCE_MS });
+  await own.start(type, { id, taskTimeout: PATIENCE_MS, ...options });
+  own.close();
+  return startWorker(id);
+}
+
+/// Waits until the MCP tool says this, and returns what the command line says then.
+async function why(id, pattern) {
+  const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name: 'why', arguments: { id, kind: 'workflow', namespace: s.namespace } } });
+  await until(async () => {
+    const answer = await fetch(`http://${HTTP}/mcp`, { method: 'POST', headers: { 'content-type': 'application/json' }, body });
+    return pattern.test((await answer.text()).replaceAll(/<\/?untrusted>/g, ''));
+  }, `${pattern} about ${id}`);
+  const { stdout } = await promisify(execFile)(binary(), ['why', id, '--address', ADDRESS, '--namespace', s.namespace]);
+  return stdout.replaceAll(/\s+/g, ' ');
+}
+
+const rows = (page) => page.locator('#steps .step-name b').allInnerTexts();
+const row = (page, name) => page.locator('#steps .step', { has: page.locator('.step-name b', { hasText: name }) });
+
+describe('the small SDK', { concurrency: true }, () => {
+  test('a step that keeps failing is one row with its attempts, and needs attention', async () => {
+    await start('order', 'stuck', { args: [10] });
+    const said = await why('stuck', /That was attempt [5-9] of 10/);
+    assert.match(said, /The step charge keeps failing with 503 from the bank\. That was attempt \d of 10; the next one/);
+
+    const { page, close } = await open(s.path('workflows', 'stuck'));
+    assert.match(await text(page, '#state'), /stuck/);
+    assert.deepEqual(await rows(page), ['Workflow code', 'reserve', 'Sleep', 'charge']);
+    const charge = await row(page, 'charge').textContent();
+    assert.match(charge, /RangeError no route to the bank.*at callBank.*2 to \d.*503 from the bank same error \d times.*at most 10/s);
+    assert.match(await row(page, 'reserve').textContent(), /2 attempts.*no route to the bank.*Completed.*B7/s);
+    await checkLayout(page, 'small-sdk-stuck');
+
+    await page.goto(new URL(s.path(), page.url()).href);
+    await reloadUntil(page, '#problems', /1 order workflow is stuck at the step charge.*503 from the bank/s);
+    assert.doesNotMatch(await text(page, '#problems'), /Retry all/);
+    await close();
+  });
+
+  test('a run that a step has failed is reset to just before that step', async () => {
+    await start('order', 'failed', { args: [2] });
+    const said = await why('failed', /The step charge failed with 503 from the bank on the last of its 2 attempts/);
+    const eventId = Number(/workflow reset .*--event-id (\d+)/.exec(said)[1]);
+
+    const { page, close } = await open(s.path('workflows', 'failed'));
+    assert.match(await text(page, '#steps .step.failed'), /charge\s+failed, 2 attempts/);
+    await checkLayout(page, 'small-sdk-failed');
+    await page.getByRole('link', { name: 'Reset to there…' }).click();
+    assert.equal(await page.locator('input[name=event]:checked').inputValue(), String(eventId));
+    assert.match(await text(page, 'table'), /reserve.*B7.*kept.*charge.*runs again/s);
+    await page.getByRole('button', { name: 'Reset to there' }).click();
+    await page.getByText('Reset from run').waitFor();
+    await reloadUntil(page, '#steps', /reserve.*2 attempts.*charge\s+failed, 2 attempts/s);
+    await close();
+  });
+
+  test('a long step runs until its worker dies', async () => {
+    const worker = await startAlone('export', 'long', { taskTimeout: '6s' });
+    assert.match(await why('long', /The step render has been running since/), /render/);
+    const { page, close } = await open(s.path('workflows', 'long'));
+    await reloadUntil(page, '#steps', /render\s+running/);
+    assert.deepEqual(await rows(page), ['Workflow code', 'fetch', 'render']);
+    await checkLayout(page, 'small-sdk-running');
+
+    worker.kill('SIGKILL');
+    assert.match(await why('long', /in the step render\. No worker/), /Its worker died or stopped answering in the step render/);
+    await reloadUntil(page, '#steps', /render\s+interrupted/);
+    await close();
+  });
+
+  test('a run waits for a signal, and changed code gets the advice for this SDK', async () => {
+    const worker = await startAlone('approval', 'changed');
+    assert.match(await why('changed', /is waiting for the signal approve/), /The wait times out at .*workflow signal .*--name approve/);
+    await new Promise((resolve) => worker.once('exit', resolve).kill('SIGKILL'));
+    startWorker('changed', 'changed');
+    await client.handle('changed').signal('approve', true);
+    assert.match(await why('changed', /the difference is about ask and notify/), /Restore the order.*This SDK has no patches/);
+  });
+
+  test('a missing workflow and two steps with one name get their own advice', async () => {
+    await Promise.all([start('refund', 'unknown'), start('loop', 'twice')]);
+    assert.match(await why('unknown', /knows the workflow type refund/), /Add it to the workflows of serve\(\)/);
+    assert.match(await why('twice', /two steps have the name/), /Give the second step a name of its own/);
+  });
+});
