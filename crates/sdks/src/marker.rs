@@ -35,7 +35,10 @@ impl<'m> LocalActivity<'m> {
     }
 }
 
-pub(crate) fn fact(marker: &MarkerRecordedEventAttributes, (detail, pointer): (&str, &str)) -> Option<Value> {
+pub(crate) fn fact(
+    marker: &MarkerRecordedEventAttributes,
+    (detail, pointer): (&str, &str),
+) -> Option<Value> {
     /// A tree can take a hundred times the memory of its text.
     const BYTES_MAX: usize = 256 << 10;
     let payload =

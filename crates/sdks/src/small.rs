@@ -15,7 +15,12 @@ pub(crate) const SDK: Sdk = Sdk {
     source: NAME,
     phrases: Phrases {
         mismatch: &["the workflow's code has changed: call "],
-        before_step: &[" was step \"", " was activity \"", " is now step \"", " is now activity \""],
+        before_step: &[
+            " was step \"",
+            " was activity \"",
+            " is now step \"",
+            " is now activity \"",
+        ],
         unknown_workflow: &["the worker has no workflow \""],
         ..Phrases::NONE
     },
@@ -72,7 +77,10 @@ impl FailedCall {
     pub fn read(link: &Failure) -> Option<Self> {
         let is_step = is_of_type(link, "StepError");
         let before = if is_step { "step " } else { "activity " };
-        let rest = link.message.strip_prefix(before).filter(|_| is_step || is_of_type(link, "ActivityError"))?;
+        let rest = link
+            .message
+            .strip_prefix(before)
+            .filter(|_| is_step || is_of_type(link, "ActivityError"))?;
         let name = serde_json::Deserializer::from_str(rest).into_iter().next()?.ok()?;
         Some(Self { is_step, name })
     }
@@ -99,7 +107,17 @@ mod tests {
         assert_eq!(Timer::read("3-retry-12-send-mail"), retry(12, "send-mail"));
         assert_eq!(Timer::read("4-sleep"), Some(Timer::Sleep));
         assert_eq!(Timer::read("5-signal-go-on"), Some(Timer::Signal("go-on")));
-        for other in ["", "7", "-", "a-sleep", "4-sleep-1", "3-retry-", "3-retry-0", "3-retry--1", "3-retry-2147483647"] {
+        for other in [
+            "",
+            "7",
+            "-",
+            "a-sleep",
+            "4-sleep-1",
+            "3-retry-",
+            "3-retry-0",
+            "3-retry--1",
+            "3-retry-2147483647",
+        ] {
             assert_eq!(Timer::read(other), None, "{other}");
         }
     }

@@ -60,7 +60,9 @@ impl<'e> Marker<'e> {
             return None;
         };
         let json = (marker.marker_name == MARKER).then(|| fact(marker, ("step", "")))??;
-        let count = |json: &Value| i32::try_from(json.as_i64()?).ok().filter(|it| (1..i32::MAX).contains(it));
+        let count = |json: &Value| {
+            i32::try_from(json.as_i64()?).ok().filter(|it| (1..i32::MAX).contains(it))
+        };
         let state = match json["state"].as_str().filter(|_| json["version"] == VERSION)? {
             "running" => State::Running,
             "completed" => State::Completed,
@@ -135,7 +137,10 @@ impl<'e> Step<'e> {
 
     /// The last attempt that has failed.
     pub fn last_failed(&self) -> Option<&Attempt<'e>> {
-        self.earlier.iter().chain([&self.last]).rfind(|it| matches!(it.state, State::Retrying | State::Failed))
+        self.earlier
+            .iter()
+            .chain([&self.last])
+            .rfind(|it| matches!(it.state, State::Retrying | State::Failed))
     }
 }
 
@@ -169,14 +174,18 @@ impl<'e> Steps<'e> {
                     steps.is_interrupted = false;
                     (idle, worker) = (Some(event.event_id), &task.identity);
                 }
-                Some(Attributes::WorkflowTaskScheduledEventAttributes(_)) => steps.heartbeats.extend(idle_before),
+                Some(Attributes::WorkflowTaskScheduledEventAttributes(_)) => {
+                    steps.heartbeats.extend(idle_before)
+                }
                 Some(Attributes::WorkflowTaskTimedOutEventAttributes(task))
                     if task.timeout_type() == TimeoutType::StartToClose =>
                 {
                     steps.timeouts.push(event.event_id);
                     steps.is_interrupted = true;
                 }
-                Some(Attributes::WorkflowTaskFailedEventAttributes(_)) => steps.is_interrupted = true,
+                Some(Attributes::WorkflowTaskFailedEventAttributes(_)) => {
+                    steps.is_interrupted = true
+                }
                 Some(Attributes::MarkerRecordedEventAttributes(_)) => {
                     let Some(marker) = Marker::read(event) else { continue };
                     idle = idle_before.filter(|_| marker.attempt.state == State::Running);
@@ -202,7 +211,9 @@ impl<'e> Steps<'e> {
         let Marker { call, name, attempt, attempts_max, task_event_id } = marker;
         self.is_small_sdk = true;
         let known = self.by_call.get(&call).and_then(|index| self.all.get_mut(*index));
-        let Some(step) = known.filter(|step| step.name == name && step.last.state != State::Completed) else {
+        let Some(step) =
+            known.filter(|step| step.name == name && step.last.state != State::Completed)
+        else {
             self.by_call.insert(call, self.all.len());
             return self.all.push(Step {
                 call,
@@ -223,7 +234,8 @@ impl<'e> Steps<'e> {
         if before.state != State::Running {
             step.earlier.push(before);
         }
-        (step.state, step.attempts_max, step.retry_at, step.worker) = (attempt.state, attempts_max, None, worker);
+        (step.state, step.attempts_max, step.retry_at, step.worker) =
+            (attempt.state, attempts_max, None, worker);
     }
 
     fn read_timer(&mut self, event: &HistoryEvent) {
@@ -233,8 +245,12 @@ impl<'e> Steps<'e> {
                 let at = time_of(event).saturating_add(millis(pause.seconds, pause.nanos));
                 (&timer.timer_id, Some(at), State::Retrying)
             }
-            Some(Attributes::TimerFiredEventAttributes(timer)) => (&timer.timer_id, None, State::Retrying),
-            Some(Attributes::TimerCanceledEventAttributes(timer)) => (&timer.timer_id, None, State::Canceled),
+            Some(Attributes::TimerFiredEventAttributes(timer)) => {
+                (&timer.timer_id, None, State::Retrying)
+            }
+            Some(Attributes::TimerCanceledEventAttributes(timer)) => {
+                (&timer.timer_id, None, State::Canceled)
+            }
             _ => return,
         };
         let step = self.of_timer(id).and_then(|index| self.all.get_mut(index));

@@ -271,8 +271,12 @@ fn only_the_beginning_of_a_huge_trace_is_read() {
 
 #[test]
 fn a_call_of_the_small_sdk_is_named_and_shown_by_its_cause() {
-    let failed = |source, kind, message| caused(error(source, kind, message), error(source, "BankError", "503"));
-    let name = |failure| failure::step(&failure).and_then(FailedCall::read).map(|it| (it.is_step, it.name));
+    let failed = |source, kind, message| {
+        caused(error(source, kind, message), error(source, "BankError", "503"))
+    };
+    let name = |failure| {
+        failure::step(&failure).and_then(FailedCall::read).map(|it| (it.is_step, it.name))
+    };
     let step = failed(small::NAME, "StepError", r#"step "pay \"now\"" failed 3 times: 503"#);
     assert_eq!(failure::summary(&step), "BankError: 503");
     assert_eq!(name(step), Some((true, r#"pay "now""#.to_owned())));
@@ -284,7 +288,8 @@ fn a_call_of_the_small_sdk_is_named_and_shown_by_its_cause() {
 
 #[test]
 fn the_faults_of_the_small_sdk_are_understood() {
-    let changed = r#"the workflow's code has changed: call 2 was step "charge", and is now activity "bill""#;
+    let changed =
+        r#"the workflow's code has changed: call 2 was step "charge", and is now activity "bill""#;
     assert!(said::is_mismatch(changed));
     assert_eq!(said::mismatched_steps(changed), ["charge", "bill"]);
     assert!(said::is_unknown_workflow(r#"the worker has no workflow "x"; it has "a", "b""#));

@@ -208,7 +208,8 @@ impl Around<'_> {
                 around.recent = self.recent(id, run_id).await;
             }
             if depth == 0 && around.recent.has_steps() && workflow.may_be_in_step() {
-                around.recent = Recent::read(&self.latest_events(id, run_id, 0, STEPS_PAGES_MAX).await);
+                around.recent =
+                    Recent::read(&self.latest_events(id, run_id, 0, STEPS_PAGES_MAX).await);
             }
             if depth == 0 && workflow.has_long_history(&around) {
                 let latest = self.latest_events(id, run_id, 0, CONTENTS_PAGES_MAX).await;

@@ -22,7 +22,8 @@ pub(super) fn code(workflow: &Workflow, around: &Surroundings) -> Option<Finding
     let no_worker = waits.and_then(|queue| queue::without_worker(&name, queue, around, &waiting));
     let has_died = workflow.problem.as_ref().is_some_and(is_unanswered);
     let no_worker = no_worker.map(|found| step::without_worker(found, has_died, around));
-    let failing = failing(workflow, task, around).filter(|_| !is_taken_over(workflow, task, around));
+    let failing =
+        failing(workflow, task, around).filter(|_| !is_taken_over(workflow, task, around));
     let failing =
         failing.map(|failing| with_other_input(without_signal(failing, around), workflow));
     let of_step = step::runs(task, around);
@@ -208,10 +209,13 @@ fn failing(workflow: &Workflow, task: &Task, around: &Surroundings) -> Option<Fi
     let attempts = counted(usize::try_from(failures).unwrap_or(1), "attempt");
     let tail = say(" ").text(attempts).text(" since ").time(problem.since).text(".");
     let message = problem.failure.as_deref().map_or("", |f| failure::origin(f).message.as_str());
-    let is_small_sdk = problem.failure.as_deref().is_some_and(|f| failure::origin(f).source == small::NAME);
+    let is_small_sdk =
+        problem.failure.as_deref().is_some_and(|f| failure::origin(f).source == small::NAME);
     let finding = match (reason, &problem.failure) {
         (Reason::WorkflowCodeTimesOut, Some(failure)) => blocked(condition, failure, tail),
-        (Reason::WorkflowCodeTimesOut, None) => step::died(failures, around).unwrap_or_else(|| timed_out(condition, failures)),
+        (Reason::WorkflowCodeTimesOut, None) => {
+            step::died(failures, around).unwrap_or_else(|| timed_out(condition, failures))
+        }
         (Reason::Nondeterminism, _) => mismatch(condition, workflow, message, tail, is_small_sdk),
         (Reason::UnknownWorkflowType, _) => unknown_type(workflow, message, is_small_sdk),
         (_, Some(failure)) => fails(condition, problem, failure, tail),
@@ -256,7 +260,9 @@ fn without_signal(failing: Finding, around: &Surroundings) -> Finding {
 fn fails(condition: Condition, problem: &Problem, failure: &Failure, tail: Words) -> Finding {
     let text = failure::summary(failure);
     let fix = match small::is_duplicate_step(failure::origin(failure)) {
-        true => say("Give the second step a name of its own.").strong().text(" In a loop, add the index or an id. Keep the names of the steps that have run."),
+        true => say("Give the second step a name of its own.")
+            .strong()
+            .text(" In a loop, add the index or an id. Keep the names of the steps that have run."),
         false => say("Deploy a fix.").strong(),
     };
     let fix = fix.text(CONTINUES);
@@ -328,7 +334,9 @@ fn anew(workflow: &Workflow) -> Action {
 
 fn unknown_type(workflow: &Workflow, message: &str, is_small_sdk: bool) -> Finding {
     let register = match is_small_sdk {
-        true => say("Add it to the ").code("workflows").text(" of ").code("serve()").text(".").strong(),
+        true => {
+            say("Add it to the ").code("workflows").text(" of ").code("serve()").text(".").strong()
+        }
         false => say("Register the type").strong().text(" in the worker."),
     };
     let sentence = say("No worker on ")
@@ -346,7 +354,13 @@ fn unknown_type(workflow: &Workflow, message: &str, is_small_sdk: bool) -> Findi
         .step("Workflow code", "unknown workflow type")
 }
 
-fn mismatch(condition: Condition, workflow: &Workflow, message: &str, tail: Words, is_small_sdk: bool) -> Finding {
+fn mismatch(
+    condition: Condition,
+    workflow: &Workflow,
+    message: &str,
+    tail: Words,
+    is_small_sdk: bool,
+) -> Finding {
     let event = said::mismatched_event(message);
     let sentence = match &workflow.directive.version {
         Some(version) => say("It cannot continue on build ").code(&*version.build_id),
@@ -361,8 +375,9 @@ fn mismatch(condition: Condition, workflow: &Workflow, message: &str, tail: Word
         ["; the difference is about ", " and "].into_iter().zip(said::mismatched_steps(message));
     let sentence =
         steps.fold(sentence, |sentence, (before, step)| sentence.text(before).code(step));
-    let finding = Finding::new(condition, Reason::Nondeterminism, sentence.text(".").strong().words(tail))
-        .know(Level::Info, say("The worker said: ").code(first_line(message)));
+    let finding =
+        Finding::new(condition, Reason::Nondeterminism, sentence.text(".").strong().words(tail))
+            .know(Level::Info, say("The worker said: ").code(first_line(message)));
     let finding = match is_small_sdk {
         true => finding
             .todo(say("Restore the order and the names of its calls of ").code("ctx").text(".").strong().text(CONTINUES))

@@ -71,7 +71,9 @@ impl Contents {
         let mut encodings = encodings.map(|encoding| String::from_utf8_lossy(encoding));
         let codec = encodings.find(|encoding| !PLAIN_ENCODINGS.contains(&&**encoding));
         let steps = Steps::read(events);
-        let markers = events.iter().filter_map(|event| Some((event.encoded_len(), Marker::read(event)?.name)));
+        let markers = events
+            .iter()
+            .filter_map(|event| Some((event.encoded_len(), Marker::read(event)?.name)));
         Self {
             sources: sources.into_values().collect(),
             codec: codec.map(Into::into),
@@ -169,7 +171,11 @@ fn most_events(finding: Finding, contents: &Contents) -> Finding {
         let longer = say("Start such runs with a longer ").code("taskTimeout").text(".").strong();
         return finding
             .know(Level::Warning, say("Most of its latest events only keep a long step alive."))
-            .todo(longer.text(" Or make the step an activity, whose heartbeats are not in the history."));
+            .todo(
+                longer.text(
+                    " Or make the step an activity, whose heartbeats are not in the history.",
+                ),
+            );
     }
     let sources = contents.sources.iter().filter(|it| it.filler != Filler::ActivityResults);
     let Some(Source { filler, name, .. }) = sources.max_by_key(|source| source.count) else {

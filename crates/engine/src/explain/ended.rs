@@ -141,11 +141,16 @@ fn failed_call(call: FailedCall, error: &str, around: &Surroundings) -> (Words, 
         let event = failed.rfind(|(kind, _)| *kind == name).map_or(0, |(_, scheduled)| *scheduled);
         return (say("The activity ").code(&name).text(" failed with ").code(error), name, event);
     }
-    let step = around.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.name == name);
+    let step =
+        around.recent.steps.iter().flat_map(|steps| &steps.all).find(|step| step.name == name);
     let sentence = say("The step ").code(&name).text(" failed with ").code(error);
     let sentence = match step {
-        Some(step) if step.attempts_max != Some(step.failures) => sentence.text(", which is not retried"),
-        Some(step) if step.failures > 1 => sentence.text(format!(" on the last of its {} attempts", step.failures)),
+        Some(step) if step.attempts_max != Some(step.failures) => {
+            sentence.text(", which is not retried")
+        }
+        Some(step) if step.failures > 1 => {
+            sentence.text(format!(" on the last of its {} attempts", step.failures))
+        }
         _ => sentence,
     };
     (sentence, name, step.map_or(0, |step| step.event_id))

@@ -511,13 +511,21 @@ mod tests {
     #[test]
     fn a_stuck_step_is_no_activity_and_has_the_error_of_an_example() {
         let (problem, activity) = ("ActivityFails".to_owned(), "charge".to_owned());
-        let group = Group { workflow_type: "order".to_owned(), problem, activity, count: 2, ..Group::default() };
+        let group = Group {
+            workflow_type: "order".to_owned(),
+            problem,
+            activity,
+            count: 2,
+            ..Group::default()
+        };
         let run = WorkflowExecution { workflow_id: "order-7".to_owned(), run_id: String::new() };
         let sentence = Some(say("The step charge keeps failing with 503.").end());
         let found = stuck(&group, Some((run, Explanation { sentence, ..Explanation::default() })));
         let text = |text: Option<_>| plain(&text.unwrap_or_default(), &TimeZone::UTC);
         assert_eq!(text(found.sentence), "2 order workflows are stuck at the step charge.");
-        assert!(text(found.detail).ends_with("In order-7: the step charge keeps failing with 503."));
+        assert!(
+            text(found.detail).ends_with("In order-7: the step charge keeps failing with 503.")
+        );
         assert_eq!(found.activity_type, "");
     }
 

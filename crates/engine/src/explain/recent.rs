@@ -124,7 +124,11 @@ impl RecentSteps {
             };
             Some((activity_type(scheduled, events)?, scheduled))
         });
-        Some(Self { all, is_interrupted: steps.is_interrupted, failed_activities: failed_activities.collect() })
+        Some(Self {
+            all,
+            is_interrupted: steps.is_interrupted,
+            failed_activities: failed_activities.collect(),
+        })
     }
 
     pub(super) fn running(&self) -> impl Iterator<Item = &Step> {
@@ -206,7 +210,9 @@ fn unhandled(events: &[HistoryEvent]) -> Option<Signal> {
 fn activity_type(scheduled: EventId, events: &[HistoryEvent]) -> Option<String> {
     let index = events.binary_search_by_key(&scheduled, |event| event.event_id).ok()?;
     match events[index].attributes.as_ref()? {
-        Attributes::ActivityTaskScheduledEventAttributes(a) => Some(a.activity_type.clone().unwrap_or_default().name),
+        Attributes::ActivityTaskScheduledEventAttributes(a) => {
+            Some(a.activity_type.clone().unwrap_or_default().name)
+        }
         _ => None,
     }
 }
@@ -233,9 +239,13 @@ fn ended(event: &HistoryEvent, events: &[HistoryEvent]) -> Option<Option<Failed>
         }
         Attributes::MarkerRecordedEventAttributes(marker) => {
             if let Some(Marker { name, attempt, .. }) = Marker::read(event) {
-                let error = attempt.failure.filter(|_| attempt.state == State::Failed).map(failure::summary);
+                let error = attempt
+                    .failure
+                    .filter(|_| attempt.state == State::Failed)
+                    .map(failure::summary);
                 let has_ended = matches!(attempt.state, State::Completed | State::Failed);
-                return has_ended.then(|| error.map(|error| Failed { what: "the step", name, error }));
+                return has_ended
+                    .then(|| error.map(|error| Failed { what: "the step", name, error }));
             }
             let name = LocalActivity::read(marker)?.name.unwrap_or_else(|| "?".to_owned());
             let error = marker.failure.as_ref().map(failure::summary);

@@ -113,7 +113,9 @@ fn long_history(limit: Limit, workflow: &Workflow, around: &Surroundings) -> Fin
 
 fn continue_as_new(around: &Surroundings) -> Words {
     if around.contents.is_small_sdk {
-        return say("Split the work among several runs.").strong().text(" The last step of one can start the next.");
+        return say("Split the work among several runs.")
+            .strong()
+            .text(" The last step of one can start the next.");
     }
     say("Let its code continue as new.").strong().text(" The new run begins with an empty history.")
 }

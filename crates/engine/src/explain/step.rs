@@ -19,7 +19,8 @@ use crate::values::time::Timestamp;
 const SHOWN_MAX: usize = 3;
 /// An attempt does better than the one that failed if it has run for this long, and twice as long as that one.
 const RECOVERED_AFTER: Duration = Duration::from_secs(10);
-const SAME_ATTEMPT: &str = "A crash is no attempt. The step begins again, and the steps that have ended do not.";
+const SAME_ATTEMPT: &str =
+    "A crash is no attempt. The step begins again, and the steps that have ended do not.";
 
 /// "the step `charge`"
 fn named(step: &Step) -> Words {
@@ -39,20 +40,27 @@ pub(super) fn troubled(workflow: &Workflow, around: &Surroundings) -> Vec<Findin
         .filter(|step| step.is_open && step.fault.is_some() && !has_recovered(step, around.now))
         .map(|step| (step.failures, fails(step, retry_of(step), workflow)))
         .collect();
-    let unread = workflow.retries.iter().filter(|retry| steps.iter().all(|it| it.call != retry.call));
+    let unread =
+        workflow.retries.iter().filter(|retry| steps.iter().all(|it| it.call != retry.call));
     failing.extend(unread.map(|retry| (retry.failures, waits_for_retry(retry))));
     failing.sort_by_key(|(failures, _)| std::cmp::Reverse(*failures));
     let more = failing.len().saturating_sub(SHOWN_MAX);
-    let mut found: Vec<_> = failing.into_iter().take(SHOWN_MAX).map(|(_, finding)| finding).collect();
+    let mut found: Vec<_> =
+        failing.into_iter().take(SHOWN_MAX).map(|(_, finding)| finding).collect();
     if let Some(first) = found.first_mut().filter(|_| more > 0) {
-        first.evidence.push((Level::Warning, say(&format!("At least {} failed, too.", counted(more, "more step")))));
+        first.evidence.push((
+            Level::Warning,
+            say(&format!("At least {} failed, too.", counted(more, "more step"))),
+        ));
     }
     found
 }
 
 fn has_recovered(step: &Step, now: Timestamp) -> bool {
     let failed_after = step.fault.as_ref().map_or(Duration::ZERO, |fault| fault.took);
-    step.runs_since.is_some_and(|since| now.since(since) >= RECOVERED_AFTER.max(failed_after.saturating_mul(2)))
+    step.runs_since.is_some_and(|since| {
+        now.since(since) >= RECOVERED_AFTER.max(failed_after.saturating_mul(2))
+    })
 }
 
 fn condition(failures: i32) -> Condition {
@@ -71,7 +79,8 @@ fn fails(step: &Step, retry: Option<&Retry>, workflow: &Workflow) -> Finding {
     let fault = step.fault.clone().unwrap_or_default();
     let fails = if step.failures > 1 { " keeps failing with " } else { " has failed with " };
     let sentence = capital(step).text(fails).code(&fault.text).text(".").strong();
-    let sentence = sentence.text(format!(" That was {}; the next one ", attempt(step.failures, step)));
+    let sentence =
+        sentence.text(format!(" That was {}; the next one ", attempt(step.failures, step)));
     let worker = workflow.task.as_ref().and_then(|task| task.started.as_ref());
     let sentence = match (retry.and_then(|retry| retry.at), worker) {
         (Some(at), _) => sentence.text("begins at ").time(at),
@@ -79,7 +88,9 @@ fn fails(step: &Step, retry: Option<&Retry>, workflow: &Workflow) -> Finding {
         (None, None) => sentence.text("is due"),
     };
     let is_last = step.attempts_max.is_some_and(|max| max - 1 <= step.failures);
-    let last = is_last.then(|| say("The next attempt is the last one. If it fails, the workflow's code gets the error."));
+    let last = is_last.then(|| {
+        say("The next attempt is the last one. If it fails, the workflow's code gets the error.")
+    });
     let fix = say("Fix the cause of ").code(&fault.text).text(".").strong();
     Finding::new(condition(step.failures), Reason::ActivityFails, sentence.text("."))
         .know(Level::Info, fault.cause.map(|cause| say("The cause: ").code(cause).text(".")))
@@ -117,13 +128,18 @@ pub(super) fn runs(task: &Task, around: &Surroundings) -> Option<Finding> {
     let what = first.map_or_else(|| say("A step"), capital);
     let name = first.map_or("Workflow code", |step| &step.name);
     if around.left(worker, *taken).is_some() {
-        let sentence = what.text(" was running on ").code(&**worker).text(", which has gone.").strong();
+        let sentence =
+            what.text(" was running on ").code(&**worker).text(", which has gone.").strong();
         let sentence = sentence.text(" Another worker gets it at ").time(taken.after(task.timeout));
         return Some(
             Finding::new(Condition::Retrying, Reason::NoWorker, sentence.text("."))
                 .know(Level::Warning, say("The worker's connection is closed."))
                 .know(Level::Info, say(SAME_ATTEMPT))
-                .todo(say("Nothing").strong().text(", it continues by itself if another worker polls."))
+                .todo(
+                    say("Nothing")
+                        .strong()
+                        .text(", it continues by itself if another worker polls."),
+                )
                 .since(*taken)
                 .step(name, format!("its worker {worker} is gone")),
         );
@@ -133,13 +149,20 @@ pub(super) fn runs(task: &Task, around: &Surroundings) -> Option<Finding> {
     let sentence = what.text(" has been running since ").time(since).text(".").strong();
     let mut finding = Finding::new(Condition::Running, Reason::ActivityRuns, sentence);
     finding.evidence.extend(first.into_iter().flat_map(before));
-    let heard = say("The worker ").code(&**worker).text(" has it, and was last heard of at ").time(*taken);
+    let heard =
+        say("The worker ").code(&**worker).text(" has it, and was last heard of at ").time(*taken);
     Some(
         finding
             .know(Level::Ok, heard.text("."))
             .know(Level::Info, others(steps))
             .todo(say("Nothing").strong().text(", if it usually takes this long."))
-            .todo(say("Does it hang?").strong().text(" Look at the log of this worker, and give the step a ").code("timeout").text("."))
+            .todo(
+                say("Does it hang?")
+                    .strong()
+                    .text(" Look at the log of this worker, and give the step a ")
+                    .code("timeout")
+                    .text("."),
+            )
             .since(since)
             .step(name, if first.is_some() { "" } else { "runs a step" }),
     )
@@ -148,12 +171,18 @@ pub(super) fn runs(task: &Task, around: &Surroundings) -> Option<Finding> {
 /// What has happened to a step before its present attempt.
 fn before(step: &Step) -> impl Iterator<Item = (Level, Words)> {
     let failed = step.fault.as_ref().map(|fault| {
-        let known = say(&format!("This is {}. The one before failed with ", attempt(step.failures + 1, step)));
+        let known = say(&format!(
+            "This is {}. The one before failed with ",
+            attempt(step.failures + 1, step)
+        ));
         (Level::Info, known.code(&fault.text).text("."))
     });
     let died = (step.interruptions > 0).then(|| {
         let times = counted(step.interruptions, "time");
-        (Level::Warning, say(&format!("A worker has died or stopped answering in this step, {times}.")))
+        (
+            Level::Warning,
+            say(&format!("A worker has died or stopped answering in this step, {times}.")),
+        )
     });
     failed.into_iter().chain(died)
 }
@@ -162,7 +191,10 @@ fn before(step: &Step) -> impl Iterator<Item = (Level, Words)> {
 fn others(steps: &RecentSteps) -> Option<Words> {
     let mut others = steps.running().skip(1);
     let first = say("Also running: ").code(&others.next()?.name);
-    let words = others.by_ref().take(SHOWN_MAX - 1).fold(first, |words, step| words.text(", ").code(&step.name));
+    let words = others
+        .by_ref()
+        .take(SHOWN_MAX - 1)
+        .fold(first, |words, step| words.text(", ").code(&step.name));
     Some(match others.count() {
         0 => words.text("."),
         more => words.text(format!(" and {more} more.")),
@@ -176,7 +208,9 @@ pub(super) fn died(failures: i32, around: &Surroundings) -> Option<Finding> {
     let step = running.or_else(|| steps.all.iter().find(|step| step.is_due));
     let place = match (step, steps.all.iter().rfind(|step| !step.is_open)) {
         (Some(step), _) => say(" in ").words(named(step)),
-        (None, Some(step)) => say(" after ").words(named(step)).text(", most likely in the next one"),
+        (None, Some(step)) => {
+            say(" after ").words(named(step)).text(", most likely in the next one")
+        }
         (None, None) => say(", most likely in a step"),
     };
     let times = failures.max(running.map_or(0, |step| step.interruptions));
@@ -186,18 +220,29 @@ pub(super) fn died(failures: i32, around: &Surroundings) -> Option<Finding> {
         .know(Level::Info, say(SAME_ATTEMPT))
         .step(step.map_or("Workflow code", |step| &step.name), "its worker died");
     if times <= 1 {
-        return Some(finding.todo(say("Nothing").strong().text(", it continues by itself on the next worker.")));
+        return Some(
+            finding
+                .todo(say("Nothing").strong().text(", it continues by itself on the next worker.")),
+        );
     }
     let blocks = say("Does it block the event loop?").strong().text(" Then the worker cannot keep its task. Move that work to a thread, or start the workflow with a longer ");
     Some(
         finding
-            .todo(say("Does the step end the worker?").strong().text(" Look at the worker's log and its memory."))
+            .todo(
+                say("Does the step end the worker?")
+                    .strong()
+                    .text(" Look at the worker's log and its memory."),
+            )
             .todo(blocks.code("taskTimeout").text(".")),
     )
 }
 
 /// No worker is there to take the workflow task. Says first what has happened to the step.
-pub(super) fn without_worker(mut no_worker: Finding, has_died: bool, around: &Surroundings) -> Finding {
+pub(super) fn without_worker(
+    mut no_worker: Finding,
+    has_died: bool,
+    around: &Surroundings,
+) -> Finding {
     let running = around.recent.steps.as_ref().and_then(|steps| steps.running().next());
     let happened = match (died(1, around).filter(|_| has_died), running) {
         (Some(died), _) => died.sentence,

@@ -421,7 +421,9 @@ impl Workflow {
 impl Task {
     /// Whether a worker has it for longer than usual.
     pub(super) fn is_long(&self, now: Timestamp) -> bool {
-        let is_long = |(_, since): &(_, Timestamp)| now.since(*since) >= NORMAL_TIME || self.local_since.is_some();
+        let is_long = |(_, since): &(_, Timestamp)| {
+            now.since(*since) >= NORMAL_TIME || self.local_since.is_some()
+        };
         self.started.as_ref().is_some_and(is_long)
     }
 }
@@ -429,12 +431,19 @@ impl Task {
 impl Retry {
     fn all(state: &State) -> Vec<Self> {
         let retries = state.timers.iter().filter_map(|(id, timer)| match Timer::read(id)? {
-            Timer::Retry { call, attempt, step } => Some((Reverse(attempt), call, step, timer.fires_at)),
+            Timer::Retry { call, attempt, step } => {
+                Some((Reverse(attempt), call, step, timer.fires_at))
+            }
             _ => None,
         });
         let mut retries: Vec<_> = retries.collect();
         retries.sort();
-        let retry = |(Reverse(failures), call, step, at): (_, _, &str, _)| Self { call, step: step.to_owned(), failures, at };
+        let retry = |(Reverse(failures), call, step, at): (_, _, &str, _)| Self {
+            call,
+            step: step.to_owned(),
+            failures,
+            at,
+        };
         retries.into_iter().take(LOOKED_AT_MAX).map(retry).collect()
     }
 }

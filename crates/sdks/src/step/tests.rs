@@ -24,18 +24,21 @@ fn history<const N: usize>(all: [Attributes; N]) -> Vec<HistoryEvent> {
 fn raw_marker(name: &str, text: &str) -> Attributes {
     let payloads = vec![Payload { data: text.to_owned().into(), ..Default::default() }];
     let details = [("step".to_owned(), Payloads { payloads })].into();
-    MarkerRecordedEventAttributes { marker_name: name.to_owned(), details, ..Default::default() }.into()
+    MarkerRecordedEventAttributes { marker_name: name.to_owned(), details, ..Default::default() }
+        .into()
 }
 
 /// A marker of the step "charge", with these fields changed.
 fn marker(changes: &Value) -> Attributes {
-    let mut json = json!({"version": 1, "number": 1, "name": "charge", "attempt": 1, "state": "completed"});
+    let mut json =
+        json!({"version": 1, "number": 1, "name": "charge", "attempt": 1, "state": "completed"});
     json.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
     raw_marker(MARKER, &json.to_string())
 }
 
 fn task(sdk: &str) -> Attributes {
-    let sdk_metadata = Some(WorkflowTaskCompletedMetadata { sdk_name: sdk.to_owned(), ..Default::default() });
+    let sdk_metadata =
+        Some(WorkflowTaskCompletedMetadata { sdk_name: sdk.to_owned(), ..Default::default() });
     WorkflowTaskCompletedEventAttributes { sdk_metadata, ..Default::default() }.into()
 }
 
@@ -45,8 +48,15 @@ fn the_markers_and_timers_of_a_call_are_one_step() {
     let pause = Some(proto::Duration { seconds: 30, nanos: 0 });
     let mut events = history([
         marker(&json!({"state": "running", "startedAt": 100})),
-        marker(&json!({"state": "failed", "retryIn": 30_000, "attempts": 3, "startedAt": 100, "endedAt": 1900})),
-        TimerStartedEventAttributes { timer_id: timer_id.clone(), start_to_fire_timeout: pause, ..Default::default() }.into(),
+        marker(
+            &json!({"state": "failed", "retryIn": 30_000, "attempts": 3, "startedAt": 100, "endedAt": 1900}),
+        ),
+        TimerStartedEventAttributes {
+            timer_id: timer_id.clone(),
+            start_to_fire_timeout: pause,
+            ..Default::default()
+        }
+        .into(),
         TimerFiredEventAttributes { timer_id: timer_id.clone(), ..Default::default() }.into(),
         marker(&json!({"attempt": 2, "state": "running"})),
         marker(&json!({"attempt": 2})),
@@ -62,7 +72,8 @@ fn the_markers_and_timers_of_a_call_are_one_step() {
     assert_eq!(after(&events[..4]), (State::Retrying, 1, 0, None));
     assert_eq!(after(&events[..5]), (State::Running, 2, 1, None));
     assert_eq!(after(&events), (State::Completed, 2, 1, None));
-    events[3].attributes = Some(TimerCanceledEventAttributes { timer_id, ..Default::default() }.into());
+    events[3].attributes =
+        Some(TimerCanceledEventAttributes { timer_id, ..Default::default() }.into());
     assert_eq!(after(&events[..4]), (State::Canceled, 1, 0, None));
 }
 
@@ -76,7 +87,8 @@ fn a_marker_that_is_foreign_later_or_malformed_is_no_step() {
         raw_marker(MARKER, "[1]"),
         raw_marker(MARKER, "null"),
         raw_marker(MARKER, &"[".repeat(100_000)),
-        MarkerRecordedEventAttributes { marker_name: MARKER.to_owned(), ..Default::default() }.into(),
+        MarkerRecordedEventAttributes { marker_name: MARKER.to_owned(), ..Default::default() }
+            .into(),
         marker(&json!({"version": 2})),
         marker(&json!({"version": null})),
         marker(&json!({"state": "paused"})),
@@ -126,9 +138,16 @@ fn a_task_that_records_nothing_new_and_asks_for_the_next_is_a_heartbeat() {
 #[test]
 fn a_lost_task_interrupts_the_steps_until_another_one_completes() {
     let timeout = |kind: TimeoutType| {
-        Attributes::from(WorkflowTaskTimedOutEventAttributes { timeout_type: kind.into(), ..Default::default() })
+        Attributes::from(WorkflowTaskTimedOutEventAttributes {
+            timeout_type: kind.into(),
+            ..Default::default()
+        })
     };
-    let events = history([timeout(TimeoutType::ScheduleToStart), timeout(TimeoutType::StartToClose), task(small::NAME)]);
+    let events = history([
+        timeout(TimeoutType::ScheduleToStart),
+        timeout(TimeoutType::StartToClose),
+        task(small::NAME),
+    ]);
     let found = [1, 2, 3].map(|count| Steps::read(&events[..count]).is_interrupted);
     assert_eq!((found, Steps::read(&events).timeouts), ([false, true, false], vec![2]));
 }

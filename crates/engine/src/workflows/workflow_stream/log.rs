@@ -14,7 +14,7 @@ use super::align::{self, Cut, Unplaced};
 use super::bodies::Bodies;
 use super::offset::Position;
 use super::poll::Poll;
-use super::wire::{self, Digest, Published, Question, Stretch, Unreadable};
+use super::wire::{self, Digest, Published, Stretch, Unreadable};
 use crate::values::ids::EventId;
 
 /// Where an event is: on a page of the history that begins with this record and this event, or on a later one.
@@ -67,6 +67,17 @@ pub(super) enum Library {
     Unreadable,
     /// Nothing new: the run has handed its log to its successor.
     HandedOver,
+}
+
+/// What to ask a worker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Question {
+    /// The items from this offset of the library on, as far as it still has them.
+    Items(u64),
+    /// How many items the workflow has had.
+    Count,
+    /// The items, by an update.
+    Poll(Poll),
 }
 
 /// What an answer has brought.

@@ -21,9 +21,9 @@ mod wire;
 
 pub use self::bodies::Fetched;
 pub use self::head::{Head, buffered_batches};
-pub use self::log::{Learned, Log, Place};
+pub use self::log::{Learned, Log, Place, Question};
 pub use self::offset::{Offset, Position, RunName};
 pub use self::pace::Pace;
 pub use self::page::{Page, PageSize, Rest, retry_mark};
 pub use self::poll::Poll;
-pub use self::wire::{POLL, PUBLISH, Question, count_query, items_query, shows_stream};
+pub use self::wire::{POLL, PUBLISH, count_query, items_query, shows_stream};

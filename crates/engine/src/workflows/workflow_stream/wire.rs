@@ -15,8 +15,6 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::poll::Poll;
-
 pub const PUBLISH: &str = "__temporal_workflow_stream_publish";
 /// The name of an update in all SDKs. Only Python's also answers it as a query.
 pub const POLL: &str = "__temporal_workflow_stream_poll";
@@ -198,17 +196,6 @@ pub fn shows_stream(event: &HistoryEvent) -> bool {
     is_publish(event) || (event.event_id == 1 && carried(event).is_some())
 }
 
-/// What to ask a worker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Question {
-    /// The items from this offset of the library on, as far as it still has them.
-    Items(u64),
-    /// How many items the workflow has had.
-    Count,
-    /// The items, by an update.
-    Poll(Poll),
-}
-
 pub fn count_query() -> WorkflowQuery {
     WorkflowQuery { query_type: COUNT.to_owned(), ..WorkflowQuery::default() }
 }
@@ -227,7 +214,7 @@ pub(super) fn poll_arguments(from: u64) -> Payloads {
     Payloads { payloads: vec![argument] }
 }
 
-/// The answer to [`Question::Items`] or a poll, and whether the library has more.
+/// The answer to [`items_query`] or a poll, and whether the library has more.
 pub(super) fn polled(answer: Option<&Payloads>) -> Option<(Stretch, bool)> {
     #[derive(Deserialize)]
     struct Answer {
@@ -243,7 +230,7 @@ pub(super) fn polled(answer: Option<&Payloads>) -> Option<(Stretch, bool)> {
     (from < OFFSET_MAX).then_some((Stretch { from, items }, has_more))
 }
 
-/// The answer to [`Question::Count`].
+/// The answer to [`count_query`].
 pub(super) fn counted(answer: Option<&Payloads>) -> Option<u64> {
     parse(answer).ok()
 }

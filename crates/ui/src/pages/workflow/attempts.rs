@@ -51,8 +51,10 @@ pub(crate) async fn read(view: &View, target: &Target, rows: &[Row<'_>]) -> Atte
 
 /// The attempts of the steps that did not succeed at once. Those that have not succeeded at all come first.
 fn of_steps(rows: &[Row<'_>]) -> Attempts {
-    let steps = rows.iter().filter_map(Row::one).filter(|step| step.attempt > 1 || step.failure.is_some());
-    let mut steps: Vec<_> = steps.filter_map(|step| Some((step, step.recorded.as_ref()?))).collect();
+    let steps =
+        rows.iter().filter_map(Row::one).filter(|step| step.attempt > 1 || step.failure.is_some());
+    let mut steps: Vec<_> =
+        steps.filter_map(|step| Some((step, step.recorded.as_ref()?))).collect();
     steps.sort_by_key(|(step, _)| step.condition == Condition::Completed);
     let mut room = FAILURES_ROOM;
     let steps = steps.into_iter().take(ACTIVITIES_MAX);
@@ -69,7 +71,9 @@ fn latest(attempts: &[Attempt<'_>], room: &mut usize) -> Vec<ActivityAttempt> {
             if *room == 0 && later.is_some() {
                 break;
             }
-            *room = room.saturating_sub((failure.message.len() + failure.stack_trace.len()).min(FAILURE_BYTES_MAX));
+            *room = room.saturating_sub(
+                (failure.message.len() + failure.stack_trace.len()).min(FAILURE_BYTES_MAX),
+            );
             later = Some(failure);
         }
         shown.push(of_marker(attempt));
@@ -80,7 +84,10 @@ fn latest(attempts: &[Attempt<'_>], room: &mut usize) -> Vec<ActivityAttempt> {
 }
 
 fn of_marker(attempt: &Attempt<'_>) -> ActivityAttempt {
-    let wire = |millis: i64| proto::Timestamp { seconds: millis / 1000, nanos: (millis % 1000) as i32 * 1_000_000 };
+    let wire = |millis: i64| proto::Timestamp {
+        seconds: millis / 1000,
+        nanos: (millis % 1000) as i32 * 1_000_000,
+    };
     let failure = match attempt.state {
         State::Running | State::Completed => None,
         State::Retrying | State::Failed => Some(attempt.failure.cloned().unwrap_or_default()),
@@ -263,7 +270,11 @@ mod tests {
 
     #[test]
     fn a_step_shows_as_many_of_its_latest_attempts_as_fit() {
-        let failure = |number: usize| Failure { message: number.to_string(), stack_trace: "x".repeat(9000), ..Default::default() };
+        let failure = |number: usize| Failure {
+            message: number.to_string(),
+            stack_trace: "x".repeat(9000),
+            ..Default::default()
+        };
         let failures: Vec<_> = (0..200).map(failure).collect();
         let shown = |failure_of: fn(usize) -> usize| {
             let attempt = |index: usize| Attempt {

@@ -159,7 +159,8 @@ impl Snapshot {
             state.jobs.insert(job.scheduled_event_id, job);
         }
         for entry in self.timers {
-            let timer = UserTimer::new(&entry.id, entry.started_event_id, entry.fires_at.map(Timestamp));
+            let timer =
+                UserTimer::new(&entry.id, entry.started_event_id, entry.fires_at.map(Timestamp));
             state.timers.insert(entry.id.into(), timer);
         }
         for entry in self.children {

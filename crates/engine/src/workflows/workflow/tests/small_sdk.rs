@@ -1,7 +1,9 @@
 //! What a worker of the small SDK sends, from words.
 
 use proto::temporal::api::command::v1::command::Attributes;
-use proto::temporal::api::command::v1::{FailWorkflowExecutionCommandAttributes, RecordMarkerCommandAttributes};
+use proto::temporal::api::command::v1::{
+    FailWorkflowExecutionCommandAttributes, RecordMarkerCommandAttributes,
+};
 use proto::temporal::api::common::v1::{Payload, Payloads};
 use proto::temporal::api::failure::v1::failure::FailureInfo;
 use proto::temporal::api::failure::v1::{ApplicationFailureInfo, Failure};

@@ -74,10 +74,13 @@ fn long_texts_from_outside_are_cut() {
 /// Lists and filters have no markers. They know a step by the timer of its retry.
 #[test]
 fn a_step_is_stuck_for_filters_when_it_is_for_why() {
-    for (attempt, condition, problem) in [(4, Condition::Retrying, None), (5, Condition::Stuck, Some("ActivityFails"))] {
+    for (attempt, condition, problem) in
+        [(4, Condition::Retrying, None), (5, Condition::Stuck, Some("ActivityFails"))]
+    {
         let mut script = Script::new();
         script.play("start").map_err(|fault| fault.to_string()).unwrap();
-        let line = format!("worker completes commands=(StartTimer id=1-retry-{attempt}-charge after=16s)");
+        let line =
+            format!("worker completes commands=(StartTimer id=1-retry-{attempt}-charge after=16s)");
         script.play(&line).map_err(|fault| fault.to_string()).unwrap();
         let workflow = Workflow::of(&script.world.runs[0].state, script.world.now);
         let row = explain::workflow_summary(&workflow, &explain::Surroundings::default());

@@ -13,17 +13,24 @@ use super::{Kind, Recorded, STUCK_ATTEMPTS, Step};
 /// Whether an event is the timer of a step's retry, or a heartbeat. Neither has a place of its own on the time axis.
 pub(super) fn is_part_of_step(event: &HistoryEvent, recorded: &Steps<'_>) -> bool {
     match &event.attributes {
-        Some(Attributes::TimerStartedEventAttributes(timer)) => recorded.of_timer(&timer.timer_id).is_some(),
+        Some(Attributes::TimerStartedEventAttributes(timer)) => {
+            recorded.of_timer(&timer.timer_id).is_some()
+        }
         _ => recorded.heartbeats.binary_search(&event.event_id).is_ok(),
     }
 }
 
-pub(super) fn steps<'a>(recorded: Steps<'a>, events: &[HistoryEvent], now: Option<&DescribeWorkflowExecutionResponse>) -> Vec<Step<'a>> {
+pub(super) fn steps<'a>(
+    recorded: Steps<'a>,
+    events: &[HistoryEvent],
+    now: Option<&DescribeWorkflowExecutionResponse>,
+) -> Vec<Step<'a>> {
     let info = now.and_then(|now| now.workflow_execution_info.as_ref());
     let is_closed = info.is_some_and(|info| info.close_time.is_some());
     // A worker that stops hands its workflow task back.
     let task = now.and_then(|now| now.pending_workflow_task.as_ref());
-    let is_interrupted = recorded.is_interrupted || task.is_some_and(|task| task.started_time.is_none());
+    let is_interrupted =
+        recorded.is_interrupted || task.is_some_and(|task| task.started_time.is_none());
     // The times are those of the worker's clock, which may be behind.
     let first = events.first().filter(|event| event.event_id == 1);
     let earliest = first.and_then(|event| time(event.event_time.as_ref())).unwrap_or_default();

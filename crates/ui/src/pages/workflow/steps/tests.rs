@@ -1,7 +1,8 @@
 use proto::temporal::api::common::v1::ActivityType;
 use proto::temporal::api::history::v1::{
     ActivityTaskCompletedEventAttributes, ActivityTaskFailedEventAttributes,
-    ActivityTaskStartedEventAttributes, MarkerRecordedEventAttributes, SignalExternalWorkflowExecutionFailedEventAttributes,
+    ActivityTaskStartedEventAttributes, MarkerRecordedEventAttributes,
+    SignalExternalWorkflowExecutionFailedEventAttributes,
     SignalExternalWorkflowExecutionInitiatedEventAttributes, TimerFiredEventAttributes,
     TimerStartedEventAttributes, WorkflowExecutionSignaledEventAttributes,
     WorkflowTaskCompletedEventAttributes, WorkflowTaskScheduledEventAttributes,
@@ -187,24 +188,44 @@ fn a_step_of_the_small_sdk_is_one_row_without_its_timers_and_heartbeats() {
         let payloads = vec![ui_kit::component::payload::json(format!("{{{facts}}}"))];
         let details = [("step".to_owned(), Payloads { payloads })].into();
         let marker_name = "steadfast-step".to_owned();
-        event(event_id, MarkerRecordedEventAttributes { marker_name, details, ..Default::default() })
+        event(
+            event_id,
+            MarkerRecordedEventAttributes { marker_name, details, ..Default::default() },
+        )
     };
-    let timer = |event_id, id: &str| event(event_id, TimerStartedEventAttributes { timer_id: id.to_owned(), ..Default::default() });
+    let timer = |event_id, id: &str| {
+        event(
+            event_id,
+            TimerStartedEventAttributes { timer_id: id.to_owned(), ..Default::default() },
+        )
+    };
     let events = [
         event(4, WorkflowTaskCompletedEventAttributes::default()),
-        marker(5, r#""version": 1, "number": 1, "name": "charge", "attempt": 5, "state": "running""#),
+        marker(
+            5,
+            r#""version": 1, "number": 1, "name": "charge", "attempt": 5, "state": "running""#,
+        ),
         event(6, WorkflowTaskScheduledEventAttributes::default()),
         event(8, WorkflowTaskCompletedEventAttributes::default()),
-        marker(9, r#""version": 1, "number": 1, "name": "charge", "attempt": 5, "state": "failed", "retryIn": 1"#),
+        marker(
+            9,
+            r#""version": 1, "number": 1, "name": "charge", "attempt": 5, "state": "failed", "retryIn": 1"#,
+        ),
         timer(10, "1-retry-5-charge"),
-        marker(11, r#""version": 2, "number": 2, "name": "later", "attempt": 1, "state": "failed", "retryIn": 1"#),
+        marker(
+            11,
+            r#""version": 2, "number": 2, "name": "later", "attempt": 1, "state": "failed", "retryIn": 1"#,
+        ),
         timer(12, "2-retry-1-later"),
         timer(13, "3-signal-approve"),
     ];
     let steps = steps(&events, None);
     let found: Vec<_> = steps.all.iter().map(|step| (&*step.name, step.condition)).collect();
     let waits = Condition::Waiting;
-    assert_eq!(found, [("charge", Condition::Stuck), ("Timer", waits), ("Timeout for approve", waits)]);
+    assert_eq!(
+        found,
+        [("charge", Condition::Stuck), ("Timer", waits), ("Timeout for approve", waits)]
+    );
     assert_eq!((steps.all[0].failures(), steps.code.completed.len()), (5, 1));
     assert_eq!(steps.all[0].next_attempt(), time(events[5].event_time.as_ref()));
 }
