@@ -167,3 +167,28 @@ async def test_a_long_job_keeps_its_lock(scene):
     renewals = record(scene.worker(handle, lockDuration=4000, lockRenewTime=1000, stalledInterval=100), "locksRenewed")
     await scene.until(completed=1)
     assert (await scene.queue.getJob("1")).attemptsStarted == 1
+
+
+async def test_a_job_keeps_its_lock_while_its_worker_closes(scene):
+    async def handle(job, token):
+        await until(lambda: worker.closing)
+        renewals = record(worker, "locksRenewed")
+        await until(lambda: len(renewals) > 1)
+
+    await scene.queue.add("n", 1)
+    worker = scene.worker(handle, concurrency=2, lockRenewTime=100)
+    await until(lambda: worker.jobs and worker.waiting)
+    await worker.close()
+    assert await scene.queue.getCompletedCount() == 1
+
+
+@pytest.mark.parametrize("stop", ["close", "pause"])
+async def test_an_idle_worker_stops_at_once_at_any_moment(scene, stop):
+    for turns in range(6):
+        worker = scene.worker(drainDelay=60)
+        while not worker.drained:
+            await asyncio.sleep(0)
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        async with asyncio.timeout(30):
+            await getattr(worker, stop)()

@@ -89,6 +89,11 @@ def test_wrong_options(options, words):
     assert "secret" not in str(error.value)
 
 
+async def test_the_port_of_grpc(bare, server):
+    with pytest.raises(UnreachableError, match="is this the HTTP port"):
+        await bare.use(f"http://{server.address}", timeout_ms=2000).add("n", 1)
+
+
 async def test_a_wrong_namespace_or_path(bare, server):
     with pytest.raises(RefusedError, match="nowhere"):
         await bare.use(f"http://{server.http_address}", namespace="nowhere").add("n", 1)

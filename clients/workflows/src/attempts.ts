@@ -59,13 +59,13 @@ export class Attempt {
   /** The marker of its present state. */
   marker({ number, name, attempt, retry, isCancelled }: Step): Marker {
     const attempts = retry.attempts === Infinity ? undefined : retry.attempts;
-    const facts = { number, name, attempt, startedAt: this.startedAt, endedAt: this.endedAt };
+    const facts = { number, name, attempt, attempts, startedAt: this.startedAt, endedAt: this.endedAt };
     const { result, failure } = this.#outcome;
-    if (result) return { ...facts, state: 'completed', attempts, result };
-    if (!failure) return { ...facts, state: 'running', attempts };
-    if (isCancelled) return { ...facts, state: 'cancelled', attempts, failure };
+    if (result) return { ...facts, state: 'completed', result };
+    if (!failure) return { ...facts, state: 'running' };
+    if (isCancelled) return { ...facts, state: 'cancelled', failure };
     const retryIn = failure.applicationFailureInfo?.nonRetryable ? undefined : retryDelay(retry, attempt);
-    return { ...facts, state: 'failed', attempts, retryIn, failure };
+    return { ...facts, state: 'failed', retryIn, failure };
   }
 
   /** Most steps use neither the signal nor the key, and both take longer to make than the rest of an attempt. */

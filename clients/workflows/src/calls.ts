@@ -12,6 +12,8 @@ import type { StepInfo } from './workflow.js';
 
 /** The server limits ids to 1,000 bytes. */
 const PURPOSE_MAX = 220;
+/** The errors that `ctx` has thrown. Code outside workflows throws the same classes. */
+export const errorsOfCalls = new WeakSet<Error>();
 
 /** What a call needs of its run. */
 export interface Run {
@@ -52,7 +54,8 @@ export abstract class Call {
     this.reject(new CancelledError());
   }
 
-  reject(error: unknown): void {
+  reject(error: Error): void {
+    errorsOfCalls.add(error);
     this.cancelTimer?.();
     this.run.settled(this, error);
     // The code may await the call later.
@@ -64,7 +67,7 @@ export abstract class Call {
     try {
       this.#resolve(unpack(payloads?.slice(0, 1), `the value of ${this.label}`)[0]);
     } catch (error) {
-      return this.reject(error);
+      return this.reject(error as Error);
     }
     this.cancelTimer?.();
     this.run.settled(this);

@@ -12,10 +12,10 @@ const CODES = `OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND
   FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED`.split(/\s+/);
 const WINDOW = 4 << 20;
 const CONNECT_TIMEOUT = 5000;
-/** A live server answers by the deadline. So much later, the connection counts as dead. */
+/** A live server answers by the deadline. So much later, the answer is late. After as much silence again, the connection counts as dead. */
 const DEADLINE_MARGIN = 3000;
 const HINTS: [RegExp, string][] = [
-  [/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|ETIMEDOUT/, 'Is it running?'],
+  [/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|ETIMEDOUT|gone silent/, 'Is it running?'],
   [/ALERT_(UNKNOWN_CA|.*CERTIFICATE|DECRYPT_ERROR)/, 'It wants a valid client certificate, in tls.cert and tls.key.'],
   [/SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/, 'For a private CA, pass its certificate as tls.ca.'],
 ];
@@ -41,7 +41,11 @@ export class Channel {
     const state = this.#sessions.get(session) ?? { calls: 0 };
     // An idle connection does not keep the process alive.
     if (state.calls++ === 0) session.ref();
-    const watch = setTimeout(() => session.destroy(new Error('the connection has gone silent')), timeout + DEADLINE_MARGIN);
+    // A late answer may be on its way behind large messages, which would all have to be sent again.
+    const watch = setTimeout(() => {
+      this.#leave(session);
+      if (session.listenerCount('timeout') === 0) session.setTimeout(DEADLINE_MARGIN, () => session.destroy(new Error('the connection has gone silent')));
+    }, timeout + DEADLINE_MARGIN);
     try {
       return await exchange(session, { ...headers, 'grpc-timeout': `${timeout}m` }, frame, signal);
     } catch (error) {
@@ -123,6 +127,6 @@ function refusal(code: string, text: string, details: string | string[] = ''): S
 function unreachable({ authority, tls }: Endpoint, error: Error): UnreachableError {
   const cause = (error.cause ?? error) as NodeJS.ErrnoException & { reason?: string };
   const doubt = `Is that its gRPC port, and is it right to connect ${tls ? 'with these options of' : 'without'} TLS?`;
-  const hint = HINTS.find(([codes]) => codes.test(cause.code ?? ''))?.[1] ?? doubt;
+  const hint = HINTS.find(([codes]) => codes.test(cause.code ?? cause.message))?.[1] ?? doubt;
   return new UnreachableError(`the server at ${authority} cannot be reached: ${cause.reason || cause.message || cause.code}. ${hint}`, { cause });
 }

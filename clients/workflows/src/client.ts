@@ -34,12 +34,13 @@ export interface StartOptions<Args extends unknown[] = unknown[]> {
 type OptionsFor<Args extends unknown[]> = [] extends Args ? [options?: StartOptions<Args>] : [options: StartOptions<Args> & { args: Args }];
 
 export interface Starter {
+  // The typed overloads come last, because TypeScript 7 explains a wrong call by the last one.
   /** Starts a run, and waits for its result. */
-  run<Args extends unknown[], Result>(workflow: Workflow<Args, Result>, ...options: NoInfer<OptionsFor<Args>>): Promise<Stored<Result>>;
   run<Result = unknown>(workflow: string, options?: StartOptions): Promise<Result>;
+  run<Args extends unknown[], Result>(workflow: Workflow<Args, Result>, ...options: NoInfer<OptionsFor<Args>>): Promise<Stored<Result>>;
   /** Returns when the start is on disk. */
-  start<Args extends unknown[], Result>(workflow: Workflow<Args, Result>, ...options: NoInfer<OptionsFor<Args>>): Promise<Handle<Stored<Result>>>;
   start<Result = unknown>(workflow: string, options?: StartOptions): Promise<Handle<Result>>;
+  start<Args extends unknown[], Result>(workflow: Workflow<Args, Result>, ...options: NoInfer<OptionsFor<Args>>): Promise<Handle<Stored<Result>>>;
   /** The latest run with this workflow id. */
   handle<Result = unknown>(workflowId: string): Handle<Result>;
 }

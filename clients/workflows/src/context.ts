@@ -1,5 +1,6 @@
 // The `ctx` of a run. It checks the arguments, and makes calls.
 
+import { AsyncResource } from 'node:async_hooks';
 import { Activity, SignalWait, Sleep, Step } from './calls.js';
 import type { Machine } from './machine.js';
 import { checkName, checkOptions, optionalMilliseconds, toMilliseconds, toRetryPolicy } from './options.js';
@@ -33,7 +34,8 @@ function step(run: Machine, name: string, body: (info: StepInfo) => unknown, opt
   checkName(name, 'the name of a step');
   if (typeof body !== 'function') throw new TypeError(`step "${name}" needs a function, as in ctx.step(name, () => work())`);
   checkOptions(options, ['retry', 'timeout'], 'ctx.step');
-  return new Step(run, name, body, toRetryPolicy(options.retry), optionalMilliseconds(options.timeout, 'the timeout of a step'));
+  const scope = new AsyncResource('Step');
+  return new Step(run, name, (info) => scope.runInAsyncScope(body, undefined, info), toRetryPolicy(options.retry), optionalMilliseconds(options.timeout, 'the timeout of a step'));
 }
 
 function signal(run: Machine, name: string, options: { timeout?: Duration } = {}): SignalWait {

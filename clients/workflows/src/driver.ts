@@ -33,7 +33,7 @@ export class Driver {
   readonly #machine: Machine;
   readonly #lease: Lease;
   /** The attempts without a final marker, each with the time of its next marker "running". */
-  readonly #running = new Map<Step, { step: Step; attempt: Attempt; markAt: number }>();
+  readonly #running = new Map<Step, { attempt: Attempt; markAt: number }>();
   /** Those whose final markers wait for a commit. */
   readonly #recorded: Attempt[] = [];
   #taskTimeout = 0;
@@ -54,8 +54,12 @@ export class Driver {
       this.#taskTimeout = events[0]?.workflowExecutionStarted?.workflowTaskTimeout || 10_000;
       if (await this.#lease.handBack(events, Math.min(RECONNECT_TIME, this.#taskTimeout / 2))) return undefined;
       await this.#take(events);
+      // The server records only a task's first failure. After a timeout, a fault needs a new task, unless the run may be another SDK's.
+      const hasTimedOut = events.findLast((event) => event.workflowTaskCompleted ?? event.workflowTaskFailed ?? event.workflowTaskTimedOut)?.workflowTaskTimedOut;
+      if (hasTimedOut && !this.#lease.isQuery && this.#machine.fault?.name.startsWith('Unknown') === false && !(await this.#renew())) return undefined;
       const ending = this.#lease.isQuery ? await this.#lease.answerQuery() : await this.#advance();
-      this.#releaseAttempts(!ending);
+      if (ending || this.#running.size === 0) this.#releaseAttempts(!ending);
+      else void this.#lease.whilePaused().then(() => this.#releaseAttempts(true));
       return ending;
     } catch (error) {
       if (!isLostTask(error) && !(error instanceof ClosedError)) this.#report(error as Error);
@@ -137,7 +141,8 @@ export class Driver {
     for (const step of waiting) if (!step.isCancelled) this.#begin(step);
     for (const [step, { attempt }] of this.#running) if (step.isCancelled) attempt.abort(new CancelledError());
     const until = [...this.#running.values()].reduce((at, { markAt }) => Math.min(at, markAt), this.#renewAt);
-    if (this.#ended().length === 0) await waitUntil(until, new Promise<void>((resolve) => (this.#wake = resolve)));
+    const noneHasEnded = [...this.#running.values()].every(({ attempt }) => attempt.endedAt === undefined);
+    if (noneHasEnded) await waitUntil(until, new Promise<void>((resolve) => (this.#wake = resolve)));
     // Attempts that end in the same turn of the event loop share a commit.
     if (this.#running.size > 1) await setImmediate();
     await this.#recordRunning();
@@ -146,19 +151,14 @@ export class Driver {
   #begin(step: Step): boolean {
     const attempt = this.host.attempts.hold(step, this.#machine.facts);
     if (!attempt) return false;
-    this.#running.set(step, { step, attempt, markAt: Date.now() + RUNNING_AFTER });
+    this.#running.set(step, { attempt, markAt: Date.now() + RUNNING_AFTER });
     void attempt.ended.then(() => this.#wake?.());
     return true;
   }
 
-  /** The attempts that have ended, in that order. */
-  #ended(): { step: Step; attempt: Attempt }[] {
-    const ended = [...this.#running.values()].filter(({ attempt }) => attempt.endedAt !== undefined);
-    return ended.sort((a, b) => Number(a.attempt.endedAt) - Number(b.attempt.endedAt));
-  }
-
   async #recordOutcomes(): Promise<void> {
-    for (const { step, attempt } of this.#ended()) {
+    const ended = [...this.#running].filter(([, { attempt }]) => attempt.endedAt !== undefined);
+    for (const [step, { attempt }] of ended.sort(([, a], [, b]) => Number(a.attempt.endedAt) - Number(b.attempt.endedAt))) {
       if (!(await this.#machine.record(step, attempt.marker(step)))) return;
       this.#running.delete(step);
       this.#recorded.push(attempt);

@@ -3,6 +3,8 @@
 /** Throw this in a step or an activity to fail it without a retry. */
 export class NonRetryableError extends Error {
   override name = 'NonRetryableError';
+  /** `instanceof` would miss the error of a second copy of this package. */
+  readonly nonRetryable = true;
 }
 
 /** A step has failed for good. `cause` has the name, the message and the stack of its last error. */

@@ -1,7 +1,7 @@
 // Errors as a history has them.
 
 import { inspect } from 'node:util';
-import { NonRetryableError } from './errors.js';
+import type { NonRetryableError } from './errors.js';
 import type { Failure } from './messages.js';
 
 export const SDK_NAME = 'steadfast-workflows';
@@ -12,12 +12,14 @@ const CAUSES_MAX = 5;
 export class Fault extends Error {
   constructor(override readonly name: 'ChangedCode' | 'UnknownWorkflow' | 'DuplicateStep' | 'ForeignAwait' | 'UnknownMarker', message: string) {
     super(message);
+    // This is noticed outside the workflow, so its frames would point to the code that has started the run.
+    if (name === 'ForeignAwait') this.stack = `${name}: ${message}`;
   }
 }
 
 export function toFailure(thrown: unknown, depth = 0): Failure {
   // An error of another realm is no instance of Error.
-  const error: Partial<Error> = typeof thrown === 'object' && thrown !== null ? thrown : {};
+  const error: Partial<NonRetryableError> = typeof thrown === 'object' && thrown !== null ? thrown : {};
   const message = typeof error.message === 'string' ? error.message : typeof thrown === 'string' ? thrown : inspect(thrown);
   const ownName = typeof error.name === 'string' ? error.name : 'Error';
   // A subclass of Error need not set its name.
@@ -27,7 +29,7 @@ export function toFailure(thrown: unknown, depth = 0): Failure {
     message: cut(message || type),
     source: SDK_NAME,
     stackTrace: typeof error.stack === 'string' ? cut(error.stack) : undefined,
-    applicationFailureInfo: { type: cut(type), nonRetryable: thrown instanceof NonRetryableError },
+    applicationFailureInfo: { type: cut(type), nonRetryable: error.nonRetryable === true },
     cause: cause !== undefined && depth < CAUSES_MAX ? toFailure(cause, depth + 1) : undefined,
   };
 }

@@ -12,6 +12,7 @@ const HANDS_BACK = ' (hands back)';
 const Cause = { workflowWorkerUnhandledFailure: 14, nonDeterministicError: 24 };
 /** Later attempts of a failing task are left to time out, which spaces them. Temporal's SDKs do the same. */
 export const FAILURES_REPORTED = 3;
+const PAUSED = 8;
 const PERSISTENT = { patience: Infinity };
 
 export class Lease {
@@ -60,7 +61,7 @@ export class Lease {
     const next = await this.#commit({ commands, stickyAttributes, forceCreateNewWorkflowTask: true, returnNewWorkflowTask: true }).catch((error) => {
       // A paused run takes the commands, but gives no new task.
       if (!(error instanceof ServerError && error.code === 'FAILED_PRECONDITION')) throw error;
-      return this.#commit({ commands });
+      return this.#commit({ commands, stickyAttributes });
     });
     if (!next?.taskToken?.length) return false;
     this.#task = next;
@@ -85,7 +86,12 @@ export class Lease {
   /** After the loss of a task. If the run has no other one, it has closed, or another worker has finished its steps. */
   async mayComeBack(): Promise<boolean> {
     const described = this.connection.call('DescribeWorkflowExecution', { execution: this.#task.workflowExecution }, { patience: 0 });
-    return described.then(({ pendingWorkflowTask }) => pendingWorkflowTask !== undefined, () => true);
+    return described.then(({ pendingWorkflowTask }) => pendingWorkflowTask !== undefined, (error) => !isLostTask(error));
+  }
+
+  async whilePaused(): Promise<void> {
+    const describe = () => this.connection.call('DescribeWorkflowExecution', { execution: this.#task.workflowExecution }, PERSISTENT).catch(() => undefined);
+    while ((await describe())?.workflowExecutionInfo?.status === PAUSED) await this.connection.pause(STICKY_TIMEOUT);
   }
 
   async fail(fault: Error): Promise<void> {

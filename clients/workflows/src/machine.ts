@@ -3,7 +3,7 @@
 // The code gets one outcome at a time, and runs until it waits again. The history has the outcomes in the same order, so a replay
 // makes the same calls in the same order, also from parallel branches.
 
-import { Activity, type Call, type Run, SignalWait, Step, cancelKey } from './calls.js';
+import { Activity, type Call, type Run, SignalWait, Step, cancelKey, errorsOfCalls } from './calls.js';
 import { Commands } from './commands.js';
 import { type RunFacts, createContext } from './context.js';
 import { CancelledError, NonRetryableError, PayloadError } from './errors.js';
@@ -28,6 +28,8 @@ export class Machine implements Run {
   /** By the ids of the events that have scheduled them. */
   readonly #activities = new Map<number | undefined, Activity>();
   #close?: Command;
+  /** So many calls were made before the function ran for the last time. Later ones have had no chance to begin. */
+  #earlierCalls = 0;
   /** The code has something new to see, or is running now. */
   #isAwake = false;
   /** The run is cancelled, and no call has told the code so. */
@@ -45,8 +47,9 @@ export class Machine implements Run {
 
   /** The command that ends the run, once the function has ended, and so have the work that it did not await and all cancelled steps. */
   get close(): Command | undefined {
+    const isLate = (call: Call): boolean => call.number > this.#earlierCalls && this.#close?.completeWorkflowExecution !== undefined;
     const isOwed = (call: Call): boolean =>
-      (call instanceof Step && call.isCancelled) || ((call instanceof Step || call instanceof Activity) && !call.promise.use.isAwaited);
+      (call instanceof Step && call.isCancelled) || ((call instanceof Step || call instanceof Activity) && (!call.promise.use.isAwaited || isLate(call)));
     return this.#close && !this.fault && ![...this.#open].some(isOwed) ? this.#close : undefined;
   }
 
@@ -83,6 +86,7 @@ export class Machine implements Run {
   async #runCode(): Promise<void> {
     await new Promise((resolve) => process.nextTick(resolve));
     this.#isAwake = false;
+    if (!this.#close) this.#earlierCalls = this.#calls.length;
     if (!this.#close && this.#open.size === 0) this.fault ??= new Fault('ForeignAwait', FOREIGN_AWAIT);
   }
 
@@ -177,9 +181,15 @@ export class Machine implements Run {
 
   /** Makes a call, if the code may do so now. */
   call<T>(make: () => Call): Promise<T> {
-    // A replay would not make this call.
-    if (!this.#isAwake) throw new NonRetryableError('ctx was called inside a step, or after an await of something other than ctx');
-    const call = make();
+    let call: Call;
+    try {
+      // A replay would not make this call.
+      if (!this.#isAwake) throw new NonRetryableError('ctx was called inside a step, or after an await of something other than ctx');
+      call = make();
+    } catch (error) {
+      errorsOfCalls.add(error as Error);
+      throw error;
+    }
     if (call instanceof Step) this.#claimName(call.name);
     if (this.#owesCancellation) call.reject(new CancelledError());
     else call.begin();

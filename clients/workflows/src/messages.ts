@@ -88,6 +88,7 @@ const event = message({
   workflowExecutionTimedOut: [9, message({ newExecutionRunId: [2, string] })],
   workflowTaskScheduled: [10, message({ taskQueue: [1, taskQueue] })],
   workflowTaskCompleted: [12, message({ identity: [3, string] })],
+  workflowTaskTimedOut: [13, empty],
   workflowTaskFailed: [14, message({ failure: [4, failure] })],
   activityTaskScheduled: [15, message({ activityId: [1, string], activityType: [2, named] })],
   activityTaskCompleted: [17, message({ result: [1, payloads], scheduledEventId: [2, int] })],
@@ -163,6 +164,7 @@ export const rpcs = {
     message({ namespace: [1, string], execution: [2, execution] }),
     message({
       executionConfig: [1, message({ taskQueue: [1, named] })],
+      workflowExecutionInfo: [2, message({ status: [5, int] })],
       pendingWorkflowTask: [5, message({ startedTime: [4, milliseconds], attempt: [5, int] })],
     }),
   ),

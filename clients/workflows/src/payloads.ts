@@ -40,12 +40,14 @@ export function jsonPayload(value: unknown, replacer?: typeof refuseLoss): Paylo
 
 /** JSON.stringify would turn these values into null or {}, or leave them out. */
 function refuseLoss(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  const kind = this[key] instanceof Uint8Array ? 'binary data' : lostKind(value);
+  const kind = lostKind(value, this[key]);
   if (kind) throw new TypeError(`${key ? `its field "${key}"` : 'it'} is ${kind}`);
   return value;
 }
 
-function lostKind(value: unknown): string | undefined {
+function lostKind(value: unknown, beforeToJson: unknown): string | undefined {
+  if (beforeToJson instanceof Uint8Array) return 'binary data';
+  if (beforeToJson instanceof Date && value === null) return 'an invalid Date';
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
   if (typeof value === 'function' || typeof value === 'symbol' || typeof value === 'bigint') return `a ${typeof value}`;
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;

@@ -2,15 +2,12 @@
 
 export class Permits {
   readonly #waiting: (() => void)[] = [];
-  #free: number;
 
-  constructor(count: number) {
-    this.#free = count;
-  }
+  constructor(private free: number) {}
 
   tryAcquire(): boolean {
-    if (this.#free === 0) return false;
-    this.#free--;
+    if (this.free === 0) return false;
+    this.free--;
     return true;
   }
 
@@ -21,6 +18,6 @@ export class Permits {
   release(): void {
     const next = this.#waiting.shift();
     if (next) next();
-    else this.#free++;
+    else this.free++;
   }
 }

@@ -1,13 +1,15 @@
 // Polls for tasks, and stops gracefully.
 
+import { AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { type Activity, runActivity } from './activities.js';
 import { Attempts } from './attempts.js';
+import { errorsOfCalls } from './calls.js';
 import { CLIENT_OPTIONS, type ClientOptions, type EagerPermit, type Starter, createStarter, taskQueueOf } from './client.js';
 import { Connection } from './connection.js';
 import { Driver, type Ending } from './driver.js';
-import { ActivityError, CancelledError, NonRetryableError, StepError } from './errors.js';
+import { NonRetryableError } from './errors.js';
 import type { Response, TaskQueue, WorkflowTask } from './messages.js';
 import { checkCount, checkOptions, toMilliseconds } from './options.js';
 import { Permits } from './permits.js';
@@ -65,6 +67,8 @@ export class Host {
   readonly #concurrency: number;
   readonly #runPermits: Permits;
   readonly #endOfPolls = new AbortController();
+  /** A run must not see the AsyncLocalStorage of the code that has started it, because a replay would not. */
+  readonly #scope = new AsyncResource('Worker');
   readonly #drivers = new Set<Driver>();
   readonly #polls = new Set<Promise<unknown>>();
   readonly #tasks = new Set<Promise<unknown>>();
@@ -147,7 +151,7 @@ export class Host {
   #drive(task: WorkflowTask): Promise<Ending> {
     const driver = new Driver(this, task);
     this.#drivers.add(driver);
-    return driver.drive().finally(() => this.#drivers.delete(driver));
+    return this.#scope.runInAsyncScope(() => driver.drive()).finally(() => this.#drivers.delete(driver));
   }
 
   /** The task holds its permit until it ends, and a stop waits for it. */
@@ -172,6 +176,8 @@ function byName(workflows: readonly Workflow[]): Map<string, Workflow> {
 
 /** A branch of a workflow may fail before the code awaits it. That must not end the process, as other unhandled rejections do. */
 function spareBranches(error: unknown): void {
-  const isOfCall = [StepError, ActivityError, CancelledError, NonRetryableError].some((kind) => error instanceof kind);
-  if (!isOfCall && process.listenerCount('unhandledRejection') === 1) throw error;
+  const errors: Error[] = error instanceof AggregateError && error.errors.length > 0 ? error.errors : [error];
+  if (!errors.every((it) => errorsOfCalls.has(it)) && process.listenerCount('unhandledRejection') === 1) throw error;
+  // The history does not show such a misuse of `ctx`.
+  if (error instanceof NonRetryableError) console.error(error);
 }

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
+import http2 from 'node:http2';
 import net from 'node:net';
 import { describe, it as test } from 'node:test';
+import { Channel, toFrame } from '../dist/channel.js';
 import { toEndpoints } from '../dist/endpoints.js';
 import { connect, serve, workflow } from '../dist/index.js';
 import { toMilliseconds } from '../dist/options.js';
@@ -131,6 +133,24 @@ suite('connections', (it) => {
     const address = await listen(silent);
     stage.defer(() => silent.close());
     await assert.rejects(stage.connect({ address, patience: 1 }).run('main'), { name: 'UnreachableError', message: /it does not answer/ });
+  });
+
+  it('a late answer is awaited while it trickles in, and given up after a silence', async (stage) => {
+    const server = http2.createServer().on('stream', (stream, headers) => {
+      stream.on('error', () => {}).resume();
+      if (headers[':path'] === '/silent') return;
+      stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
+      stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
+      const bytes = [...toFrame('x'.repeat(75))];
+      const drip = setInterval(() => (bytes.length > 0 ? stream.write(Buffer.of(bytes.shift())) : stream.end()), 100);
+      stream.on('close', () => clearInterval(drip));
+    });
+    const channel = new Channel([{ authority: await listen(server) }]);
+    stage.defer(() => server.close());
+    stage.defer(() => channel.close());
+    const call = (path) => channel.call({ ':method': 'POST', ':path': path }, toFrame(''), 1);
+    const [answer] = await Promise.all([call('/slow'), assert.rejects(call('/silent'), /has gone silent/)]);
+    assert.equal(answer.length, 75);
   });
 
   it('the next address is tried', async (stage) => {

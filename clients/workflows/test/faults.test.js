@@ -20,6 +20,7 @@ async function assertFault(stage, type, message) {
   assert.equal(cause, `WORKFLOW_TASK_FAILED_CAUSE_${type === 'ChangedCode' ? 'NON_DETERMINISTIC_ERROR' : 'WORKFLOW_WORKER_UNHANDLED_FAILURE'}`);
   assert.deepEqual([failure.source, failure.applicationFailureInfo.type], ['steadfast-workflows', type]);
   assert.ok(failure.message.includes(message), failure.message);
+  if (type === 'ForeignAwait') assert.doesNotMatch(failure.stackTrace, /\n +at /);
   assert.ok(stage.errors.some((error) => error.message.includes(message)));
   assert.equal((await stage.http('')).workflowExecutionInfo.status, 'WORKFLOW_EXECUTION_STATUS_RUNNING');
 }
@@ -166,6 +167,18 @@ suite('mistakes in the code', (it) => {
     await assert.rejects(stage.client.run('main', { id: stage.id }), { name: 'WorkflowStuckError', message: new RegExp(message) });
     await assertFault(stage, 'UnknownWorkflow', message);
     assert.equal(await deploy(stage, async () => 'found'), 'found');
+  });
+
+  it('a fault after a task has timed out is named to a caller that is no worker', async (stage) => {
+    const proxy = await stage.proxy();
+    const handle = await stage.start((ctx) => stage.step(ctx, 'first', untilAborted), { taskTimeout: '1s' }, { address: proxy.address });
+    await stage.begun('first');
+    proxy.isDown = true;
+    proxy.cut();
+    await stage.worker.stop({ grace: 0 });
+    await stage.event('workflowTaskTimedOut');
+    await stage.serve(async () => raise(new TypeError('a typo')));
+    await assert.rejects(stage.client.handle(handle.workflowId).result(), { name: 'WorkflowStuckError', message: /a typo/ });
   });
 
   it('a command that the server refuses is named to the caller', async (stage) => {

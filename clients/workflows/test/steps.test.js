@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout } from 'node:timers/promises';
 import { NonRetryableError, StepError } from '../dist/index.js';
 import { gate, raise, suite, until, untilAborted } from './support.js';
@@ -63,6 +64,20 @@ suite('steps', (it) => {
     await assert.rejects(stage.run((ctx) => ctx.step('pay', body, { retry: { initialDelay: 1 } })), /failed 2 times: refused/);
   });
 
+  it('a NonRetryableError of a second copy of the package ends the attempts', async (stage) => {
+    const copy = await import('../dist/errors.js?copy');
+    assert.notEqual(copy.NonRetryableError, NonRetryableError);
+    const body = () => raise(new copy.NonRetryableError('refused'));
+    assert.equal(await stage.run((ctx) => ctx.step('pay', body, { retry: { initialDelay: 1 } }).catch((error) => error.attempts)), 1);
+  });
+
+  it('a step sees the AsyncLocalStorage of its call, and never that of the start', async (stage) => {
+    const storage = new AsyncLocalStorage();
+    const look = (ctx, name) => ctx.step(name, () => storage.getStore() ?? 'none');
+    const worker = await stage.serve(async (ctx) => [await look(ctx, 'outside'), await storage.run('workflow', look, ctx, 'inside')]);
+    assert.deepEqual(await storage.run('request', () => worker.run('main')), ['none', 'workflow']);
+  });
+
   it('a step may throw anything', async (stage) => {
     const circle = new Error('circle');
     circle.cause = circle;
@@ -120,6 +135,18 @@ suite('parallel steps', (it) => {
     }
     assert.deepEqual(await handle.result(), ['c', 'a', 'b']);
     assert.equal(stage.ran.length, 6);
+  });
+
+  it('branches that begin just before the return are finished', async (stage) => {
+    const code = async (ctx) => {
+      await stage.step(ctx, 'list');
+      ['a', 'b'].forEach(async (item) => {
+        await stage.step(ctx, `load ${item}`);
+        await stage.step(ctx, `send ${item}`);
+      });
+    };
+    await stage.run(code);
+    assert.deepEqual((await stage.outcomes()).sort(), ['list', 'load a', 'load b', 'send a', 'send b'].map((name) => `${name} 1 completed`));
   });
 
   it('calls that nobody awaits are finished before the run ends', async (stage) => {
@@ -238,6 +265,19 @@ suite('long steps', (it) => {
     await stage.http('/terminate', { reason: 'enough' });
     await assert.rejects(handle.result(), { status: 'terminated', message: /was terminated: enough/ });
     await until(() => signal.aborted);
+  });
+
+  it('a step that outlasts a pause does not begin on another worker', async (stage) => {
+    const end = gate();
+    const code = (ctx) => stage.step(ctx, 'long', () => end);
+    const handle = await stage.start(code, {}, { concurrency: 1 });
+    await stage.begun('long');
+    await stage.serve(code);
+    await stage.http('/pause', { reason: 'a test', identity: 'test', requestId: 'pause' });
+    await stage.idle();
+    await stage.http('/unpause', { reason: 'a test', identity: 'test', requestId: 'unpause' });
+    end.open('done');
+    assert.deepEqual([await handle.result(), stage.ran], ['done', ['long']]);
   });
 
   it('a paused run keeps the result of its running step, and begins no other', async (stage) => {

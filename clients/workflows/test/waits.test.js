@@ -107,6 +107,10 @@ suite('activities', (it) => {
     assert.equal(map, 'PayloadError: the result of activity "map" cannot be stored as JSON: it is of the class Map');
   });
 
+  it('an invalid Date does not become null', async (stage) => {
+    await assert.rejects(stage.run((ctx) => ctx.activity('book', [{ at: new Date(NaN) }])), /its field "at" is an invalid Date/);
+  });
+
   it('heartbeats go out by themselves', async (stage) => {
     const end = gate();
     const handle = await stage.start((ctx) => ctx.activity('long', [], { heartbeatTimeout: '3s' }), {}, { activities: { long: () => end } });

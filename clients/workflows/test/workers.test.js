@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { gate, launch, suite, until } from './support.js';
 
 suite('concurrency', (it) => {
@@ -101,6 +102,12 @@ suite('a stop', (it) => {
 });
 
 suite('processes', (it) => {
+  it('a history has the version of the package', async (stage) => {
+    await stage.run(async () => {});
+    const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
+    assert.equal((await stage.event('workflowTaskCompleted')).sdkMetadata.sdkVersion, version);
+  });
+
   it('a worker lives until SIGTERM, and then exits by itself, though a step and an activity hang', async (stage) => {
     const program = launch(stage, 'worker.js');
     await stage.client.start('hangs', { taskTimeout: '2m' });
@@ -120,6 +127,11 @@ suite('processes', (it) => {
   it('a branch that fails before it is awaited does not end the worker', async (stage) => {
     const program = launch(stage, 'worker.js');
     assert.equal(await Promise.race([stage.client.run('branches'), program.exited]), 'step "mail" failed: no address');
+  });
+
+  it('nor does a branch whose call has wrong arguments', async (stage) => {
+    const program = launch(stage, 'worker.js');
+    assert.deepEqual(await Promise.race([stage.client.run('refused'), program.exited]), ['PayloadError', 'TypeError']);
   });
 
   it('other unhandled rejections still end it', async (stage) => {

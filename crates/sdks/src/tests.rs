@@ -294,3 +294,11 @@ fn the_faults_of_the_small_sdk_are_understood() {
     assert_eq!(said::mismatched_steps(changed), ["charge", "bill"]);
     assert!(said::is_unknown_workflow(r#"the worker has no workflow "x"; it has "a", "b""#));
 }
+
+#[test]
+fn a_place_in_javascript_has_no_alias_and_is_not_in_the_runtime() {
+    let place = |trace: &str| Place::in_trace(trace).map(|it| it.to_string());
+    let node = "TypeError: x\n    at Object.order [as run] (file:///app/order.js:8:46)";
+    assert_eq!(place(node).as_deref(), Some("order, line 8"));
+    assert_eq!(place("TypeError: x\n    at processTicksAndRejections (native:7:39)"), None);
+}

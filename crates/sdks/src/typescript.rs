@@ -15,15 +15,16 @@ pub(crate) const SDK: Sdk = Sdk {
     ..USUAL
 };
 
-const FOREIGN: [&str; 4] = ["node_modules", "temporalio", "<anonymous>", "node:"];
+const FOREIGN: [&str; 5] = ["node_modules", "temporalio", "<anonymous>", "node:", "(native:"];
 
 fn own_frame(thrown: Thrown<'_>) -> Option<Place> {
     thrown.trace.lines().filter(|line| !has_any(line, &FOREIGN)).find_map(place)
 }
 
-/// `at async Orders.handle (/app/workflows.ts:61:11)`
+/// `at async Orders.handle [as run] (/app/workflows.ts:61:11)`
 fn place(line: &str) -> Option<Place> {
     let (function, file) = line.trim().strip_prefix("at ")?.split_once(" (")?;
+    let function = function.split(" [as ").next()?;
     let function = function.trim_start_matches("async ").rsplit('.').next()?;
     file.trim_end_matches(')').split(':').skip(1).find_map(|number| Place::new(function, number))
 }

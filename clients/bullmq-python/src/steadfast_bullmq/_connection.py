@@ -26,6 +26,8 @@ CALL_BYTES_MAX = (16 << 20) - (16 << 10)
 # A frame takes no further call beyond this size.
 FRAME_BYTES = 64 << 10
 REPEAT_PAUSE_S = 1.0
+# If a call has been refused for so long, the log gets the reason, and then again after a pause.
+WARN_AFTER_S, WARN_PAUSE_S = 5, 60
 # The server keeps a session for an hour. A later repeat could add a job twice.
 REPEAT_MAX_S = 30 * 60
 ADDS = ("add", "addMany")
@@ -112,6 +114,7 @@ class Connection:
         self._link: Link | None = None
         self._failure: str | None = None
         self._has_been_open = False
+        self._warned_at = -math.inf
 
     @property
     def is_away(self) -> bool:
@@ -200,8 +203,12 @@ class Connection:
 
     def _give_up_if_due(self, call: Call, why: str) -> None:
         """The server is there, but the call has got no outcome."""
-        call.unavailable_since = call.unavailable_since or time.monotonic()
-        if time.monotonic() - call.unavailable_since >= call.limit_s:
+        now = time.monotonic()
+        call.unavailable_since = call.unavailable_since or now
+        if now - call.unavailable_since >= WARN_AFTER_S and now - self._warned_at >= WARN_PAUSE_S:
+            self._warned_at = now
+            log.warning("%s", why)
+        if now - call.unavailable_since >= call.limit_s:
             call.outcome.set_exception(UnreachableError(why))
 
     def opened(self, is_move: bool) -> None:

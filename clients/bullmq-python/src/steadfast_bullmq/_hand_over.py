@@ -4,6 +4,7 @@ The answer may be old, because another job has blocked the event loop, or the pr
 still holds. And the server hears of each job that begins, because only those can stall.
 """
 
+import asyncio
 import itertools
 import time
 from contextvars import ContextVar
@@ -37,6 +38,18 @@ class Held:
         return {"id": self.job["id"], "token": text(self.token)}
 
 
+def keep_locks_while_closing(worker: Worker) -> None:
+    """BullMQ stops renewing locks when its loop ends. At a `close`, jobs may still be running then, and would stall."""
+    stop_renewing = worker.lockManager.close
+
+    async def stop_after_jobs() -> None:
+        if worker.closing and not worker.forceClosing and worker.processing:
+            await asyncio.wait(worker.processing)
+        await stop_renewing()
+
+    vars(worker.lockManager).update(close=stop_after_jobs)
+
+
 class HandOver:
     def __init__(self, caller: Caller, queue: str, lock_ms: int) -> None:
         self._caller, self._queue, self._lock_ms = caller, queue, lock_ms
@@ -65,6 +78,9 @@ class HandOver:
         async def guarded_get_next_job(token: str) -> Any:
             # BullMQ gives all calls of one round the same token, but the server tells a worker's takes apart by it.
             if worker.running and text(token).startswith(worker.id):
+                # `close` and `pause` only end a wait that has begun.
+                if self.is_resting:
+                    return None
                 token = f"{worker.id}:own:{next(numbers)}"
             before = next_token.set(token)
             try:

@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import Protocol, cast
 
 from websockets.asyncio.client import ClientConnection, connect
-from websockets.exceptions import ConnectionClosed, InvalidStatus
+from websockets.exceptions import ConnectionClosed, InvalidMessage, InvalidStatus
 from websockets.frames import Frame, Opcode
 from websockets.http11 import Response
 from websockets.protocol import Event, State
@@ -232,6 +232,8 @@ def _explain(error: Exception) -> tuple[str, RefusedError | None]:
         refusal = _refusal_of(error.response)
         return refusal.message, refusal if error.response.status_code < 500 else None
     why = str(error) or type(error).__name__
+    if isinstance(error, InvalidMessage):
+        why += "; is this the HTTP port of a Steadfast server, and does the URL have the right scheme?"
     return why, RefusedError("unavailable", why) if isinstance(error, ssl.SSLCertVerificationError) else None
 
 

@@ -27,7 +27,7 @@ from ._convert import (
 )
 from ._errors import RefusedError, UnreachableError
 from ._getters import Getters
-from ._hand_over import HandOver, Held, next_token
+from ._hand_over import HandOver, Held, keep_locks_while_closing, next_token
 
 WAIT_MAX_MS = 60_000
 LOCK_MS = 30_000
@@ -66,6 +66,7 @@ class WorkerBackend(Getters):
 
     def serve(self, worker: Worker) -> None:
         self._hand_over.guard(worker)
+        keep_locks_while_closing(worker)
         self.caller.emit = worker.emit
         self.caller.introduce(self.queue, self.options.get("name"), is_worker=True)
         self.caller.server.workers.add(self.caller)

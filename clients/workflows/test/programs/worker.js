@@ -23,8 +23,14 @@ const workflows = [
   workflow('blocks', (ctx) => ctx.step('block', block)),
   workflow('count', (ctx) => ctx.step('count', () => blocked)),
   workflow('leaks', (ctx) => ctx.step('leak', () => void Promise.reject(new Error('nobody handles this')))),
+  workflow('refused', async (ctx) => {
+    const branches = [[new Map()], 'no array'].map(async (args) => ctx.activity('hang', args));
+    await ctx.sleep(1);
+    return (await Promise.allSettled(branches)).map(({ reason }) => reason.name);
+  }),
   workflow('branches', async (ctx) => {
     const mailed = mail(ctx);
+    void Promise.any([ctx.step('call', () => Promise.reject(new NonRetryableError('no number')))]);
     await ctx.sleep(200);
     return mailed.catch((error) => error.message);
   }),
