@@ -59,13 +59,11 @@ export class Attempt {
   /** The marker of its present state. */
   marker({ number, name, attempt, retry, isCancelled }: Step): Marker {
     const attempts = retry.attempts === Infinity ? undefined : retry.attempts;
-    const facts = { number, name, attempt, attempts, startedAt: this.startedAt, endedAt: this.endedAt };
     const { result, failure } = this.#outcome;
-    if (result) return { ...facts, state: 'completed', result };
-    if (!failure) return { ...facts, state: 'running' };
-    if (isCancelled) return { ...facts, state: 'cancelled', failure };
-    const retryIn = failure.applicationFailureInfo?.nonRetryable ? undefined : retryDelay(retry, attempt);
-    return { ...facts, state: 'failed', retryIn, failure };
+    const stateOfFailure = isCancelled ? 'cancelled' : 'failed';
+    const state = result ? 'completed' : failure ? stateOfFailure : 'running';
+    const retryIn = state === 'failed' && !failure?.applicationFailureInfo?.nonRetryable ? retryDelay(retry, attempt) : undefined;
+    return { number, name, attempt, attempts, state, startedAt: this.startedAt, endedAt: this.endedAt, retryIn, result, failure };
   }
 
   /** Most steps use neither the signal nor the key, and both take longer to make than the rest of an attempt. */

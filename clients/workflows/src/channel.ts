@@ -47,7 +47,7 @@ export class Channel {
       if (session.listenerCount('timeout') === 0) session.setTimeout(DEADLINE_MARGIN, () => session.destroy(new Error('the connection has gone silent')));
     }, timeout + DEADLINE_MARGIN);
     try {
-      return await exchange(session, { ...headers, 'grpc-timeout': `${timeout}m` }, frame, signal);
+      return await exchange(session, headers, frame, signal);
     } catch (error) {
       signal?.throwIfAborted();
       const isRefusal = error instanceof ServerError;

@@ -68,12 +68,12 @@ export class Connection {
 
   async call<Name extends Rpc>(name: Name, fields: Request<Name>, options: CallOptions = {}): Promise<Response<Name>> {
     const { request, response } = rpcs[name] as { request: Message<unknown>; response: Message<unknown> };
-    const frame = toFrame(request.encode({ ...this.#sender, ...fields }));
+    const frame = toFrame(request.encode(Object.assign({}, this.#sender, fields)));
     const { timeout = TIMEOUT + Math.floor(frame.length / BYTES_PER_MS), patience = this.#patience, signal } = options;
     const channel = options.awaitsResult ? this.#channels.results : this.#channels.calls;
     let failingSince: number | undefined;
     for (let pause = PAUSE.first; ; pause = Math.min(pause * 2, PAUSE.max)) {
-      const headers = await this.#headers(name);
+      const headers = toHeaders(name, timeout, typeof this.#apiKey === 'function' ? await this.#apiKey() : this.#apiKey);
       try {
         this.#closing.signal.throwIfAborted();
         signal?.throwIfAborted();
@@ -109,13 +109,13 @@ export class Connection {
     this.#channels.calls.close();
     this.#channels.results.close();
   }
+}
 
-  async #headers(name: Rpc): Promise<Record<string, string>> {
-    const headers = { ':method': 'POST', ':path': SERVICE + name, 'content-type': 'application/grpc', te: 'trailers' };
-    const key = (typeof this.#apiKey === 'function' ? await this.#apiKey() : this.#apiKey)?.trim();
-    if (key && !/^[ -~]+$/.test(key)) throw new TypeError('the API key has characters that no key has');
-    return key ? { ...headers, authorization: `Bearer ${key.replace(/^bearer\s+/i, '')}` } : headers;
-  }
+function toHeaders(name: Rpc, timeout: number, apiKey?: string): Record<string, string> {
+  const headers = { ':method': 'POST', ':path': SERVICE + name, 'content-type': 'application/grpc', te: 'trailers', 'grpc-timeout': `${timeout}m` };
+  const key = apiKey?.trim();
+  if (key && !/^[ -~]+$/.test(key)) throw new TypeError('the API key has characters that no key has');
+  return key ? Object.assign(headers, { authorization: `Bearer ${key.replace(/^bearer\s+/i, '')}` }) : headers;
 }
 
 function isTransient(error: unknown): error is Error {

@@ -104,7 +104,8 @@ export class Lease {
   async #commit(request: Request<'RespondWorkflowTaskCompleted'>): Promise<WorkflowTask | undefined> {
     const { taskToken, queries } = this.#task;
     const queryResults = queries && Object.fromEntries(Object.entries(queries).map(([id, query = {}]) => [id, this.answer(query)]));
-    return (await this.connection.call('RespondWorkflowTaskCompleted', { ...request, taskToken, queryResults, sdkMetadata: SDK_METADATA }, PERSISTENT)).workflowTask;
+    Object.assign(request, { taskToken, queryResults, sdkMetadata: SDK_METADATA });
+    return (await this.connection.call('RespondWorkflowTaskCompleted', request, PERSISTENT)).workflowTask;
   }
 }
 

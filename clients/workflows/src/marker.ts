@@ -30,11 +30,11 @@ export function markerOverhead(name: string): number {
   return 256 + Buffer.byteLength(JSON.stringify(name));
 }
 
-export function markerCommand({ result, failure, ...facts }: Marker): Command {
-  const step = [jsonPayload({ version: VERSION, ...facts })];
+export function markerCommand({ number, name, attempt, attempts, state, startedAt, endedAt, retryIn, result, failure }: Marker): Command {
+  const step = [jsonPayload({ version: VERSION, number, name, attempt, attempts, state, startedAt, endedAt, retryIn })];
   return {
     commandType: CommandType.recordMarker,
-    userMetadata: { summary: jsonPayload(facts.name.slice(0, SUMMARY_MAX)) },
+    userMetadata: { summary: jsonPayload(name.slice(0, SUMMARY_MAX)) },
     recordMarker: { markerName: MARKER_NAME, details: result ? { step, result } : { step }, failure },
   };
 }
@@ -43,5 +43,5 @@ export function readMarker({ markerName, details, failure }: NonNullable<History
   if (markerName !== MARKER_NAME) throw new Fault('UnknownMarker', `the history has the marker "${markerName}", so another SDK has begun this run`);
   const facts = unpack(details?.step, 'the marker of a step')[0] as (Marker & { version: number }) | undefined;
   if (facts?.version !== VERSION) throw new Fault('UnknownMarker', `the history has a marker of version ${facts?.version}; upgrade steadfast-workflows`);
-  return { ...facts, result: details?.result, failure };
+  return Object.assign(facts, { result: details?.result, failure });
 }

@@ -13,7 +13,7 @@ const OVERHEAD = 48;
 export function pack(values: readonly unknown[], what: string, bytesMax = Infinity): Payload[] {
   let payloads: Payload[];
   try {
-    payloads = Array.from(values, toPayload);
+    payloads = [...values].map(toPayload);
   } catch (error) {
     throw new PayloadError(`${what} cannot be stored as JSON: ${error instanceof Error ? error.message : error}`);
   }
