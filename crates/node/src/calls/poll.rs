@@ -82,7 +82,7 @@ impl Node {
                 }
                 Some(Task::Nexus(_)) | None => Ok(None),
             };
-            let backlog_count = delivery.backlog_count();
+            let backlog_count = delivery.tell_backlog();
             let scaling = delivery.scaling_hint(since.elapsed());
             if let Ok(Some(_)) = polled {
                 dispatch::trace(&delivery, &poll, "dispatch workflow task");

@@ -24,7 +24,7 @@ use proto::temporal::api::taskqueue::v1::{PollerScalingDecision, TaskQueueConfig
 use store::ExecutionKey;
 use telemetry::metrics::{Counts, Metrics};
 use tokio::sync::oneshot;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 pub(super) use self::cluster::{Announcer, Due};
 use super::waiting::{Generation, Location, TaskId, WaitingTasks};
@@ -34,6 +34,9 @@ use crate::statistics::Statistics;
 
 /// A task that comes to a queue without a poll for this long counts in `no_poller_tasks`.
 const NO_POLLER_AFTER: Duration = Duration::from_secs(2 * 60);
+/// Go's SDK sends all polls to its sticky queue for as long as the last answer from there has shown a backlog, and answers overtake
+/// each other. So after such an answer, a poll waits only this long: its empty answer lets the worker poll its normal queue again.
+const WAIT_AFTER_BACKLOG: Duration = Duration::from_secs(1);
 
 /// What all queues share.
 pub(super) struct Context {
@@ -67,6 +70,8 @@ struct Inner {
     timed_ns: Option<i64>,
     /// When a task was last withdrawn.
     withdrawn_ns: Option<i64>,
+    /// The worker of this sticky queue may think that it has a backlog.
+    has_told_backlog: bool,
     /// The queue accepts no more polls and tasks: it has left the map, or the node stops.
     unloaded: bool,
 }
@@ -167,8 +172,12 @@ impl Delivery {
         (hint != 0).then_some(PollerScalingDecision { poll_request_delta_suggestion: hint })
     }
 
-    pub fn backlog_count(&self) -> usize {
-        lock(&self.queue.inner).matcher.backlog_count()
+    /// For the answer to the poll.
+    pub(crate) fn tell_backlog(&self) -> usize {
+        let mut inner = lock(&self.queue.inner);
+        let count = inner.matcher.backlog_count();
+        inner.has_told_backlog |= self.queue.sticky && count > 0;
+        count
     }
 }
 
@@ -200,6 +209,7 @@ impl Queue {
             next_waiter: 0,
             timed_ns: None,
             withdrawn_ns: None,
+            has_told_backlog: false,
             unloaded: false,
         };
         let counts = context.metrics.of(name.namespace);
@@ -331,7 +341,7 @@ impl Queue {
         has_left: &(dyn Fn() -> bool + Sync),
         now_ns: i64,
     ) -> Result<Option<Delivery>, Steal> {
-        let (mut receiver, waiting, worker) = {
+        let (mut receiver, waiting, worker, until) = {
             let mut inner = lock(&self.inner);
             // Check this under the lock. The shutdown of a worker is recorded first, and its polls are ended
             // afterwards, so no poll is missed in between.
@@ -375,7 +385,9 @@ impl Queue {
             let worker_instance_key = poll.worker_instance_key.clone();
             inner.waiting.insert(waiter, Waiter { sender, worker_instance_key });
             self.time_release(&mut inner, now_ns);
-            (receiver, Waiting { queue: self, waiter }, arrival.worker)
+            let soon = inner.has_told_backlog.then(|| Instant::now() + WAIT_AFTER_BACKLOG);
+            let until = soon.map_or(poll.until, |soon| soon.min(poll.until));
+            (receiver, Waiting { queue: self, waiter }, arrival.worker, until)
         };
         let retired = async {
             match &poll.connection {
@@ -385,9 +397,12 @@ impl Queue {
         };
         let waited = tokio::select! {
             biased;
-            delivered = timeout_at(poll.until, &mut receiver) => delivered.ok(),
+            delivered = timeout_at(until, &mut receiver) => delivered.ok(),
             () = retired => None,
         };
+        if waited.is_none() && until < poll.until {
+            lock(&self.inner).has_told_backlog = false;
+        }
         let delivered = match waited {
             // An error means that the poll was ended: the queue was unloaded, or the worker or the node shuts down.
             Some(delivered) => delivered.ok(),

@@ -113,6 +113,29 @@ async fn a_sticky_queue_is_used_while_its_worker_polls_it() {
 }
 
 #[tokio::test]
+async fn a_worker_that_was_told_of_a_sticky_backlog_soon_learns_that_it_is_gone() {
+    let env = TestEnv::new().await;
+    for id in ["order-1", "order-2"] {
+        env.start(id).await;
+        let task = env.workflow_task().await;
+        env.complete_with(&task, sticky(vec![], "sticky-1", Duration::from_secs(10))).await;
+    }
+    let poll =
+        |until| env.node.poll_workflow_task(&env.namespace, Poll { until, ..env.poll("sticky-1") });
+    assert!(poll(Instant::now()).await.unwrap().is_none());
+    for id in ["order-1", "order-2"] {
+        env.signal(id, "go").await.unwrap();
+    }
+    assert_eq!(env.workflow_task_of("sticky-1").await.backlog_count_hint, 1);
+    assert_eq!(env.workflow_task_of("sticky-1").await.backlog_count_hint, 0);
+
+    let until = Instant::now() + POLL_HOLD_MAX;
+    assert!(poll(until).await.unwrap().is_none() && Instant::now() < until);
+    let until = Instant::now() + Duration::from_secs(2);
+    assert!(poll(until).await.unwrap().is_none() && Instant::now() >= until);
+}
+
+#[tokio::test]
 async fn tasks_of_an_unloaded_sticky_queue_go_to_the_normal_one() {
     let env = TestEnv::new().await;
     let run_id = env.start("order-1").await;
