@@ -19,8 +19,8 @@ test('an activity is tried again at once', async () => {
   const handle = await stuck();
   const { page, close } = await open(address(handle));
   await page.locator('#answer').getByRole('button', { name: 'Retry now' }).click();
-  // Attempts count from 1 again, and the first one has an error of its own.
-  await page.locator('.step td b', { hasText: 'StockError' }).nth(1).waitFor();
+  // Attempts count from 1 again, and the first one has an error of its own. A page that loads before this error has the step folded.
+  await page.locator('.step td b', { hasText: 'StockError' }).nth(1).waitFor({ state: 'attached' });
   await close();
   await handle.terminate();
 });
