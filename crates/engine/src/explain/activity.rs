@@ -57,7 +57,7 @@ pub(super) fn troubled(workflow: &Workflow, around: &Surroundings) -> Vec<Findin
 /// How many different problems of activities an explanation has.
 const SHOWN_MAX: usize = 3;
 /// An attempt that still sends heartbeats after this time does better than those that failed.
-const RECOVERED_AFTER: Duration = Duration::from_secs(10);
+pub(super) const RECOVERED_AFTER: Duration = Duration::from_secs(10);
 
 pub(super) fn trouble(activity: &Activity, around: &Surroundings) -> Option<Finding> {
     paused(activity)
@@ -215,13 +215,18 @@ fn has_recovered(activity: &Activity) -> bool {
     ran.is_some_and(|ran| ran >= RECOVERED_AFTER)
 }
 
+/// Of an activity or a step that will be tried again.
+pub(super) fn condition(failures: i32) -> Condition {
+    if failures >= STUCK_AFTER { Condition::Stuck } else { Condition::Retrying }
+}
+
 fn fails(activity: &Activity, around: &Surroundings) -> Option<Finding> {
     let failures = activity.attempt - 1;
     if has_recovered(activity) {
         return None;
     }
     let fault = activity.fault.as_ref().filter(|_| failures > 0)?;
-    let condition = if failures >= STUCK_AFTER { Condition::Stuck } else { Condition::Retrying };
+    let condition = condition(failures);
     let attempts = counted(usize::try_from(failures).unwrap_or(1), "attempt");
     let sentence = failed(activity, fault, failures).strong();
     let sentence = sentence.text(format!(" {attempts} since ")).time(activity.first_scheduled);

@@ -8,17 +8,15 @@ use prose::counted;
 use proto::steadfast::api::v1::{Condition, Level, Reason};
 
 use super::Finding;
+use super::activity::{RECOVERED_AFTER, condition};
 use super::around::Surroundings;
 use super::recent::{RecentSteps, Step};
 use super::words::{Target, Words, say};
 use super::workflow::{Retry, Task, Workflow};
-use crate::machine::STUCK_AFTER;
 use crate::values::time::Timestamp;
 
 /// How many steps an explanation names.
 const SHOWN_MAX: usize = 3;
-/// An attempt does better than the one that failed if it has run for this long, and twice as long as that one.
-const RECOVERED_AFTER: Duration = Duration::from_secs(10);
 const SAME_ATTEMPT: &str =
     "A crash is no attempt. The step begins again, and the steps that have ended do not.";
 
@@ -56,15 +54,12 @@ pub(super) fn troubled(workflow: &Workflow, around: &Surroundings) -> Vec<Findin
     found
 }
 
+/// Whether the present attempt does better than the one that failed. It must also have run twice as long as that one.
 fn has_recovered(step: &Step, now: Timestamp) -> bool {
     let failed_after = step.fault.as_ref().map_or(Duration::ZERO, |fault| fault.took);
     step.runs_since.is_some_and(|since| {
         now.since(since) >= RECOVERED_AFTER.max(failed_after.saturating_mul(2))
     })
-}
-
-fn condition(failures: i32) -> Condition {
-    if failures >= STUCK_AFTER { Condition::Stuck } else { Condition::Retrying }
 }
 
 /// "attempt 2 of 10"
