@@ -39,8 +39,7 @@ pub(super) fn follow(chain: &Chain, head: Head) -> watch::Receiver<Known> {
 async fn run(seat: Seat) {
     let (mut stopping, head) = (seat.chain.frontend.stopping.clone(), seat.known.borrow().head);
     let (pace, start) = (Pace::default(), Instant::now());
-    let mut follower =
-        Follower { seat, head, pace, start, polled_at: None, next: (1, 1), asking: None };
+    let mut follower = Follower { seat, head, pace, start, next: (1, 1), asking: None };
     let ended = tokio::select! {
         ended = follower.follow() => ended,
         true = async { stopping.wait_for(|is_stopping| *is_stopping).await.is_ok() } => Ok(()),
@@ -66,7 +65,6 @@ struct Follower {
     head: Head,
     pace: Pace,
     start: Instant,
-    polled_at: Option<Instant>,
     /// The first record and the first event that the log has not got.
     next: (u64, EventId),
     asking: Option<BoxFuture<'static, Answer>>,
@@ -82,7 +80,8 @@ impl Follower {
             let now = self.start.elapsed();
             self.ask_if_due(now)?;
             self.tell_readers(now);
-            let times = [self.pace.due(), self.pace.held(now).map(|(_, until)| until)];
+            let due = self.seat.known.borrow().log.question().and_then(|it| self.pace.due(it));
+            let times = [due, self.pace.held(now).map(|(_, until)| until)];
             let wake_at =
                 times.into_iter().flatten().map(|at| self.start + at).fold(check_at, Instant::min);
             let change =
@@ -177,25 +176,16 @@ impl Follower {
                 self.asking = None;
                 self.pace.finish();
             }
-            Some(question) if self.pace.due().is_some_and(|due| due <= now) => {
-                self.pace.ask();
+            Some(question) if self.pace.due(question).is_some_and(|due| due <= now) => {
+                self.pace.ask(question, now);
                 let (chain, run_id) = (self.seat.chain.clone(), self.seat.run_id());
-                let at = self.time_for(question);
                 self.asking = Some(Box::pin(async move {
-                    sleep_until(at).await;
                     ((question, signaled), ask(&chain, run_id, question).await)
                 }));
             }
             Some(_) => {}
         }
         Ok(())
-    }
-
-    fn time_for(&mut self, question: Question) -> Instant {
-        let now = Instant::now();
-        let Question::Poll(poll) = question else { return now };
-        let at = self.polled_at.map_or(now, |last| now.max(last + poll.pause()));
-        *self.polled_at.insert(at)
     }
 
     fn tell_readers(&self, now: Duration) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes as A;
 
-use super::log::Learned;
+use super::log::{Learned, Question};
 use super::wire::{POLL, is_publish};
 use crate::values::retry::doubled;
 
@@ -23,6 +23,8 @@ const FREE: (u32, u32) = (3, 8);
 const PAUSE: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(5));
 /// The same if only tasks have run that seldom publish.
 const LAZY_PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
+/// Each poll of a run waits so much longer than the one before, so that a thousand last for more than an hour.
+const POLL_PAUSE_STEP: Duration = Duration::from_millis(10);
 
 /// How likely it is that there are new own items.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +56,8 @@ pub struct Pace {
     is_hopeless: bool,
     /// When the last question has ended.
     last: Option<Duration>,
+    /// When the last poll was sent.
+    polled: Option<Duration>,
     /// Answers since the last one with own items.
     fruitless: u32,
     has_found: bool,
@@ -119,8 +123,8 @@ impl Pace {
         self.last.map_or(Duration::ZERO, |last| last + pause)
     }
 
-    /// When the next question is due, unless more events come.
-    pub fn due(&self) -> Option<Duration> {
+    /// When the question is due, unless more events come.
+    pub fn due(&self, question: Question) -> Option<Duration> {
         let lazy = doubled(LAZY_PAUSE.0, self.fruitless, LAZY_PAUSE.1).max(self.pause());
         let pause = match self.chance {
             _ if self.is_asking => return None,
@@ -132,7 +136,11 @@ impl Pace {
             Chance::Small => lazy,
             Chance::Good => self.pause(),
         };
-        Some(self.after(pause))
+        let earliest = match (question, self.polled) {
+            (Question::Poll(poll), Some(polled)) => polled + POLL_PAUSE_STEP * poll.number,
+            _ => Duration::ZERO,
+        };
+        Some(self.after(pause).max(earliest))
     }
 
     /// No question is left that a worker could answer.
@@ -140,9 +148,12 @@ impl Pace {
         *self = Self { is_closed: self.is_closed, is_hopeless: true, ..Self::default() };
     }
 
-    pub fn ask(&mut self) {
+    pub fn ask(&mut self, question: Question, now: Duration) {
         (self.is_asking, self.is_partial, self.chance) = (true, false, Chance::None);
         self.has_asked_closed = self.is_closed;
+        if matches!(question, Question::Poll(_)) {
+            self.polled = Some(now);
+        }
     }
 
     /// `signaled` counts the items of signals that there were at the time of the question.

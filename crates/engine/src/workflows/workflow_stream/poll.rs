@@ -1,8 +1,6 @@
 //! The server's own polls, for workers that give their items only to an update. A poll's result stays in the history, so every
 //! later follower reads it from there.
 
-use std::time::Duration;
-
 use proto::temporal::api::common::v1::Payloads;
 use proto::temporal::api::history::v1::HistoryEvent;
 use proto::temporal::api::history::v1::history_event::Attributes;
@@ -12,8 +10,6 @@ use super::wire::{self, POLL};
 use crate::workflows::workflow::UpdateWorkflow;
 
 const ID_PREFIX: &str = "steadfast-poll-";
-/// Each poll of a run waits so much longer than the one before, so that a thousand last for more than an hour.
-const PAUSE_STEP: Duration = Duration::from_millis(10);
 
 /// The update's id has all fields. So a poll that is sent again is the same update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,11 +30,6 @@ impl Poll {
         let input = Some(Input { name: POLL.to_owned(), args, ..Input::default() });
         let request = Request { meta, input, ..Request::default() };
         UpdateWorkflow { first_execution_run_id: String::new(), request, of_chain: false }
-    }
-
-    /// The least time since the poll before it.
-    pub fn pause(self) -> Duration {
-        PAUSE_STEP * self.number
     }
 
     /// The poll that an event ends, and its result unless it has failed.

@@ -413,9 +413,9 @@ fn questions(cause: &HistoryEvent, learned: Learned) -> usize {
     let mut asks = |now: Duration| {
         pace.see(cause, 0, now);
         pace.see(&task(), 0, now);
-        let is_due = pace.due().is_some_and(|due| due <= now);
+        let is_due = pace.due(Question::Count).is_some_and(|due| due <= now);
         if is_due {
-            pace.ask();
+            pace.ask(Question::Count, now);
             pace.answered(learned, 0, now);
         }
         is_due
@@ -435,10 +435,10 @@ fn a_run_without_own_items_costs_few_questions() {
 fn items_wait_for_an_answer_but_not_for_long() {
     let mut pace = Pace::default();
     pace.see(&activity_result(), 4, ms(0));
-    assert_eq!((pace.held(ms(1)), pace.due()), (Some((4, ms(500))), None));
+    assert_eq!((pace.held(ms(1)), pace.due(Question::Count)), (Some((4, ms(500))), None));
     pace.see(&task(), 6, ms(2));
-    assert_eq!((pace.due(), pace.held(ms(500))), (Some(ms(0)), None));
-    pace.ask();
+    assert_eq!((pace.due(Question::Count), pace.held(ms(500))), (Some(ms(0)), None));
+    pace.ask(Question::Count, ms(2));
     pace.answered(Learned::Silence, 6, ms(600));
     pace.see(&activity_result(), 8, ms(700));
     assert!(pace.held(ms(700)).is_none() && pace.is_silent(ms(700)));
@@ -449,13 +449,25 @@ fn a_closed_run_is_asked_once_more_before_it_ends() {
     for learned in [Learned::OwnItems, Learned::Silence] {
         let mut pace = Pace::default();
         pace.see(&task(), 0, ms(0));
-        pace.ask();
+        pace.ask(Question::Count, ms(0));
         pace.see(&task(), 0, ms(1));
         pace.close();
         pace.answered(learned, 0, ms(2));
-        assert_eq!((pace.is_settled(), pace.due()), (false, Some(ms(2))));
-        pace.ask();
+        assert_eq!((pace.is_settled(), pace.due(Question::Count)), (false, Some(ms(2))));
+        pace.ask(Question::Count, ms(2));
         pace.answered(learned, 0, ms(3));
         assert!(pace.is_settled());
     }
+}
+
+#[test]
+fn each_poll_waits_longer_than_the_one_before() {
+    let poll = |number| Question::Poll(Poll { number, from: 0, signaled: 0 });
+    let mut pace = Pace::default();
+    pace.see(&activity_result(), 0, ms(0));
+    pace.see(&task(), 0, ms(0));
+    assert_eq!(pace.due(poll(99)), Some(ms(0)));
+    pace.ask(poll(99), ms(5));
+    pace.answered(Learned::Part, 0, ms(20));
+    assert_eq!([poll(100), Question::Count].map(|it| pace.due(it)), [Some(ms(1005)), Some(ms(20))]);
 }
