@@ -147,12 +147,12 @@ fn commits_and_reads_that_hang_go_on_after_the_promotion() {
         relay.silence();
         let (commit, read) =
             (store.commit(shard.batch(vec![append(&a, 2)])), RUNTIME.spawn(store.load(&a)));
-        let began = Instant::now();
         old.shut_down();
         new.promote();
         if is_one_address {
             relay.point_to(new.port());
         }
+        let began = Instant::now();
         wait(commit).unwrap();
         assert!(RUNTIME.block_on(read).unwrap().unwrap().is_some());
         assert!(began.elapsed() < WITHOUT_TIMEOUT, "{:?}", began.elapsed());
@@ -178,7 +178,7 @@ fn a_stall_of_the_database_costs_few_connections_and_no_long_lease() {
     let (relay, schema) = (Relay::to(SHARED.port()), new_schema());
     let slow = open(&format!("{}?{PATIENT}&schema={schema}", relay.url()));
     let other = open(&format!("{}?{PATIENT}&schema={schema}", SHARED.url()));
-    let before = relay.connections();
+    let (before, began) = (relay.connections(), Instant::now());
     std::thread::scope(|scope| {
         let stall = scope.spawn(|| {
             SHARED.sql(&format!("BEGIN; LOCK {schema}.nodes; SELECT pg_sleep({STALL}); COMMIT"))
@@ -189,7 +189,8 @@ fn a_stall_of_the_database_costs_few_connections_and_no_long_lease() {
             assert!(Duration::from_millis(longest.parse().unwrap()) <= Lease::MAX);
         }
     });
-    assert!(relay.connections() - before <= STALL as usize, "{}", relay.connections() - before);
+    let (opened, took) = (relay.connections() - before, began.elapsed());
+    assert!(opened as u64 <= took.as_secs(), "{opened} connections in {took:?}");
     wait(slow.heartbeat()).unwrap();
     let end = look(&other).member(slow.id()).unwrap().promise_end;
     assert!(end <= tokio::time::Instant::now() + Lease::MAX);

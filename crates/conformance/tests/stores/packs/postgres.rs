@@ -265,6 +265,9 @@ fn a_cut_or_a_recall_on_one_site_is_no_loss() {
 #[test]
 fn after_a_vacuum_new_runs_take_the_room_of_cut_ones() {
     let postgres = Postgres::start();
+    // Autovacuum takes snapshots, too, and may truncate the table between two measurements.
+    postgres.sql("ALTER SYSTEM SET autovacuum = off");
+    postgres.sql("SELECT pg_reload_conf()");
     let store = open(&format!("{}?{PATIENT}", postgres.url()));
     let (shard, packs) = (Shard::open(&store), prepared(&store));
     let size_after = |round: u128| {
