@@ -3,7 +3,7 @@
 import signal
 
 from client import PATIENCE, eventually
-from cold import await_cold, cold_runs, finished, history_bytes, run
+from cold import await_cold, await_trouble, cold_runs, finished, history_bytes, run
 from members import Node
 from sites import Sites
 
@@ -33,7 +33,8 @@ def test_the_flag_is_rolled_out_and_in_again_and_a_killed_nodes_runs_stay_readab
 
     for node in (first, second):
         restart_with(node, flags)
-    await_log("has no --cold-store", first, second)
+    await_log("the work on cold runs waits", first, second)
+    await_trouble(first, "has no --cold-store")
     assert cold_runs(cluster.url) == 0
     restart_with(third, flags)
     await_cold(cluster.url, 12)
@@ -63,7 +64,7 @@ def test_nothing_is_cut_while_a_folder_is_not_shared(cluster, tmp_path):
     for node in nodes:
         node.await_readiness()
     scene = finished(nodes[0].client())
-    await_log("must share a file:// cold store", *nodes)
+    await_trouble(nodes[0], "must share a file:// cold store")
     assert cold_runs(cluster.url) == 0
 
     (homes[1] / "bucket").rename(homes[1] / "local")

@@ -5,7 +5,7 @@ import subprocess
 import grpc
 import pytest
 from client import PATIENCE, eventually, refused
-from cold import ColdServer, finished, history_bytes
+from cold import ColdServer, await_trouble, finished, history_bytes
 from own_server import binary, free_port
 from seaweedfs import KEYS, SeaweedFs
 
@@ -93,7 +93,7 @@ def wrong_keys_and_a_full_bucket(s3, folder):
         expected = history_bytes(scene)
         await_log(server, "denies access: its server answers 403 Forbidden: SignatureDoesNotMatch")
         write_keys(folder / "keys", KEYS["AWS_SECRET_ACCESS_KEY"])
-        await_log(server, "it may be full")
+        await_trouble(server, "it may be full")
         assert server.cold_runs() == 0
         s3.set_full("cold", False)
         server.await_cold(1)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import commands
 from client import PATIENCE, eventually
+from http_api import get
 from own_server import Server, binary
 from postgres import program
 from scene import Scene
@@ -50,6 +51,16 @@ def await_cold(store, count):
         return True
 
     eventually(check, every=0.1, despite=(sqlite3.OperationalError,))
+
+
+def await_trouble(server, words):
+    """Waits until the report on the storage has these words. It has the present cause of a trouble, and the log only the first."""
+
+    def check():
+        assert words in (found := get("/api/v1/storage", address=server.http_address).text), found
+        return True
+
+    eventually(check, every=0.2)
 
 
 def packs_in(folder):
