@@ -62,8 +62,10 @@ def test_packs_become_archives_without_the_runs_that_were_deleted_before(tmp_pat
             server.await_cold(1)
             configure(server, history_archival_state="ARCHIVAL_STATE_ENABLED", workflow_execution_retention_ttl={"seconds": 1})
             server.await_cold(0)
-            found = run("cold", "find", "--cold-store", server.buckets[0].as_uri())
-            assert archived.run_id in found and deleted.run_id not in found
+            find = ["cold", "find", "--cold-store", server.buckets[0].as_uri()]
+            # If the deleted run has a pack of its own, that stays for --cold-keep.
+            eventually(lambda: deleted.run_id not in run(*find), every=0.2)
+            assert archived.run_id in run(*find)
 
 
 def test_a_run_moves_when_it_has_delivered_its_callback(tmp_path):

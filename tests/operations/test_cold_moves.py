@@ -67,7 +67,10 @@ def test_an_older_backup_reads_its_runs_after_deletions_and_a_purge(tmp_path):
             for scene in (deleted, purged):
                 server.client("DeleteWorkflowExecution", workflow_execution=scene.execution())
             server.await_cold(1)
+            packs = len(server.packs())
             assert "Erased 1 run" in server.run("cold", "purge", "--workflow-id", purged.id, "--yes")
+            # If the run had a pack of its own, the purge has deleted that pack.
+            faults = {"lost", "unnamed"} | ({"missing"} if len(server.packs()) < packs else set())
             finished(server.client)
             server.await_cold(2)
             server.stop()
@@ -80,7 +83,7 @@ def test_an_older_backup_reads_its_runs_after_deletions_and_a_purge(tmp_path):
             history_bytes(purged, server.client)
         finished(server.client)
         findings = json.loads(server.run("cold", "check", "-o", "json", code=2))["findings"]
-        assert {"lost", "unnamed"} == {finding["kind"] for finding in findings}, findings
+        assert faults == {finding["kind"] for finding in findings}, findings
         assert "read-only" in server.run("cold", "purge", "--yes", code=1)
         assert (server.packs(), server.cold_runs()) == (objects, 3)
 
