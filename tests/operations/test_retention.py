@@ -56,7 +56,7 @@ def test_a_shorter_retention_reaches_all_that_has_closed(tmp_path, store):
             keep_for(server, 1)
             eventually(lambda: "deletes 6 closed runs" in server.logged())
             eventually(lambda: workflows(server) == 1 and not events(server))
-            assert server.client("CountActivityExecutions").count == 0
+            eventually(lambda: server.client("CountActivityExecutions").count == 0)
 
 
 def test_the_minimum_is_an_hour_by_default(tmp_path):

@@ -187,7 +187,12 @@ def test_each_node_of_a_cluster_gives_the_whole_report(cluster, hook, tmp_path):
     nodes = request("GET", "/api/v1/nodes", address=other.http_address).json["nodes"]
     [name] = [node["name"] for node in nodes if node.get("isThisNode")]
     assert hook.wait_for("BucketFails")["detail"].endswith(f"Reported by {name}.")
-    [bucket_of_all] = report(leader)["coldStore"]["buckets"]
-    assert bucket_of_all["trouble"]["node"] == name
+
+    def trouble():
+        # A report leaves out a node that is slow to answer.
+        [bucket_of_all] = report(leader)["coldStore"]["buckets"]
+        return bucket_of_all.get("trouble")
+
+    assert eventually(trouble, every=0.3)["node"] == name
     link.symlink_to(bucket)
     hook.wait_for("BucketFails", "resolved")

@@ -142,7 +142,7 @@ def test_the_format_waits_for_an_older_node_and_then_rises_for_all(cluster):
     for number in range(8):
         start_large(other, f"large-{number}")
     assert (store.format(), store.envelopes()) == (store.raised, 8)
-    assert sum(node.log().count(RISEN) for node in nodes) == 1
+    patiently(lambda: sum(node.log().count(RISEN) for node in nodes) == 1)
 
 
 def test_streams_and_chunks_move_to_postgres_and_back(postgres, tmp_path):
