@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use base::error::WireError;
+use engine::values::time::Timestamp;
 use store::ExecutionKey;
 use store::packs::{Pack, PackQuery, PackState};
 use uuid::Uuid;
 
-use crate::catalogue::{Catalogue, Note, entering};
+use crate::catalogue::{Catalogue, Note};
 use crate::failure::Failure;
 use crate::keeper::may_erase;
 use crate::steps::Walk;
@@ -247,14 +248,63 @@ impl Cold {
     }
 
     async fn retire_and_delete(&self, catalogue: &Catalogue, row: &Pack) -> Result<(), Failure> {
-        let retired = entering(row, PackState::Retired, self.clock.now());
-        if !catalogue.0.put(retired.clone()).await? {
-            return Err(has_changed(row));
+        match retired(catalogue, row, self.clock.now()).await? {
+            Some(row) => self.delete_pack(catalogue, &row).await,
+            None => Ok(()),
         }
-        self.delete_pack(catalogue, &retired).await
+    }
+}
+
+/// Retires a pack, unless the keeper has been first. Returns its row, if it still has one.
+async fn retired(
+    catalogue: &Catalogue,
+    row: &Pack,
+    now: Timestamp,
+) -> Result<Option<Pack>, Failure> {
+    catalogue.retire(row, now).await?;
+    match catalogue.0.get(row.id).await? {
+        Some(present) if present.state != PackState::Retired => Err(has_changed(row)),
+        present => Ok(present),
     }
 }
 
 fn has_changed(row: &Pack) -> Failure {
     Failure::Refused(format!("the pack {} has changed during the purge; try again", row.id))
+}
+
+#[cfg(test)]
+mod tests {
+    use store::{MemoryStore, Store as _};
+
+    use super::*;
+    use crate::catalogue::entering;
+    use crate::samples;
+
+    const NOW: Timestamp = Timestamp(7);
+
+    /// A catalogue, and the row that a purge has read before the keeper gave it this state.
+    async fn changed_to(state: PackState) -> (Catalogue, Pack) {
+        let catalogue = Catalogue(MemoryStore::new().packs().unwrap());
+        catalogue.0.prepare().await.unwrap();
+        let row = samples::pack(1, &[(1, 1, 10)]).await.row(PackState::Used, 0);
+        assert!(catalogue.0.put(row.clone()).await.unwrap());
+        assert!(catalogue.0.put(entering(&row, state, NOW)).await.unwrap());
+        (catalogue, row)
+    }
+
+    #[tokio::test]
+    async fn a_purge_goes_on_if_the_keeper_has_retired_or_deleted_its_pack() {
+        let (catalogue, row) = changed_to(PackState::Retired).await;
+        let present = retired(&catalogue, &row, NOW).await.unwrap().unwrap();
+        assert!(catalogue.0.remove(present.id, present.revision).await.unwrap());
+        assert_eq!(retired(&catalogue, &row, NOW).await.unwrap(), None);
+    }
+
+    #[tokio::test]
+    async fn a_purge_spares_a_pack_that_has_become_an_archive() {
+        let (catalogue, row) = changed_to(PackState::Archive).await;
+        let error = retired(&catalogue, &row, NOW).await.unwrap_err();
+        assert!(error.to_string().contains("has changed during the purge"), "{error}");
+        assert_eq!(catalogue.0.get(row.id).await.unwrap().unwrap().state, PackState::Archive);
+    }
 }
