@@ -1,28 +1,17 @@
 // The calls of `ctx`. Each is a small machine that causes commands, and settles its promise when the history says so.
 
-import type { Commands } from './commands.js';
 import { ActivityError, CancelledError, StepError } from './errors.js';
 import { toError } from './failures.js';
+import type { Machine } from './machine.js';
 import type { Marker } from './marker.js';
 import { type Command, CommandType, type Failure, type Payload } from './messages.js';
 import type { RetryPolicy } from './options.js';
 import { unpack } from './payloads.js';
-import type { Timers } from './timers.js';
+import { errorsOfCalls } from './rejections.js';
 import type { StepInfo } from './workflow.js';
 
 /** The server limits ids to 1,000 bytes. */
 const PURPOSE_MAX = 220;
-/** The errors that `ctx` has thrown. Code outside workflows throws the same classes. */
-export const errorsOfCalls = new WeakSet<Error>();
-
-/** What a call needs of its run. */
-export interface Run {
-  readonly commands: Commands;
-  readonly timers: Timers;
-  /** Returns the call's number. */
-  opened(call: Call): number;
-  settled(call: Call, error?: unknown): void;
-}
 
 /** A promise that knows whether any code waits for it, or for one that `then` or `catch` has made of it. */
 class Watched extends Promise<unknown> {
@@ -43,7 +32,7 @@ export abstract class Call {
   #reject!: (error: unknown) => void;
 
   /** `label` names the call in errors. */
-  constructor(protected readonly run: Run, readonly label: string) {
+  constructor(protected readonly run: Machine, readonly label: string) {
     this.promise = new Watched((resolve, reject) => ([this.#resolve, this.#reject] = [resolve, reject]));
     this.number = run.opened(this);
   }
@@ -81,7 +70,7 @@ export abstract class Call {
 }
 
 export class Sleep extends Call {
-  constructor(run: Run, private readonly duration: number) {
+  constructor(run: Machine, private readonly duration: number) {
     super(run, 'a sleep');
   }
 
@@ -92,7 +81,7 @@ export class Sleep extends Call {
 
 export class SignalWait extends Call {
   /** `arrived` has the arguments of the signals of this name that no call has taken. */
-  constructor(run: Run, readonly name: string, private readonly arrived: Payload[][], private readonly timeout?: number) {
+  constructor(run: Machine, readonly name: string, private readonly arrived: Payload[][], private readonly timeout?: number) {
     super(run, `signal "${name}"`);
   }
 
@@ -112,7 +101,7 @@ export class Activity extends Call {
   readonly key = `activity ${this.number}`;
   scheduledEventId?: number;
 
-  constructor(run: Run, readonly name: string, private readonly attributes: Command['scheduleActivityTask']) {
+  constructor(run: Machine, readonly name: string, private readonly attributes: Command['scheduleActivityTask']) {
     super(run, `activity "${name}"`);
   }
 
@@ -143,7 +132,7 @@ export class Step extends Call {
   isDue = false;
   isCancelled = false;
 
-  constructor(run: Run, readonly name: string, readonly body: (info: StepInfo) => unknown, readonly retry: RetryPolicy, readonly timeout?: number) {
+  constructor(run: Machine, readonly name: string, readonly body: (info: StepInfo) => unknown, readonly retry: RetryPolicy, readonly timeout?: number) {
     super(run, `step "${name}"`);
   }
 

@@ -56,7 +56,7 @@ export class Driver {
       await this.#take(events);
       // The server records only a task's first failure. After a timeout, a fault needs a new task, unless the run may be another SDK's.
       const hasTimedOut = events.findLast((event) => event.workflowTaskCompleted ?? event.workflowTaskFailed ?? event.workflowTaskTimedOut)?.workflowTaskTimedOut;
-      if (hasTimedOut && !this.#lease.isQuery && this.#machine.fault?.name.startsWith('Unknown') === false && !(await this.#renew())) return undefined;
+      if (hasTimedOut && !this.#lease.isQuery && this.#machine.fault?.name.startsWith('Unknown') === false && !(await this.#renew([]))) return undefined;
       const ending = this.#lease.isQuery ? await this.#lease.answerQuery() : await this.#advance();
       if (ending || this.#running.size === 0) this.#releaseAttempts(!ending);
       else void this.#lease.whilePaused().then(() => this.#releaseAttempts(true));
@@ -82,7 +82,7 @@ export class Driver {
       const move = this.#nextMove();
       if (move === 'work') await this.#work();
       else if (move !== 'renew') return this.#letGo(move);
-      else if (!(await this.#renew())) return undefined;
+      else if (!(await this.#renew(commands.take()))) return undefined;
     }
   }
 
@@ -116,8 +116,8 @@ export class Driver {
     return close && closeEvent(close);
   }
 
-  async #renew(): Promise<boolean> {
-    const isHeld = await this.#lease.renew(this.#machine.commands.take());
+  async #renew(commands: Command[]): Promise<boolean> {
+    const isHeld = await this.#lease.renew(commands);
     this.#forgetRecorded();
     if (isHeld) await this.#take(await this.#lease.newEvents());
     return isHeld;

@@ -7,6 +7,7 @@ import type { Failure } from './messages.js';
 export const SDK_NAME = 'steadfast-workflows';
 const TEXT_MAX = 8000;
 const CAUSES_MAX = 5;
+export const UNREADABLE: Failure = { message: 'the thrown value cannot be read, because a getter of it throws', source: SDK_NAME, applicationFailureInfo: { type: 'Error' } };
 
 /** A mistake in a workflow's code. It fails the workflow task and not the run, so a deployment can mend it. */
 export class Fault extends Error {
@@ -18,20 +19,24 @@ export class Fault extends Error {
 }
 
 export function toFailure(thrown: unknown, depth = 0): Failure {
-  // An error of another realm is no instance of Error.
-  const error: Partial<NonRetryableError> = typeof thrown === 'object' && thrown !== null ? thrown : {};
-  const message = typeof error.message === 'string' ? error.message : typeof thrown === 'string' ? thrown : inspect(thrown);
-  const ownName = typeof error.name === 'string' ? error.name : 'Error';
-  // A subclass of Error need not set its name.
-  const type = ownName === 'Error' && thrown instanceof Error ? thrown.constructor.name : ownName;
-  const cause = error.cause ?? (thrown instanceof AggregateError ? thrown.errors[0] : undefined);
-  return {
-    message: cut(message || type),
-    source: SDK_NAME,
-    stackTrace: typeof error.stack === 'string' ? cut(error.stack) : undefined,
-    applicationFailureInfo: { type: cut(type), nonRetryable: error.nonRetryable === true },
-    cause: cause !== undefined && depth < CAUSES_MAX ? toFailure(cause, depth + 1) : undefined,
-  };
+  try {
+    // An error of another realm is no instance of Error.
+    const error: Partial<NonRetryableError> = typeof thrown === 'object' && thrown !== null ? thrown : {};
+    const message = typeof error.message === 'string' ? error.message : typeof thrown === 'string' ? thrown : inspect(thrown);
+    const ownName = typeof error.name === 'string' ? error.name : 'Error';
+    // A subclass of Error need not set its name.
+    const type = ownName === 'Error' && thrown instanceof Error ? thrown.constructor.name : ownName;
+    const cause = error.cause ?? (thrown instanceof AggregateError ? thrown.errors[0] : undefined);
+    return {
+      message: cut(message || type),
+      source: SDK_NAME,
+      stackTrace: typeof error.stack === 'string' ? cut(error.stack) : undefined,
+      applicationFailureInfo: { type: cut(type), nonRetryable: error.nonRetryable === true },
+      cause: cause !== undefined && depth < CAUSES_MAX ? toFailure(cause, depth + 1) : undefined,
+    };
+  } catch {
+    return UNREADABLE;
+  }
 }
 
 /** The result equals what comes back from the server, so code sees the same text at a replay. */

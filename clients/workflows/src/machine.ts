@@ -3,20 +3,21 @@
 // The code gets one outcome at a time, and runs until it waits again. The history has the outcomes in the same order, so a replay
 // makes the same calls in the same order, also from parallel branches.
 
-import { Activity, type Call, type Run, SignalWait, Step, cancelKey, errorsOfCalls } from './calls.js';
+import { Activity, type Call, SignalWait, Step, cancelKey } from './calls.js';
 import { Commands } from './commands.js';
 import { type RunFacts, createContext } from './context.js';
 import { CancelledError, NonRetryableError, PayloadError } from './errors.js';
-import { Fault, toFailure } from './failures.js';
+import { Fault, UNREADABLE, toFailure } from './failures.js';
 import { type Marker, markerCommand, readMarker } from './marker.js';
 import { type Command, CommandType, type HistoryEvent, type Payload } from './messages.js';
 import { pack, unpack } from './payloads.js';
+import { errorsOfCalls } from './rejections.js';
 import { Timers } from './timers.js';
 import type { Workflow } from './workflow.js';
 
 const FOREIGN_AWAIT = 'the workflow awaits something other than a call of ctx; put I/O and timeouts into ctx.step';
 
-export class Machine implements Run {
+export class Machine {
   readonly commands = new Commands();
   readonly timers = new Timers(this.commands);
   /** Why the code cannot go on. */
@@ -118,10 +119,12 @@ export class Machine implements Run {
     run().catch((error) => this.#fail(error));
   }
 
-  #fail(error: unknown): void {
+  #fail(thrown: unknown): void {
+    const failure = toFailure(thrown);
+    const error = failure === UNREADABLE ? undefined : thrown;
     if (error instanceof TypeError || error instanceof ReferenceError || error instanceof PayloadError) this.fault ??= error;
     else if (error instanceof CancelledError) this.#end({ commandType: CommandType.cancelWorkflowExecution, cancelWorkflowExecution: {} });
-    else this.#end({ commandType: CommandType.failWorkflowExecution, failWorkflowExecution: { failure: toFailure(error) } });
+    else this.#end({ commandType: CommandType.failWorkflowExecution, failWorkflowExecution: { failure } });
   }
 
   #end(close: Command): void {
@@ -201,6 +204,7 @@ export class Machine implements Run {
     this.#stepNames.add(name);
   }
 
+  /** Returns the call's number. */
   opened(call: Call): number {
     this.#open.add(call);
     return this.#calls.push(call);

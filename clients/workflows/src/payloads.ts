@@ -1,6 +1,7 @@
 // Values as a history has them. The encodings are those of Temporal's SDKs.
 
 import { PayloadError } from './errors.js';
+import { toFailure } from './failures.js';
 import type { Payload } from './messages.js';
 
 const JSON_PLAIN = { encoding: Buffer.from('json/plain') };
@@ -15,7 +16,7 @@ export function pack(values: readonly unknown[], what: string, bytesMax = Infini
   try {
     payloads = [...values].map(toPayload);
   } catch (error) {
-    throw new PayloadError(`${what} cannot be stored as JSON: ${error instanceof Error ? error.message : error}`);
+    throw new PayloadError(`${what} cannot be stored as JSON: ${toFailure(error).message}`);
   }
   const size = sizeOf(payloads);
   if (size > bytesMax) {

@@ -5,14 +5,13 @@ import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { type Activity, runActivity } from './activities.js';
 import { Attempts } from './attempts.js';
-import { errorsOfCalls } from './calls.js';
 import { CLIENT_OPTIONS, type ClientOptions, type EagerPermit, type Starter, createStarter, taskQueueOf } from './client.js';
 import { Connection } from './connection.js';
 import { Driver, type Ending } from './driver.js';
-import { NonRetryableError } from './errors.js';
 import type { Response, TaskQueue, WorkflowTask } from './messages.js';
 import { checkCount, checkOptions, toMilliseconds } from './options.js';
 import { Permits } from './permits.js';
+import { spareBranches } from './rejections.js';
 import { waitUntil } from './wait.js';
 import type { Duration, Workflow } from './workflow.js';
 
@@ -89,7 +88,7 @@ export class Host {
   async start(): Promise<void> {
     const { namespaceInfo } = await this.connection.call('DescribeNamespace', {});
     this.bytesMax = namespaceInfo?.limits?.blobSizeLimitError || this.bytesMax;
-    process.off('unhandledRejection', spareBranches).on('unhandledRejection', spareBranches);
+    process.off('unhandledRejection', spareBranches).prependListener('unhandledRejection', spareBranches);
     // This queue only brings lost tasks back, whose runs still hold their permits.
     if (this.workflows.size > 0) void this.#poll('PollWorkflowTaskQueue', new Permits(Infinity), (task) => this.#drive(task), this.stickyQueue);
     const activityPermits = new Permits(this.#concurrency);
@@ -172,12 +171,4 @@ function byName(workflows: readonly Workflow[]): Map<string, Workflow> {
   const twin = workflows.find((it) => named.get(it.name) !== it);
   if (twin) throw new TypeError(`two workflows have the name "${twin.name}"`);
   return named;
-}
-
-/** A branch of a workflow may fail before the code awaits it. That must not end the process, as other unhandled rejections do. */
-function spareBranches(error: unknown): void {
-  const errors: Error[] = error instanceof AggregateError && error.errors.length > 0 ? error.errors : [error];
-  if (!errors.every((it) => errorsOfCalls.has(it)) && process.listenerCount('unhandledRejection') === 1) throw error;
-  // The history does not show such a misuse of `ctx`.
-  if (error instanceof NonRetryableError) console.error(error);
 }

@@ -1,5 +1,12 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { workflow } from '../dist/index.js';
 import { gate, raise, suite, until, untilAborted } from './support.js';
 
@@ -33,8 +40,19 @@ async function deploy(stage, code, options) {
   return stage.client.handle(stage.id).result();
 }
 
-/** A workflow that makes the calls in this text, and then waits for the signal "go". */
-function program(stage, text) {
+/** Starts a run whose worker loses the server in the step "long", so that its task times out. */
+async function loseTask(stage, code) {
+  const proxy = await stage.proxy();
+  await stage.start(code, { taskTimeout: '1s' }, { address: proxy.address });
+  await stage.begun('long');
+  proxy.isDown = true;
+  proxy.cut();
+  await stage.worker.stop({ grace: 0 });
+  await stage.event('workflowTaskTimedOut');
+}
+
+/** A workflow that makes the calls in this script, and then waits for the signal "go". */
+function program(stage, script) {
   const calls = {
     step: (ctx, name) => stage.step(ctx, name),
     sleep: (ctx) => ctx.sleep(1),
@@ -42,7 +60,7 @@ function program(stage, text) {
     activity: (ctx, name) => ctx.activity(name),
   };
   return async (ctx) => {
-    for (const [kind, name] of text.split(', ').map((call) => call.split(' '))) {
+    for (const [kind, name] of script.split(', ').map((call) => call.split(' '))) {
       if (kind === 'return') return 'early';
       await calls[kind](ctx, name);
     }
@@ -88,6 +106,15 @@ suite('changed code', (it) => {
     await stage.worker.stop({ grace: 0 });
     await tryOnce(stage, program(stage, 'step a, step b'));
     await assertFault(stage, 'ChangedCode', 'call 2 was step "b", and the code now waits for step "a" before it');
+  });
+
+  it('its calls do not enter the history after a task has timed out', async (stage) => {
+    const old = (long) => (ctx) => stage.step(ctx, 'first').then(() => stage.step(ctx, 'long', long));
+    await loseTask(stage, old(untilAborted));
+    stage.worker = await stage.serve((ctx) => Promise.all([ctx.activity('wrong'), ctx.sleep('1h')]));
+    await assertFault(stage, 'ChangedCode', 'call 1 was step "first", and is now activity "wrong"');
+    assert.deepEqual([await stage.events('activityTaskScheduled'), await stage.events('timerStarted')], [[], []]);
+    assert.equal(await deploy(stage, old(() => 'done')), 'done');
   });
 
   it('bodies, options, durations and calls that the run has not reached may change', async (stage) => {
@@ -170,15 +197,9 @@ suite('mistakes in the code', (it) => {
   });
 
   it('a fault after a task has timed out is named to a caller that is no worker', async (stage) => {
-    const proxy = await stage.proxy();
-    const handle = await stage.start((ctx) => stage.step(ctx, 'first', untilAborted), { taskTimeout: '1s' }, { address: proxy.address });
-    await stage.begun('first');
-    proxy.isDown = true;
-    proxy.cut();
-    await stage.worker.stop({ grace: 0 });
-    await stage.event('workflowTaskTimedOut');
+    await loseTask(stage, (ctx) => stage.step(ctx, 'long', untilAborted));
     await stage.serve(async () => raise(new TypeError('a typo')));
-    await assert.rejects(stage.client.handle(handle.workflowId).result(), { name: 'WorkflowStuckError', message: /a typo/ });
+    await assert.rejects(stage.client.handle(stage.id).result(), { name: 'WorkflowStuckError', message: /a typo/ });
   });
 
   it('a command that the server refuses is named to the caller', async (stage) => {
@@ -197,5 +218,79 @@ suite('mistakes in the code', (it) => {
 
   it('any other error fails the run', async (stage) => {
     await assert.rejects(stage.run(async () => raise(new RangeError('too many'))), (error) => error.status === 'failed' && error.cause.name === 'RangeError');
+  });
+});
+
+const withBadGetter = (error, name) => Object.defineProperty(error, name, { get: () => raise(error) });
+
+function revokedProxy() {
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  return proxy;
+}
+
+const UNREADABLE = {
+  'a message that throws': () => withBadGetter(new Error(), 'message'),
+  'a cause that throws': () => withBadGetter(new Error(), 'cause'),
+  'a TypeError whose name throws': () => withBadGetter(new TypeError(), 'name'),
+  'a revoked proxy': revokedProxy,
+};
+
+suite('thrown values that cannot be read', (it) => {
+  for (const [title, make] of Object.entries(UNREADABLE)) {
+    it(`${title} fails only its step, activity or run`, async (stage) => {
+      const fail = () => raise(make());
+      const options = { retry: { attempts: 1 } };
+      let messages;
+      const code = async (ctx) => {
+        const calls = [ctx.step('throws', fail, options), ctx.activity('fail', [], options), ctx.step('returns', () => ({ toJSON: fail }))];
+        messages = (await Promise.allSettled(calls)).map(({ reason }) => reason.message);
+        fail();
+      };
+      await assert.rejects(stage.run(code, {}, { activities: { fail } }), { status: 'failed', message: /the thrown value cannot be read/ });
+      for (const message of messages) assert.match(message, /the thrown value cannot be read/);
+    });
+  }
+});
+
+/** Each copy of the package serves a run with a branch that fails before it is awaited. Then a promise outside them is rejected. */
+const COPIES = `
+  const [address, taskQueue, listens] = process.argv.slice(2);
+  if (listens) process.once('unhandledRejection', (error) => console.log('heard: ' + error.message));
+  for (const copy of listens ? ['a'] : ['a', 'b']) {
+    const { serve, workflow } = await import('./' + copy + '/index.js');
+    const main = workflow('main', async (ctx) => {
+      const branch = (async () => ctx.step('fails', () => Promise.reject(new Error('no')), { retry: { attempts: 1 } }))();
+      await ctx.step('fails too', () => Promise.reject(new Error('no')), { retry: { attempts: 2, initialDelay: 1 } }).catch(() => {});
+      return branch.catch(() => copy);
+    });
+    const worker = await serve({ address, taskQueue, workflows: [main] });
+    if (!listens) console.log(await worker.run(main));
+    await worker.stop();
+  }
+  Promise.reject(new Error('nobody handles this'));
+`;
+
+async function runCopies(stage, ...args) {
+  const folder = mkdtempSync(join(tmpdir(), 'steadfast-copies-'));
+  stage.defer(() => rmSync(folder, { recursive: true }));
+  for (const copy of ['a', 'b']) cpSync(fileURLToPath(new URL('../dist', import.meta.url)), join(folder, copy), { recursive: true });
+  writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
+  writeFileSync(join(folder, 'main.js'), COPIES);
+  const child = spawn(process.execPath, [join(folder, 'main.js'), stage.server.address, stage.id, ...args], { env: process.env });
+  stage.defer(() => child.kill('SIGKILL'));
+  const [[code], stdout, stderr] = await Promise.all([once(child, 'close'), text(child.stdout), text(child.stderr)]);
+  return { code, stdout, stderr };
+}
+
+suite('unhandled rejections', (it) => {
+  it('two copies of the package spare the branches of both, and nothing else', async (stage) => {
+    const { code, stdout, stderr } = await runCopies(stage);
+    assert.deepEqual([code !== 0, stdout], [true, 'a\nb\n']);
+    assert.match(stderr, /nobody handles this/);
+  });
+
+  it('a listener of `process.once` keeps the process alive', async (stage) => {
+    assert.deepEqual(await runCopies(stage, 'listens'), { code: 0, stdout: 'heard: nobody handles this\n', stderr: '' });
   });
 });
