@@ -177,6 +177,21 @@ suite('cancellation', (it) => {
     });
   }
 
+  it('code that awaits the loser of a race learns of it, though the next step succeeds', async (stage) => {
+    const loserEnded = () => until(async () => (await stage.outcomes()).includes('loser 1 cancelled'));
+    const handle = await stage.start(async (ctx) => {
+      const loser = stage.step(ctx, 'loser', untilAborted);
+      await Promise.race([loser, ctx.sleep(1)]);
+      await stage.step(ctx, 'pay', loserEnded);
+      await loser;
+      await stage.step(ctx, 'ship');
+    });
+    await stage.begun('pay');
+    await handle.cancel();
+    await assert.rejects(handle.result(), CANCELLED);
+    assert.deepEqual(await stage.outcomes(), ['loser 1 cancelled', 'pay 1 completed']);
+  });
+
   it('steps that wait for a retry end in one commit', async (stage) => {
     const fail = () => raise(new Error('again'));
     const handle = await stage.start((ctx) => Promise.all(['a', 'b', 'c'].map((name) => stage.step(ctx, name, fail, { retry: { initialDelay: '1h' } }))));
