@@ -4,8 +4,20 @@ import pytest
 from members import Cluster
 from own_server import Server
 from readers import HISTORY_MAX, Site
+from xdist.scheduler import LoadScopeScheduling
 
 SETTING = f"limit.historySize.error={HISTORY_MAX}"
+
+
+class Lanes(LoadScopeScheduling):
+    """The tests of one site stay together, so each site starts once."""
+
+    def _split_scope(self, nodeid):
+        return "three_nodes" if "three_nodes" in nodeid else "one_server"
+
+
+def pytest_xdist_make_scheduler(config, log):
+    return Lanes(config, log)
 
 
 def one_server(_, folder):
@@ -33,9 +45,6 @@ def three_nodes(request, folder):
     cluster.end()
 
 
-@pytest.fixture(
-    scope="session",
-    params=[pytest.param(it, id=it.__name__, marks=pytest.mark.xdist_group(it.__name__)) for it in (one_server, three_nodes)],
-)
+@pytest.fixture(scope="session", params=[one_server, three_nodes])
 def site(request, tmp_path_factory):
     yield from request.param(request, tmp_path_factory.mktemp("site"))
