@@ -89,6 +89,13 @@ class Run:
     async def read(self, **options):
         return await asyncio.to_thread(Reader(self.site, self.id, **options).to_end)
 
+    async def read_whole(self):
+        """A closed run's reader waits only some seconds for a worker. If that is too slow, the reader gets a notice and the end."""
+        while True:
+            reader = await self.read()
+            if not any("No worker" in notice for notice in reader.notices):
+                return reader
+
 
 @pytest.fixture
 async def run(site):
@@ -140,7 +147,7 @@ async def test_each_offset_resumes_over_truncation_continue_as_new_a_retry_and_a
         await run.publish(3, "c")
         await run.say()
         await run.end("last")
-        reader = await run.read()
+        reader = await run.read_whole()
         assert reader.data == ["a", "a", "own", "continue", "b", "more", "fail", "c", "last"]
         assert reader.marks == [{"producer": "workflow", "attempt": 2}]
         entries = await asyncio.to_thread(site.entries, run.id)
@@ -160,7 +167,7 @@ async def test_more_messages_than_a_follower_keeps(run):
         await run.publish(1, *sent)
         await run.say(*own)
         await run.end("last")
-        assert (await run.read()).data == [*sent, *own, "last"]
+        assert (await run.read_whole()).data == [*sent, *own, "last"]
 
 
 async def test_an_offset_that_is_not_of_the_stream_is_refused(site, run):
