@@ -78,7 +78,8 @@ async def main():
     inngest.flask.serve(app, functions, [invoice, remind])
     threading.Thread(target=make_server("127.0.0.1", int(port), app, threaded=True).serve_forever, daemon=True).start()
     client, runner = await Client.connect(address), UnsandboxedWorkflowRunner()
-    await Worker(client, task_queue="shop", workflows=[Order, Approval], activities=[charge], workflow_runner=runner).run()
+    # In debug mode, a busy machine does not look like a deadlock.
+    await Worker(client, task_queue="shop", workflows=[Order, Approval], activities=[charge], workflow_runner=runner, debug_mode=True).run()
 
 
 asyncio.run(main())

@@ -30,6 +30,8 @@ def problem(agent, **example):
 def test_a_stuck_workflow_is_found_explained_and_retried(shop, agent):
     order = shop.new_id()
     agent("start", kind="workflow", name="Order", queue="shop", id=order, input=order)
+    # Before the worker's first poll, the workflow is stuck for another reason.
+    eventually(lambda: "card declined" in agent("why", id=order)["summary"], every=0.1)
     until(agent, "stuck", id=order)
     found, remedies = problem(agent, id=order)
     assert (found["reason"], found["runbook"]) == ("activity_fails", "failing-activity")
