@@ -36,13 +36,20 @@ async function start(t, ...flags) {
     assert.deepEqual(errors, []);
   });
   await page.goto(await until(() => /^Chat: +(\S+)\n/m.exec(said)?.[1], 'the start of the sample'));
+  const lastPid = (name) => Number([...said.matchAll(new RegExp(`The ${name} runs.* kill -9 (\\d+)`, 'g'))].at(-1)[1]);
+  const killed = new Set();
   return {
     page,
     refunds: async () => (await readdir(join(data, 'refunds')).catch(() => [])).length,
     lines: (selector = 'li') => page.locator(`#chat ${selector}`).filter({ hasText: /./ }).allTextContents(),
     shows: (words) => page.locator('#chat').getByText(words).first().waitFor(),
-    crash(...names) {
-      for (const name of names) process.kill(Number([...said.matchAll(new RegExp(`The ${name} runs.* kill -9 (\\d+)`, 'g'))].at(-1)[1]), 'SIGKILL');
+    async crash(...names) {
+      // What the page shows may be from before the last crash, so it does not prove that the processes are back.
+      await until(() => names.every((name) => !killed.has(lastPid(name))), 'the restart');
+      for (const pid of names.map(lastPid)) {
+        killed.add(pid);
+        process.kill(pid, 'SIGKILL');
+      }
     },
     async ask(question) {
       await page.getByLabel('Your question').fill(question);
@@ -78,10 +85,10 @@ test('the scripted chat goes on after crashes in an answer and while the approva
   const { page, ask, shows, lines, crash, refunds } = await start(t);
   await ask('Refund order 42');
   await shows('Let me');
-  crash('server', 'worker');
+  await crash('server', 'worker');
   await page.getByRole('button', { name: 'Approve' }).waitFor();
   await checkLayout(page, 'agent');
-  crash('server', 'worker');
+  await crash('server', 'worker');
   await page.reload();
   await page.getByRole('button', { name: 'Approve' }).waitFor();
   assert.equal(await refunds(), 0);
@@ -114,7 +121,7 @@ test('a named endpoint', async (t) => {
     assert.deepEqual([first.request.url, first.request.headers.authorization, first.body.model], ['/v1/chat/completions', `Bearer ${KEY}`, 'mock']);
     first.send({ content: 'Good mor' });
     await shows('Good mor');
-    crash('server', 'worker');
+    await crash('server', 'worker');
     // This question is typed while nothing runs.
     await ask('Refund order 7');
     await page.reload();
