@@ -1,5 +1,6 @@
 /** A model that needs no key and no network. It answers word by word, slowly enough that you can kill something meanwhile. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Context } from '@temporalio/activity';
 import type { Message, Model, Reply } from './model.js';
 
 const WORD_MS = 80;
@@ -20,6 +21,13 @@ export const scriptedModel: Model = async (messages, onText, signal) => {
     await onText(word);
   }
   return reply;
+};
+
+/** For `--check`: the first attempt of a chat's first answer stops after one word, so that even a late crash interrupts it. */
+export const haltingModel: Model = (messages, onText, signal) => {
+  const context = Context.current();
+  const halts = context.info.attempt === 1 && !messages.some(({ role }) => role === 'assistant');
+  return scriptedModel(messages, halts ? (text) => onText(text).then(() => context.cancelled) : onText, signal);
 };
 
 function scriptedReply(messages: Message[]): Reply {
