@@ -40,7 +40,8 @@ async function runOnTwoWorkers(resultSizes: number[]): Promise<void> {
     callModel: async (messages) => digest(messages),
     callTool: async (size) => results[results.push(randomBytes(size / 2).toString('hex')) - 1],
   };
-  const options = { activities, taskQueue: unique('queue') };
+  // Without debug mode, the SDK fails a workflow task after 5 s. On a busy machine, converting 20 MB can take that long.
+  const options = { activities, taskQueue: unique('queue'), debugMode: true };
   const handle = await stage.start(agent, options.taskQueue, { args: [resultSizes] });
   await stage.withWorker(options, () => until(async () => (await handle.describe()).memo?.waits));
   await handle.signal(finishAgent);
