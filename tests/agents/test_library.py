@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 
 import pytest
+from client import PATIENCE
 from cold import await_cold, cold_flags, store_flags
 from own_server import Server
 from readers import Reader, Site
@@ -91,10 +92,11 @@ class Run:
 
     async def read_whole(self):
         """A closed run's reader waits only some seconds for a worker. If that is too slow, the reader gets a notice and the end."""
-        while True:
-            reader = await self.read()
-            if not any("No worker" in notice for notice in reader.notices):
-                return reader
+        async with asyncio.timeout(PATIENCE):
+            while True:
+                reader = await self.read()
+                if not any("No worker" in notice for notice in reader.notices):
+                    return reader
 
 
 @pytest.fixture
