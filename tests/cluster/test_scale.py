@@ -39,21 +39,35 @@ def test_a_poll_finds_the_urgent_tasks_of_all_nodes_first_and_may_move(cluster):
     assert (set(taken[:8]), set(taken[8:])) == (ids[1], ids[5])
 
 
-def test_sticky_tasks_go_to_the_normal_queue_when_the_node_of_their_worker_is_lost(cluster):
-    lost, other = cluster.start(2)
-    w, worker = Scene(other.client()), lost.client()
+def with_sticky_tasks(w, worker):
+    """Returns a sticky queue, the ids of eight workflows that have a task for it, and the one task that the worker has taken."""
     sticky = {"name": f"{w.queue}-sticky", "kind": "TASK_QUEUE_KIND_STICKY", "normal_name": w.queue}
     attributes = {"worker_task_queue": sticky, "schedule_to_start_timeout": {"seconds": 3600}}
     ids = {load.start(w.client, w.queue) for _ in range(8)}
     for _ in ids:
         task = worker("PollWorkflowTaskQueue", task_queue={"name": w.queue})
         worker("RespondWorkflowTaskCompleted", task_token=task.task_token, sticky_attributes=attributes)
-    # The worker takes one task from its sticky queue, and the others wait there.
-    polls = [worker.future("PollWorkflowTaskQueue", task_queue=sticky)]
+    poll = worker.future("PollWorkflowTaskQueue", task_queue=sticky)
     patiently(lambda: len(w.client("DescribeTaskQueue", task_queue=sticky).pollers) > 0)
     for id in ids:
         w.client("SignalWorkflowExecution", workflow_execution={"workflow_id": id}, signal_name="s")
-    waiting = ids - {polls[0].result().workflow_execution.workflow_id}
+    return sticky, ids, poll.result()
+
+
+def test_a_sticky_queue_shows_no_backlog(cluster):
+    """Go's SDK would send all its polls there, and they wait on a node that knows nothing of the hint."""
+    first, second = cluster.start(2)
+    worker = first.client()
+    sticky, ids, _ = with_sticky_tasks(Scene(second.client()), worker)
+    tasks = [worker("PollWorkflowTaskQueue", task_queue=sticky) for _ in range(len(ids) // 2)]
+    assert all(task.task_token and task.backlog_count_hint == 0 for task in tasks)
+
+
+def test_sticky_tasks_go_to_the_normal_queue_when_the_node_of_their_worker_is_lost(cluster):
+    lost, other = cluster.start(2)
+    w = Scene(other.client())
+    _, ids, taken = with_sticky_tasks(w, lost.client())
+    waiting = ids - {taken.workflow_execution.workflow_id}
     lost.child.send_signal(signal.SIGKILL)
 
     def take():

@@ -174,6 +174,10 @@ impl Delivery {
 
     /// For the answer to the poll.
     pub(crate) fn tell_backlog(&self) -> usize {
+        // The worker's next polls may wait on another node, which would not end them early.
+        if self.queue.sticky && self.queue.context.announcer.is_some() {
+            return 0;
+        }
         let mut inner = lock(&self.queue.inner);
         let count = inner.matcher.backlog_count();
         inner.has_told_backlog |= self.queue.sticky && count > 0;
