@@ -346,7 +346,8 @@ async def play(name, connection):
 async def main(backend, address):
     if backend == "steadfast":
         steadfast_bullmq.register(address)
-    connection = {"unix_socket_path": address} if backend == "redis" else {}
+    # With its default timeout, redis-py can miss the cancellation of a worker's wait, and then repeats that wait for ever. `close` would hang.
+    connection = {"unix_socket_path": address, "socket_timeout": None} if backend == "redis" else {}
     print(json.dumps(dict(zip(SCENARIOS, await asyncio.gather(*(play(name, connection) for name in SCENARIOS)), strict=True))))
 
 
