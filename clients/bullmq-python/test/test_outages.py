@@ -33,17 +33,20 @@ async def test_an_add_whose_answer_is_lost_adds_one_job(bare, proxy):
 
 
 async def test_takes_and_reports_whose_answers_are_lost_take_effect_once(bare, proxy):
-    ran = []
+    ran, may_end = [], asyncio.Event()
 
     async def handle(job, token):
         ran.append(job.id)
-        proxy.is_mute = True
+        await may_end.wait()
 
     await bare.queue.addBulk([{"name": "n", "data": 0}] * 5)
     proxy.is_mute = True
     completed = record(bare.worker(handle, concurrency=5, lockDuration=600_000), "completed")
     await lose_answer(proxy, b'"active"')
     await until(lambda: len(ran) >= 5)
+    # Not earlier: the answers that let the jobs begin may come one by one.
+    proxy.is_mute = True
+    may_end.set()
     await lose_answer(proxy, b'"state":"completed"')
     await until(lambda: len(completed) == 5)
     assert sorted(ran) == list("12345")

@@ -28,8 +28,7 @@ async def test_keys_and_roles(bare, monkeypatch, caplog):
                 await bare.use(url, api_key=key).add("n", 1)
             assert refusal.value.code == "permission-denied"
         errors = record(refused := bare.worker(), "error")
-        await until(lambda: errors)
-        assert "refuses a client" in caplog.text
+        await until(lambda: errors and "refuses a client" in caplog.text)
         await refused.close()
         keys = ["expired-key"]
 
