@@ -42,6 +42,8 @@ def test_a_worker_that_gets_an_answer_too_late_begins_no_step(stage, proxy):
     proxy.trap(COMMIT["a"], "answers")
     result = late.future("run", **stage.options("run", THREE))
     link = proxy.trapped()
+    # The commit may have come after the task's timeout. The other worker would then be right to repeat the step.
+    eventually(lambda: "a" in stage.recorded("run"))
     stage.check_all(stage.worker())
     link.resume()
     stage.check("run", result)

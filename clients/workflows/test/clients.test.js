@@ -198,7 +198,8 @@ suite('connections', (it) => {
         if (moment === 'commit') await stage.step(ctx, 'first', () => proxy.holdAnswers());
         return stage.step(ctx, 'second');
       };
-      const late = await stage.serve(code, { address: proxy.address });
+      // The answers are held back for as long as the other worker needs.
+      const late = await stage.serve(code, { address: proxy.address, patience: '2m' });
       await stage.serve(code);
       if (moment === 'start') proxy.holdAnswers();
       const result = late.run('main', { id: stage.id, taskTimeout: '1s' });

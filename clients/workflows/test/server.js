@@ -37,11 +37,14 @@ export async function listen(server) {
   return `127.0.0.1:${server.address().port}`;
 }
 
-/** An address at which nothing listens. */
+/** An address at which nothing listens. A connection keeps its port, so that the system gives it to no other test's server. */
 export async function vacantAddress() {
   const server = net.createServer();
   const address = await listen(server);
-  await new Promise((resolve) => server.close(resolve));
+  const client = net.connect(server.address().port, '127.0.0.1');
+  const [[accepted]] = await Promise.all([once(server, 'connection'), once(client, 'connect')]);
+  for (const socket of [client, accepted]) socket.unref();
+  server.close();
   return address;
 }
 
@@ -68,7 +71,7 @@ export async function startProxy(target) {
       for (const socket of sockets) socket.destroy();
     },
     holdAnswers() {
-      held = [];
+      held ??= [];
     },
     deliverAnswers() {
       for (const deliver of held) deliver();

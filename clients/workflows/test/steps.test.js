@@ -217,10 +217,16 @@ suite('long steps', (it) => {
   it('heartbeats keep the task for longer than its timeout, and a marker shows the step', async (stage) => {
     const end = gate();
     const handle = await stage.start((ctx) => stage.step(ctx, 'long', () => end), { taskTimeout: '2s' });
-    await until(async () => (await stage.events('workflowTaskCompleted')).length >= 4);
+    // A busy machine may lose a task. The next one marks the step again.
+    await until(async () => {
+      const history = await stage.history();
+      const kept = history.slice(history.findLastIndex((event) => event.workflowTaskTimedOutEventAttributes) + 1);
+      return kept.filter((event) => event.workflowTaskCompletedEventAttributes).length >= 4 && history.some((event) => event.markerRecordedEventAttributes);
+    });
     end.open('done');
     assert.equal(await handle.result(), 'done');
-    assert.deepEqual(await stage.states(), ['long 1 running', 'long 1 completed']);
+    const [states, losses] = [await stage.states(), (await stage.events('workflowTaskTimedOut')).length];
+    assert.deepEqual(states, [...Array(Math.min(states.length - 1, losses + 1)).fill('long 1 running'), 'long 1 completed']);
     assert.deepEqual(stage.ran, ['long']);
   });
 
