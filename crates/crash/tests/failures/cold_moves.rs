@@ -1,6 +1,6 @@
 //! The server is killed at each step in the life of a pack. No history changes, and no object is left behind.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use crate::bucket::{Bucket, Moment};
 use crate::scene::QUEUE;
 
 const PATIENCE: Duration = Duration::from_secs(90);
-/// The runs of the pack in whose move the server is killed.
+/// So many runs close while an upload waits. The server is killed in their move.
 const RUNS: usize = 5;
 
 #[tokio::test]
@@ -66,25 +66,43 @@ enum Database {
 }
 
 impl Database {
-    fn cold_runs(&self) -> usize {
-        match self {
-            Self::Sqlite(_) => self.count("journal WHERE substr(bytes, 1, 5) = x'00636f6c64'"),
-            Self::Postgres(_) => self.count("journal WHERE substr(bytes, 1, 5) = '\\x00636f6c64'"),
-        }
+    /// The pack of each cold run, by workflow id. A pointer has a mark of 5 bytes, and then the id of its pack.
+    fn packs_of_runs(&self) -> BTreeMap<String, String> {
+        let lines = self.lines(match self {
+            Self::Sqlite(_) => {
+                "SELECT workflow_id || ' ' || hex(substr(bytes, 6, 16)) \
+                 FROM journal JOIN executions ON execution = number WHERE substr(bytes, 1, 5) = x'00636f6c64'"
+            }
+            Self::Postgres(_) => {
+                "SELECT workflow_id || ' ' || encode(substr(bytes, 6, 16), 'hex') \
+                 FROM steadfast.pointers JOIN steadfast.executions USING (run_id)"
+            }
+        });
+        let pairs = lines.iter().map(|line| line.split_once(' ').unwrap());
+        pairs.map(|(id, pack)| (id.to_owned(), pack.to_owned())).collect()
     }
 
-    fn count(&self, rows: &str) -> usize {
+    fn cold_runs(&self) -> usize {
+        self.packs_of_runs().len()
+    }
+
+    /// The packs in the catalogue, in any state.
+    fn packs(&self) -> BTreeSet<String> {
+        BTreeSet::from_iter(self.lines(match self {
+            Self::Sqlite(_) => "SELECT hex(id) FROM packs",
+            Self::Postgres(_) => "SELECT encode(uuid_send(id), 'hex') FROM steadfast.packs",
+        }))
+    }
+
+    fn lines(&self, query: &str) -> Vec<String> {
         match self {
             Self::Sqlite(file) => {
                 let database =
                     Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
-                let count =
-                    database.query_row(&format!("SELECT count(*) FROM {rows}"), [], |it| it.get(0));
-                count.map(|count: u32| count as usize).unwrap()
+                let mut query = database.prepare(query).unwrap();
+                query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
             }
-            Self::Postgres(postgres) => {
-                postgres.sql(&format!("SELECT count(*) FROM steadfast.{rows}")).parse().unwrap()
-            }
+            Self::Postgres(postgres) => postgres.sql(query).lines().map(str::to_owned).collect(),
         }
     }
 }
@@ -129,7 +147,8 @@ impl Scene {
     }
 
     async fn kill_in_purge(&mut self, method: Method, moment: Moment) {
-        let (id, _) = self.histories.pop_last().unwrap();
+        let id = self.run_in_a_shared_pack();
+        self.histories.remove(&id);
         let workflow_execution = api::execution(&id, "");
         let delete =
             DeleteWorkflowExecutionRequest { namespace: NAMESPACE.to_owned(), workflow_execution };
@@ -140,12 +159,15 @@ impl Scene {
         self.kill_in(trap).await;
         self.compare_histories().await;
         purge(self.client.clone()).await.unwrap();
-        assert_eq!(
-            self.bucket.objects(),
-            self.database.count("packs"),
-            "an old generation is left"
-        );
+        assert_eq!(self.bucket.objects(), self.database.packs().len(), "an old generation is left");
         self.compare_histories().await;
+    }
+
+    /// A purge writes the pack of such a run anew.
+    fn run_in_a_shared_pack(&self) -> String {
+        let mut seen = BTreeSet::new();
+        let mut runs = self.database.packs_of_runs().into_iter();
+        runs.find_map(|(id, pack)| (!seen.insert(pack)).then_some(id)).unwrap()
     }
 
     /// The recall goes on without its command. Then the keeper deletes the packs.
@@ -158,17 +180,17 @@ impl Scene {
         self.kill_in(trap).await;
         self.kill_in(self.bucket.trap(Method::DELETE, Moment::Unanswered, 0)).await;
         self.until("the recall", || self.database.cold_runs() == 0).await;
-        self.until("an empty catalogue", || self.database.count("packs") == 0).await;
+        self.until("an empty catalogue", || self.database.packs().is_empty()).await;
         assert_eq!(self.bucket.objects(), 0);
         self.compare_histories().await;
     }
 
     /// Waits until the keeper has removed what the kills have left.
     async fn await_order(&self) {
-        // Each move has left two packs that runs need.
-        let needed = 2 * self.histories.len() / (1 + RUNS);
-        self.until("the keeper", || self.database.count("packs") == needed).await;
-        assert_eq!(self.bucket.objects(), needed);
+        // Their number varies: a run that has only just closed waits for the next pack.
+        let needed = BTreeSet::from_iter(self.database.packs_of_runs().into_values());
+        self.until("the keeper", || self.database.packs() == needed).await;
+        assert_eq!(self.bucket.objects(), needed.len());
     }
 
     async fn kill_in(&mut self, trap: oneshot::Receiver<()>) {
