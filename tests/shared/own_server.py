@@ -17,7 +17,8 @@ TARGET = Path(__file__).resolve().parents[2] / "target"
 
 # The system gives out higher ports by itself, so nobody takes one of these while its server starts or restarts. By default,
 # a server also opens ports that are 10, 20 and 1000 above its own. These are no multiples of 3.
-_PORTS = range(10_002, 16_000, 3)
+# Browsers and `fetch` refuse port 10080, and no higher one.
+_PORTS = range(10_083, 16_000, 3)
 _claims = deque()
 
 
