@@ -82,8 +82,17 @@ impl Database {
         pairs.map(|(id, pack)| (id.to_owned(), pack.to_owned())).collect()
     }
 
+    /// Also counts a pointer that has outlived its run.
     fn cold_runs(&self) -> usize {
-        self.packs_of_runs().len()
+        let pointers = self.lines(match self {
+            Self::Sqlite(_) => {
+                "SELECT 'cold' FROM journal WHERE substr(bytes, 1, 5) = x'00636f6c64'"
+            }
+            Self::Postgres(_) => {
+                "SELECT 'cold' FROM steadfast.journal WHERE substr(bytes, 1, 5) = '\\x00636f6c64'"
+            }
+        });
+        pointers.len()
     }
 
     /// The packs in the catalogue, in any state.
