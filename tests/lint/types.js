@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 
-const types = fileURLToPath(new URL('node_modules/@types', import.meta.url));
+const types = fileURLToPath(new URL('../../node_modules/@types', import.meta.url));
 const files = process.argv.slice(2);
 const program = ts.createProgram(files, {
   allowJs: true,
@@ -15,7 +15,6 @@ const program = ts.createProgram(files, {
   lib: ['lib.es2023.d.ts'],
   typeRoots: [types],
   types: ['node'],
-  paths: { ws: [`${types}/ws/index.d.ts`] },
 });
 const errors = ts.sortAndDeduplicateDiagnostics(files.flatMap((file) => ts.getPreEmitDiagnostics(program, program.getSourceFile(file))));
 process.stdout.write(ts.formatDiagnostics(errors, ts.createCompilerHost({})));

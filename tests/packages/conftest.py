@@ -51,8 +51,8 @@ def bullmq_package(packages):
 def app(bullmq_package, programs, tmp_path_factory):
     """A program with a job and a function. Its other packages are links to those of the other suites."""
     user = User(tmp_path_factory.mktemp("app"), programs)
-    links = [ROOT / "clients/bullmq/node_modules" / name for name in ("bullmq", "ws")]
+    links = [ROOT / "node_modules" / name for name in ("bullmq", "ws")]
     (user.folder / "package.json").write_text("{}")
     passes(user.run("npm", "install", "--ignore-scripts", bullmq_package, *links))
-    (user.folder / "node_modules/inngest").symlink_to(ROOT / "tests/functions/node_modules/inngest")
+    (user.folder / "node_modules/inngest").symlink_to(ROOT / "node_modules/inngest")
     return shutil.copy(Path(__file__).with_name("app.mjs"), user.folder)

@@ -43,4 +43,4 @@ def test_a_program_runs_a_job(project, program):
 
 
 def test_wrong_arguments_are_errors_of_type(project):
-    passes(project.run(ROOT / "target/venv-lint/bin/mypy", "--strict", "--python-executable", "venv/bin/python", "doubler.py"))
+    passes(project.run(TOOLS / "mypy", "--strict", "--python-executable", "venv/bin/python", "doubler.py"))

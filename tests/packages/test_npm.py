@@ -64,9 +64,9 @@ def test_the_launchers_file_asks_no_registry_and_names_what_is_missing(user, pac
 
 def test_a_typed_test_finds_the_server(project):
     for name in ("@temporalio", "@types"):
-        (project.folder / "node_modules" / name).symlink_to(ROOT / "tests/sdk/typescript/node_modules" / name)
+        (project.folder / "node_modules" / name).symlink_to(ROOT / "node_modules" / name)
     shutil.copy(Path(__file__).with_name("sleeper.mts"), project.folder)
-    tsc = ROOT / "tests/sdk/typescript/node_modules/.bin/tsc"
+    tsc = ROOT / "node_modules/typescript7/bin/tsc"
     passes(project.run(tsc, "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node", "sleeper.mts"))
     assert passes(project.run("node", "sleeper.mjs")).endswith("365 days\n")
 

@@ -11,7 +11,7 @@ from installed import started
 from user import ROOT, User, one, passes
 
 SOURCE = ROOT / "clients/workflows"
-COMPILERS = ROOT / "tests/lint/node_modules", ROOT / "tests/sdk/typescript/node_modules"
+COMPILERS = ROOT / "node_modules/typescript", ROOT / "node_modules/typescript7"
 
 
 @pytest.fixture(scope="module")
@@ -26,7 +26,7 @@ def project(tarball, programs, tmp_path_factory):
     passes(user.run("npm", "install", tarball))
     assert one(user.folder, "node_modules/[!.]*").name == "steadfast-workflows"
     (user.folder / "node_modules/@types").mkdir()
-    (user.folder / "node_modules/@types/node").symlink_to(ROOT / "tests/lint/node_modules/@types/node")
+    (user.folder / "node_modules/@types/node").symlink_to(ROOT / "node_modules/@types/node")
     return user
 
 
@@ -49,7 +49,7 @@ def test_it_has_each_module_with_its_types_and_nothing_to_build(tarball):
 @pytest.mark.parametrize(("letter", "statement", "compiler"), [("m", "import {", COMPILERS[1]), ("c", "require(", COMPILERS[0])], ids=["esm", "commonjs"])
 def test_a_strictly_typed_program_compiles_and_runs(project, address, letter, statement, compiler):
     source = shutil.copy(Path(__file__).with_name("orders.mts"), project.folder / f"orders.{letter}ts")
-    passes(project.run(compiler / ".bin/tsc", "--strict", "--module", "nodenext", "--target", "es2022", "--types", "node", source))
+    passes(project.run(compiler / "bin/tsc", "--strict", "--module", "nodenext", "--target", "es2022", "--types", "node", source))
     program = project.folder / f"orders.{letter}js"
     assert statement in program.read_text()
     result = project.run("node", program, env={"STEADFAST_ADDRESS": address}, timeout=4 * PATIENCE)

@@ -33,7 +33,7 @@ def test_only_a_static_program_is_tagged_for_every_linux(user, packages, program
 
 
 def test_a_build_from_source_says_that_rust_is_missing(user):
-    build = [ROOT / "target/venv-wheel/bin/python", "-B", "-m", "hatchling", "build", "--target", "wheel", "--directory", user.folder]
+    build = [TOOLS / "python", "-B", "-m", "hatchling", "build", "--target", "wheel", "--directory", user.folder]
     assert refusal(user.run("sh", "-c", 'cd "$0" && exec "$@"', ROOT, *build)).startswith("Rust is needed")
 
 

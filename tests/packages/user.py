@@ -14,7 +14,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 XTASK = [os.environ["XTASK"]] if "XTASK" in os.environ else ["cargo", "xtask"]
-TOOLS = ROOT / "target/venv-packages/bin"
+TOOLS = ROOT / "target/venv/bin"
 # Before a command, this makes each write to a file fail, as on a full disk.
 WITHOUT_ROOM = ["sh", "-c", 'trap "" XFSZ && ulimit -f 0 && exec "$@"', "sh"]
 

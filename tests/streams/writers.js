@@ -7,7 +7,7 @@ import { DurableStream, IdempotentProducer } from '@durable-streams/client';
 
 const [kind, address] = process.argv.slice(2);
 const server = `http://${address}`;
-const packagesOf = (folder) => createRequire(new URL(`${folder}/package.json`, import.meta.url));
+const require = createRequire(import.meta.url);
 
 /** Returns whether the attempt has succeeded. */
 async function answer(owner, attempt, isFirst) {
@@ -23,16 +23,14 @@ async function answer(owner, attempt, isFirst) {
 }
 
 if (kind === 'job') {
-  const require = packagesOf('../../clients/bullmq');
   const { Queue, Worker, setDefaultBackendFactory } = require('bullmq');
-  setDefaultBackendFactory(require('.').steadfast({ url: server }));
+  setDefaultBackendFactory(require('../../clients/bullmq').steadfast({ url: server }));
   const work = async (job) => {
     if (!(await answer(`jobs/${job.queueName}/${job.id}`, job.attemptsStarted, job.attemptsStarted === 1))) throw new Error('overloaded');
   };
   new Worker('answers', work, { connection: {} });
   await new Queue('answers').add('ask', {}, { attempts: 2, removeOnComplete: true });
 } else {
-  const require = packagesOf('../functions');
   const { Inngest, RetryAfterError } = require('inngest');
   const client = new Inngest({ id: 'chat', baseUrl: server, isDev: true, logger: { info() {}, warn() {}, error() {}, debug() {} } });
   const work = ({ step, runId, attempt }) =>

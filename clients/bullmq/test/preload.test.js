@@ -10,14 +10,15 @@ const { promisify } = require('node:util');
 const { scene, url } = require('./support');
 
 const PACKAGE = join(__dirname, '..');
+const MODULES = join(PACKAGE, '../../node_modules');
 const folder = fs.mkdtempSync(join(tmpdir(), 'preload-'));
 after(() => fs.rmSync(folder, { recursive: true }));
 
 fs.mkdirSync(join(folder, 'node_modules'));
 fs.symlinkSync(PACKAGE, join(folder, 'node_modules/steadfast-bullmq'));
-for (const name of fs.readdirSync(join(PACKAGE, 'node_modules'))) fs.symlinkSync(join(PACKAGE, 'node_modules', name), join(folder, 'node_modules', name));
+for (const name of fs.readdirSync(MODULES)) fs.symlinkSync(join(MODULES, name), join(folder, 'node_modules', name));
 for (const part of ['package.json', 'dist/cjs']) {
-  fs.cpSync(join(PACKAGE, 'node_modules/bullmq', part), join(folder, 'node_modules/second', part), { recursive: true });
+  fs.cpSync(join(MODULES, 'bullmq', part), join(folder, 'node_modules/second', part), { recursive: true });
 }
 
 /** No Redis is there, and a queue that looks for it fails at once. */

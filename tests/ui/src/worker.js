@@ -41,7 +41,7 @@ const activities = {
 /// The bundled workflows. Bundling takes many seconds, so the result is kept until the workflows change.
 async function bundle() {
   const workflowsPath = fileURLToPath(new URL('workflows.js', import.meta.url));
-  const folder = new URL('../node_modules/.cache/', import.meta.url);
+  const folder = new URL('../../../node_modules/.cache/ui-tests/', import.meta.url);
   const file = new URL('workflows.js', folder);
   const changed = async (path) => (await stat(path).catch(() => undefined))?.mtimeMs ?? 0;
   if ((await changed(file)) < (await changed(workflowsPath))) {
