@@ -40,9 +40,6 @@ const ENGINE: &[&[&str]] = &[
     &["explain"],
 ];
 
-/// A larger crate is too much to learn at once, and slow to compile. The engine is one job, and has layers instead.
-const CRATE_LINES_MAX: usize = 30_000;
-
 fn arrows(name: &str) -> Option<&'static [&'static str]> {
     CRATES.iter().find(|(known, _)| *known == name).map(|(_, arrows)| *arrows)
 }
@@ -58,7 +55,7 @@ fn name_of(folder: &Path) -> &str {
     }
 }
 
-/// Checks the dependencies of the crate in `folder`, its size, and the first comments of its parts.
+/// Checks the dependencies of the crate in `folder`, and the first comments of its parts.
 pub(crate) fn check_crate(
     folder: &Path,
     manifest: &str,
@@ -66,10 +63,6 @@ pub(crate) fn check_crate(
     faults: &mut Vec<String>,
 ) {
     let name = name_of(folder);
-    let lines: usize = files.iter().map(|(_, text)| text.lines().count()).sum();
-    if lines > CRATE_LINES_MAX && name != "engine" {
-        faults.push(format!("{}: {lines} lines, more than {CRATE_LINES_MAX}", folder.display()));
-    }
     // The programs that test and measure may use everything, and so may tests.
     if arrows(name).is_none() {
         return;

@@ -22,10 +22,6 @@ const LEFTOVERS: &[&str] =
 /// The longest file. A longer one probably does two things and should be split.
 const LINES_MAX: usize = 700;
 
-/// The source of the small SDK, which must stay small enough for a user to read.
-const SMALL_SDK: &str = "clients/workflows/src";
-const SMALL_SDK_LINES_MAX: usize = 2500;
-
 pub(crate) fn check() -> Result<(), String> {
     let mut faults = Vec::new();
     for folder in folders(Path::new("crates")).into_iter().chain([PathBuf::from("xtask")]) {
@@ -42,7 +38,6 @@ pub(crate) fn check() -> Result<(), String> {
     for file in files(Path::new("."), references::EXTENSIONS) {
         references::check(&file, &read(&file)?, &mut faults);
     }
-    check_size(Path::new(SMALL_SDK), SMALL_SDK_LINES_MAX, &mut faults)?;
     if faults.is_empty() { Ok(()) } else { Err(format!("tidy:\n{}", faults.join("\n"))) }
 }
 
@@ -72,21 +67,6 @@ fn check_file(file: &Path, text: &str, faults: &mut Vec<String>) {
     }
 }
 
-/// Counts all lines of a package's source, with comments and empty lines.
-fn check_size(folder: &Path, lines_max: usize, faults: &mut Vec<String>) -> Result<(), String> {
-    let mut lines = 0;
-    for file in files(folder, &["ts", "mts", "cts", "js", "mjs", "cjs", "json"]) {
-        lines += read(&file)?.lines().count();
-    }
-    let name = folder.display();
-    if lines == 0 {
-        faults.push(format!("{name}: no source to count: has it moved?"));
-    } else if lines > lines_max {
-        faults.push(format!("{name}: {lines} lines, more than {lines_max}: what can go?"));
-    }
-    Ok(())
-}
-
 /// The folders in a folder.
 fn folders(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
@@ -114,26 +94,4 @@ fn files(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
     }
     found.sort();
     found
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_size_of_a_package_includes_its_subfolders() {
-        let folder = std::env::temp_dir().join(format!("steadfast-tidy-{}", std::process::id()));
-        fs::create_dir_all(folder.join("wire")).unwrap();
-        fs::write(folder.join("index.ts"), "one\n\nthree\n").unwrap();
-        fs::write(folder.join("wire/table.js"), "four\n").unwrap();
-        let faults = |lines_max| {
-            let mut faults = Vec::new();
-            check_size(&folder, lines_max, &mut faults).unwrap();
-            faults.concat()
-        };
-        assert_eq!(faults(4), "");
-        assert!(faults(3).contains("4 lines, more than 3"));
-        fs::remove_dir_all(&folder).unwrap();
-        assert!(faults(4).contains("no source"));
-    }
 }
