@@ -74,9 +74,9 @@ def prepare(repository: Path, options: argparse.Namespace, sdks: set[str]) -> Pa
     if sdks - {"small", "go", "python"}:
         run([SDKS / "prepare"])
     if "small" in sdks:
-        run([repository / "clients/workflows/test/prepare"])
+        run([repository / "tests/prepare", "node"])
     if "python" in sdks:
-        run([repository / "tests/shared/prepare"])
+        run([repository / "tests/prepare", "python"])
     if "go" in sdks:
         # It is built in the module of the tests, and so has their version of the SDK.
         run(["go", "build", "-C", repository / "tests/sdk/go", "-o", GO_PROGRAM, SDKS / "load.go"])

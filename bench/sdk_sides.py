@@ -32,7 +32,7 @@ class Client:
     """A process of a program in `sdks`. load.js describes its input and its answers."""
 
     def __init__(self, stack: ExitStack, row: Row, role: str, address: str):
-        programs = {"go": [str(GO_PROGRAM)], "python": [str(TARGET / "venv-wire/bin/python"), "load.py"]}
+        programs = {"go": [str(GO_PROGRAM)], "python": [str(TARGET / "venv/bin/python"), "load.py"]}
         self.command = [*programs.get(row.sdk, ["node", "load.js", row.sdk]), role, address, *row.settings]
         self.process = subprocess.Popen(self.command, cwd=SDKS, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         stack.enter_context(self.process)

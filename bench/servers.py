@@ -127,20 +127,21 @@ def our_command(binary: Path, data: Path, port: int, ui_port: int | None = None,
 
 def use_test_packages(repository: Path) -> None:
     """Runs this program in the environment of the test suites, which has the messages of the API and a client."""
-    shared, environment = repository / "tests" / "shared", repository / "target" / "venv-wire"
+    shared, environment = repository / "tests" / "shared", repository / "target" / "venv"
     if Path(sys.prefix) != environment:
-        subprocess.run([shared / "prepare"], check=True)
+        subprocess.run([repository / "tests/prepare", "python"], check=True)
         python = environment / "bin" / "python"
         os.execv(python, [str(python), *sys.argv])
     sys.path.append(str(shared))
 
 
-def install_reference(repository: Path) -> Path:
-    """The reference's binary, which is that of the test suites. It is installed if it is missing."""
-    find = subprocess.run([repository / "tests/shared/temporal"], stdout=subprocess.PIPE, text=True)
-    if find.returncode != 0:
-        sys.exit(find.returncode)
-    return Path(find.stdout.strip())
+def find_reference(repository: Path) -> Path:
+    """The reference's binary, which is that of the test suites."""
+    path = os.pathsep.join([str(repository / "target/programs/bin"), os.environ["PATH"]])
+    found = shutil.which(os.environ.get("TEMPORAL", "temporal"), path=path)
+    if not found:
+        sys.exit("the program temporal is missing: cargo xtask setup reference")
+    return Path(found)
 
 
 def reference_version(binary: Path) -> str:

@@ -1,25 +1,8 @@
-"""What all pytest suites have in common: PostgreSQL, which tests run on the reference, and the names of parametrized tests."""
+"""What all pytest suites have in common: which tests run on the reference, and the names of parametrized tests."""
 
 import os
 
-import pytest
-from members import Cluster
-from postgres import Postgres
-
-
-@pytest.fixture(scope="session")
-def postgres():
-    database = Postgres()
-    yield database
-    database.stop()
-
-
-@pytest.fixture
-def cluster(postgres, tmp_path):
-    """A new database without nodes."""
-    cluster = Cluster(postgres, tmp_path)
-    yield cluster
-    cluster.end()
+pytest_plugins = ["needs"]
 
 
 def pytest_collection_modifyitems(config, items):

@@ -40,7 +40,7 @@ def unpack_package(commit: str, folder: str) -> None:
     if archive.returncode != 0:
         sys.exit(f"--commit {commit}: git has no steadfast-bullmq of that commit")
     subprocess.run(["tar", "-xC", folder], input=archive.stdout, check=True)
-    Path(folder, "node_modules").symlink_to(PACKAGE / "node_modules")
+    Path(folder, "node_modules").symlink_to(PACKAGE.parents[1] / "node_modules")
 
 
 def arguments() -> argparse.Namespace:

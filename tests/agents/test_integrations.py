@@ -5,6 +5,7 @@ import base64
 import json
 import os
 import subprocess
+import sys
 import uuid
 from contextlib import contextmanager
 from datetime import timedelta
@@ -13,17 +14,15 @@ from pathlib import Path
 import pytest
 from client import PATIENCE, eventually
 from model import HALF, TOKENS, Model
-from own_server import TARGET
 from readers import HISTORY_MAX, Reader
 from temporalio.client import Client
 from temporalio.contrib.workflow_streams import WorkflowStreamClient
 
 HERE = Path(__file__).parent
-PYTHON = TARGET / "venv-agents/bin/python"
 # The worker of each, and the field and the value of the event with which each attempt of a model call begins.
 INTEGRATIONS = {
-    "openai_agents": ([PYTHON, "with_openai_agents.py"], "type", "response.created"),
-    "pydantic_ai": ([PYTHON, "with_pydantic_ai.py"], "event_kind", "part_start"),
+    "openai_agents": ([sys.executable, "with_openai_agents.py"], "type", "response.created"),
+    "pydantic_ai": ([sys.executable, "with_pydantic_ai.py"], "event_kind", "part_start"),
     "ai_sdk": (["node", "with_ai_sdk.js"], "type", "stream-start"),
 }
 

@@ -44,7 +44,7 @@ def running(folder, name, *command):
 
 
 def greeter(folder, worker_address, client_address, name="typescript"):
-    modules = f"NODE_PATH={LOAD.parents[1] / 'ui/node_modules'}"
+    modules = f"NODE_PATH={LOAD.parents[2] / 'node_modules'}"
     return running(folder, name, "env", modules, "node", LOAD / "greeter.js", name, worker_address, client_address)
 
 

@@ -1,5 +1,5 @@
 """How often the nodes talk to their database. A busy machine causes more queries, so each test tries until one measurement is
-good. `tests/cluster/run -s test_queries.py` prints the figures."""
+good. `tests/run pytest -s tests/cluster/test_queries.py` prints the figures."""
 
 import re
 import time

@@ -52,7 +52,7 @@ def test_no_call_and_no_task_fails(cluster, tmp_path):
     # The connections go to the first node that runs, so they move at least twice. They are also renewed for their age.
     address = f"127.0.0.1:{Relay(*(node.port for node in nodes)).port}"
     code = shutil.copytree(HERE / "load", tmp_path / "load")
-    (code / "node_modules").symlink_to(HERE.parent / "ui/node_modules")
+    (code / "node_modules").symlink_to(HERE.parents[1] / "node_modules")
     loads = [
         Load("python", [sys.executable, code / "python.py", address], tmp_path),
         Load("typescript", ["node", code / "typescript.js", address], tmp_path),

@@ -77,4 +77,4 @@ class Pod(Process):
     def delete(self):
         """Returns the exit code."""
         pause = self.container.get("lifecycle", {}).get("preStop", {}).get("sleep", {}).get("seconds", 0)
-        return self.stop(self.spec["terminationGracePeriodSeconds"] - pause)
+        return self.terminate(self.spec["terminationGracePeriodSeconds"] - pause)

@@ -3,34 +3,24 @@
 import http.client
 import os
 import random
-import shutil
 import ssl
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
-import pytest
-from client import PATIENCE, eventually
+import process
+from client import PATIENCE
 from own_server import binary
 
 ROOT = Path(__file__).resolve().parents[2]
 ADMIN_KEY = "a-key-that-the-operator-chose"
 ADMIN_PASSWORD = "a password of the operator"
-_INSTALL = {
-    "helm": "install micromamba, or see https://helm.sh",
-    "actionlint": "install micromamba, or brew install actionlint",
-    "shellcheck": "install micromamba, or apt-get install shellcheck",
-    "hadolint": "see https://github.com/hadolint/hadolint",
-    "systemd-analyze": "apt-get install systemd",
-}
 
 
 def tool(name, *arguments, **options):
-    """Runs a linter in the root of the repository. Skips the test if the linter is missing."""
-    if not shutil.which(name):
-        pytest.skip(f"{name} is missing: {_INSTALL[name]}")
-    return subprocess.run([name, *arguments], cwd=ROOT, capture_output=True, text=True, **options)
+    """Runs a linter in the root of the repository."""
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    return subprocess.run([name, *arguments], cwd=ROOT, env=os.environ | {"PATH": path}, capture_output=True, text=True, **options)
 
 
 def passes(result):
@@ -46,8 +36,6 @@ def steadfast(*arguments, env=None, cwd=None):
 
 def own_ip():
     """An address on loopback whose usual ports are free."""
-    if sys.platform != "linux":
-        pytest.skip("only Linux has many addresses on loopback")
     return "127." + ".".join(str(random.SystemRandom().randrange(1, 255)) for _ in range(3))
 
 
@@ -67,35 +55,12 @@ def get(ip, port, path, scheme="http", key=None):
         connection.close()
 
 
-class Process:
-    """A server. As a context manager, it leaves no process behind, and shows its output if the test fails."""
+class Process(process.Process):
+    """A server with nothing but these arguments and variables."""
 
     def __init__(self, arguments, env, cwd):
-        self.log = tempfile.TemporaryFile()
-        self.child = subprocess.Popen(
-            [binary(), *arguments], env=env, cwd=cwd, stdout=self.log, stderr=self.log, start_new_session=True
-        )
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.child.kill()
-        self.child.wait()
-        print(self.output())
+        super().__init__([binary(), *arguments], env=env, cwd=cwd, start_new_session=True)
 
     def output(self):
-        return os.pread(self.log.fileno(), 1 << 20, 0).decode(errors="replace")
-
-    def wait_until(self, condition):
-        def check():
-            if self.child.poll() is not None:
-                raise RuntimeError(f"the server has ended: {self.output()}")
-            return condition() or None
-
-        eventually(check)
-
-    def stop(self, seconds):
-        """Sends SIGTERM, and returns the exit code."""
-        self.child.terminate()
-        return self.child.wait(seconds)
+        """What a service manager collects."""
+        return super().output() + self.log()

@@ -36,7 +36,7 @@ def test_the_server_starts_reloads_and_stops_as_the_unit_says(tmp_path):
         server.child.send_signal(signal.SIGHUP)
         assert get(ip, 7243, "/api/v1/namespaces") == 403
         assert get(ip, 7243, "/api/v1/namespaces", key=ADMIN_KEY) == 200
-        assert server.stop(int(SETTINGS["TimeoutStopSec"])) == 0
+        assert server.terminate(int(SETTINGS["TimeoutStopSec"])) == 0
         assert ADMIN_KEY not in server.output()
 
 

@@ -1,7 +1,6 @@
 import signal
 from types import SimpleNamespace
 
-import http_api
 import pytest
 from own_server import Server
 from scripted_site import Site
@@ -35,23 +34,15 @@ class OwnShop(Shop):
     def __init__(self, folder, is_guarded):
         self.options = ["--headless", "--db-filename", str(folder / "steadfast.db")]
         self.options += [flag if value is True else f"{flag}={value}" for flag, value in flags(is_guarded).items()]
-        super().__init__(ReadyServer(*self.options), folder, is_guarded)
+        super().__init__(Server(*self.options), folder, is_guarded)
 
     def restart(self):
         self.server.kill()
-        self.server = ReadyServer(*self.options, after=self.server)
+        self.server = Server(*self.options, after=self.server)
 
     def close(self):
         super().close()
         self.server.kill()
-
-
-class ReadyServer(Server):
-    def answers(self):
-        try:
-            return http_api.request("GET", "/readyz", address=self.http_address).status == 200
-        except OSError:
-            return None
 
 
 def open_shop(request, folder, is_guarded):

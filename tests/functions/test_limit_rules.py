@@ -84,9 +84,9 @@ async def test_the_attempts_of_each_key_take_turns(shop):
     assert meter.most == {"a": 2, "b": 2}
 
 
-async def test_a_workers_own_rate_limit_holds_without_eager_activities(shop, request):
-    if request.config.getoption("--three-nodes"):
-        pytest.skip("the owner of the workflow decides, and only the first node would get the setting")
+# In a cluster, the owner of the workflow decides, and only the first node would get the setting.
+@pytest.mark.own_server
+async def test_a_workers_own_rate_limit_holds_without_eager_activities(shop):
     shop.options += ["--dynamic-config-value", "system.enableActivityEagerExecution=false"]
     shop.restart()
     starts = []

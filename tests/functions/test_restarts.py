@@ -1,6 +1,5 @@
 """A planned stop and a hand-over let the calls end that are under way (docs/guides/functions.md#restarts)."""
 
-import os
 
 import pytest
 from client import eventually
@@ -27,7 +26,7 @@ def hold(shop, app, release, count):
 
 
 def has_logged(server, words):
-    return words.encode() in os.pread(server.log.fileno(), 1 << 20, 0)
+    return words in server.log()
 
 
 def start_again(shop):

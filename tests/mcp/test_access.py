@@ -119,13 +119,9 @@ def test_the_command_outlasts_its_server():
 
 
 def test_the_command_speaks_tls(tmp_path):
-    class Unasked(Server):
-        def answers(self):
-            return True
-
     ca = authority(tmp_path, "ca")
     own = ca.issue("server", "IP:127.0.0.1")
-    server = Unasked("--in-memory", "--headless", "--tls-cert-file", own.cert, "--tls-key-file", own.key)
+    server = Server("--in-memory", "--headless", "--tls-cert-file", own.cert, "--tls-key-file", own.key)
     try:
         with Agent.over_stdio(server.address, "--tls-ca-path", ca.cert) as agent:
             assert "default" in eventually(lambda: agent("overview"))["namespaces"]

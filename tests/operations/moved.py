@@ -33,9 +33,8 @@ def serving(*place, killed=False):
         if not killed:
             server.child.terminate()
             code = server.child.wait()
-            server.log.seek(0)
             # On a busy machine, the server may need longer than it allows itself for a stop.
-            assert code == 0 or b"has not stopped in time" in server.log.read()
+            assert code == 0 or "has not stopped in time" in server.log()
     finally:
         server.kill()
 

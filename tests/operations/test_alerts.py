@@ -48,11 +48,6 @@ def run(*arguments, **env):
     return subprocess.run(command, env=env, capture_output=True, text=True, timeout=PATIENCE)
 
 
-def log_of(server):
-    with open(f"/proc/self/fd/{server.log.fileno()}") as log:
-        return log.read()
-
-
 def nondeterministic(server):
     w = Scene(server.client)
     w.start()
@@ -218,7 +213,7 @@ def test_bad_receivers_delay_nobody_and_no_secret_is_logged(serve, hook, stack):
     hook.wait_for("Failed", count=2)
     Scene(server.client).begin(complete())
     assert hanging.requests
-    log = log_of(server)
+    log = server.log()
     assert "webhook 3" in log and "503" in log
     assert not any(text in log for text in ["secret-path", "secret%40", secret])
 
@@ -228,9 +223,7 @@ def test_a_certificate_that_expires_soon(hook, stack, tmp_path):
         "s", "DNS:localhost", days=(-87, 3.5)
     )
     flags = ["--tls-cert-file", certificate.cert, "--tls-key-file", certificate.key, *QUICK]
-    command = [own_server.binary(), "dev", "--in-memory", "--port", "0", *flags]
-    server = stack.enter_context(subprocess.Popen([*command, "--alert-webhook", hook.url]))
-    stack.callback(server.kill)
+    stack.enter_context(own_server.Server("--in-memory", *flags, "--alert-webhook", hook.url))
     alert = hook.wait_for("CertificateExpires")
     assert alert["summary"] == "The server's TLS certificate expires in 3 days."
     assert alert["url"].startswith("https://localhost:")
@@ -241,9 +234,7 @@ def test_a_client_ca_that_expires_soon(hook, stack, tmp_path):
     authority = certificates.authority(tmp_path, "ca")
     own, clients = authority.issue("s", "DNS:localhost"), authority.issue("c", days=(-87, 3.5), is_ca=True)
     flags = ["--tls-cert-file", own.cert, "--tls-key-file", own.key, "--tls-client-ca-file", clients.cert, *QUICK]
-    command = [own_server.binary(), "dev", "--in-memory", "--port", "0", *flags]
-    server = stack.enter_context(subprocess.Popen([*command, "--alert-webhook", hook.url]))
-    stack.callback(server.kill)
+    stack.enter_context(own_server.Server("--in-memory", *flags, "--alert-webhook", hook.url))
     assert hook.wait_for("CertificateExpires")["summary"] == "A client CA expires in 3 days."
 
 

@@ -170,4 +170,4 @@ def test_the_log_warns_if_a_long_read_lets_the_wal_grow(tmp_path):
         client, large = Client(server.address), {"payloads": [{"data": os.urandom(1_900_000)}]}
         while Path(f"{file}-wal").stat().st_size < 270 << 20:
             Scene(client).start(input=large)
-        eventually(lambda: Path(f"/proc/self/fd/{server.log.fileno()}").read_text().count("-wal file has grown") == 1)
+        eventually(lambda: server.log().count("-wal file has grown") == 1)

@@ -25,7 +25,7 @@ def find(url, *more, env=KEYS, works=True):
 
 
 def await_log(server, text):
-    eventually(lambda: text in server.logged())
+    eventually(lambda: text in server.log())
 
 
 def write_keys(file, secret):
@@ -98,7 +98,7 @@ def wrong_keys_and_a_full_bucket(s3, folder):
         s3.set_full("cold", False)
         server.await_cold(1)
         assert history_bytes(scene) == expected
-        assert "wrong-secret" not in server.logged() and KEYS["AWS_SECRET_ACCESS_KEY"] not in server.logged()
+        assert "wrong-secret" not in server.log() and KEYS["AWS_SECRET_ACCESS_KEY"] not in server.log()
 
 
 def test_a_server_that_is_away_is_named():

@@ -150,7 +150,7 @@ def test_a_damaged_chunk_quarantines_only_its_run(site):
     site.sql(f"UPDATE journal SET bytes = {damaged} WHERE {ENVELOPE} AND length(bytes) > {FIRST}")
     with refused("FAILED_PRECONDITION"):
         w.signal()
-    eventually(lambda: "the checksum of its envelope is wrong" in site.server.logged())
+    eventually(lambda: "the checksum of its envelope is wrong" in site.server.log())
     other.client = other.call = site.server.client
     other.signal()
     assert "WorkflowExecutionSignaled" in history.names(other.events())

@@ -132,5 +132,5 @@ def test_an_empty_folder_in_the_place_of_the_bucket_is_noticed_and_fails_a_purge
     [pack] = server.packs()
     server.buckets[0].rename(tmp_path / "unmounted")
     with ColdServer(tmp_path) as server:
-        eventually(lambda: pack.name in server.logged())
+        eventually(lambda: pack.name in server.log())
         assert pack.name in server.run("cold", "purge", "--yes", code=2)

@@ -97,12 +97,12 @@ def test_a_bucket_that_is_away_costs_one_row_and_one_warning(tmp_path):
         away = server.buckets[0].rename(tmp_path / "away")
         closed = []
         eventually(lambda: closed.append(finished(server.client)) or len(closed) >= 8, every=0.25)
-        eventually(lambda: "a cold store fails" in server.logged())
+        eventually(lambda: "a cold store fails" in server.log())
         assert catalogue_rows(server) == 2
         away.rename(server.buckets[0])
         server.await_cold(1 + len(closed))
-        eventually(lambda: "a cold store works again" in server.logged())
-        assert server.logged().count("a cold store fails") == 1
+        eventually(lambda: "a cold store works again" in server.log())
+        assert server.log().count("a cold store fails") == 1
 
 
 def test_a_bucket_that_is_added_later_gets_the_older_packs(tmp_path):
@@ -145,7 +145,7 @@ def test_a_copy_of_the_database_deletes_nothing_while_the_original_writes(tmp_pa
 
         def is_held():
             finished(original.client)
-            return "no pack is deleted" in copy.logged()
+            return "no pack is deleted" in copy.log()
 
         eventually(is_held, every=0.5)
         assert pack.exists()

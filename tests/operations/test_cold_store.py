@@ -1,7 +1,6 @@
 """A server with `--cold-store`: its flags, what its clients see, and buckets that fail (docs/operate/cold-store.md)."""
 
 import json
-import subprocess
 import threading
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -19,6 +18,7 @@ from cold import (
 )
 from moved import refused_start
 from own_server import Server, binary, free_port
+from process import Process
 from receivers import Webhook
 from scene import Scene, reset
 
@@ -62,7 +62,7 @@ def test_clients_see_the_same_before_a_move_after_it_and_after_a_recall(store, t
         assert "starts without --cold-store" in server.run("cold", "recall")
         assert server.cold_runs() == 0
         with server.restarted() as server:
-            eventually(lambda: "a recall is on" in server.logged())
+            eventually(lambda: "a recall is on" in server.log())
             with server.restarted(cold=False) as server:
                 assert shown(server.client, scenes) == before
                 assert "has no cold store" in server.run("cold", "check", code=1)
@@ -126,7 +126,7 @@ def test_while_a_bucket_is_away_nothing_is_cut_and_work_goes_on(tmp_path):
             with refused("UNAVAILABLE", contains=bucket.name):
                 history_bytes(cold, server.client)
             later = finished(server.client, workflow_id=cold.id)
-            eventually(lambda: bucket.name in server.logged())
+            eventually(lambda: bucket.name in server.log())
             assert bucket.name in json.dumps(webhook.wait_for("BucketFails"))
             assert server.cold_runs() == 1 and history_bytes(later) and not bucket.exists()
 
@@ -161,7 +161,7 @@ def test_nothing_is_cut_while_one_of_two_buckets_is_full(tmp_path):
         url = f"s3://small?endpoint=http://127.0.0.1:{bucket.server_port}"
         with ColdServer(tmp_path, "--cold-store", url, env=KEYS) as server:
             scene = finished(server.client)
-            eventually(lambda: any("s3://small" in it and "full" in it for it in server.logged().splitlines()))
+            eventually(lambda: any("s3://small" in it and "full" in it for it in server.log().splitlines()))
             assert server.cold_runs() == 0 and history_bytes(scene)
             # An upload that has failed does not bind the database to a cold store.
             with server.restarted(cold=False) as server:
@@ -190,13 +190,11 @@ def test_a_wrong_flag_is_refused_before_the_database_exists(flags, words, tmp_pa
 def test_the_greeting_names_the_bucket_and_the_log_warns_if_nothing_can_move(tmp_path):
     ports = ["--port", str(free_port()), "--http-port", str(free_port()), "--headless"]
     command, env = [binary(), "server", "start-dev", *ports], {"STEADFAST_COLD_STORE": tmp_path.as_uri()}
-    with subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as server:
-        try:
-            greeting = next(line for line in server.stdout if line.startswith(("Cold", "Access")))
-            assert greeting == f"Cold runs: {tmp_path.as_uri()}; closed runs move there after 24 h\n"
-        finally:
-            server.terminate()
-        assert "no run will move to the cold store" in server.stderr.read()
+    with Process(command, env=env) as server:
+        server.wait_until(server.has_greeted)
+        server.terminate()
+        assert f"Cold runs: {tmp_path.as_uri()}; closed runs move there after 24 h" in server.output().splitlines()
+        assert "no run will move to the cold store" in server.log()
 
 
 def test_one_configuration_file_serves_the_server_and_its_commands(tmp_path):

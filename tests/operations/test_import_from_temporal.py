@@ -1,7 +1,5 @@
 """`steadfast import --from-temporal` (docs/migrate/from-temporal.md#import-from-a-running-server), with the Python SDK."""
 
-import os
-import subprocess
 from datetime import timedelta
 
 import commands
@@ -10,7 +8,7 @@ import pytest
 from client import Client as RawClient
 from client import eventually
 from moved import refused_start, serving, steadfast
-from own_server import free_port
+from own_server import Reference
 from runbook import until
 from scene import Scene
 from temporalio import activity, workflow
@@ -127,22 +125,10 @@ def worker(client, is_moved, queue="orders"):
 
 @pytest.fixture
 def temporal():
-    address = f"127.0.0.1:{free_port()}"
-    command = [os.environ["TEMPORAL"], "server", "start-dev", "--headless", "--log-level", "never"]
-    command += ["--port", address.split(":")[1], "-n", "shop", "--search-attribute", "Customer=Keyword"]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as child:
-
-        def is_ready():
-            try:
-                return RawClient(address, "shop")("CountWorkflowExecutions", query="Customer = 'a'")
-            except grpc.RpcError:
-                return None
-
-        try:
-            eventually(is_ready)
-            yield address
-        finally:
-            child.kill()
+    with Reference("-n", "shop", "--search-attribute", "Customer=Keyword") as server:
+        client = RawClient(server.address, "shop")
+        eventually(lambda: client("CountWorkflowExecutions", query="Customer = 'a'"), despite=(grpc.RpcError,))
+        yield server.address
 
 
 async def events(handle):

@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from scene import Scene
 from secured import Caller, Secured, grants, reason, unauthorized
 from temporalio.client import Client
+from windows import Window
 
 RSA = rsa.generate_private_key(65537, 2048)
 KEYS = {
@@ -143,12 +144,11 @@ def test_a_token_that_is_refused(server, wrong):
     assert words in error.detail.reason and "role" not in error.detail.reason
 
 
-def test_a_token_that_was_accepted_expires(server):
-    def accepted():
-        secret = token(exp=time.time() + 1)
-        return secret if ask(server, secret).status == 200 else None
-
-    secret = eventually(accepted)
+def test_a_token_that_was_accepted_expires(server, short):
+    with Window(short):
+        secret = token(exp=time.time() + short + 1)
+        reply = ask(server, secret)
+    assert reply.status == 200
     assert eventually(lambda: reason(ask(server, secret))) == "the token has expired"
 
 
@@ -256,8 +256,7 @@ def test_a_key_counts_only_for_its_issuer(tmp_path):
     statuses = [ask(server, token(iss=issuer)).status for issuer in ("us", "them", None)]
     server.kill()
     assert statuses == [200, 403, 403]
-    server.log.seek(0)
-    assert b"without --jwt-issuer" in server.log.read()
+    assert "without --jwt-issuer" in server.log()
 
 
 def test_the_key_of_a_named_issuer_counts_for_the_other_named_ones(tmp_path):
@@ -280,8 +279,7 @@ def test_the_client_counts_only_in_a_token_without_an_audience(server):
 def test_a_proxy_that_cannot_be_used_gets_a_warning():
     server = Secured("--in-memory", env={"HTTPS_PROXY": "https://127.0.0.1:1"})
     server.kill()
-    server.log.seek(0)
-    assert b"HTTPS_PROXY is ignored" in server.log.read()
+    assert "HTTPS_PROXY is ignored" in server.log()
 
 
 def test_only_other_machines_are_reached_through_the_proxy():
@@ -298,6 +296,5 @@ def test_keys_that_cross_the_network_without_tls_get_a_warning():
     urls = "http://0.0.0.0:1/keys,https://0.0.0.0:1/keys,http://LocalHost:1/keys"
     server = Secured("--in-memory", "--jwt-keys", urls)
     server.kill()
-    server.log.seek(0)
-    warnings = [line for line in server.log if b"without TLS" in line]
-    assert len(warnings) == 1 and b"--jwt-keys: the keys come from 0.0.0.0" in warnings[0]
+    warnings = [line for line in server.log().splitlines() if "without TLS" in line]
+    assert len(warnings) == 1 and "--jwt-keys: the keys come from 0.0.0.0" in warnings[0]

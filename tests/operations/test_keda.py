@@ -193,12 +193,6 @@ class WithTls(Secured):
         caller.channel = grpc.secure_channel(self.address, self.credentials)
         return caller
 
-    def answers(self):
-        try:
-            return self.caller(ADMIN_KEY)("DescribeNamespace", timeout=1)
-        except grpc.RpcError:
-            return None
-
 
 @pytest.mark.own_server
 @pytest.mark.parametrize("way", ["API key", "client certificate"])

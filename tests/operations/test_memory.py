@@ -2,7 +2,6 @@
 
 import base64
 import json
-import sys
 
 import pytest
 from client import refused
@@ -60,8 +59,6 @@ ATTACKS = {
 @pytest.fixture
 def server():
     """Fails if the peak of its memory grows too much."""
-    if sys.platform != "linux":
-        pytest.skip("it reads /proc")
     server = Secured("--in-memory")
     before = server.megabytes()
     yield server

@@ -41,5 +41,4 @@ def test_a_request_for_archival_gets_a_warning(server):
     assert changed.status == 200
     server.child.terminate()
     server.child.wait()
-    server.log.seek(0)
-    assert server.log.read().count(b"this server archives nothing") == 2
+    assert server.log().count("this server archives nothing") == 2

@@ -54,7 +54,7 @@ def test_a_shorter_retention_reaches_all_that_has_closed(tmp_path, store):
         with first.restarted(*SHORT_RETENTION, cold=False) as server:
             assert workflows(server) == 6 and len(events(server)) == 1
             keep_for(server, 1)
-            eventually(lambda: "deletes 6 closed runs" in server.logged())
+            eventually(lambda: "deletes 6 closed runs" in server.log())
             eventually(lambda: workflows(server) == 1 and not events(server))
             eventually(lambda: server.client("CountActivityExecutions").count == 0)
 
@@ -88,7 +88,7 @@ def test_without_its_cold_store_a_server_keeps_what_it_must_archive(tmp_path, st
         configure(first, history_archival_state=ENABLED, workflow_execution_retention_ttl={"seconds": 1})
         first.client("RegisterNamespace", namespace="short", workflow_execution_retention_period={"seconds": 1})
         with first.restarted(*SHORT_RETENTION, cold=False) as server:
-            eventually(lambda: "archival is on, but this server has no --cold-store" in server.logged())
+            eventually(lambda: "archival is on, but this server has no --cold-store" in server.log())
             finished(server.client)
             server.client.namespace = "short"
             finished(server.client)
@@ -107,5 +107,5 @@ def test_a_start_warns_of_a_retention_that_was_shortened_before_it(tmp_path, sto
             finished(second.client)
             keep_for(second, 1)
             with second.restarted(*SHORT_RETENTION, cold=False) as server:
-                eventually(lambda: "the retention was shortened before this start" in server.logged())
-                assert "runs=1" in server.logged()
+                eventually(lambda: "the retention was shortened before this start" in server.log())
+                assert "runs=1" in server.log()

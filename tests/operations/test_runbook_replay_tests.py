@@ -51,7 +51,7 @@ async def test_replay_tests(tmp_path):
 
         for name in ("replay.py", "replay.mjs"):
             (tmp_path / name).write_text(trial.code(name))
-        (tmp_path / "node_modules").symlink_to(ROOT / "tests/ui/node_modules")
+        (tmp_path / "node_modules").symlink_to(ROOT / "node_modules")
         (tmp_path / "src").mkdir()
         trial.env["PYTHONPATH"] = f"{ROOT}/tests/operations:{ROOT}/tests/shared"
         trial.env["PYTHONDONTWRITEBYTECODE"] = "1"

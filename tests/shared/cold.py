@@ -1,6 +1,5 @@
 """Servers whose closed runs become cold at once, and a look at which runs are cold."""
 
-import os
 import sqlite3
 import subprocess
 from contextlib import closing
@@ -103,16 +102,9 @@ class ColdServer(Server):
         flags = cold_flags(*self.buckets) if cold else []
         super().__init__("--headless", *store_flags(self.store), *flags, *map(str, more), **process)
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.kill()
-
     def stop(self):
         """A node on PostgreSQL leaves its cluster, so the next one need not wait for its lease."""
-        self.child.terminate()
-        self.child.wait()
+        self.terminate()
         self.kill()
 
     def restarted(self, *more, cold=True):
@@ -128,10 +120,6 @@ class ColdServer(Server):
 
     def packs(self, bucket=0):
         return packs_in(self.buckets[bucket])
-
-    def logged(self):
-        # The server shares the position in the file, so this must not move it.
-        return os.pread(self.log.fileno(), 1 << 24, 0).decode()
 
     def run(self, *arguments, code=0):
         """Runs a command that calls this server."""

@@ -9,7 +9,6 @@ from pathlib import Path
 
 from client import PATIENCE, eventually
 from own_server import free_port
-from system_programs import installed
 
 _MANUAL = Path(__file__).parents[2] / "docs/operate/load-balancer.md"
 # The ports of the manual, and the attributes that have their addresses here and in a node.
@@ -42,7 +41,7 @@ class HAProxy:
         self._socket = f"{folder}/stats"
         own = f"global\n    maxconn 1000\n    nbthread 1\n    stats socket {self._socket}\n\n"
         Path(folder, "haproxy.cfg").write_text(own + _configuration(self, self.nodes).replace(" check\n", f" {check}\n"))
-        self._guard = subprocess.Popen(["sh", "-c", _GUARD, installed("haproxy"), folder], stdin=subprocess.PIPE, start_new_session=True)
+        self._guard = subprocess.Popen(["sh", "-c", _GUARD, "haproxy", folder], stdin=subprocess.PIPE, start_new_session=True)
         # Until its first check, each node counts as ready.
         eventually(lambda: "INI" not in "".join(self._column("http", "check_status")) or None, PATIENCE, despite=(OSError,))
 

@@ -1,7 +1,6 @@
 """The nodes of one database, and a TCP relay."""
 
 import socket
-import subprocess
 import threading
 import time
 import urllib.error
@@ -11,6 +10,7 @@ from contextlib import suppress
 import grpc
 from client import PATIENCE, Client, eventually
 from own_server import binary, free_port
+from process import Process
 
 # What a caller sees while shards move. On a busy machine, they can move at any time. A KeyError comes from the JSON of an error.
 HICCUPS = (grpc.RpcError, OSError, KeyError)
@@ -34,21 +34,14 @@ class RepeatingClient(Client):
             time.sleep(0.05)
 
 
-class Node:
+class Node(Process):
     def __init__(self, url, log, options, **process):
         self.port, self.cluster_port, http_port, ui_port = (free_port() for _ in range(4))
         self.address, self.http_address, self.ui_address = (f"127.0.0.1:{it}" for it in (self.port, http_port, ui_port))
         flags = {"--store": url, "--port": self.port, "--http-port": http_port, "--ui-port": ui_port}
         flags |= {"--cluster-port": self.cluster_port, "--log-level": "info", **options}
-        self.command = [binary(), "start", *(k if v is True else f"{k}={v}" for k, v in flags.items())]
-        self.path, self.process = log, process
-        self.start()
-
-    def start(self):
-        with self.path.open("a") as log:
-            self.child = subprocess.Popen(
-                self.command, stdout=subprocess.DEVNULL, stderr=log, **self.process
-            )
+        command = [binary(), "start", *(k if v is True else f"{k}={v}" for k, v in flags.items())]
+        super().__init__(command, log, **process)
 
     def restart(self, how):
         """Ends the node with this signal, starts it again, and waits until it is ready."""
@@ -59,9 +52,6 @@ class Node:
 
     def client(self):
         return RepeatingClient(self.address)
-
-    def log(self):
-        return self.path.read_text()
 
     def readiness(self):
         """The text of /readyz."""

@@ -4,16 +4,12 @@ import os
 import random
 import re
 import socket
-import subprocess
-import tempfile
 from collections import deque
-from contextlib import contextmanager
-from pathlib import Path
 
 import grpc
-from client import Client, eventually
-
-TARGET = Path(__file__).resolve().parents[2] / "target"
+from client import Client
+from http_api import request
+from process import Process
 
 # The system gives out higher ports by itself, so nobody takes one of these while its server starts or restarts. By default,
 # a server also opens ports that are 10, 20 and 1000 above its own. These are no multiples of 3.
@@ -41,42 +37,48 @@ def free_port():
 
 
 def binary():
-    """The Steadfast binary in `STEADFAST_BINARY`, or the newest build."""
-    named = os.environ.get("STEADFAST_BINARY")
-    built = [TARGET / profile / "steadfast" for profile in ("release", "debug")]
-    built = sorted((path for path in built if path.exists()), key=lambda path: path.stat().st_mtime)
-    return named or str(built[-1])
+    """The program under test."""
+    assert "STEADFAST_BINARY" in os.environ, "use tests/run, or name the server's program in STEADFAST_BINARY"
+    return os.environ["STEADFAST_BINARY"]
 
 
-class Server:
-    """A running server. `options` are for its command line, and `process` is for `subprocess.Popen`. `after` is a server
+def is_ready(http_address):
+    try:
+        return request("GET", "/readyz", address=http_address).status == 200
+    except OSError:
+        return False
+
+
+class Server(Process):
+    """A server that is ready. `options` are for its command line, and `process` is for `subprocess.Popen`. `after` is a server
     that was killed: the new one has its ports. `ulimit` has arguments for that command of the shell."""
-
-    verb = "dev"
 
     def __init__(self, *options, after=None, ulimit=None, **process):
         port, http_port = after.ports if after else (free_port(), free_port())
         self.ports = port, http_port
         self.address, self.http_address = f"127.0.0.1:{port}", f"127.0.0.1:{http_port}"
-        if os.environ.get("WIRE_REFERENCE"):
-            command = [os.environ["TEMPORAL"], "server", "start-dev", "--headless"]
-            command += ["--log-level", "error"]
-        else:
-            command = [binary(), self.verb]
-        command += ["--port", str(port), "--http-port", str(http_port), *options]
+        command = [*self.program(), "--port", str(port), "--http-port", str(http_port), *options]
         if ulimit:
             # `preexec_fn` is not safe in a process with threads.
             command = ["sh", "-c", f'ulimit {ulimit} && exec "$@"', "sh", *command]
-        self.log = tempfile.TemporaryFile()
-        self.child = subprocess.Popen(
-            command, stdout=subprocess.DEVNULL, stderr=self.log, **process
-        )
+        super().__init__(command, **process)
         self.client = Client(self.address)
         try:
-            eventually(self.answers)
-        except AssertionError:
+            self.wait_until(self.is_ready)
+        except BaseException:
             self.kill()
             raise
+
+    def program(self):
+        return [binary(), "dev"]
+
+    def is_ready(self):
+        """With TLS or access control, `client` gets no answer."""
+        if "--tls-cert-file" in self.command:
+            return self.has_greeted()
+        if "--auth" in self.command:
+            return is_ready(self.http_address)
+        return self.answers() is not None
 
     def answers(self):
         # A client that has found the port closed would wait a second before it tries again.
@@ -91,25 +93,19 @@ class Server:
         with open(f"/proc/{self.child.pid}/status") as status:
             return int(re.search(r"VmHWM:\s+(\d+)", status.read())[1]) >> 10
 
-    def kill(self):
-        """Ends the server, and fails if it panicked. pytest shows the log of a test that fails."""
-        self.child.kill()
-        self.child.wait()
-        self.log.seek(0)
-        log = self.log.read().decode()
-        print(log)
-        assert "panicked" not in log
+
+class Reference(Server):
+    """Temporal's server, without a database file."""
+
+    def program(self):
+        callback = f"http://{self.http_address}/namespaces/{{{{.NamespaceName}}}}/nexus/callback"
+        setting = f'component.nexusoperations.callback.endpoint.template="{callback}"'
+        return [os.environ["TEMPORAL"], "server", "start-dev", "--headless", "--log-level", "error", "--dynamic-config-value", setting]
 
 
-@contextmanager
 def started(settings=(), **process):
-    """Starts a server with these settings, as KEY=JSON, and without a database file."""
-    # The reference has no database file by default.
-    options = [] if os.environ.get("WIRE_REFERENCE") else ["--in-memory"]
-    for setting in settings:
-        options += ["--dynamic-config-value", setting]
-    server = Server(*options, **process)
-    try:
-        yield server
-    finally:
-        server.kill()
+    """Starts a server with these settings, as KEY=JSON, and without a database file. Use it in a `with` statement."""
+    options = [f"--dynamic-config-value={setting}" for setting in settings]
+    if os.environ.get("WIRE_REFERENCE"):
+        return Reference(*options, **process)
+    return Server("--in-memory", *options, **process)

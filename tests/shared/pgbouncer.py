@@ -9,7 +9,6 @@ from pathlib import Path
 
 from client import PATIENCE, eventually
 from own_server import free_port
-from system_programs import installed
 
 # PgBouncer refuses to run as root.
 _OWNER = {"user": "nobody"} if os.getuid() == 0 else {}
@@ -30,7 +29,7 @@ class PgBouncer:
         (self._folder / "users").write_text('"postgres" ""\n')
         if _OWNER:
             shutil.chown(self._folder, _OWNER["user"])
-        command = ["sh", "-c", _GUARD, installed("pgbouncer"), self._folder]
+        command = ["sh", "-c", _GUARD, "pgbouncer", self._folder]
         self._guard = subprocess.Popen(command, stdin=subprocess.PIPE, start_new_session=True, cwd=self._folder, **_OWNER)
         eventually(self._listens, PATIENCE, despite=(OSError,))
 

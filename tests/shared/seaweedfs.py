@@ -1,9 +1,7 @@
 """SeaweedFS as a server that speaks the protocol of S3. It listens only on loopback, and sends no telemetry."""
 
-import fcntl
 import json
 import os
-import shutil
 import signal
 import subprocess
 import urllib.request
@@ -11,27 +9,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from client import PATIENCE, eventually
-from own_server import TARGET, free_port
+from own_server import free_port
 
-VERSION = "4.18"
 KEYS = {"AWS_ACCESS_KEY_ID": "steadfast", "AWS_SECRET_ACCESS_KEY": "only-for-tests"}
 _PORTS = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
-
-
-def program():
-    """The program that `WEED` names, or one in target/, which this installs, or the one on PATH."""
-    if named := os.environ.get("WEED"):
-        return named
-    prefix = TARGET / f"seaweedfs-{VERSION}"
-    # Tests run side by side, and it may be half installed.
-    with open(__file__) as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (prefix / "bin/weed").exists() and shutil.which("micromamba"):
-            create = ["micromamba", "create", "--yes", "--quiet", "--prefix", prefix, "--channel", "conda-forge"]
-            subprocess.run([*create, f"seaweedfs={VERSION}"], stdout=subprocess.DEVNULL, check=False)
-    path = shutil.which("weed", path=f"{prefix}/bin:{os.environ['PATH']}")
-    assert path, "SeaweedFS is needed: install micromamba, or put its program weed on PATH (brew install seaweedfs)"
-    return path
 
 
 class SeaweedFs:
@@ -56,7 +37,7 @@ class SeaweedFs:
             "s3.ip.bind": "127.0.0.1",
             "s3.port.iceberg": 0,
         }
-        command = [program(), "server", *(f"-{name}={value}" for name, value in (flags | ports).items())]
+        command = [os.environ["WEED"], "server", *(f"-{name}={value}" for name, value in (flags | ports).items())]
         self._environment = {"HOME": str(folder), "TMPDIR": str(folder), "GOMAXPROCS": "1", "WEED_MASTER_VOLUME_GROWTH_COPY_1": "1"}
         self._log = folder / "log"
         with self._log.open("w") as log:
@@ -85,7 +66,7 @@ class SeaweedFs:
         """Does what SeaweedFS does to a bucket that exceeds its quota. With a full disk, it needs half a minute to refuse a write."""
         addresses = [f"-{name}=127.0.0.1:{self._ports[f'{name}.port']}.{self._ports[f'{name}.port.grpc']}" for name in ("master", "filer")]
         command = f"fs.configure -locationPrefix=/buckets/{bucket}/ -apply {'-readOnly' if is_full else '-delete'}\n"
-        shell = [program(), "shell", *addresses]
+        shell = [os.environ["WEED"], "shell", *addresses]
         subprocess.run(shell, input=command, text=True, env=self._environment, timeout=PATIENCE, check=True)
 
     def url(self, bucket_and_prefix):

@@ -92,13 +92,6 @@ class Secured(own_server.Server):
         super().__init__("--auth", *secrets, *options, **more)
         self.admin, self.stranger = Caller(self, ADMIN_KEY), Caller(self, None)
 
-    def answers(self):
-        try:
-            ready = request("GET", "/readyz", address=self.http_address, timeout=1)
-        except OSError:
-            return None
-        return ready.status == 200 or None
-
 
 class Visitor:
     """A visitor of the web UI that keeps its cookies. It sends `headers` with each request."""

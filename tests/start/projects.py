@@ -113,7 +113,7 @@ class Project:
         return cls(folder, language, kind)
 
     def with_packages(self):
-        """Links the packages that `prepare` has installed with the same script."""
+        """Links the packages that `tests/prepare templates` has installed with the same script."""
         name = PACKAGES[self.language]
         (self.folder / name).symlink_to(ROOT / "target/start" / self.language / self.kind / name)
         return self

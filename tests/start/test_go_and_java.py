@@ -1,8 +1,11 @@
-"""The projects in Go and Java. Only `run go-java` runs these tests."""
+"""The projects in Go and Java."""
 
 import subprocess
 
+import pytest
 from projects import RESULT, Project
+
+pytestmark = pytest.mark.nightly
 
 
 def test_go(tmp_path, secured):

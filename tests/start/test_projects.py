@@ -48,5 +48,5 @@ def test_it_uses_a_running_server_with_a_namespace_and_a_key(tmp_path, secured, 
 def test_python_has_correct_types(tmp_path, kind):
     """TypeScript's are checked by each run."""
     folder = Project.create(tmp_path, "python", kind).with_packages().folder
-    mypy = [ROOT / "target/venv-lint/bin/mypy", "--strict", "--cache-dir", ROOT / "target/start/mypy" / kind]
+    mypy = [ROOT / "target/venv/bin/mypy", "--strict", "--cache-dir", ROOT / "target/start/mypy" / kind]
     subprocess.run([*mypy, "--python-executable", ".venv/bin/python", "."], cwd=folder, check=True)

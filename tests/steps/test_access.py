@@ -1,10 +1,8 @@
 """The small SDK with access control and TLS."""
 
 import re
-import ssl
 import subprocess
 import uuid
-from contextlib import suppress
 from types import SimpleNamespace
 
 import pytest
@@ -24,10 +22,6 @@ IMPATIENT = {"patience": "100ms"}
 class TlsServer(Server):
     def __init__(self, certificate, *options):
         super().__init__("--headless", "--in-memory", "--tls-cert-file", certificate.cert, "--tls-key-file", certificate.key, *options)
-
-    def answers(self):
-        with suppress(OSError):
-            return ssl.get_server_certificate(("127.0.0.1", self.ports[1]))
 
 
 @pytest.fixture(scope="module")

@@ -1,6 +1,5 @@
 """Tokens, roles, and the pages of other web sites."""
 
-import os
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -61,8 +60,7 @@ def test_a_token_only_reads(stream):
 
 def test_a_reader_is_cut_off_when_its_token_expires(stream):
     lasting = stream.through().events(token=stream.token()["token"])
-    # On a busy machine, the token may expire before its reader has connected.
-    brief = eventually(lambda: stream.through().events(token=stream.token("2s")["token"]))
+    brief = stream.through().events(token=stream.token("8s")["token"])
     assert "expired" in brief.next("error").data
     stream.append("later")
     assert list(brief) == []
@@ -129,6 +127,6 @@ def test_no_log_has_a_token(secured):
         assert "for another stream" in reply.stdout, reply
         return reply.stdout
 
-    logs = eventually(audited) + os.pread(secured.log.fileno(), 1 << 28, 0).decode()
+    logs = eventually(audited) + secured.log()
     assert "stream-token" in logs
     assert not any(token[-20:] in logs for token in [own_token, foreign])

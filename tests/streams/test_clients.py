@@ -12,7 +12,7 @@ from streams import HERE, TEXT, Program, Stream
 
 def test_the_conformance_suite_passes_without_forks(server, tmp_path):
     report = tmp_path / "report.json"
-    command = ["node", "node_modules/vitest/vitest.mjs", "run", "--testNamePattern=^(?!Fork - )", "--no-cache"]
+    command = ["node", "../../node_modules/vitest/vitest.mjs", "run", "--testNamePattern=^(?!Fork - )", "--no-cache"]
     # Some of its tests must finish within a time to live of two seconds.
     command += ["--retry=3", "--testTimeout=60000", "--reporter=json", f"--outputFile={report}"]
     subprocess.run(command, cwd=HERE, env={**os.environ, "STREAMS_URL": f"http://{server.http_address}/streams/default/named"}, check=False)

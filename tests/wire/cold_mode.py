@@ -1,4 +1,4 @@
-"""`run --cold`: runs pytest against a server whose closed runs are cold before any call reaches them."""
+"""Runs pytest against a server whose closed runs are cold before any call reaches them."""
 
 import json
 import os

@@ -104,6 +104,7 @@ def operation(scene, url):
     return id_
 
 
+@pytest.mark.needs("openssl")
 def test_an_endpoint(scene, external_server):
     id_ = operation(scene, external_server.url)
     polled = scene.call("PollNexusOperationExecution", operation_id=id_)
@@ -112,6 +113,7 @@ def test_an_endpoint(scene, external_server):
     assert path.startswith("/svc/op?callback=") and headers["nexus-request-id"]
 
 
+@pytest.mark.needs("openssl")
 def test_a_callback(scene, external_server):
     nexus = {"url": f"{external_server.url}/done", "header": {"k": "v"}}
     scene.start(completion_callbacks=[{"nexus": nexus}])
@@ -128,6 +130,7 @@ def test_a_callback(scene, external_server):
     eventually(taken)
 
 
+@pytest.mark.needs("openssl")
 def test_a_certificate_of_an_unknown_authority_is_refused(scene, tmp_path):
     server = ExternalServer(authority(tmp_path, "other"))
     id_ = operation(scene, server.url)

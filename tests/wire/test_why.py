@@ -33,6 +33,7 @@ def carry_out(command):
     assert done.returncode == 0, f"{command}: {done.stderr}"
 
 
+@pytest.mark.needs("temporal")
 def test_a_failing_activity_is_retried_at_once_and_gets_more_time(w):
     patient = {"initial_interval": seconds(3000)}
     w.begin(c.activity("a", retry_policy=patient, schedule_to_close_timeout=seconds(3600)))
@@ -44,6 +45,7 @@ def test_a_failing_activity_is_retried_at_once_and_gets_more_time(w):
     assert w.poll_activity().attempt == 1
 
 
+@pytest.mark.needs("temporal")
 def test_an_activity_moves_from_a_mistyped_task_queue(w):
     w.begin(c.activity("first"), c.activity("a", queue=w.queue + "x"))
     w.poll_activity()
@@ -52,6 +54,7 @@ def test_an_activity_moves_from_a_mistyped_task_queue(w):
     assert w.poll_activity().activity_id == "a"
 
 
+@pytest.mark.needs("temporal")
 def test_a_paused_activity_continues(w):
     w.begin(c.activity("a"))
     w.call("PauseActivity", execution=w.execution(), id="a", identity="ops")
@@ -60,6 +63,7 @@ def test_a_paused_activity_continues(w):
     assert w.poll_activity().activity_id == "a"
 
 
+@pytest.mark.needs("temporal")
 def test_a_paused_workflow_continues(w):
     w.start()
     w.call("PauseWorkflowExecution", workflow_id=w.id, identity="ops")
@@ -68,6 +72,7 @@ def test_a_paused_workflow_continues(w):
     w.poll()
 
 
+@pytest.mark.needs("temporal")
 def test_a_failed_workflow_continues_before_its_failed_step_or_starts_again(w):
     w.begin(c.activity("a", retry_policy={"maximum_attempts": 1}))
     w.fail_activity(w.poll_activity(), application_failure("boom"))
@@ -81,6 +86,7 @@ def test_a_failed_workflow_continues_before_its_failed_step_or_starts_again(w):
     w.step(c.complete())
 
 
+@pytest.mark.needs("temporal")
 def test_a_workflow_continues_without_the_signal_that_breaks_its_code(w):
     w.begin()
     w.signal("approve", "wrong")
@@ -115,6 +121,7 @@ def test_the_id_of_a_run_leads_to_its_workflow(w):
     assert f"About the workflow {w.id}" in answer.stderr
 
 
+@pytest.mark.needs("temporal")
 def test_a_workflow_that_does_not_end_is_terminated(w):
     w.begin()
     w.cancel()
@@ -123,6 +130,7 @@ def test_a_workflow_that_does_not_end_is_terminated(w):
     assert w.status() == "TERMINATED"
 
 
+@pytest.mark.needs("temporal")
 def test_a_paused_schedule_continues(w):
     schedule = {
         "spec": {"interval": [{"interval": seconds(3600)}]},

@@ -5,10 +5,7 @@ import itertools
 import signal
 
 import own_server
-import pytest
 from bullmq import QueueEvents
-from members import Cluster
-from postgres import Postgres
 from support import record, until
 
 
@@ -53,17 +50,6 @@ async def test_kills_of_the_server(bare, tmp_path):
         await each_job_runs_once(bare, restart, restart, restart)
     finally:
         servers[-1].kill()
-
-
-@pytest.fixture
-def cluster(tmp_path):
-    postgres = Postgres()
-    cluster = Cluster(postgres, tmp_path)
-    try:
-        yield cluster
-        cluster.end()
-    finally:
-        postgres.stop()
 
 
 async def test_kills_of_each_of_three_nodes(cluster, bare):

@@ -10,14 +10,15 @@ from client import eventually
 from peer import handle
 from scenarios import SCENARIOS
 from support import HERE
-from system_programs import installed
+
+pytestmark = pytest.mark.needs("redis")
 
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
     """Redis listens on the file `socket` in it."""
     folder = tmp_path_factory.mktemp("redis")
-    command = [installed("redis-server"), "--port", "0", "--unixsocket", "socket", "--save", ""]
+    command = ["redis-server", "--port", "0", "--unixsocket", "socket", "--save", ""]
     with subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL) as redis:
         try:
             eventually((folder / "socket").exists)

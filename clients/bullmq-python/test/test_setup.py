@@ -48,16 +48,11 @@ async def test_keys_and_roles(bare, monkeypatch, caplog):
         server.kill()
 
 
-class WithTls(own_server.Server):
-    def answers(self):
-        """The test's calls wait for it."""
-        return True
-
-
+@pytest.mark.needs("openssl")
 async def test_tls_with_a_certificate_of_the_client(bare, tmp_path):
     ca = authority(tmp_path, "ca")
     own, client = ca.issue("server", "IP:127.0.0.1"), ca.issue("client")
-    server = WithTls("--in-memory", "--headless", "--tls-cert-file", own.cert, "--tls-key-file", own.key, "--tls-client-ca-file", ca.cert)
+    server = own_server.Server("--in-memory", "--headless", "--tls-cert-file", own.cert, "--tls-key-file", own.key, "--tls-client-ca-file", ca.cert)
     try:
         url, anonymous, tls = f"https://{server.http_address}", *(ssl.create_default_context(cafile=ca.cert) for _ in range(2))
         tls.load_cert_chain(client.cert, client.key)

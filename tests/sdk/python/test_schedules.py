@@ -162,6 +162,7 @@ def temporal(*arguments):
     return json.loads(done.stdout) if done.stdout.strip().startswith(("{", "[")) else done.stdout
 
 
+@pytest.mark.needs("temporal")
 async def test_command_line():
     schedule_id = "cli-" + uuid.uuid4().hex
     the_one = ("--schedule-id", schedule_id)

@@ -6,6 +6,7 @@ import os
 import subprocess
 import uuid
 
+import pytest
 import sdk
 from client import ADDRESS, PATIENCE
 from google.protobuf.json_format import ParseDict
@@ -109,6 +110,7 @@ async def here(handle, waits):
     return await sdk.eventually(look)
 
 
+@pytest.mark.needs("temporal")
 async def test_a_rollout():
     s = await sdk.connect()
     r = Rollout(s)
@@ -133,6 +135,7 @@ async def test_a_rollout():
     assert r.name in [entry["name"] for entry in listed]
 
 
+@pytest.mark.needs("temporal")
 async def test_a_ramp():
     s = await sdk.connect()
     r = Rollout(s)
@@ -151,6 +154,7 @@ async def test_a_ramp():
             assert first == second
 
 
+@pytest.mark.needs("temporal")
 async def test_options_pin_a_run_and_unpin_it():
     s = await sdk.connect()
     r = Rollout(s)

@@ -1,0 +1,37 @@
+"""The harness reports what goes wrong with a server, and leaves none behind."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from own_server import Server, binary, is_ready
+
+RUN = Path(__file__).parents[1] / "run"
+
+
+def with_server(script, folder, **variables):
+    variables = os.environ | {"TMPDIR": str(folder)} | variables
+    return subprocess.run([RUN, "--server", "sh", "-c", script], env=variables, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize("code", [0, 3])
+def test_the_server_ends_with_the_command_and_its_log_is_kept_after_a_failure(tmp_path, code):
+    done = with_server(f'echo "$STEADFAST_HTTP_ADDRESS"; exit {code}', tmp_path)
+    assert done.returncode == code
+    assert not is_ready(done.stdout.strip())
+    assert len(list(tmp_path.glob("*/log"))) == (1 if code else 0)
+
+
+def test_a_panic_fails_a_command_that_has_not_noticed_it(tmp_path):
+    program = tmp_path / "steadfast"
+    program.write_text(f'#!/bin/sh\necho "a task panicked" >&2; exec "{binary()}" "$@"\n')
+    program.chmod(0o755)
+    done = with_server("true", tmp_path, STEADFAST_BINARY=str(program))
+    assert done.returncode != 0
+    assert "a task panicked" in done.stderr
+
+
+def test_a_refused_start_is_reported_with_its_cause():
+    with pytest.raises(RuntimeError, match="--no-such-flag"):
+        Server("--in-memory", "--no-such-flag")

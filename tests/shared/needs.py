@@ -1,0 +1,43 @@
+"""A pytest plugin with the marks by which the table of suites divides a folder's cases among the tiers, and with PostgreSQL's fixtures."""
+
+import sys
+
+import pytest
+from members import Cluster
+from postgres import Postgres
+
+MARKS = [
+    "needs(*names): needs a program such as temporal, or linux, so it is not in the first tier",
+    "slow: takes more than about 10 seconds, so it is not in the first tier",
+    "nightly: compiles for minutes or needs another toolchain, so it is in the third tier",
+]
+
+
+def pytest_configure(config):
+    for mark in MARKS:
+        config.addinivalue_line("markers", mark)
+
+
+def pytest_itemcollected(item):
+    if "postgres" in item.fixturenames:
+        item.add_marker(pytest.mark.needs("postgres"))
+
+
+def pytest_runtest_setup(item):
+    if sys.platform != "linux" and any("linux" in mark.args for mark in item.iter_markers("needs")):
+        pytest.skip("it needs Linux")
+
+
+@pytest.fixture(scope="session")
+def postgres():
+    database = Postgres()
+    yield database
+    database.stop()
+
+
+@pytest.fixture
+def cluster(postgres, tmp_path):
+    """A new database without nodes."""
+    cluster = Cluster(postgres, tmp_path)
+    yield cluster
+    cluster.end()

@@ -1,0 +1,115 @@
+"""Starts the servers that the flags of `tests/run` ask for, runs a command with their addresses, and ends them."""
+
+import argparse
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from contextlib import ExitStack, contextmanager, redirect_stdout
+from pathlib import Path
+
+from members import Cluster
+from own_server import Reference, Server, free_port, is_ready
+from postgres import Postgres
+from process import Process
+
+BALANCER = Path(__file__).resolve().parents[1] / "cluster/balancer"
+TIME_SKIPPING = "frontend.WorkflowTimeSkippingEnabled=true"
+# Steadfast has these features by default.
+REFERENCE_FEATURES = [
+    "frontend.WorkflowPauseEnabled=true",
+    "history.enableStandaloneActivityOperatorCommands=true",
+    "nexusoperation.enableStandalone=true",
+]
+
+
+def addresses(port, http_port, ui_port):
+    return {
+        "STEADFAST_ADDRESS": f"127.0.0.1:{port}",
+        "STEADFAST_HTTP_ADDRESS": f"127.0.0.1:{http_port}",
+        "STEADFAST_UI": f"http://127.0.0.1:{ui_port}",
+    }
+
+
+@contextmanager
+def one_server(folder):
+    ui_port = free_port()
+    flags = ["--db-filename", folder / "steadfast.db", "--ui-port", str(ui_port), "--dynamic-config-value", TIME_SKIPPING]
+    with Server(*flags) as server:
+        yield addresses(*server.ports, ui_port)
+
+
+@contextmanager
+def three_nodes(folder):
+    port, http_port, ui_port = (free_port() for _ in range(3))
+    variables = addresses(port, http_port, ui_port)
+    with ExitStack() as stack:
+        postgres = Postgres()
+        stack.callback(postgres.stop)
+        cluster = Cluster(postgres, folder)
+        stack.callback(cluster.end)
+        nodes = cluster.start(3, {"--ui-url": variables["STEADFAST_UI"], "--dynamic-config-value": TIME_SKIPPING})
+        routes = [
+            route("grpc", port, [node.address for node in nodes]),
+            route("http", http_port, [node.http_address for node in nodes]),
+            route("http", ui_port, [node.ui_address for node in nodes]),
+        ]
+        balancer = stack.enter_context(Process([BALANCER, *routes]))
+        balancer.wait_until(lambda: is_ready(variables["STEADFAST_HTTP_ADDRESS"]))
+        yield variables
+
+
+def route(protocol, port, targets):
+    ports = ",".join(address.rsplit(":", 1)[1] for address in targets)
+    return f"{protocol}:{port}={ports}"
+
+
+@contextmanager
+def reference(replaces_ours):
+    flags = [f"--dynamic-config-value={setting}" for setting in (TIME_SKIPPING, *REFERENCE_FEATURES)]
+    with Reference(*flags) as server:
+        if replaces_ours:
+            yield {"STEADFAST_ADDRESS": server.address, "STEADFAST_HTTP_ADDRESS": server.http_address, "WIRE_REFERENCE": "yes"}
+        else:
+            yield {"REFERENCE_ADDRESS": server.address, "REFERENCE_HTTP_ADDRESS": server.http_address}
+
+
+def run(asked, folder):
+    servers = [asked.ours(folder)] if asked.ours else []
+    if asked.reference:
+        servers.append(reference(replaces_ours=not asked.ours))
+    variables = dict(os.environ)
+    # A server prints its log when it ends.
+    with (folder / "log").open("w") as log, redirect_stdout(log), ExitStack() as stack:
+        for server in servers:
+            variables |= stack.enter_context(server)
+        return subprocess.run(asked.command, env=variables, check=False).returncode
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="tests/run")
+    ours = parser.add_mutually_exclusive_group()
+    ours.add_argument("--server", dest="ours", action="store_const", const=one_server)
+    ours.add_argument("--three-nodes", dest="ours", action="store_const", const=three_nodes)
+    parser.add_argument("--reference", action="store_true")
+    parser.add_argument("command", nargs=argparse.REMAINDER)
+    asked = parser.parse_args()
+
+    for ending in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
+        signal.signal(ending, lambda number, _: sys.exit(128 + number))
+    folder = Path(tempfile.mkdtemp(prefix="steadfast-test-"))
+    code = 1
+    try:
+        code = run(asked, folder)
+    finally:
+        if code == 0:
+            shutil.rmtree(folder)
+        else:
+            print(f"The servers' log is {folder / 'log'}", file=sys.stderr)
+    return code
+
+
+if __name__ == "__main__":
+    sys.exit(main())
