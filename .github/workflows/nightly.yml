@@ -19,15 +19,16 @@ jobs:
       CARGO_PROFILE_DEV_DEBUG: "false"
     steps:
       - uses: actions/checkout@v5
+        with:
+          # The test of a rolling upgrade builds the released commits.
+          fetch-depth: 0
       - uses: actions/setup-go@v6
         with:
           go-version-file: samples/go/go.mod
-      # The tests install the official command line and the linters of the deployment with it.
+      # `cargo xtask setup` installs pinned programs with it.
       - uses: mamba-org/setup-micromamba@v3
       - name: Install what the runner lacks
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-          sudo apt-get update
-          sudo apt-get install -y --no-install-recommends haproxy pgbouncer postgresql prometheus redis-server strace
-          cargo install --locked cargo-deny
+          cargo xtask setup all
       - run: cargo xtask test all

@@ -42,7 +42,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-          cargo xtask test quick
+          cargo xtask test core lint
 
   # The packages have the program of the image, so each architecture compiles once, and the tests run the file that users get.
   linux:
@@ -59,7 +59,7 @@ jobs:
       RUSTUP_TOOLCHAIN: "1.95"
     steps:
       - uses: actions/checkout@v5
-      # The tests install the official command line with it.
+      # `cargo xtask setup` installs the official command line with it.
       - uses: mamba-org/setup-micromamba@v3
       - name: Build the image
         run: |
@@ -80,7 +80,9 @@ jobs:
           cargo xtask dist --binary "$RUNNER_TEMP/steadfast" --target "$TARGET"
           docker save --output "$RUNNER_TEMP/image-$TARGET.tar" "steadfast:$TARGET"
       - name: Test the program and its packages
-        run: cargo xtask test release "$RUNNER_TEMP/steadfast"
+        run: |
+          cargo xtask setup release
+          cargo xtask test release "$RUNNER_TEMP/steadfast"
       - uses: actions/upload-artifact@v6
         with:
           name: image-${{ matrix.target }}
@@ -115,7 +117,9 @@ jobs:
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
           cargo xtask dist --target "$TARGET"
       - name: Test the program and its packages
-        run: cargo xtask test release "target/$TARGET/dist/steadfast"
+        run: |
+          cargo xtask setup release
+          cargo xtask test release "target/$TARGET/dist/steadfast"
       - uses: actions/upload-artifact@v6
         with:
           name: packages-${{ matrix.target }}

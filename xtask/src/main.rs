@@ -1,7 +1,4 @@
-//! One command for all checks that a change must pass, and one for all packages.
-//!
-//! CI runs `cargo xtask test`. `cargo xtask test quick` is for daily work. This crate may not have dependencies, so
-//! that it builds in a second.
+//! The commands that test and pack Steadfast. This crate may not have dependencies, so that it builds in a second.
 
 #![allow(clippy::print_stdout, clippy::print_stderr)] // This is a program for a terminal.
 
@@ -9,26 +6,28 @@ mod circles;
 mod dist;
 mod layers;
 mod references;
-mod server;
 mod sim;
 mod step;
 mod test;
 mod tidy;
 
+use std::io::{ErrorKind, Write};
+use std::path::Path;
 use std::process::ExitCode;
 
 const USAGE: &str = "\
-cargo xtask test         what each change must pass: format, lints, Rust tests, the API's behaviour, SDKs, samples, released data
-cargo xtask test all     the same, and for each night: dependencies, cluster, go-java, installs, and long runs from new seeds
-cargo xtask test quick   for daily work, under three minutes: format, lints, tidy, unit tests
-cargo xtask test cluster the suites that need a server, and the Rust SDK, with each request to another of three nodes on PostgreSQL
-cargo xtask test go-java the Go and Java SDKs and their samples, on one server and on three nodes
+cargo xtask test         the tier core, which needs only Rust, a C compiler, Node.js and Python
+cargo xtask test ci      the tier ci: linters, and the suites with PostgreSQL, Chromium and other services
+cargo xtask test all     the tiers core, ci and nightly; this takes hours
+cargo xtask test quick   only the Rust tests of core, format and tidy
+cargo xtask test NAME... these tiers, groups or suites, such as wire, lint, cluster, go-java or installs
+cargo xtask test list    each suite with its tier, its needs and its command
 cargo xtask test soak [OPTION...]
                          two hours of work with a short retention on both stores; sizes, memory and latency must level off
-cargo xtask test installs
-                         cargo install and pip install from a git URL, and cargo package; each compiles the server
 cargo xtask test release FILE
                          the API's behaviour with this program, and the packages in target/packages, which must hold it
+cargo xtask setup [NAME...]
+                         installs the programs that these suites need; the default is ci
 cargo xtask dist [--target TRIPLE] [--binary FILE] [--out FOLDER] [--url BASE]
                          builds the program, or takes FILE, and packs it and the clients into target/packages; BASE is where that will be served
 cargo xtask dist gather [--out FOLDER] [--url BASE]
@@ -40,14 +39,15 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
-        ["test"] => test::each_change(),
-        ["test", "all"] => test::all(),
-        ["test", "quick"] => test::quick(),
-        ["test", "cluster"] => test::cluster(),
-        ["test", "go-java"] => test::go_and_java(),
+        ["--help" | "-h" | "help"] | ["test" | "setup", "--help" | "-h"] => print(USAGE),
+        ["test"] => test::run(&["core"]),
+        ["test", "list"] => print(&test::list()),
         ["test", "soak" | "--soak", options @ ..] => test::soak(options),
-        ["test", "installs"] => test::installs(),
         ["test", "release", program] => test::release(program),
+        ["test", "release", ..] => Err(USAGE.to_owned()),
+        ["test", names @ ..] => test::run(names),
+        ["setup"] => test::setup::run(&["ci"]),
+        ["setup", names @ ..] => test::setup::run(names),
         ["dist", "gather", arguments @ ..] => dist::gather(arguments),
         ["dist", arguments @ ..] => dist::pack(arguments),
         ["sim", arguments @ ..] => sim::run(arguments),
@@ -61,4 +61,18 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// A reader such as `head` may leave early.
+fn print(text: &str) -> Result<(), String> {
+    match writeln!(std::io::stdout(), "{text}") {
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error.to_string()),
+        _ => Ok(()),
+    }
+}
+
+/// The root of the repository.
+fn root() -> &'static Path {
+    let xtask = Path::new(env!("CARGO_MANIFEST_DIR"));
+    xtask.parent().unwrap_or(xtask)
 }

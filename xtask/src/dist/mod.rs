@@ -7,7 +7,7 @@ mod target;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::step;
+use crate::{root, step};
 use options::Options;
 use target::Target;
 
@@ -44,11 +44,6 @@ pub(crate) fn pack(arguments: &[&str]) -> Result<(), String> {
 /// The last step of a release, when one folder has the packages of all platforms.
 pub(crate) fn gather(arguments: &[&str]) -> Result<(), String> {
     gather::run(&Options::parse(arguments, &["--out", "--url"])?)
-}
-
-fn root() -> &'static Path {
-    let xtask = Path::new(env!("CARGO_MANIFEST_DIR"));
-    xtask.parent().unwrap_or(xtask)
 }
 
 fn build(target: &Target) -> Result<PathBuf, String> {

@@ -1,0 +1,71 @@
+"""Each test case of the repository belongs to a tier of the table in xtask."""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+# The projects of `steadfast init` have tests for their users, which tests/start runs.
+TEMPLATES = "crates/server/templates/"
+
+
+def output_of(*command):
+    return subprocess.check_output(command, cwd=ROOT, text=True)
+
+
+@pytest.fixture(scope="module")
+def commands():
+    """The words of each simple command in the three tiers. The group `cluster` only runs cases again, so it does not count."""
+    xtask = [os.environ["XTASK"]] if "XTASK" in os.environ else ["cargo", "xtask"]
+    rows = re.findall(r"^(\S+) \((?:core|ci|nightly)\b.*\n(.*)", output_of(*xtask, "test", "list"), re.MULTILINE)
+    return [shlex.split(part) for name, line in rows if not name.startswith("cluster/") for part in line.split("&&")]
+
+
+def files(*patterns):
+    listed = output_of("git", "ls-files", "--cached", "--others", "--exclude-standard", *patterns).splitlines()
+    return {name for name in listed if not name.startswith(TEMPLATES) and (ROOT / name).exists()}
+
+
+def arguments_after(program, commands):
+    return [words[words.index(program) + 1 :] for words in commands if program in words]
+
+
+def collected(arguments):
+    output = output_of(sys.executable, "-m", "pytest", *arguments, "--collect-only", "--verbosity=-1", "-p", "no:cacheprovider")
+    return {line for line in output.splitlines() if "::" in line}
+
+
+def test_pytest_finds_each_python_file_with_tests(commands):
+    folders = tuple(f"{arguments[0]}/" for arguments in arguments_after("pytest", commands))
+    with_tests = {name for name in files("*.py") if re.search(r"^\s*(async )?def test_", (ROOT / name).read_text(), re.MULTILINE)}
+    found = {name for name in with_tests if name.startswith(folders) and Path(name).name.startswith("test_")}
+    assert found
+    assert with_tests - found == set()
+
+
+def test_the_suites_that_share_a_folder_run_all_its_cases(commands):
+    runs = arguments_after("pytest", commands)
+    divided = {arguments[0] for arguments in runs if any(word.startswith(("-m", "-k", "--ignore", "--deselect")) for word in arguments)}
+    assert divided
+    for folder in divided:
+        parts = [collected(arguments) for arguments in runs if arguments[0] == folder]
+        assert collected([folder]).difference(*parts) == set()
+
+
+def test_each_javascript_file_with_tests_is_run(commands):
+    patterns = [word for arguments in arguments_after("--test", commands) for word in arguments if word.endswith(".js")]
+    # The first are compiled by their suite. tests/streams/test_clients.py runs the second.
+    patterns += ["tests/sdk/typescript/src/tests/*.test.ts", "tests/streams/conformance.test.js"]
+    run = {str(path.relative_to(ROOT)) for pattern in patterns for path in ROOT.glob(pattern)}
+    assert files("*.test.*js", "*.test.*ts") - run == set()
+
+
+def test_the_filters_of_the_rust_tests_leave_no_gap(commands):
+    whole_workspace = ["cargo", "test", "--workspace", "--no-fail-fast"]
+    filters = [" ".join(words[4:]) for words in commands if words[:4] == whole_workspace]
+    assert filters == ["", "--tests -- --ignored --skip nightly::", "--tests -- --ignored nightly::"]

@@ -1,0 +1,201 @@
+//! What suites need of a machine, how to find out whether it is there, and where it comes from.
+
+use std::process::Stdio;
+
+use super::environment;
+use super::suite::Suite;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Need {
+    pub(super) name: &'static str,
+    /// A command that succeeds if the need is met.
+    probe: &'static str,
+    pub(super) source: Source,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    /// The packages of Debian, and those of Homebrew.
+    System { apt: &'static str, brew: &'static str },
+    /// Pinned packages of conda-forge, so that a new version cannot fail a change. They go to `target/programs/NAME`.
+    Conda(&'static str),
+    /// A command that needs no root.
+    Command(&'static str),
+    /// Advice for what `cargo xtask setup` cannot install.
+    Manual(&'static str),
+}
+
+const fn need(name: &'static str, probe: &'static str, source: Source) -> Need {
+    Need { name, probe, source }
+}
+
+const fn system(apt: &'static str, brew: &'static str) -> Source {
+    Source::System { apt, brew }
+}
+
+/// All suites need these. Cargo has checked the version of Rust before this program runs.
+const TOOLCHAINS: [Need; 3] = [
+    need(
+        "a C compiler",
+        "${CC:-cc} --version",
+        Source::Manual("apt-get install build-essential, or xcode-select --install"),
+    ),
+    need(
+        "Node.js 20.19 or newer, with npm",
+        r#"command -v npm && node -e '
+            const [major, minor] = process.versions.node.split(".").map(Number);
+            process.exit(major * 1000 + minor < 20019 ? 1 : 0)'"#,
+        Source::Manual("brew install node, or see https://nodejs.org/en/download"),
+    ),
+    need(
+        "Python 3.11 or newer, with venv",
+        "python3 -c 'import ensurepip, sqlite3, ssl, sys, venv; sys.exit(sys.version_info < (3, 11))'",
+        Source::Manual("apt-get install python3-venv, or brew install python"),
+    ),
+];
+
+/// On another system, a suite with this need is skipped.
+pub(super) const LINUX: Need =
+    need("linux", "[[ $OSTYPE == linux* ]]", Source::Manual("use Linux"));
+
+pub(super) const POSTGRES: Need = need(
+    "postgres",
+    r#"initdb=$(first_program ${POSTGRES_BIN:+"$POSTGRES_BIN/initdb"} initdb /usr/lib/postgresql/*/bin/initdb)
+       "$initdb" --version | grep -E '\) (1[5-9]|[2-9][0-9])'"#,
+    system("postgresql", "postgresql"),
+);
+pub(super) const CHROMIUM: Need =
+    need("chromium", r#"command -v "$CHROMIUM""#, system("chromium-headless-shell", "chromium"));
+pub(super) const CURL: Need = need("curl", "command -v curl", system("curl", "curl"));
+pub(super) const DPKG: Need = need("dpkg", "command -v dpkg-deb", system("dpkg", "dpkg"));
+pub(super) const GIT: Need = need("git", "command -v git", system("git", "git"));
+pub(super) const HAPROXY: Need =
+    need("haproxy", "command -v haproxy", system("haproxy", "haproxy"));
+pub(super) const JQ: Need = need("jq", "command -v jq", system("jq", "jq"));
+pub(super) const OPENSSL: Need =
+    need("openssl", "command -v openssl", system("openssl", "openssl"));
+pub(super) const PGBOUNCER: Need =
+    need("pgbouncer", "command -v pgbouncer", system("pgbouncer", "pgbouncer"));
+pub(super) const PROMETHEUS: Need = need(
+    "prometheus",
+    "command -v prometheus && command -v promtool",
+    system("prometheus", "prometheus"),
+);
+pub(super) const PS: Need = need("ps", "command -v ps", system("procps", "procps"));
+pub(super) const REDIS: Need =
+    need("redis", "command -v redis-server", system("redis-server", "redis"));
+pub(super) const SQLITE: Need = need("sqlite3", "command -v sqlite3", system("sqlite3", "sqlite"));
+pub(super) const STRACE: Need = need("strace", "command -v strace", system("strace", "strace"));
+pub(super) const SYSTEMD: Need =
+    need("systemd", "command -v systemd-analyze", system("systemd", "systemd"));
+pub(super) const JAVA: Need = need(
+    "java",
+    "javac --release 17 -version && command -v mvn",
+    system("default-jdk-headless maven", "openjdk maven"),
+);
+
+pub(super) const ACTIONLINT: Need =
+    need("actionlint", "command -v actionlint", Source::Conda("actionlint=1.7.12"));
+pub(super) const CARGO_DENY: Need =
+    need("cargo-deny", "cargo deny --version", Source::Conda("cargo-deny=0.19.0"));
+pub(super) const HELM: Need =
+    need("helm", "command -v helm", Source::Conda("kubernetes-helm=4.2.0"));
+pub(super) const SEAWEEDFS: Need =
+    need("weed", r#"command -v "$WEED""#, Source::Conda("seaweedfs=4.18"));
+pub(super) const TEMPORAL: Need =
+    need("temporal", r#"command -v "$TEMPORAL""#, Source::Conda("temporalio-cli=1.7.0"));
+pub(super) const MACOS_TOOLCHAIN: Need = need(
+    "macos-toolchain",
+    "test -d target/programs/macos-toolchain/lib/rustlib/aarch64-apple-darwin",
+    Source::Conda("rust=1.92.0 rust-std-aarch64-apple-darwin=1.92.0"),
+);
+pub(super) const MICROMAMBA: Need = need(
+    "micromamba",
+    "command -v micromamba",
+    Source::Manual("brew install micromamba, or see https://mamba.readthedocs.io"),
+);
+
+pub(super) const CLIPPY: Need =
+    need("clippy", "cargo clippy --version", Source::Command("rustup component add clippy"));
+pub(super) const RUSTFMT: Need =
+    need("rustfmt", "cargo fmt --version", Source::Command("rustup component add rustfmt"));
+pub(super) const GO: Need = need(
+    "go",
+    "go list -C samples/go -m",
+    Source::Manual("brew install go, or get Go 1.26 from https://go.dev/dl"),
+);
+pub(super) const HISTORY: Need =
+    need("git-history", "git cat-file -e 30b8f571", Source::Manual("git fetch --unshallow"));
+
+impl Need {
+    pub(super) fn is_met(&self) -> bool {
+        let mut probe = environment::shell(self.probe);
+        probe.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        probe.status().is_ok_and(|status| status.success())
+    }
+
+    /// One line that says how to get it.
+    pub(super) fn advice(&self) -> String {
+        let how = match self.source {
+            Source::System { brew, .. } if cfg!(target_os = "macos") => {
+                format!("brew install {brew}")
+            }
+            Source::System { apt, .. } => format!("apt-get install {apt}"),
+            Source::Conda(packages) => format!("{packages} from conda-forge"),
+            Source::Command(text) | Source::Manual(text) => text.to_owned(),
+        };
+        format!("  {}: {how}", self.name)
+    }
+}
+
+pub(super) fn can_run_here(suite: &Suite) -> bool {
+    cfg!(target_os = "linux") || !suite.needs.contains(&LINUX)
+}
+
+/// All that these suites need and this machine lacks.
+pub(super) fn missing(suites: &[&Suite]) -> Vec<Need> {
+    let mut needs = TOOLCHAINS.to_vec();
+    for need in suites.iter().filter(|suite| can_run_here(suite)).flat_map(|suite| suite.needs) {
+        if !needs.contains(need) {
+            needs.push(*need);
+        }
+    }
+    needs.retain(|need| !need.is_met());
+    needs
+}
+
+/// Names all that is missing at once. `words` have chosen the suites.
+pub(super) fn check(suites: &[&Suite], words: &[&str]) -> Result<(), String> {
+    let missing = missing(suites);
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let mut lines = vec!["No test has run, because this machine lacks:".to_owned()];
+    lines.extend(missing.iter().map(Need::advice));
+    let installable = missing.iter().filter(|need| !matches!(need.source, Source::Manual(_)));
+    let names = Vec::from_iter(installable.map(|need| need.name)).join(", ");
+    if !names.is_empty() {
+        lines.push(format!("`cargo xtask setup {}` installs {names}.", words.join(" ")));
+    }
+    Err(lines.join("\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test::suite::{Kind, Tier};
+
+    #[test]
+    fn all_that_is_missing_is_named_once_with_its_remedy() {
+        const NEEDS: &[Need] = &[
+            need("absent", "false", Source::Command("get it")),
+            need("present", "true", Source::Command("keep it")),
+            need("rare", "false", Source::Manual("ask for it")),
+        ];
+        let suite =
+            Suite { name: "s", tier: Tier::Ci, kind: Kind::Test, needs: NEEDS, command: "" };
+        let error = check(&[&suite, &suite], &["s"]).unwrap_err();
+        let end = "  absent: get it\n  rare: ask for it\n`cargo xtask setup s` installs absent.";
+        assert!(error.ends_with(end), "{error}");
+    }
+}

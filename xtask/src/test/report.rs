@@ -1,0 +1,152 @@
+//! The verdict on each suite, and the last lines of a run.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use super::environment;
+use super::output::{self, Findings};
+
+/// A CI system may keep only the end of the output, so a failure repeats this many lines of its log.
+const LINES_REPEATED: usize = 60;
+
+/// `tests/shared/needs.py` gives the same reason.
+const NEEDS_LINUX: &str = "it needs Linux";
+
+pub(super) struct Outcome {
+    name: &'static str,
+    /// `None` if the suite has not run.
+    time: Option<Duration>,
+    pub(super) failure: Option<String>,
+    findings: Findings,
+}
+
+impl Outcome {
+    /// `failure` says how the command has failed, if it has.
+    pub(super) fn read(
+        name: &'static str,
+        time: Duration,
+        failure: Option<String>,
+        log: &Path,
+    ) -> Self {
+        let (output, failure) = match fs::read(log) {
+            Ok(bytes) => (String::from_utf8_lossy(&bytes).into_owned(), failure),
+            Err(error) => (String::new(), Some(format!("cannot read its log: {error}"))),
+        };
+        let findings = output::scan(&output);
+        let failure = failure.or_else(|| objection(&findings, environment::is_ci()));
+        let failure =
+            failure.map(|why| format!("{why}. The end of {}:{}", log.display(), end_of(&output)));
+        Self { name, time: Some(time), failure, findings }
+    }
+
+    pub(super) fn needs_linux(name: &'static str) -> Self {
+        let findings = Findings { skips: vec![NEEDS_LINUX.to_owned()], ..Findings::default() };
+        Self { name, time: None, failure: None, findings }
+    }
+
+    fn verdict(&self) -> &'static str {
+        match (&self.failure, self.time) {
+            (Some(_), _) => "FAILED",
+            (None, Some(_)) => "passed",
+            (None, None) => "skipped",
+        }
+    }
+
+    pub(super) fn headline(&self) -> String {
+        format!("{}: {} after {}", self.name, self.verdict(), clock(self.time.unwrap_or_default()))
+    }
+
+    fn row(&self) -> String {
+        let time = self.time.map(clock).unwrap_or_default();
+        let cases = self.findings.passed.filter(|_| self.failure.is_none());
+        let cases = cases.map(|count| format!(" {count:>5} cases")).unwrap_or_default();
+        format!("{:<28} {time:>7}  {}{cases}", self.name, self.verdict())
+    }
+}
+
+/// Why a suite has not passed, although its command has succeeded.
+fn objection(findings: &Findings, is_ci: bool) -> Option<String> {
+    if findings.passed == Some(0) {
+        return Some("it has run no test".to_owned());
+    }
+    let has_avoidable_skip = findings.skips.iter().any(|skip| !is_for_another_system(skip));
+    (is_ci && has_avoidable_skip).then(|| "in CI, a skip is a failure".to_owned())
+}
+
+fn is_for_another_system(skip: &str) -> bool {
+    !cfg!(target_os = "linux") && skip.ends_with(NEEDS_LINUX)
+}
+
+fn end_of(output: &str) -> String {
+    let skipped = output.lines().count().saturating_sub(LINES_REPEATED);
+    output.lines().skip(skipped).map(|line| format!("\n    {line:.400}")).collect()
+}
+
+/// Minutes and seconds.
+fn clock(time: Duration) -> String {
+    format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60)
+}
+
+/// The failures, the time of each suite, each skip and each repeat, and the sum.
+pub(super) fn summary(outcomes: &[Outcome], build_time: Duration, test_time: Duration) -> String {
+    let mut lines = vec![String::new()];
+    for outcome in outcomes {
+        lines.extend(outcome.failure.iter().map(|why| format!("{} FAILED: {why}\n", outcome.name)));
+    }
+    lines.extend(outcomes.iter().map(Outcome::row));
+    for Outcome { name, findings, .. } in outcomes {
+        lines.extend(findings.skips.iter().map(|skip| format!("skipped in {name}: {skip}")));
+        lines.extend(findings.repeats.iter().map(|repeat| format!("repeated in {name}: {repeat}")));
+    }
+    let skips: usize = outcomes.iter().map(|outcome| outcome.findings.skips.len()).sum();
+    let repeats: usize = outcomes.iter().map(|outcome| outcome.findings.repeats.len()).sum();
+    lines.push(format!(
+        "build: {}, tests: {}, skips: {skips}, repeats: {repeats}",
+        clock(build_time),
+        clock(test_time)
+    ));
+    let count = |verdict| outcomes.iter().filter(|outcome| outcome.verdict() == verdict).count();
+    lines.push(format!("suites: {} passed, {} failed", count("passed"), count("FAILED")));
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OUTPUT: &str = "SKIPPED a: no helm\nREPEATED b: too late\n3 passed, 1 skipped in 2s";
+
+    #[test]
+    fn a_skip_fails_only_in_ci() {
+        assert!(objection(&output::scan(OUTPUT), true).is_some());
+        assert!(objection(&output::scan(OUTPUT), false).is_none());
+    }
+
+    #[test]
+    fn a_filter_that_matches_nothing_fails() {
+        assert!(objection(&output::scan("test result: ok. 0 passed; 0 failed"), false).is_some());
+    }
+
+    #[test]
+    fn the_last_lines_have_each_time_skip_and_repeat() {
+        let time = Duration::from_secs(65);
+        let outcome = |name, failure, output| Outcome {
+            name,
+            time: Some(time),
+            failure,
+            findings: output::scan(output),
+        };
+        let outcomes = [outcome("wire", None, OUTPUT), outcome("ui", Some("why".to_owned()), "")];
+        let expected = "
+ui FAILED: why
+
+wire                            1:05  passed     3 cases
+ui                              1:05  FAILED
+skipped in wire: a: no helm
+repeated in wire: b: too late
+build: 1:05, tests: 2:10, skips: 1, repeats: 1
+suites: 1 passed, 1 failed";
+        assert_eq!(summary(&outcomes, time, 2 * time), expected);
+    }
+}
