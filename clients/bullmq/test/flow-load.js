@@ -31,7 +31,7 @@ async function main() {
     await flows.add({ name: 'root', queueName: queueAt(added), children: QUEUES.map(middle) });
     console.log(++added);
   }
-  await eventually(() => sums.length >= added);
+  await eventually(() => sums.length >= added, 'all flows', 600_000);
   assert.deepEqual(sums, Array(added).fill(QUEUES.length * LEAVES));
   assert.equal(new Set(ran).size, ran.length);
   await Promise.all([flows, ...workers].map((it) => it.close()));

@@ -103,7 +103,7 @@ test('the error for a shared child names it and its second parent', async (t) =>
 test('data and results of several megabytes pass, also to a parent with another tag', async (t) => {
   const { far, flow, flows, worker } = twoTags(t);
   await flows().add(flow([{ data: 'x'.repeat(5 << 20) }]));
-  worker(async (job) => job.data, { queue: far });
-  const [job] = await next(worker(async (job) => Object.values(await job.getChildrenValues())[0].length), 'completed');
+  worker(async (job) => job.data, { queue: far, lockDuration: 3_600_000 });
+  const [job] = await next(worker(async (job) => Object.values(await job.getChildrenValues())[0].length, { lockDuration: 3_600_000 }), 'completed');
   assert.equal(job.returnvalue, 5 << 20);
 });

@@ -164,11 +164,11 @@ test('the token of a job is valid on another connection from the start', async (
 
 test('a job keeps 100 stack traces, and an error of 64 KiB', async (t) => {
   const { queue, worker } = scene(t);
-  const { id } = await queue.add('job', {}, { attempts: 40 });
+  const { id } = await queue.add('job', {}, { attempts: 102 });
   const fail = async (job) => {
-    throw Object.assign(new Error(job.attemptsMade === 39 ? 'x'.repeat(60_000) : 'no'), { stack: 'here' });
+    throw Object.assign(new Error(job.attemptsMade === 101 ? 'x'.repeat(60_000) : 'no'), { stack: 'here' });
   };
-  await next(worker(fail), 'failed', 40);
+  await next(worker(fail), 'failed', 102);
   const job = await queue.getJob(id);
-  assert.deepEqual([job.stacktrace.length, job.failedReason.length], [40, 60_000]);
+  assert.deepEqual([job.stacktrace.length, job.failedReason.length], [100, 60_000]);
 });

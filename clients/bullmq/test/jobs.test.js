@@ -211,7 +211,7 @@ test("the token of a worker's long job works in another process, too", async (t)
 test('a worker that closes keeps no job', async (t) => {
   const { queue, worker } = scene(t);
   for (let round = 0; round < 10; round++) {
-    const closing = worker(async () => {});
+    const closing = worker(async () => {}, { lockDuration: 3_600_000 });
     await next(closing, 'drained');
     await Promise.all([queue.add('a', {}), closing.close()]);
     await eventually(async () => (await queue.getActiveCount()) === 0);
@@ -267,7 +267,7 @@ test('a batch has at most its size, and a job of it can fail alone', async (t) =
 test('a job whose result is too large fails without another attempt', async (t) => {
   const { queue, worker } = scene(t);
   await queue.add('job', 1, { attempts: 3 });
-  const [failed] = await next(worker(async () => 'x'.repeat(16e6)), 'failed');
+  const [failed] = await next(worker(async () => 'x'.repeat(16e6), { lockDuration: 3_600_000 }), 'failed');
   assert.equal(await failed.getState(), 'failed');
   assert.match(failed.failedReason, /the result has \d+ bytes/);
 });

@@ -49,7 +49,7 @@ async function main() {
       added.push(...numbers);
       for (const _ of numbers) if (++total % 100 === 0) console.log(total);
     }
-    await eventually(async () => (await queue.getCompletedCount()) === added.length);
+    await eventually(async () => (await queue.getCompletedCount()) === added.length, 'all jobs', 600_000);
     assert.deepEqual((await completions(queue)).sort((one, other) => one - other), added);
     if (name !== SHARED) assert.deepEqual(ran, added);
     await Promise.all([worker.close(), queue.close()]);

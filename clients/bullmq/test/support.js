@@ -1,14 +1,13 @@
 'use strict';
-const { spawn } = require('node:child_process');
 const { randomUUID } = require('node:crypto');
 const { once } = require('node:events');
 const { mkdtempSync, rmSync } = require('node:fs');
 const net = require('node:net');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');
-const { setTimeout: sleep } = require('node:timers/promises');
 const bullmq = require('bullmq');
 const { steadfast } = require('..');
+const { spawnGuarded, until: eventually } = require('../../../tests/shared/node');
 
 const url = `http://${process.env.STEADFAST_HTTP_ADDRESS ?? '127.0.0.1:7243'}`;
 
@@ -34,16 +33,18 @@ function next(emitter, name, count = 1) {
   return new Promise((resolve) => emitter.on(name, (first) => seen.push(first) === count && resolve([...seen])));
 }
 
-async function eventually(check) {
-  while (!(await check())) await sleep(10);
-}
-
 /** Starts Redis on a socket file. */
 async function startRedis(...options) {
   const folder = mkdtempSync(join(tmpdir(), 'redis-'));
   const path = join(folder, 'socket');
-  const child = spawn('redis-server', ['--port', '0', '--unixsocket', path, '--dir', folder, '--save', '', ...options]);
-  await new Promise((resolve) => child.stdout.on('data', (text) => /ready to accept/i.test(text) && resolve()));
+  const child = spawnGuarded('redis-server', ['--port', '0', '--unixsocket', path, '--dir', folder, '--save', '', ...options]);
+  await once(child, 'spawn');
+  let log = '';
+  child.stdout.on('data', (text) => (log += text));
+  await eventually(() => {
+    if (child.exitCode !== null) throw new Error(`Redis has ended: ${log}`);
+    return /ready to accept/i.test(log);
+  }, 'the start of Redis');
   const stop = async () => {
     child.kill('SIGKILL');
     await once(child, 'exit');

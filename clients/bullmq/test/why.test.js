@@ -4,14 +4,11 @@
 const assert = require('node:assert/strict');
 const { randomUUID } = require('node:crypto');
 const { describe, it } = require('node:test');
-const { setTimeout: sleep } = require('node:timers/promises');
 const { DelayedError, UnrecoverableError, Worker } = require('bullmq');
 const { steadfast } = require('..');
 const { eventually, next, scene, url } = require('./support');
 
 const HOUR = 3_600_000;
-/** Longer than the 30 seconds that a server which has just started gives its workers. */
-const PATIENCE_MS = 90_000;
 const HOLDS = { lockDuration: HOUR };
 
 const never = () => new Promise(() => {});
@@ -25,23 +22,26 @@ const namespace = `why-${randomUUID()}`;
 const registered = post('/api/v1/namespaces', { namespace, workflowExecutionRetentionPeriod: '86400s' });
 const get = async (path) => (await fetch(`${url}/api/v1/namespaces/${namespace}/${path}`)).json();
 
-/** Asks until the answer passes the check. */
-async function until(ask, check) {
-  for (const end = Date.now() + PATIENCE_MS; ; await sleep(500)) {
+/** Asks until the answer passes the check. That may take the 30 seconds that a server which has just started gives its workers. */
+async function answerThatPasses(ask, check) {
+  let mismatch;
+  const passes = async () => {
+    mismatch = undefined;
     const answer = await ask();
     try {
       check(answer);
       return answer;
     } catch (error) {
-      if (Date.now() > end) throw error;
+      mismatch = error;
     }
-  }
+  };
+  return eventually(passes).catch((error) => Promise.reject(mismatch ?? error));
 }
 
 /** Waits until the first sentence about a job, or without an id about its queue, matches. `expected` is the condition and the reason. */
 function says(queue, id, expected, pattern) {
   const path = `job-queues/${encodeURIComponent(queue)}${id ? `/jobs/${encodeURIComponent(id)}` : ''}/why`;
-  return until(async () => (await get(path)).explanation ?? {}, ({ summary = '', condition, reason, nextSteps }) => {
+  return answerThatPasses(async () => (await get(path)).explanation ?? {}, ({ summary = '', condition, reason, nextSteps }) => {
     assert.match(summary.split(/(?<=\.) (?=[A-Z])/)[0], pattern);
     assert.equal(`${condition} ${reason}`.replace(/CONDITION_|REASON_/g, ''), expected);
     if (/LIMIT|PAUSED/.test(expected)) assert.doesNotMatch(JSON.stringify(nextSteps), /add workers/);
@@ -52,7 +52,7 @@ function says(queue, id, expected, pattern) {
 function lists(queue, ...expected) {
   const rows = async () => ((await get('problems')).problems ?? []).filter((it) => it.jobQueue === queue);
   const short = (it) => `${it.level} ${it.reason} ${it.count}`.replace(/LEVEL_|REASON_/g, '');
-  return until(rows, (found) => assert.deepEqual(found.map(short), expected));
+  return answerThatPasses(rows, (found) => assert.deepEqual(found.map(short), expected));
 }
 
 function situation(title, play) {

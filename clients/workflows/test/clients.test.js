@@ -209,6 +209,7 @@ suite('connections', (it) => {
       proxy.deliverAnswers();
       assert.equal(await result, 'second');
       assert.deepEqual(stage.ran, ran);
+      assert.deepEqual(ran.filter((name) => name === 'second'), ['second']);
     });
   }
 });

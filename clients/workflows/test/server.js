@@ -1,35 +1,16 @@
 // Servers for the tests, and a proxy that disturbs connections to them.
 
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import net from 'node:net';
-import { fileURLToPath } from 'node:url';
-
-const BINARY = process.env.STEADFAST_BINARY ?? fileURLToPath(new URL('../../../target/debug/steadfast', import.meta.url));
+import { startServer as startWithFlags } from '../../../tests/shared/node/index.js';
 
 // The settings of a developer's own server and clients do not apply to the tests.
-for (const name of Object.keys(process.env)) if (/^(STEADFAST|TEMPORAL)_/.test(name)) delete process.env[name];
+for (const name of Object.keys(process.env)) if (/^(STEADFAST|TEMPORAL)_(?!BINARY$)/.test(name)) delete process.env[name];
 
-/** Starts a server on free ports, with these dynamic settings. It ends with this process, even if that is killed. */
-export async function startServer(settings = {}) {
-  if (!existsSync(BINARY)) throw new Error(`${BINARY} is missing: run \`cargo build\`, or set STEADFAST_BINARY`);
+/** Starts a server with these dynamic settings. */
+export function startServer(settings = {}) {
   const flags = Object.entries(settings).flatMap(([key, value]) => ['--dynamic-config-value', `${key}=${JSON.stringify(value)}`]);
-  const command = [BINARY, 'dev', '--in-memory', '--headless', '--log-level', 'error', '--port', '0', '--http-port', '0', ...flags];
-  const shell = spawn('sh', ['-c', '"$@" & trap "" INT TERM; exec >&-; read -r _; kill -9 $!; wait', 'sh', ...command], { stdio: ['pipe', 'pipe', 'inherit'], env: process.env });
-  const ports = await new Promise((resolve, reject) => {
-    let greeting = '';
-    shell.stdout.on('data', (chunk) => {
-      const found = /gRPC: +(\S+)\nHTTP: +(\S+) /.exec((greeting += chunk));
-      if (found) resolve({ address: found[1], url: found[2] });
-    });
-    shell.stdout.on('end', () => reject(new Error(`the server has not started: ${greeting}`)));
-  });
-  const stop = async () => {
-    shell.stdin.end();
-    await once(shell, 'exit');
-  };
-  return { ...ports, stop };
+  return startWithFlags(['--headless', '--log-level', 'error', ...flags]);
 }
 
 export async function listen(server) {

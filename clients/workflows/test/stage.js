@@ -3,22 +3,11 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
+import { MissedWindow, until } from '../../../tests/shared/node/index.js';
 import { connect, serve, workflow } from '../dist/index.js';
 import { startProxy } from './server.js';
 
-const PATIENCE = 60_000;
-
-/** Returns the first truthy value of the function. */
-export async function until(condition) {
-  const start = Date.now();
-  for (let waited = 0; waited < PATIENCE; waited = Date.now() - start) {
-    const value = await condition();
-    if (value) return value;
-    // The slower the machine, the less it is asked.
-    await setTimeout(20 + waited / 8);
-  }
-  assert.fail(`this has not come true: ${condition}`);
-}
+export { until };
 
 /** A promise with a function `open` that fulfils it. */
 export function gate() {
@@ -44,8 +33,10 @@ export class Stage {
   ran = [];
   #cleanUps = [];
 
-  constructor(server) {
+  /** `scale` is the factor for the test's time windows. */
+  constructor(server, scale = 1) {
     this.server = server;
+    this.scale = scale;
     this.options = { address: server.address, taskQueue: this.id, onError: (error) => this.errors.push(error) };
     this.client = this.connect();
   }
@@ -140,6 +131,30 @@ export class Stage {
   /** Returns when no worker has the run, so that it goes on with a replay. */
   idle() {
     return until(async () => !(await this.http('')).pendingWorkflowTask);
+  }
+
+  /** Runs a part of the setup that must end before a timer of this length. Otherwise the test begins again. */
+  async within(ms, setUp) {
+    const start = performance.now();
+    await setUp();
+    const elapsed = Math.ceil(performance.now() - start);
+    if (elapsed >= ms) throw new MissedWindow(`its setup took ${elapsed} ms, and had ${ms} ms`);
+  }
+
+  /** Runs `work`, and returns the longest time for which this process heard nothing from the server meanwhile. It asks without the SDK. */
+  async longestStall(work) {
+    let isDone = false;
+    let longest = 0;
+    const probe = async () => {
+      while (!isDone) {
+        const start = performance.now();
+        await (await fetch(`${this.server.url}/healthz`)).text();
+        await setTimeout(50);
+        longest = Math.max(longest, performance.now() - start);
+      }
+    };
+    await Promise.all([probe(), work().finally(() => (isDone = true))]);
+    return Math.round(longest);
   }
 
   defer(cleanUp) {

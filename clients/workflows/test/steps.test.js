@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout } from 'node:timers/promises';
+import { MissedWindow } from '../../../tests/shared/node/index.js';
 import { NonRetryableError, StepError } from '../dist/index.js';
 import { gate, raise, suite, until, untilAborted } from './support.js';
 
@@ -216,18 +217,23 @@ suite('large runs', (it) => {
 suite('long steps', (it) => {
   it('heartbeats keep the task for longer than its timeout, and a marker shows the step', async (stage) => {
     const end = gate();
-    const handle = await stage.start((ctx) => stage.step(ctx, 'long', () => end), { taskTimeout: '2s' });
-    // A busy machine may lose a task. The next one marks the step again.
-    await until(async () => {
-      const history = await stage.history();
-      const kept = history.slice(history.findLastIndex((event) => event.workflowTaskTimedOutEventAttributes) + 1);
-      return kept.filter((event) => event.workflowTaskCompletedEventAttributes).length >= 4 && history.some((event) => event.markerRecordedEventAttributes);
+    const taskTimeout = 3000 * stage.scale;
+    const hasOutlasted = async () => {
+      const commits = (await stage.history()).filter((event) => event.workflowTaskCompletedEventAttributes);
+      return commits.length >= 4 && Date.parse(commits.at(-1).eventTime) - Date.parse(commits[0].eventTime) > taskTimeout;
+    };
+    const hasLostTask = async () => (await stage.events('workflowTaskTimedOut')).length > 0;
+    const stall = await stage.longestStall(async () => {
+      const handle = await stage.start((ctx) => stage.step(ctx, 'long', () => end), { taskTimeout });
+      await until(async () => (await hasOutlasted()) || hasLostTask());
+      end.open('done');
+      assert.equal(await handle.result(), 'done');
     });
-    end.open('done');
-    assert.equal(await handle.result(), 'done');
-    const [states, losses] = [await stage.states(), (await stage.events('workflowTaskTimedOut')).length];
-    assert.deepEqual(states, [...Array(Math.min(states.length - 1, losses + 1)).fill('long 1 running'), 'long 1 completed']);
+    // This holds however slow the machine is.
     assert.deepEqual(stage.ran, ['long']);
+    // A heartbeat has a third of the timeout to arrive, and may meet one stall here and one in the server.
+    if (stall > taskTimeout / 6) throw new MissedWindow(`the machine stalled for ${stall} ms, with a task timeout of ${taskTimeout} ms`);
+    assert.deepEqual([await hasLostTask(), await stage.states()], [false, ['long 1 running', 'long 1 completed']]);
   });
 
   it('a timer and a retry do not wait for the next heartbeat', async (stage) => {

@@ -1,9 +1,9 @@
 // Suites whose tests share a server and run side by side.
 
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { after, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { spawnGuarded, withTimeWindow } from '../../../tests/shared/node/index.js';
 import { startServer } from './server.js';
 import { Stage } from './stage.js';
 
@@ -13,24 +13,23 @@ export { gate, raise, until, untilAborted } from './stage.js';
 export function suite(title, define, settings) {
   describe(title, { concurrency: 8 }, () => {
     let server;
-    after(async () => (await server)?.stop());
-    define((name, test) =>
-      it(name, { timeout: 120_000 }, async () => {
-        const stage = new Stage(await (server ??= startServer(settings)));
-        try {
-          await test(stage);
-        } finally {
-          await stage.end();
-        }
-      }),
-    );
+    after(async () => (await server)?.kill());
+    const play = async (test, scale) => {
+      const stage = new Stage(await (server ??= startServer(settings)), scale);
+      try {
+        await test(stage);
+      } finally {
+        await stage.end();
+      }
+    };
+    define((name, test) => it(name, { timeout: 120_000 }, () => withTimeWindow(name, (scale) => play(test, scale))));
   });
 }
 
 /** Runs a file of programs/ in the runtime of the test, on the stage's server and task queue. */
 export function launch(stage, file, ...args) {
   const path = fileURLToPath(new URL(`programs/${file}`, import.meta.url));
-  const child = spawn(process.execPath, [path, stage.id, ...args], { env: { ...process.env, STEADFAST_ADDRESS: stage.server.address } });
+  const child = spawnGuarded(process.execPath, [path, stage.id, ...args], { env: { ...process.env, STEADFAST_ADDRESS: stage.server.address } });
   const program = { child, stdout: '', stderr: '', exited: once(child, 'close').then(([code]) => code) };
   child.stdout.on('data', (chunk) => (program.stdout += chunk));
   child.stderr.on('data', (chunk) => (program.stderr += chunk));

@@ -36,15 +36,17 @@ suite('sleeps and signals', (it) => {
   });
 
   it('a signal wins if it has come before the timeout, while no worker was there', async (stage) => {
-    const code = async (ctx) => [await ctx.signal('approve', { timeout: '3s' }), await ctx.sleep(1)];
-    await stage.start(code);
-    await stage.worker.stop();
+    const timeout = 3000 * stage.scale;
+    const code = async (ctx) => [await ctx.signal('approve', { timeout }), await ctx.sleep(1)];
     const handle = stage.client.handle(stage.id);
-    await handle.signal('approve', 'yes');
+    await stage.within(timeout, async () => {
+      await stage.start(code);
+      await stage.worker.stop();
+      await handle.signal('approve', 'yes');
+    });
     await stage.event('timerFired');
-    const first = (await stage.history()).find(({ eventType }) => /SIGNALED|TIMER_FIRED/.test(eventType));
     await stage.serve(code);
-    assert.deepEqual(await handle.result(), [first.timerFiredEventAttributes ? null : 'yes', null]);
+    assert.deepEqual(await handle.result(), ['yes', null]);
     assert.deepEqual(await stage.events('workflowTaskFailed'), []);
   });
 
@@ -212,11 +214,14 @@ suite('cancellation', (it) => {
 
   it('it does not cancel an activity or a timer that has ended after it', async (stage) => {
     const taskQueue = `${stage.id} other`;
-    const code = (ctx) => Promise.all([ctx.activity('one', [], { taskQueue }), ctx.sleep('2s'), ctx.signal('never')]).catch(() => ctx.sleep(1).then(() => 'tidy'));
-    await stage.start(code);
-    await stage.worker.stop();
+    const duration = 3000 * stage.scale;
+    const code = (ctx) => Promise.all([ctx.activity('one', [], { taskQueue }), ctx.sleep(duration), ctx.signal('never')]).catch(() => ctx.sleep(1).then(() => 'tidy'));
     const handle = stage.client.handle(stage.id);
-    await handle.cancel();
+    await stage.within(duration, async () => {
+      await stage.start(code);
+      await stage.worker.stop();
+      await handle.cancel();
+    });
     await stage.serve(undefined, { taskQueue, activities: { one: () => 1 } });
     await Promise.all([stage.event('activityTaskCompleted'), stage.event('timerFired')]);
     await stage.serve(code);

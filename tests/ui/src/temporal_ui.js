@@ -4,12 +4,11 @@
 // address of its own gRPC port. The UI connects before that port is open, though, and keeps its connection. So we hold the
 // start at this point, take the connection on that port, and relay its bytes over TLS.
 
-import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { connect } from 'node:tls';
-import { fileURLToPath } from 'node:url';
+import { freePort, spawnGuarded } from '../../shared/node/index.js';
 import { PATIENCE_MS, until } from './until.js';
 
 const HOST = '127.0.0.1';
@@ -23,20 +22,13 @@ async function listen(port) {
   return server;
 }
 
-async function freePorts(count) {
-  const servers = await Promise.all(Array.from({ length: count }, () => listen(0)));
-  const ports = servers.map((server) => server.address().port);
-  await Promise.all(servers.map((server) => once(server.close(), 'close')));
-  return ports;
-}
-
 /// Starts the UI for the server with this gRPC address and CA. Returns the UI's address, and a function that ends it.
 export async function startTemporalUi(address, ca) {
-  const program = execFileSync(fileURLToPath(new URL('../../shared/temporal', import.meta.url)), { encoding: 'utf8' }).trim();
-  const [port, uiPort] = await freePorts(2);
-  const temporal = spawn(program, ['server', 'start-dev', '--ip', HOST, '--port', port, '--ui-port', uiPort, ...HOLD]);
+  const program = process.env.TEMPORAL ?? 'temporal';
+  const port = await freePort();
+  const uiPort = await freePort();
+  const temporal = spawnGuarded(program, ['server', 'start-dev', '--ip', HOST, '--port', port, '--ui-port', uiPort, ...HOLD]);
   const stop = () => temporal.kill('SIGKILL');
-  process.once('exit', stop);
 
   // The program refuses a port that is in use, so we take it only after that check.
   await once(temporal.stderr, 'readable');

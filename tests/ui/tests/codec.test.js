@@ -25,8 +25,8 @@ before(async () => {
 after(async () => {
   await worker?.stop();
   await client?.connection.close();
-  await stopServer();
   codecServer.close();
+  await stopServer();
 });
 
 const start = (type, workflowId, ...args) => client.workflow.start(type, { taskQueue, workflowId, args, memo: { team: 'blue' } });

@@ -31,9 +31,9 @@ let server = await startSecured(...OPTIONS);
 const { checkPage, closePage, open, text, UI } = await import('../src/browser.js');
 const { ADDRESS, space } = await import('../src/space.js');
 after(async () => {
-  await server.stop();
   provider.close();
   codecServer.close();
+  await server.stop();
   rmSync(folder, { recursive: true });
 });
 

@@ -66,9 +66,6 @@ class ByHand {
     return 'no stall';
   }
 
-  /** They do nothing by themselves. */
-  catchUp() {}
-
   close() {
     return Promise.all(Object.values(this.#workers).map((worker) => worker.close(true)));
   }

@@ -61,11 +61,4 @@ function compare(moment) {
   return { known, unknown };
 }
 
-/** Whether the result, the events and any counts are the same. */
-function looksSame({ redis, steadfast, profile }) {
-  const counts = steadfast.counts && Object.values(redis.lists).map((byState) => Object.values(byState).map((ids) => ids.length));
-  const [one, other] = [{ ...redis, counts }, steadfast].map(({ result, errors, events, counts }) => JSON.stringify([result, errors, inOrder(events, profile), counts]));
-  return one === other;
-}
-
-module.exports = { compare, looksSame };
+module.exports = { compare };

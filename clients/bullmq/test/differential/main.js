@@ -5,12 +5,12 @@
 //
 // Without --server, it uses the server at STEADFAST_HTTP_ADDRESS.
 const { parseArgs } = require('node:util');
+const { startServer } = require('../../../../tests/shared/node');
 const { url } = require('../support');
 const { openBackends } = require('./backends');
 const { play } = require('./play');
 const { PROFILES } = require('./profiles');
 const { describe, explain, search } = require('./search');
-const { startServer } = require('./server');
 
 const text = { type: 'string' };
 const options = { server: text, from: { ...text, default: '0' }, count: { ...text, default: '5000' }, profile: text, replay: text, 'no-shrink': { type: 'boolean' } };
@@ -37,13 +37,13 @@ async function searchAndReport(backends, values) {
 
 async function main() {
   const { values } = parseArgs({ options });
-  const server = values.server && (await startServer(values.server));
+  const server = values.server && (await startServer(['--headless', '--log-level', 'error'], { program: values.server }));
   const backends = await openBackends(server?.url ?? url);
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => Promise.all([backends.close(), server?.stop()]).then(() => process.exit(1)));
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => Promise.all([backends.close(), server?.kill()]).then(() => process.exit(1)));
   try {
     process.exitCode = (await (values.replay ? replay(backends, JSON.parse(values.replay)) : searchAndReport(backends, values))) ? 0 : 1;
   } finally {
-    await Promise.all([backends.close(), server?.stop()]);
+    await Promise.all([backends.close(), server?.kill()]);
   }
 }
 

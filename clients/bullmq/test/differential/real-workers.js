@@ -1,6 +1,5 @@
 'use strict';
 // Real Workers. They take jobs by themselves, and each handler waits until a step says how it ends.
-const { setTimeout: sleep } = require('node:timers/promises');
 const { DelayedError, WaitingChildrenError, WaitingError, Worker } = require('bullmq');
 const { ByHand, errorOf } = require('./by-hand');
 const { HOUR } = require('./time');
@@ -62,11 +61,6 @@ class RealWorkers {
 
   #runsJust(lists) {
     return Object.entries(this.#running).every(([name, running]) => String(running.map(({ job }) => job.id).sort()) === String(lists[name].active.toSorted()));
-  }
-
-  /** Gives the handlers a moment to begin the active jobs of these lists. That only saves calls. */
-  async catchUp(lists) {
-    for (let pauses = 0; pauses < 200 && !this.#runsJust(lists); pauses++) await sleep(5);
   }
 
   /** Whether each active job has one handler, and no worker could take a further job. */

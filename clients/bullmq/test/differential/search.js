@@ -10,19 +10,12 @@ const WAVE = 110;
 /** Faults of the same kind have the same operation, and differ in the same sort of things. */
 const kindOf = ({ op, mismatches }) => `${op}: ${[...new Set(mismatches.map(({ aspect }) => aspect.split(' ')[0]))].filter((it) => ['state', 'result', 'events'].includes(it) || mismatches.length < 4).sort()}`;
 
-/** Plays all with little effort, and those that seem to have a fault again, thoroughly. */
-async function screen(backends, sequences) {
-  const outcomes = await play(backends, sequences, { isThorough: false, patienceMs: 500 });
-  const again = await play(backends, sequences.filter((_, index) => outcomes[index].fault));
-  return outcomes.map((outcome) => (outcome.fault ? again.shift() : outcome));
-}
-
 /** `faults` has the seeds of each kind, with the sequence that shows it first. */
 async function search(backends, { from, count, profile }) {
   const found = { compared: 0, known: new Map(), faults: new Map() };
   for (let first = from; first < from + count; first += WAVE) {
     const sequences = Array.from({ length: Math.min(WAVE, from + count - first) }, (_, index) => generate(first + index, profile));
-    for (const [index, { compared, known, fault }] of (await screen(backends, sequences)).entries()) {
+    for (const [index, { compared, known, fault }] of (await play(backends, sequences)).entries()) {
       found.compared += compared;
       for (const name of new Set(known)) found.known.set(name, (found.known.get(name) ?? 0) + 1);
       if (!fault) continue;

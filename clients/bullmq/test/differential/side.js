@@ -5,7 +5,7 @@ const { FlowProducer, Queue, array2obj } = require('bullmq');
 const { ByHand } = require('./by-hand');
 const { OPERATIONS } = require('./operations');
 const { RealWorkers } = require('./real-workers');
-const { countsOf, listsOf, snapshot } = require('./snapshot');
+const { snapshot } = require('./snapshot');
 
 /** Workers that are not quiet by then never will be. */
 const PATIENCE_MS = 30_000;
@@ -41,30 +41,10 @@ class Side {
   }
 
   /** What the last step has returned and emitted, and the queues as they are when the workers have nothing more to do. */
-  observe() {
-    return this.#whenQuiet(() => snapshot(this));
-  }
-
-  /** The same with only the ids of the jobs. */
-  list() {
-    return this.#whenQuiet(async () => ({ lists: await listsOf(this) }));
-  }
-
-  /**
-   * The same without any job, as soon as the workers have caught up with the `other` side. Unless it gets the counts, too, it only reads
-   * the events of queues that have some there. Any others show with a later step.
-   */
-  async glance(other, withCounts) {
-    await this.workers.catchUp(other.lists);
-    const names = Object.keys(this.queues).filter((name) => withCounts || other.events.some(({ queue }) => queue === name));
-    const [counts] = await Promise.all([withCounts ? countsOf(this) : undefined, this.#readEvents(names)]);
-    return { counts, ...this.#outcome() };
-  }
-
-  async #whenQuiet(read) {
+  async observe() {
     for (let [pauseMs, end] = [1, performance.now() + PATIENCE_MS]; ; await sleep((pauseMs = Math.min(2 * pauseMs, 100)))) {
       await this.#readEvents();
-      const seen = await read();
+      const seen = await snapshot(this);
       // It has taken several calls, and only holds if nothing has happened meanwhile.
       const isQuiet = !this.profile.concurrency || ((await this.workers.isQuiet(seen.lists)) && (await this.#readEvents()) === 0);
       if (isQuiet || performance.now() > end) return { ...seen, isQuiet, ...this.#outcome() };
@@ -76,9 +56,9 @@ class Side {
   }
 
   /** Returns how many are new. */
-  async #readEvents(names = Object.keys(this.queues)) {
+  async #readEvents() {
     const before = this.#events.length;
-    for (const name of names) {
+    for (const name of Object.keys(this.queues)) {
       for (const [id, fields] of await this.eventsAfter(this.queues[name], this.#lastEvents[name] ?? '0-0')) {
         const event = { queue: name, ...array2obj(fields) };
         if (this.profile.hasRealClock) delete event.delay;

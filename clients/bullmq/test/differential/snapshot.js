@@ -57,22 +57,10 @@ async function snapshot(side) {
   return seen;
 }
 
-/** The ids of each queue by state. For Redis, that is one command. */
-async function listsOf({ queues }) {
-  const read = async ([name, queue]) => {
-    const lists = await queue.getBackend().getRanges(STATES.map((state) => (state === 'waiting' ? 'wait' : state)), 0, -1, true);
-    return [name, Object.fromEntries(STATES.map((state, index) => [state, lists[index]]))];
-  };
-  return Object.fromEntries(await Promise.all(Object.entries(queues).map(read)));
-}
-
-/** For each queue, the count of each state. */
-const countsOf = ({ queues }) => Promise.all(Object.values(queues).map((queue) => queue.getBackend().getCounts(STATES)));
-
 /** The queue, id and state of each job in such lists. */
 function jobsIn(lists) {
   const ofQueue = ([queue, byState]) => STATES.flatMap((state) => byState[state].map((id) => ({ queue, id, state })));
   return Object.entries(lists).flatMap(ofQueue).sort((one, other) => `${one.queue}/${one.id}`.localeCompare(`${other.queue}/${other.id}`));
 }
 
-module.exports = { countsOf, jobsIn, listsOf, snapshot };
+module.exports = { jobsIn, snapshot };

@@ -1,6 +1,6 @@
 // Records the history of each scene that has none. It never replaces one, because old histories must replay for ever.
 //
-// To add one, add a scene to scenes.js, and run `node clients/workflows/test/recorded/record.js`.
+// To add one, add a scene to scenes.js, and run `tests/run node clients/workflows/test/recorded/record.js`.
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { startServer } from '../server.js';

@@ -1,7 +1,6 @@
 /** What the tests of one file share: connections, and workers that run as long as a test's body. */
 import { randomUUID } from 'node:crypto';
 import { after, before } from 'node:test';
-import { setTimeout as pause } from 'node:timers/promises';
 import { Client, Connection } from '@temporalio/client';
 import type {
   Workflow,
@@ -11,12 +10,12 @@ import type {
 } from '@temporalio/client';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import type { WorkerOptions } from '@temporalio/worker';
+import { TIMEOUT_MS as PATIENCE_MS, until } from '../../../shared/node';
 import { BUNDLE } from './paths';
 
 export const ADDRESS = process.env.STEADFAST_ADDRESS ?? '127.0.0.1:7233';
 export const NAMESPACE = 'default';
-/** A timeout that is long enough for a busy machine. */
-export const PATIENCE_MS = 90_000;
+export { PATIENCE_MS, until };
 
 /** The options to start a workflow. Id and task queue have defaults. */
 export type StartOptions<T extends Workflow> = Partial<Omit<WorkflowStartOptions<T>, 'args'>> & {
@@ -26,15 +25,6 @@ export type StartOptions<T extends Workflow> = Partial<Omit<WorkflowStartOptions
 /** A unique name. */
 export function unique(name: string): string {
   return `${name}-${randomUUID()}`;
-}
-
-/** Calls `ask` until it returns a value. If it never does, the time limit ends the test. */
-export async function until<T>(ask: () => Promise<T | null | undefined | false>): Promise<T> {
-  for (;;) {
-    const answer = await ask();
-    if (answer !== undefined && answer !== null && answer !== false) return answer;
-    await pause(20);
-  }
 }
 
 /** A promise with its resolve function. Tests and activities use it to wait for each other. */

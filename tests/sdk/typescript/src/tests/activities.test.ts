@@ -129,7 +129,7 @@ test('the description shows an activity that waits for its next attempt', async 
     throw new Error('not today');
   };
   await stage.withWorker({ activities: { fails } }, async (taskQueue) => {
-    const retry = { initialInterval: '1 hour' };
+    const retry = { initialInterval: '1 hour' } as const;
     const handle = await stage.start(runActivity, taskQueue, { args: ['fails', { retry }] });
     const pending = await until(async () => {
       const [found] = (await handle.describe()).raw.pendingActivities ?? [];

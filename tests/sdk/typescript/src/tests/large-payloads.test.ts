@@ -1,24 +1,19 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { Client, Connection } from '@temporalio/client';
 import { DefaultLogger, NativeConnection, Runtime } from '@temporalio/worker';
+import { type Server, startServer } from '../../../../shared/node';
 import { PATIENCE_MS, Stage, unique, until } from '../stage';
 import { agent, finishAgent } from '../workflows';
 import type { AgentActivities } from '../workflows';
 
 const stage = new Stage();
-let server: ChildProcess | undefined;
+let server: Server | undefined;
 
 before(async () => {
-  const binary = process.env.STEADFAST_BINARY;
-  assert(binary, 'STEADFAST_BINARY must name the server to start');
-  server = spawn(binary, `dev --in-memory --headless --port 0 --dynamic-config-value limit.blobSize.error=${32 << 20}`.split(' '));
-  let greeting = '';
-  server.stdout?.on('data', (text) => (greeting += text));
-  const address = await until(async () => /gRPC: +(\S+)/.exec(greeting)?.[1]);
+  server = await startServer(['--headless', '--dynamic-config-value', `limit.blobSize.error=${32 << 20}`]);
+  const { address } = server;
   Runtime.install({ logger: new DefaultLogger('ERROR') });
   // Unlike a worker, a client takes only 4 MiB by default.
   const channelArgs = { 'grpc.max_receive_message_length': 128 << 20 };
@@ -26,10 +21,7 @@ before(async () => {
   // A debug build needs seconds for each 20 MB of gzip.
   stage.native = await NativeConnection.connect({ address, grpcCompression: { codec: 'none' } });
 });
-after(async () => {
-  await stage.close();
-  server?.kill('SIGKILL');
-});
+after(() => stage.close().finally(() => server?.kill()));
 
 const digest = (messages: string[]) => createHash('sha256').update(messages.join('')).digest('hex');
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { TestWorkflowEnvironment } from '@temporalio/testing';
 import { Worker } from '@temporalio/worker';
+import { binary } from '../../../../shared/node';
 import { BUNDLE } from '../paths';
 import { unique } from '../stage';
 import { countdown, runActivity, sleeps, wake, wokenOrTired } from '../workflows';
@@ -10,8 +11,7 @@ const DAY = 24 * 60 * 60 * 1000;
 let environment: TestWorkflowEnvironment;
 
 before(async () => {
-  const path = process.env.STEADFAST_BINARY;
-  assert(path, 'STEADFAST_BINARY must name the server to start');
+  const path = binary();
   environment = await TestWorkflowEnvironment.createTimeSkipping({ server: { executable: { type: 'existing-path', path } } });
 });
 after(() => environment?.teardown());

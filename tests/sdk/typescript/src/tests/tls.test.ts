@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Client, Connection } from '@temporalio/client';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
+import { startServer } from '../../../../shared/node';
 import { BUNDLE } from '../paths';
-import { unique, until } from '../stage';
+import { unique } from '../stage';
 import { runActivity } from '../workflows';
 
 test('a client and a worker use mutual TLS', async (context) => {
@@ -24,14 +25,11 @@ test('a client and a worker use mutual TLS', async (context) => {
   const clientCertPair = certificate('worker', signed);
   certificate('server', `${signed} -addext subjectAltName=DNS:localhost`);
 
-  const binary = process.env.STEADFAST_BINARY;
-  assert(binary, 'STEADFAST_BINARY must name the server to start');
   const files = '--tls-cert-file server.pem --tls-key-file server.key --tls-client-ca-file ca.pem';
-  const server = spawn(binary, `dev --in-memory --headless --port 0 ${files}`.split(' '), { cwd: folder });
-  context.after(() => server.kill('SIGKILL'));
-  let greeting = '';
-  server.stdout.on('data', (text) => (greeting += text));
-  const address = await until(async () => /gRPC: +(localhost:\d+) \(mutual TLS/.exec(greeting)?.[1]);
+  const server = await startServer(['--headless', ...files.split(' ')], { cwd: folder });
+  context.after(() => server.kill());
+  assert.match(server.greeting, /gRPC: +localhost:\d+ \(mutual TLS/);
+  const { address } = server;
 
   Runtime.install({ logger: new DefaultLogger('ERROR') });
   await assert.rejects(NativeConnection.connect({ address, tls: { serverRootCACertificate } }));

@@ -2,9 +2,9 @@
 // The copy of flows from a real Redis.
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
-const { steadfast } = require('..');
+const { steadfast } = require('../..');
 const { both, finish, names } = require('./copy-support');
-const { next, url } = require('./support');
+const { next, url } = require('../support');
 
 /** Makes the jobs of a flow, whose ids are their names. */
 const jobsIn = (queueName) => (name, opts, ...children) => ({ name, queueName, opts: { jobId: name, ...opts }, ...(children.length > 0 && { children }) });

@@ -2,10 +2,10 @@
 // The copy of jobs and queues from a real Redis.
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
-const { steadfast } = require('..');
-const { Copy } = require('../src/copy');
+const { steadfast } = require('../..');
+const { Copy } = require('../../src/copy');
 const { PENDING, RARELY, both, finish, names } = require('./copy-support');
-const { eventually, next, url } = require('./support');
+const { eventually, next, url } = require('../support');
 
 for (const version of ['v6', 'v5']) {
   test(`${version}: jobs keep their order, times and children, and a second run only copies new ones`, async (t) => {

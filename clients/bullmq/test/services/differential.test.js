@@ -4,13 +4,13 @@ const assert = require('node:assert/strict');
 const { readFileSync } = require('node:fs');
 const { join } = require('node:path');
 const { after, before, test } = require('node:test');
-const { openBackends } = require('./differential/backends');
-const { TURNS } = require('./differential/generate');
-const { KNOWN } = require('./differential/known');
-const { EXAMPLES } = require('./differential/known/examples');
-const { play } = require('./differential/play');
-const { describe, explain, search } = require('./differential/search');
-const { url } = require('./support');
+const { openBackends } = require('../differential/backends');
+const { TURNS } = require('../differential/generate');
+const { KNOWN } = require('../differential/known');
+const { EXAMPLES } = require('../differential/known/examples');
+const { play } = require('../differential/play');
+const { describe, explain, search } = require('../differential/search');
+const { url } = require('../support');
 
 let backends;
 before(async () => (backends = await openBackends(url)));
@@ -24,7 +24,7 @@ test('random sequences only differ in the listed ways', async () => {
 });
 
 test('the page lists just the differences that the test knows, and each of them exists', async () => {
-  const page = readFileSync(join(__dirname, '../../../docs/migrate/bullmq-differences.md'), 'utf8');
+  const page = readFileSync(join(__dirname, '../../../../docs/migrate/bullmq-differences.md'), 'utf8');
   const names = KNOWN.map(({ name }) => name).sort();
   assert.deepEqual([...page.matchAll(/^\| `([a-z-]+)` \|/gm)].map(([, name]) => name).sort(), names);
   const outcomes = await play(backends, names.map((name) => EXAMPLES[name]));
@@ -36,8 +36,24 @@ test('it finds a planted fault, and shrinks its sequence', async () => {
   const faulty = { ...backends, steadfast: { ...backends.steadfast, factory } };
   const add = (at, opts) => ({ at, op: 'add', queue: 'a', opts });
   const sequence = { profile: 'plain', steps: [add(0, {}), add(1, { delay: 3_600_000, attempts: 2 }), { at: 2, op: 'promote', queue: 'a' }] };
-  const [{ fault }] = await play(faulty, [sequence], { isThorough: false });
+  const [{ fault }] = await play(faulty, [sequence]);
   const text = await explain(faulty, { sequence, fault });
   assert.deepEqual(JSON.parse(/'(.*)'/.exec(text)[1]).steps, [add(1, { delay: 3_600_000 }), sequence.steps[2]]);
   assert.match(text, /state a\/1\s+Redis: +"waiting"\s+Steadfast: "delayed"/);
+});
+
+test('it reports a fault that shows only once', async () => {
+  let hasFailed = false;
+  const factory = (...args) => {
+    const backend = backends.steadfast.factory(...args);
+    const addJob = backend.addJob.bind(backend);
+    backend.addJob = async (...job) => {
+      if (hasFailed) return addJob(...job);
+      hasFailed = true;
+      throw new Error('planted');
+    };
+    return backend;
+  };
+  const { faults } = await search({ ...backends, steadfast: { ...backends.steadfast, factory } }, { from: 0, count: 1, profile: 'plain' });
+  assert.match(JSON.stringify([...faults.values()]), /planted/);
 });

@@ -6,9 +6,9 @@ const Bull = require('bull');
 const bullmq = require('bullmq');
 const bullmq5 = require('bullmq5');
 const Redis = require('ioredis');
-const { steadfast } = require('..');
-const { move } = require('../src/copy/move');
-const { scene, startRedis, url } = require('./support');
+const { steadfast } = require('../..');
+const { move } = require('../../src/copy/move');
+const { scene, startRedis, url } = require('../support');
 
 const PENDING = ['waiting', 'prioritized', 'delayed', 'waiting-children'];
 /** A pattern whose time does not come during a test. */
@@ -35,7 +35,7 @@ async function both(t, ...redisOptions) {
 
   /** Starts the command. `said()` is its output so far. */
   function start(...args) {
-    const child = spawn(process.execPath, [require.resolve('../src/copy-command'), '--redis', server.path, '--url', url, ...args]);
+    const child = spawn(process.execPath, [require.resolve('../../src/copy-command'), '--redis', server.path, '--url', url, ...args]);
     let said = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (said += text));
     t.after(() => child.kill('SIGKILL'));

@@ -2,10 +2,10 @@
 // The copy in the hands of an operator: dry runs, mistakes, and runs that are cut off.
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
-const { steadfast } = require('..');
-const { READ, SURVEY } = require('../src/copy/scripts');
+const { steadfast } = require('../..');
+const { READ, SURVEY } = require('../../src/copy/scripts');
 const { RARELY, both, finish, names } = require('./copy-support');
-const { eventually, url } = require('./support');
+const { eventually, url } = require('../support');
 
 /** How often Redis has been written to. */
 const changes = async (redis) => /rdb_changes_since_last_save:(\d+)/.exec(await redis.info('persistence'))[1];

@@ -3,7 +3,7 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { RARELY, both, finish, names } = require('./copy-support');
-const { eventually } = require('./support');
+const { eventually } = require('../support');
 
 const EVERY = 1e8;
 

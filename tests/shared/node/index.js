@@ -1,0 +1,7 @@
+'use strict';
+// The harness of all tests that run on Node.js or Bun. It is CommonJS, so that `require` and `import` both load it.
+const { freePort } = require('./ports');
+const { binary, spawnGuarded, startServer } = require('./server');
+const { MissedWindow, TIMEOUT_MS, until, withTimeWindow } = require('./time');
+
+module.exports = { MissedWindow, TIMEOUT_MS, binary, freePort, spawnGuarded, startServer, until, withTimeWindow };
