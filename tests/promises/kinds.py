@@ -16,7 +16,16 @@ from pathlib import Path
 
 import commands
 import nexus
-from client import eventually, payload, payloads, refused, seconds, value_of, values_of
+from client import (
+    Client,
+    eventually,
+    payload,
+    payloads,
+    refused,
+    seconds,
+    value_of,
+    values_of,
+)
 from google.protobuf.json_format import MessageToDict
 from history import event_name
 from http_api import request
@@ -209,7 +218,7 @@ class Jobs(Kind):
     def write(self):
         package = os.environ.get("STEADFAST_PACKAGE", PACKAGE)
         command = ["node", HERE / "add_jobs.js", package, f"http://{self.server.http_address}"]
-        subprocess.run(command, env={**os.environ, "NODE_PATH": str(PACKAGE / "node_modules")}, check=True)
+        subprocess.run(command, env={**os.environ, "NODE_PATH": str(HERE.parents[1] / "node_modules")}, check=True)
 
     def operate(self, operation, **arguments):
         return self.http(f"/jobs/v1/default/mail/{operation}", arguments)
@@ -422,6 +431,34 @@ class LargePayloads(Kind):
         assert [values_of(it.input) for it in scheduled if it.activity_id] == [[self.conversation(call)] for call in range(calls + 2)]
 
 
+class Archives(Kind):
+    """A run whose retention has ended, so that only the bucket has it."""
+
+    def __init__(self, server):
+        super().__init__(server)
+        self.call = Client(server.address, "archived")
+
+    def listed(self):
+        return self.ask("ListArchivedWorkflowExecutions").get("executions", [])
+
+    def archive(self, name, count):
+        self.scene(name).begin(commands.complete(name))
+        eventually(lambda: self.call("CountWorkflowExecutions").count == 0 and len(self.listed()) == count)
+
+    def write(self):
+        archival = {"history_archival_state": "ARCHIVAL_STATE_ENABLED", "visibility_archival_state": "ARCHIVAL_STATE_ENABLED"}
+        self.call("RegisterNamespace", workflow_execution_retention_period=seconds(1), **archival)
+        self.archive("released", 1)
+
+    def read(self):
+        [run] = self.listed()
+        execution = {"workflow_id": "released", "run_id": run["execution"]["runId"]}
+        return {"listed": run, "history": self.ask("GetWorkflowExecutionHistory", execution=execution)["history"]}
+
+    def finish(self):
+        self.archive("today", 2)
+
+
 class Audit(Kind):
     def write(self):
         """The other kinds have filled the log."""
@@ -441,7 +478,7 @@ class Audit(Kind):
 KINDS = {
     kind.__name__: kind
     for kind in (
-        *(Namespace, Workflows, Activities, Schedules, NexusOperations, Jobs, LimitRules, Functions),
+        *(Namespace, Archives, Workflows, Activities, Schedules, NexusOperations, Jobs, LimitRules, Functions),
         *(Streams, LargePayloads, Batches, Signals, Audit),
     )
 }

@@ -14,6 +14,7 @@ from postgres import program
 FIXTURES = Path(__file__).resolve().parent / "fixtures"
 DATABASE, DUMP, EXPORT, ANSWERS, BUCKET = "steadfast.db", "dump.sql", "steadfast.export", "answers.json", "bucket"
 AUDIT = ("--audit", "--audit-retention", "36500d")
+SITE = ("--site", "east")
 
 
 def steadfast(*arguments):
@@ -33,6 +34,8 @@ def load(folder, url=None):
     if (folder / DUMP).exists():
         subprocess.run([program("psql"), "-Xq", "-o", "/dev/null", "-v", "ON_ERROR_STOP=1", "-f", folder / DUMP, url], check=True)
         steadfast("migrate", *store)
+        if "COPY steadfast.site " in (folder / DUMP).read_text():
+            store += SITE
     if (folder / EXPORT).exists():
         steadfast("import", folder / EXPORT, *store)
     return store + (cold.cold_flags(folder / BUCKET) if (folder / BUCKET).exists() else [])

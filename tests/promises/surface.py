@@ -1,7 +1,6 @@
-"""Finds out what a program offers. Each function returns the given entries of a list in `released/` that it lacks."""
+"""Finds out what a program offers. Each `missing` function returns the given entries of a list in `released/` that it lacks."""
 
 import functools
-import json
 import re
 import subprocess
 from pathlib import Path
@@ -68,7 +67,7 @@ def missing_routes(entries, address):
     def exists(entry):
         method, path = entry.split()
         reply = request(method, re.sub(r"\{.*?\}", "absent", path), None if method == "GET" else {}, address=address)
-        return reply.status != 405 and not re.search(r'"(Not Found|Method Not Allowed)"|unknown variant', reply.text)
+        return reply.status != 405 and not re.search(r'"(Not Found|Method Not Allowed)"|unknown variant|The path of a stream is', reply.text)
 
     return [entry for entry in entries if not exists(entry)]
 
@@ -109,5 +108,17 @@ def missing_rpcs(entries, channel):
     return [entry for entry in entries if not exists(entry)]
 
 
-def package_items(folder):
-    return json.loads(subprocess.check_output(["node", HERE / "package_items.js", folder]))
+def mcp_tools(address):
+    """Each tool, each of its arguments, and each value that an argument lists."""
+    headers = {"Content-Type": "application/json", "Accept": "application/json, text/event-stream"}
+    reply = request("POST", "/mcp", {"jsonrpc": "2.0", "id": 1, "method": "tools/list"}, headers, address=address)
+    for tool in reply.json["result"]["tools"]:
+        yield tool["name"]
+        for argument, schema in tool["inputSchema"].get("properties", {}).items():
+            yield f"{tool['name']} {argument}"
+            yield from (f"{tool['name']} {argument} ={value}" for value in schema.get("enum", []))
+
+
+def missing(entries, offered):
+    offered = set(offered)
+    return [entry for entry in entries if entry not in offered]

@@ -19,7 +19,7 @@ from stores import (
 )
 
 
-@pytest.mark.parametrize("fixture", ["sqlite-1", "sqlite-9", "postgres-2"])
+@pytest.mark.parametrize("fixture", ["sqlite-1", "sqlite-9", "sqlite-11-c2c4fa9a", pytest.param("postgres-2", marks=pytest.mark.needs("postgres"))])
 def test_released_runs_become_cold_and_come_back(fixture, tmp_path, request):
     unpack(FIXTURES / f"{fixture}.tar.xz", tmp_path)
     released = json.loads((tmp_path / ANSWERS).read_text())

@@ -6,14 +6,12 @@ import pytest
 from kinds import KINDS
 from stores import ANSWERS, AUDIT, FIXTURES, load, serving, unpack, without_new_fields
 
+EXPORTS = ["export-2", "export-3-c2c4fa9a"]
+ON_SQLITE = ["sqlite-1", "sqlite-9", "sqlite-10", "sqlite-10-c2c4fa9a", "sqlite-11-c2c4fa9a", *EXPORTS]
+ON_POSTGRES = ["postgres-2", "postgres-3-c2c4fa9a", "postgres-4", "postgres-4-c2c4fa9a", "postgres-5-c2c4fa9a", *EXPORTS]
 CASES = [
-    ("sqlite-1", "sqlite"),
-    ("sqlite-9", "sqlite"),
-    ("sqlite-10", "sqlite"),
-    ("postgres-2", "postgres"),
-    ("postgres-4", "postgres"),
-    ("export-2", "sqlite"),
-    ("export-2", "postgres"),
+    *((fixture, "sqlite") for fixture in ON_SQLITE),
+    *(pytest.param(fixture, "postgres", marks=pytest.mark.needs("postgres")) for fixture in ON_POSTGRES),
 ]
 
 
@@ -34,4 +32,4 @@ def test_released_data_reads_the_same_and_its_work_ends(fixture, store, tmp_path
 
 
 def test_each_fixture_has_a_case():
-    assert {path.name for path in FIXTURES.iterdir()} == {f"{fixture}.tar.xz" for fixture, _ in CASES}
+    assert {path.name for path in FIXTURES.iterdir()} == {f"{fixture}.tar.xz" for fixture in ON_SQLITE + ON_POSTGRES}

@@ -59,7 +59,7 @@ class Schema:
         return self.ask(f"SELECT count(*) FROM steadfast.journal WHERE substr(bytes, 1, 7) = '\\x{MARK}'")
 
 
-@pytest.fixture(params=["sqlite", "postgres"])
+@pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.needs("postgres"))])
 def store(request, tmp_path):
     return File(tmp_path / "a.db") if request.param == "sqlite" else Schema(request.getfixturevalue("postgres"))
 
@@ -70,8 +70,7 @@ def served_by(node):
 
 
 def logged(server):
-    server.log.seek(0)
-    return server.log.read().decode()
+    return server.log()
 
 
 def first_line(export):

@@ -1,11 +1,13 @@
-"""Today's program and npm package have all that the lists in `released/` name.
+"""Today's program and client packages have all that the lists in `released/` name.
 
 Each test adds entries that never existed, and expects that just these are missing. So no check can pass by seeing nothing.
 """
 
+import hashlib
 import signal
 import subprocess
 
+import client_items
 import pytest
 import surface
 from client import PATIENCE, Client, eventually
@@ -47,13 +49,13 @@ def test_dynamic_settings():
     with serving("--in-memory", *flags) as server:
         server.child.terminate()
         server.child.wait(PATIENCE)
-        server.log.seek(0)
-        unknown = [line for line in server.log.read().decode().splitlines() if "is unknown" in line]
+        unknown = [line for line in server.log().splitlines() if "is unknown" in line]
     assert ["setting invented is" in line for line in unknown] == [True], unknown
 
 
 def test_http_routes(server):
     invented = ["GET /invented", "PUT /api/v1/namespaces", "PUT /v1/events", "POST /jobs/v1/default/{queue}/invented"]
+    invented += ["GET /streams/default/invented/{name}", "PATCH /streams/default/named/{name}"]
     assert surface.missing_routes(released("routes") + invented, server.http_address) == invented
 
 
@@ -93,9 +95,32 @@ def test_a_server_that_is_told_to_stop_ends_with_0(server, stop):
     assert server.child.wait(PATIENCE) == 0
 
 
-def test_npm_package():
-    invented, items = ["export invented", "type SteadfastOptions.invented"], surface.package_items(PACKAGE)
-    assert [entry for entry in released("npm") + invented if entry not in items] == invented
+def test_mcp_tools():
+    invented = ["invented", "why invented"]
+    with serving("--in-memory", "--mcp-allow-writes") as server:
+        assert surface.missing(released("mcp-tools") + invented, surface.mcp_tools(server.http_address)) == invented
+
+
+def test_bullmq_package():
+    invented = ["export invented", "type SteadfastOptions.invented"]
+    assert surface.missing(released("npm") + invented, client_items.of_npm_package("bullmq")) == invented
+
+
+def test_bullmq_package_for_python():
+    invented = ["export invented", "parameter register.invented", "parameter register.url 1"]
+    assert surface.missing(released("bullmq-python") + invented, client_items.of_python_package()) == invented
+
+
+def test_workflows_package():
+    invented = ["export Context", "type Context.invented", "type StartOptions.ifExists =invented"]
+    assert surface.missing(released("workflows") + invented, client_items.of_npm_package("workflows")) == invented
+
+
+def test_the_histories_that_the_workflows_package_must_replay_are_unchanged():
+    invented = [f"values.json {'0' * 64}"]
+    files = (client_items.CLIENTS / "workflows/test/recorded").glob("*.json")
+    digests = [f"{file.name} {hashlib.sha256(file.read_bytes()).hexdigest()}" for file in files]
+    assert surface.missing(released("workflows-histories") + invented, digests) == invented
 
 
 def test_flags_of_the_copy_command():

@@ -4,6 +4,7 @@ import argparse
 import json
 import re
 import shutil
+import socket
 import sqlite3
 import struct
 import subprocess
@@ -24,6 +25,7 @@ from stores import (
     DUMP,
     EXPORT,
     FIXTURES,
+    SITE,
     load,
     serving,
     steadfast,
@@ -31,6 +33,8 @@ from stores import (
 )
 
 SLOW_BATCHES = ("--dynamic-config-value", "worker.batcherRPS=1")
+# A namespace with archives stores the URL of its bucket, so this path is the same on every machine.
+FOLDER = Path("/tmp/steadfast-fixture")
 
 
 def fill(store, kinds, flags, is_killed):
@@ -51,18 +55,17 @@ def write_sqlite(folder, kinds, flags):
         copy = shutil.copytree(folder, Path(scratch) / "copy")
         with closing(sqlite3.connect(copy / DATABASE)) as database:
             [version] = database.execute("PRAGMA user_version").fetchone()
-            if version == 9:
-                check_redo_log_and_series(database, (copy / f"{DATABASE}-redo").read_bytes())
+            # While the runs move to a bucket, the tables catch up with the redo log.
+            if version >= 9 and "--cold-store" not in flags:
+                check_redo_log(database, (copy / f"{DATABASE}-redo").read_bytes())
     return version
 
 
-def check_redo_log_and_series(database, log):
+def check_redo_log(database, log):
     [generation] = database.execute("SELECT generation FROM redo").fetchone()
     # Each of the log's two segments begins with a checksum, a length and a generation.
     generations = [struct.unpack_from("<IIq", log, start)[2] for start in (0, 1 << 20)]
     assert generation in generations, "the tables have all that is in the redo log: try again"
-    [series] = database.execute("SELECT count(*) FROM audit_series").fetchone()
-    assert series, "the audit log has no series: try again"
 
 
 def write_export(folder, kinds, flags):
@@ -73,11 +76,21 @@ def write_export(folder, kinds, flags):
     return int(re.match(rb"steadfast export (\d+)", (folder / EXPORT).read_bytes())[1])
 
 
-def write_postgres(folder, kinds, flags, url):
+def anonymous(dump):
+    """Masks this machine in the audit log, and in the names of nodes. These are inside protobuf, so their length must stay."""
+    host = socket.gethostname().encode()
+    node, masked = (name + b" (127." for name in (host, b"x" * len(host)))
+    return re.sub(r"operator:\S+", "operator:user@host", dump).replace(node.hex(), masked.hex())
+
+
+def write_postgres(folder, kinds, flags, url, has_site):
+    if has_site:
+        steadfast("site", "init", "--store", url, *SITE)
+        flags = [*flags, *SITE]
     fill(["--store", url], kinds, flags, is_killed=False)
     dump = subprocess.check_output([program("pg_dump"), "--no-owner", "--no-privileges", url], text=True)
     # Older versions of PostgreSQL do not know these lines.
-    (folder / DUMP).write_text(re.sub(r"(?m)^(\\(un)?restrict |SET transaction_timeout).*\n", "", dump))
+    (folder / DUMP).write_text(re.sub(r"(?m)^(\\(un)?restrict |SET transaction_timeout).*\n", "", anonymous(dump)))
     return int(re.search(r"COPY steadfast\.steadfast .*\n(\d+)", dump)[1])
 
 
@@ -101,23 +114,29 @@ def pack(folder, fixture):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("format", choices=["sqlite", "postgres", "export"])
-    parser.add_argument("--without", nargs="+", default=[], choices=KINDS, help="what the program does not have")
+    parser.add_argument("commit", help="the commit of the program")
+    parser.add_argument("--without", nargs="+", default=[], choices=KINDS, help="what the program or the format does not have")
     parser.add_argument("--cold", action="store_true", help="move the closed runs to a bucket, which the fixture includes")
+    parser.add_argument("--site", action="store_true", help="make the PostgreSQL database the active site")
     arguments = parser.parse_args()
+    if not arguments.cold:
+        arguments.without.append("Archives")
     kinds = [name for name in KINDS if name not in arguments.without]
     flags = SLOW_BATCHES + (AUDIT if "Audit" in kinds else ())
     with ExitStack() as stack:
-        folder, url = Path(stack.enter_context(tempfile.TemporaryDirectory())), None
-        writing = [*flags, *(cold.cold_flags(folder / BUCKET) if arguments.cold else [])]
+        folder, url = FOLDER, None
+        folder.mkdir()
+        stack.callback(shutil.rmtree, folder)
+        writing = [*flags, *(cold.cold_flags(folder / BUCKET) + cold.SHORT_RETENTION if arguments.cold else [])]
         if arguments.format == "postgres":
             postgres = Postgres()
             stack.callback(postgres.stop)
-            version = write_postgres(folder, kinds, writing, postgres.url(postgres.create_database()))
+            version = write_postgres(folder, kinds, writing, postgres.url(postgres.create_database()), arguments.site)
             url = postgres.url(postgres.create_database())
         else:
             version = {"sqlite": write_sqlite, "export": write_export}[arguments.format](folder, kinds, writing)
         (folder / ANSWERS).write_text(json.dumps(answers_about(folder, kinds, flags, url), indent=1))
-        pack(folder, FIXTURES / f"{arguments.format}-{version}.tar.xz")
+        pack(folder, FIXTURES / f"{arguments.format}-{version}-{arguments.commit}.tar.xz")
 
 
 if __name__ == "__main__":
