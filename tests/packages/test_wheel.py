@@ -19,7 +19,10 @@ def test_pip_installs_the_program_and_a_test_finds_it(user, packages, program, a
     does_all_work(user, app, "venv/bin/steadfast")
 
     test = shutil.copy(Path(__file__).with_name("sleeper.py"), user.folder)
-    assert passes(user.run("venv/bin/python", test, env={"PYTHONPATH": sysconfig.get_path("purelib")})).endswith("rested\n")
+    # The user gets Temporal's SDK with its dependencies, and no other package of the tests.
+    for name in ("temporalio", "google", "nexusrpc", "typing_extensions.py"):
+        (user.folder / name).symlink_to(Path(sysconfig.get_path("purelib"), name))
+    assert passes(user.run("venv/bin/python", test)).endswith("rested\n")
 
 
 def test_uvx_runs_the_server(user, packages, app):
