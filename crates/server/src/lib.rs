@@ -21,8 +21,7 @@ mod run;
 pub mod server;
 mod stop;
 mod storage;
-
-pub use store;
+pub mod store;
 
 /// Where a server gets its time from.
 pub mod clock {
