@@ -1,6 +1,7 @@
 //! A library for `LD_PRELOAD`, on Linux. One sync of the file `FAILING_FILE` fails, as soon as the file `FAILING_TRIGGER` exists.
 //! Linux also reports a failed write only once.
 
+#![cfg(target_os = "linux")]
 #![expect(unsafe_code, reason = "these are functions of the C library")]
 
 use std::env::var_os;

@@ -3,6 +3,7 @@
 //!
 //! It does not see `mmap`, `O_TRUNC` or direct system calls, and it does not know that `O_SYNC` needs no sync.
 
+#![cfg(target_os = "linux")]
 #![expect(unsafe_code, reason = "these are functions of the C library")]
 
 use std::collections::BTreeMap;

@@ -9,7 +9,7 @@ use tonic::Status;
 pub enum Error {
     /// The server program does not exist.
     #[error(
-        "no server at {0}: build it with `cargo build --package steadfast`, or set STEADFAST_BIN"
+        "no server at {0}: build it with `cargo build --package steadfast`, or set STEADFAST_BINARY"
     )]
     NoServer(String),
     /// The server ended before it was ready.
@@ -27,6 +27,9 @@ pub enum Error {
     /// The operating system reported an error. The server is not the cause.
     #[error("cannot {what}: {source}")]
     Io { what: &'static str, source: io::Error },
+    /// The recorder of writes cannot be loaded on this system.
+    #[error("power failures need Linux")]
+    NeedsLinux,
     /// The recorder of writes is not loaded, so the power failures would prove nothing.
     #[error("no write was recorded: power failures need a dynamically linked server with a file")]
     NotRecorded,

@@ -13,7 +13,7 @@ use steadfast_crash::power::{Exposure, Syncs};
 
 /// Kills the server many times under load, and checks that it loses no acknowledged work.
 ///
-/// The server is the program in the same folder as this one, or the program in STEADFAST_BIN. Exit code 0: there were
+/// The server is the program in the same folder as this one, or the program in STEADFAST_BINARY. Exit code 0: there were
 /// no errors. 1: the run failed. 2: the server did something wrong.
 #[derive(Debug, Parser)]
 #[command(name = "steadfast-crash", version)]

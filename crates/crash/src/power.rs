@@ -62,6 +62,9 @@ pub(crate) struct Disk {
 impl Disk {
     /// Compiles the recorder into the folder of the database.
     pub(crate) fn new(database: &Path, syncs: Syncs, seed: u64) -> Result<Self, Error> {
+        if !cfg!(target_os = "linux") {
+            return Err(Error::NeedsLinux);
+        }
         // The recorder compares the paths that the kernel reports, and these have no links.
         let folder = database.with_file_name(".").canonicalize();
         let folder = folder.map_err(Error::io("find the folder of the database"))?;

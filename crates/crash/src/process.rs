@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use client::Client;
-use rustix::process::{Pid, Resource, Rlimit, Signal};
+use rustix::process::{Pid, Signal};
 use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::task::JoinHandle;
@@ -19,10 +19,11 @@ use crate::error::Error;
 /// The longest time for a start or a stop. Both need far less.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Returns the path of the server program: `STEADFAST_BIN`, or the program in the same folder as this one. Under cargo
-/// it is built first, so that no test uses an old server.
+/// Returns the path of the server program: `STEADFAST_BINARY`, `STEADFAST_BIN`, or the program in the same folder as this
+/// one. Under cargo the last is built first, so that no test uses an old server.
 pub fn program() -> Result<PathBuf, Error> {
-    if let Some(given) = std::env::var_os("STEADFAST_BIN") {
+    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+    if let Some(given) = variable("STEADFAST_BINARY").or_else(|| variable("STEADFAST_BIN")) {
         return found(given.into());
     }
     let own = std::env::current_exe().map_err(Error::io("find this program"))?;
@@ -301,7 +302,10 @@ impl Server {
     }
 
     /// Limits the size of each file that the server writes. `None` removes the limit.
+    #[cfg(target_os = "linux")]
     pub fn limit_file_size(&self, bytes: Option<u64>) -> Result<(), Error> {
+        use rustix::process::{Resource, Rlimit};
+
         // This sets only the soft limit, because an ordinary user cannot raise the hard limit again.
         let limit = Rlimit { current: bytes, maximum: None };
         rustix::process::prlimit(Some(self.pid), Resource::Fsize, limit)

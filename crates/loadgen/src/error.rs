@@ -4,6 +4,8 @@ use std::time::Duration;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
+    #[error("this program needs Linux, because it reads the usage of processes from /proc")]
+    NeedsLinux,
     /// The address is not valid, or no server listens there.
     #[error("cannot connect: {0}")]
     Connect(#[from] tonic::transport::Error),

@@ -64,6 +64,9 @@ fn main() -> ExitCode {
 }
 
 fn run(options: Options) -> Result<Option<Report>, Error> {
+    if !cfg!(target_os = "linux") {
+        return Err(Error::NeedsLinux);
+    }
     // Two threads are enough to keep a server busy, and leave most of the CPU to it.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)

@@ -103,6 +103,7 @@ mod tests {
         assert_eq!(field(io, "VmRSS:"), None);
     }
 
+    #[cfg(target_os = "linux")]
     #[test]
     fn this_process_can_be_read() {
         let usage = Usage::read(std::process::id()).expect("the own process is readable");

@@ -71,6 +71,10 @@ struct Arguments {
 
 fn main() -> ExitCode {
     let Arguments { seeds, first, seed, outline, sites, plant } = Arguments::parse();
+    if !cfg!(target_os = "linux") {
+        println!("the simulation needs Linux, because it replaces functions of its C library");
+        return ExitCode::FAILURE;
+    }
     plant.into_iter().for_each(Plant::set);
     let has_passed = match seed {
         Some(seed) => run_one(seed, sites, outline),

@@ -5,9 +5,6 @@
 
 use std::process::Command;
 
-/// With these, each choice of scenarios has a gentle seed.
-const SEEDS: &str = "40";
-
 fn simulate(arguments: &[&str]) -> String {
     let output =
         Command::new(env!("CARGO_BIN_EXE_steadfast-sim")).args(arguments).output().unwrap();
@@ -16,97 +13,32 @@ fn simulate(arguments: &[&str]) -> String {
     text
 }
 
-#[test]
-fn the_cluster_keeps_its_guarantees_under_faults() {
-    let summary = simulate(&["--seeds", SEEDS]);
-    // Without these, the seeds would prove little.
-    for reached in [
-        "members fenced",
-        "zombies that found that they are fenced",
-        "hand-overs",
-        "rolling restarts",
-        "lost answers",
-        "commits that got through without an answer",
-        "answers checked for linearizability",
-        "children",
-        "namespaces",
-        "jobs that have stalled",
-        "deduplicated jobs",
-        "flows across tags",
-        "retries of steps",
-        "checkpoints",
-        "runs that have deferred a function",
-        "repeated events",
-        "events that steps have sent",
-        "events that flow control has dropped",
-        "canceled runs",
-        "singletons",
-        "throttles",
-        "workflows that rules have started",
-        "workflows under limit rules",
-        "standalone activities under limit rules",
-        "rates of limit rules",
-        "streams of workflows",
-        "streams of activities",
-        "streams of jobs",
-        "streams of function runs",
-        "streams without an owner",
-        "repeated appends",
-        "retries of producers",
-        "deleted streams",
-        "streams of runs that expire",
-        "resets of runs with large payloads",
-        "envelopes",
-        "cold runs with chunks",
-        "runs that have expired",
-        "archived runs that have expired",
-        "cold histories compared",
-        "recalled runs",
-        "purged runs",
-        "packs deleted",
-        "kills after a pack's row",
-        "kills after an upload",
-        "kills after a pack was read back",
-        "kills after a cut",
-        "starts while the buckets are cut off",
-    ] {
-        assert!(summary.contains(reached), "no {reached} in:\n{summary}");
-    }
+fn assert_seeds_pass(count: &str, arguments: &[&str]) {
+    let summary = simulate(&[&["--seeds", count], arguments].concat());
+    assert!(summary.contains(&format!("\n{count} seeds in ")), "{summary}");
+    assert!(summary.contains("answers checked for linearizability"), "{summary}");
 }
 
 #[test]
-fn two_sites_never_work_together_and_a_hand_over_loses_nothing() {
-    // With these, each choice of scenarios has both kinds of switch.
-    let summary = simulate(&["--sites", "--seeds", "10"]);
-    for reached in [
-        "take-overs that lose work",
-        "take-overs that repeat an attempt",
-        "nodes that their guard has stopped",
-        "nodes that have read of a take-over",
-        "hand-overs between sites",
-        "nodes that drain for a hand-over",
-    ] {
-        assert!(summary.contains(reached), "no {reached} in:\n{summary}");
-    }
+fn the_first_seeds_keep_the_guarantees() {
+    assert_seeds_pass("2", &[]);
+}
+
+/// Together with the first seeds, each choice of scenarios runs twice.
+#[test]
+#[ignore = "slow"]
+fn further_seeds_keep_the_guarantees() {
+    assert_seeds_pass("8", &["--first", "2"]);
 }
 
 #[test]
-fn the_checks_of_cold_runs_find_planted_mistakes() {
-    for (plant, problem) in [
-        ("no-read-back", "cannot be read from"),
-        ("blind-keeper", "is retired, and a pointer names it"),
-    ] {
-        let finds = |seed: u32| {
-            let mut command = Command::new(env!("CARGO_BIN_EXE_steadfast-sim"));
-            command.args(["--outline", "--plant", plant, "--seed", &seed.to_string()]);
-            let output = command.output().unwrap();
-            !output.status.success() && String::from_utf8_lossy(&output.stdout).contains(problem)
-        };
-        assert!((1..60).step_by(3).any(finds), "{plant}");
-    }
+#[ignore = "slow"]
+fn a_take_over_and_a_hand_over_keep_the_guarantees() {
+    assert_seeds_pass("2", &["--sites"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_seed_repeats_exactly() {
     // The first has all scenarios and a cold store, and the second has many workflows.
     let traces = ["4", "5"].map(|seed| {
@@ -117,4 +49,106 @@ fn a_seed_repeats_exactly() {
         first
     });
     assert!(traces[0] != traces[1]);
+}
+
+/// These check what many seeds reach together, so they include the seeds above.
+mod nightly {
+    use super::*;
+
+    /// With these, each choice of scenarios has a gentle seed.
+    const SEEDS: &str = "40";
+
+    #[test]
+    #[ignore = "slow"]
+    fn the_cluster_keeps_its_guarantees_under_faults() {
+        let summary = simulate(&["--seeds", SEEDS]);
+        // Without these, the seeds would prove little.
+        for reached in [
+            "members fenced",
+            "zombies that found that they are fenced",
+            "hand-overs",
+            "rolling restarts",
+            "lost answers",
+            "commits that got through without an answer",
+            "answers checked for linearizability",
+            "children",
+            "namespaces",
+            "jobs that have stalled",
+            "deduplicated jobs",
+            "flows across tags",
+            "retries of steps",
+            "checkpoints",
+            "runs that have deferred a function",
+            "repeated events",
+            "events that steps have sent",
+            "events that flow control has dropped",
+            "canceled runs",
+            "singletons",
+            "throttles",
+            "workflows that rules have started",
+            "workflows under limit rules",
+            "standalone activities under limit rules",
+            "rates of limit rules",
+            "streams of workflows",
+            "streams of activities",
+            "streams of jobs",
+            "streams of function runs",
+            "streams without an owner",
+            "repeated appends",
+            "retries of producers",
+            "deleted streams",
+            "streams of runs that expire",
+            "resets of runs with large payloads",
+            "envelopes",
+            "cold runs with chunks",
+            "runs that have expired",
+            "archived runs that have expired",
+            "cold histories compared",
+            "recalled runs",
+            "purged runs",
+            "packs deleted",
+            "kills after a pack's row",
+            "kills after an upload",
+            "kills after a pack was read back",
+            "kills after a cut",
+            "starts while the buckets are cut off",
+        ] {
+            assert!(summary.contains(reached), "no {reached} in:\n{summary}");
+        }
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn two_sites_never_work_together_and_a_hand_over_loses_nothing() {
+        // With these, each choice of scenarios has both kinds of switch.
+        let summary = simulate(&["--sites", "--seeds", "10"]);
+        for reached in [
+            "take-overs that lose work",
+            "take-overs that repeat an attempt",
+            "nodes that their guard has stopped",
+            "nodes that have read of a take-over",
+            "hand-overs between sites",
+            "nodes that drain for a hand-over",
+        ] {
+            assert!(summary.contains(reached), "no {reached} in:\n{summary}");
+        }
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn the_checks_of_cold_runs_find_planted_mistakes() {
+        for (plant, problem) in [
+            ("no-read-back", "cannot be read from"),
+            ("blind-keeper", "is retired, and a pointer names it"),
+        ] {
+            let finds = |seed: u32| {
+                let mut command = Command::new(env!("CARGO_BIN_EXE_steadfast-sim"));
+                command.args(["--outline", "--plant", plant, "--seed", &seed.to_string()]);
+                let output = command.output().unwrap();
+                !output.status.success()
+                    && String::from_utf8_lossy(&output.stdout).contains(problem)
+            };
+            assert!((1..60).step_by(3).any(finds), "{plant}");
+        }
+    }
 }

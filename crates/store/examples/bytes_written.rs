@@ -15,6 +15,7 @@ mod wait;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::time::Instant;
 
 use steadfast_store::{
@@ -97,7 +98,16 @@ fn transition(workflow: &mut Workflow, now: i64, tick: bool) -> Write {
     write
 }
 
-fn main() {
+fn main() -> ExitCode {
+    if !cfg!(target_os = "linux") {
+        println!("bytes_written needs Linux, because it reads /proc");
+        return ExitCode::FAILURE;
+    }
+    measure();
+    ExitCode::SUCCESS
+}
+
+fn measure() {
     let mut args = std::env::args().skip(1);
     let folder = PathBuf::from(args.next().unwrap_or_else(|| ".".into()));
     let mut number = |default: usize| args.next().map_or(default, |text| text.parse().unwrap());

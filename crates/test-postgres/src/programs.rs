@@ -1,6 +1,5 @@
 //! Finds PostgreSQL's programs, and runs them as a user whom they accept.
 
-use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
@@ -9,7 +8,7 @@ use std::sync::LazyLock;
 const MISSING: &str = "PostgreSQL 15 or newer is needed: apt-get install postgresql, or brew install postgresql. \
     POSTGRES_BIN names the folder of its programs";
 
-static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| find().or_else(install).expect(MISSING));
+static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| find().expect(MISSING));
 
 fn find() -> Option<PathBuf> {
     if let Some(folder) = std::env::var_os("POSTGRES_BIN") {
@@ -24,18 +23,6 @@ fn find() -> Option<PathBuf> {
     let initdb =
         folders.map(|folder| folder.join("initdb")).find_map(|file| file.canonicalize().ok())?;
     initdb.parent().map(PathBuf::from)
-}
-
-fn install() -> Option<PathBuf> {
-    owner()?;
-    let _ = writeln!(std::io::stderr(), "Installing PostgreSQL (once) ...");
-    let script = "apt-get update && apt-get install -y --no-install-recommends postgresql";
-    Command::new("sh")
-        .args(["-c", script])
-        .env("DEBIAN_FRONTEND", "noninteractive")
-        .output()
-        .ok()?;
-    find()
 }
 
 /// The ids of the user and the group that run the programs, if they are not the test's own. PostgreSQL refuses root.

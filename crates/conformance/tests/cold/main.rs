@@ -88,7 +88,7 @@ macro_rules! suite {
             })+)+
         }
         mod in_postgres {
-            $($(#[test] fn $case() {
+            $($(#[test] #[ignore = "needs PostgreSQL"] fn $case() {
                 crate::through_tiered(crate::new_postgres_store(), crate::$module::$case);
             })+)+
         }

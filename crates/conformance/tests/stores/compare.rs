@@ -464,10 +464,13 @@ fn all_records() -> RecordRange {
     RecordRange { from: 1, to: u64::MAX, count_max: 1000, bytes_max: 1 << 20, reverse: false }
 }
 
-fn compare(seed: u64, steps: usize) {
+fn compare_sqlite(seed: u64, steps: usize) {
     let folder = Folder::new();
     compare_with(&folder.open(), seed, steps);
     compare_with(&Folder::new().open_with_redo(), seed, steps);
+}
+
+fn compare_postgres(seed: u64, steps: usize) {
     compare_with(&crate::postgres::new_store(), seed, steps);
 }
 
@@ -515,17 +518,32 @@ fn compare_with(store: &dyn Store, seed: u64, steps: usize) {
 }
 
 #[test]
-fn the_stores_agree_on_random_work() {
+fn sqlite_agrees_with_memory_on_random_work() {
     for seed in 0..6 {
-        compare(seed, 600);
+        compare_sqlite(seed, 600);
     }
 }
 
-/// More of the same, with a chosen seed: `STORE_SEED=17 STORE_STEPS=100000 cargo test -- --ignored`.
 #[test]
-#[ignore = "long; for looking for trouble"]
-fn the_stores_agree_on_much_random_work() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    let seed = number("STORE_SEED").unwrap_or_else(|| Uuid::now_v7().as_u128() as u64);
-    compare(seed, number("STORE_STEPS").unwrap_or(20_000) as usize);
+#[ignore = "needs PostgreSQL"]
+fn postgres_agrees_with_memory_on_random_work() {
+    for seed in 0..6 {
+        compare_postgres(seed, 600);
+    }
+}
+
+mod nightly {
+    use super::*;
+
+    /// Each run takes a new seed. To choose one: `STORE_SEED=17 STORE_STEPS=100000 cargo test --test stores -- --ignored nightly::`.
+    #[test]
+    #[ignore = "slow, and needs PostgreSQL"]
+    fn the_stores_agree_on_much_random_work() {
+        let number = |name: &str| std::env::var(name).ok().map(|text| text.parse().unwrap());
+        let seed = number("STORE_SEED").unwrap_or_else(|| Uuid::now_v7().as_u128() as u64);
+        let steps = number("STORE_STEPS").unwrap_or(20_000) as usize;
+        println!("seed {seed}");
+        compare_sqlite(seed, steps);
+        compare_postgres(seed, steps);
+    }
 }

@@ -38,7 +38,7 @@ macro_rules! suite {
             })+)+
         }
         mod in_postgres {
-            $($(#[test] fn $case() {
+            $($(#[test] #[ignore = "needs PostgreSQL"] fn $case() {
                 crate::$module::$case(&crate::postgres::new_store());
             })+)+
         }

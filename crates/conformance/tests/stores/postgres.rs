@@ -79,6 +79,7 @@ pub(crate) fn last_record(store: &dyn Store, key: &ExecutionKey) -> u64 {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_commit_is_written_once_whenever_its_connection_is_lost() {
     let relay = Relay::to(SHARED.port());
     let store = open(&format!("{}?schema={}", relay.url(), new_schema()));
@@ -102,6 +103,7 @@ fn a_commit_is_written_once_whenever_its_connection_is_lost() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn callers_only_notice_a_slow_commit_when_the_database_crashes() {
     let postgres = Postgres::start();
     let store = open(&format!("{}?{PATIENT}", postgres.url()));
@@ -135,6 +137,7 @@ fn callers_only_notice_a_slow_commit_when_the_database_crashes() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn after_a_long_outage_the_store_continues_by_itself() {
     let relay = Relay::to(SHARED.port());
     let store = open(&format!("{}?patience=0&schema={}", relay.url(), new_schema()));
@@ -154,6 +157,7 @@ fn after_a_long_outage_the_store_continues_by_itself() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_refusal_of_the_database_is_reported_in_its_words() {
     let schema = new_schema();
     let store = open(&format!("{}?{PATIENT}&schema={schema}", SHARED.url()));
@@ -172,6 +176,7 @@ fn a_refusal_of_the_database_is_reported_in_its_words() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn reads_survive_a_new_password() {
     let (name, folder) = (new_schema(), Folder::new());
     SHARED.sql(&format!(
@@ -204,6 +209,7 @@ fn reads_survive_a_new_password() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_host_that_says_nothing_is_passed_over() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let hosts = format!("{},127.0.0.1:{}", silent.local_addr().unwrap(), SHARED.port());
@@ -214,6 +220,7 @@ fn a_host_that_says_nothing_is_passed_over() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn reads_follow_the_writer_to_a_new_primary() {
     let primary = Postgres::start();
     let (standby, a) = (primary.standby(), key("a", 1));
@@ -247,6 +254,7 @@ fn is_fenced<T>(result: Result<T, StoreError>) -> bool {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_shard_is_taken_only_from_a_node_that_is_gone() {
     let (relay, schema) = (Relay::to(SHARED.port()), new_schema());
     let first = open(&format!("{}?schema={schema}", relay.url()));
@@ -284,6 +292,7 @@ fn a_shard_is_taken_only_from_a_node_that_is_gone() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_shard_goes_back_and_forth() {
     let schema = new_schema();
     let url = format!("{}?schema={schema}", SHARED.url());
@@ -312,6 +321,7 @@ fn a_shard_goes_back_and_forth() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_page_of_the_audit_log_does_not_end_between_entries_of_one_time() {
     let nodes = two_nodes();
     for node in &nodes {
@@ -326,6 +336,7 @@ fn a_page_of_the_audit_log_does_not_end_between_entries_of_one_time() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_node_notices_the_loss_of_a_revision_that_it_has_only_read() {
     let schema = new_schema();
     let url = format!("{}?schema={schema}", SHARED.url());
@@ -339,6 +350,7 @@ fn a_node_notices_the_loss_of_a_revision_that_it_has_only_read() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_simple_count_does_not_wait_for_the_lists_of_its_namespace() {
     let schema = new_schema();
     let store = open(&format!("{}?schema={schema}", SHARED.url()));
@@ -355,6 +367,7 @@ fn a_simple_count_does_not_wait_for_the_lists_of_its_namespace() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn of_two_nodes_that_want_the_same_only_one_gets_it() {
     let nodes = two_nodes();
     for round in 0..20 {
@@ -373,6 +386,7 @@ fn of_two_nodes_that_want_the_same_only_one_gets_it() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_node_that_joins_keeps_the_removals_that_others_have_not_read() {
     let url = format!("{}?schema={}", SHARED.url(), new_schema());
     let first = open(&url);
@@ -389,6 +403,7 @@ fn a_node_that_joins_keeps_the_removals_that_others_have_not_read() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_schema_belongs_to_one_cluster() {
     let url = format!("{}?schema={}", SHARED.url(), new_schema());
     let first = join(&url, "one").unwrap();
@@ -397,6 +412,7 @@ fn a_schema_belongs_to_one_cluster() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_failover_to_a_synchronous_standby_loses_nothing() {
     let primary = Postgres::start();
     let standby = primary.standby();
@@ -429,6 +445,7 @@ fn a_failover_to_a_synchronous_standby_loses_nothing() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_failover_that_loses_commits_is_noticed() {
     let primary = Postgres::start();
     let standby = primary.standby();
@@ -448,6 +465,7 @@ fn a_failover_that_loses_commits_is_noticed() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_database_that_cannot_be_used_is_refused_with_the_reason() {
     SHARED.sql("CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0");
     SHARED.sql(
@@ -489,6 +507,7 @@ fn a_database_that_cannot_be_used_is_refused_with_the_reason() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn migrations_at_the_same_time_take_turns() {
     let address: PostgresAddress =
         format!("{}?schema={}", SHARED.url(), new_schema()).parse().unwrap();
@@ -500,6 +519,7 @@ fn migrations_at_the_same_time_take_turns() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and openssl"]
 fn each_ssl_mode_checks_what_it_promises() {
     let folder = Folder::new();
     let openssl = |name: &str, more: &str| {
@@ -546,6 +566,7 @@ fn each_ssl_mode_checks_what_it_promises() {
 
 /// An entry of an index may have only 2,704 bytes.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_longest_names_and_values_fit() {
     // The database compresses entries, so these texts must not repeat themselves.
     let long = |seed: u128, size: usize| {

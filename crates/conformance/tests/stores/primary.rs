@@ -44,6 +44,7 @@ fn assert_refused(url: &str, words: &str) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_old_primary_that_returns_is_never_used() {
     let old = new_primary();
     let (new, follower) = (old.standby(), old.standby());
@@ -76,6 +77,7 @@ fn an_old_primary_that_returns_is_never_used() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn of_two_primaries_on_one_timeline_none_is_used_until_one_stops() {
     let old = new_primary();
     wait(open(&url("a", &[old.port()])).close()).unwrap();
@@ -96,6 +98,7 @@ fn of_two_primaries_on_one_timeline_none_is_used_until_one_stops() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_node_leaves_a_primary_that_still_works_when_another_is_promoted() {
     // The nodes find the new primary as another host, or behind the same address.
     for is_one_address in [false, true] {
@@ -120,6 +123,7 @@ fn a_node_leaves_a_primary_that_still_works_when_another_is_promoted() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_standby_that_was_promoted_long_ago_does_not_replace_the_primary() {
     let old = new_primary();
     let store = open(&url("a", &[old.port()]));
@@ -134,6 +138,7 @@ fn a_standby_that_was_promoted_long_ago_does_not_replace_the_primary() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn commits_and_reads_that_hang_go_on_after_the_promotion() {
     for is_one_address in [false, true] {
         let old = new_primary();
@@ -161,6 +166,7 @@ fn commits_and_reads_that_hang_go_on_after_the_promotion() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn connections_that_a_proxy_has_forgotten_are_given_up() {
     let postgres = new_primary();
     let relay = Relay::to(postgres.port());
@@ -173,6 +179,7 @@ fn connections_that_a_proxy_has_forgotten_are_given_up() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_stall_of_the_database_costs_few_connections_and_no_long_lease() {
     const STALL: u64 = 6;
     let (relay, schema) = (Relay::to(SHARED.port()), new_schema());

@@ -485,21 +485,21 @@ fn a_log_that_is_ahead_of_its_database_is_reported_and_never_applied() {
 /// After a failed sync, the system's cache may have a commit that the disk lacks.
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "needs the build's folder on a local disk"]
 fn a_start_reads_the_wal_from_the_disk() {
+    const TMPFS: rustix::fs::FsWord = 0x0102_1994;
     let read_from_disk = || {
         let counters = fs::read_to_string("/proc/thread-self/io").unwrap();
         let bytes = counters.lines().find_map(|line| line.strip_prefix("read_bytes: "));
         bytes.unwrap().parse::<u64>().unwrap()
     };
-    let folder = Folder::new();
+    // The system's temporary folder is often in memory.
+    let folder = Folder::inside(env!("CARGO_TARGET_TMPDIR").as_ref());
     let store = folder.open();
     begin_many(&store, 1000);
     let crashed = folder.crashed();
     let wal = fs::File::open(crashed.path().join("steadfast.db-wal")).unwrap();
-    if rustix::fs::fstatfs(&wal).unwrap().f_type == 0x0102_1994 {
-        // A tmpfs has no disk.
-        return;
-    }
+    assert_ne!(rustix::fs::fstatfs(&wal).unwrap().f_type, TMPFS, "a tmpfs has no disk");
     wal.sync_all().unwrap();
     let (before, size) = (read_from_disk(), wal.metadata().unwrap().len());
     let _store = crashed.open();

@@ -86,6 +86,7 @@ fn assert_says<T>(result: Result<T, impl ToString>, words: &str) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn init_tells_running_nodes_and_keeps_nodes_without_a_site_out() {
     let name = new_schema();
     SHARED.sql(&format!("CREATE ROLE {name} LOGIN PASSWORD 'secret'"));
@@ -134,6 +135,7 @@ fn init_tells_running_nodes_and_keeps_nodes_without_a_site_out() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_hand_over_loses_nothing_and_can_be_taken_back_until_the_promotion() {
     let (east, west) = two_sites();
     let (store, mut commands) = (east.join(&west).unwrap(), east.commands(&west, MINUTE));
@@ -182,6 +184,7 @@ fn a_hand_over_loses_nothing_and_can_be_taken_back_until_the_promotion() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_guard_has_stopped_the_first_site_when_the_second_takes_over() {
     let (east, west) = two_sites();
     let (store, mut commands) = (east.join(&west).unwrap(), east.commands(&west, MINUTE));
@@ -215,6 +218,7 @@ fn the_guard_has_stopped_the_first_site_when_the_second_takes_over() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn without_a_guard_the_first_site_stops_when_it_reads_the_second_and_remembers_that() {
     let (east, west) = two_sites();
     let (store, mut commands) = (east.join(&west).unwrap(), east.commands(&west, MINUTE));

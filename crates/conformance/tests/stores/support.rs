@@ -16,13 +16,17 @@ pub(crate) struct Folder(PathBuf);
 
 impl Folder {
     pub(crate) fn new() -> Self {
+        Self::inside(&std::env::temp_dir())
+    }
+
+    pub(crate) fn inside(parent: &Path) -> Self {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         let name = format!(
             "steadfast-store-{}-{}",
             std::process::id(),
             COUNT.fetch_add(1, Ordering::Relaxed)
         );
-        let path = std::env::temp_dir().join(name);
+        let path = parent.join(name);
         std::fs::create_dir_all(&path).unwrap();
         Self(path)
     }
@@ -46,7 +50,7 @@ impl Folder {
 
     /// The files as a crash would leave them. The applier may be at work: what it takes out of one file is in the next.
     pub(crate) fn crashed(&self) -> Self {
-        let crashed = Self::new();
+        let crashed = Self::inside(self.0.parent().unwrap());
         for name in ["steadfast.db-redo", "steadfast.db-wal", "steadfast.db"] {
             if self.0.join(name).exists() {
                 std::fs::copy(self.0.join(name), crashed.0.join(name)).unwrap();

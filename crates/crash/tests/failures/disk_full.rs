@@ -12,6 +12,7 @@ use steadfast_crash::process::{Server, Start};
 use tempfile::TempDir;
 use tonic::{Code, Status};
 
+use crate::mounts::in_mount_namespace;
 use crate::scene::QUEUE;
 
 /// A way to take all disk space from a server, and to give it back.
@@ -21,16 +22,16 @@ trait DiskLimit {
     fn outlives_the_server(&self) -> bool;
 }
 
-/// A small file system for the test. Only root can mount it.
+/// A small file system for the test.
 struct SmallDisk {
     place: PathBuf,
 }
 
 impl SmallDisk {
-    fn mount(place: &Path) -> Option<Self> {
+    fn mount(place: &Path) -> Self {
         let options = c"size=48m";
-        let mounted = mount("tmpfs", place, "tmpfs", MountFlags::empty(), Some(options));
-        mounted.ok().map(|()| Self { place: place.to_owned() })
+        mount("tmpfs", place, "tmpfs", MountFlags::empty(), Some(options)).unwrap();
+        Self { place: place.to_owned() }
     }
 
     fn ballast(&self) -> PathBuf {
@@ -64,7 +65,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// A limit on the size of files. An ordinary user can set it.
+/// A limit on the size of files.
 struct FileLimit;
 
 impl DiskLimit for FileLimit {
@@ -190,13 +191,13 @@ async fn check_all(client: &Client, taken: &[(String, String)]) {
 }
 
 #[tokio::test]
+#[ignore = "needs user namespaces"]
 async fn a_full_disk() {
-    let folder = TempDir::new().unwrap();
-    // If the user cannot mount a file system, the test uses a limit on the size of files, like the next test.
-    match SmallDisk::mount(folder.path()) {
-        Some(disk) => lose_no_work(disk, folder.path()).await,
-        None => lose_no_work(FileLimit, folder.path()).await,
-    }
+    in_mount_namespace("disk_full::a_full_disk", async {
+        let folder = TempDir::new().unwrap();
+        lose_no_work(SmallDisk::mount(folder.path()), folder.path()).await;
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -1,6 +1,5 @@
 //! A log that cannot be written. The server must work and stop as usual.
 
-use std::fs::File;
 use std::io::{ErrorKind, PipeReader, Write, pipe};
 use std::os::fd::OwnedFd;
 
@@ -26,9 +25,10 @@ async fn assert_serves(log: OwnedFd) {
     assert_eq!(server.ended().await.unwrap().0.code(), Some(0));
 }
 
+#[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_full_disk() {
-    let full = File::options().write(true).open("/dev/full").unwrap();
+    let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     assert_serves(full.into()).await;
 }
 

@@ -6,10 +6,14 @@
 mod bucket;
 mod cold_moves;
 mod damaged;
+#[cfg(target_os = "linux")]
 mod disk_full;
+#[cfg(target_os = "linux")]
 mod failed_sync;
 mod log;
 mod malformed;
+#[cfg(target_os = "linux")]
+mod mounts;
 mod poisoned;
 mod postgres;
 mod refused_start;

@@ -26,6 +26,7 @@ async fn a_wrong_address_is_named_without_its_password() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_node_that_was_replaced_while_it_slept_joins_again() {
     let postgres = Postgres::start();
     let start = Start::on_postgres(&postgres.url()).unwrap().on_free_ports();

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rusqlite::Connection;
-use rustix::mount::{UnmountFlags, mount_bind, unmount};
 use steadfast_crash::process::{Start, program};
 use tempfile::TempDir;
 
@@ -128,17 +127,24 @@ async fn a_folder_in_the_place_of_the_file() {
 }
 
 /// The log of such a file would be outside of the mount, and lost with the container.
+#[cfg(target_os = "linux")]
 #[tokio::test]
+#[ignore = "needs user namespaces"]
 async fn a_file_that_is_mounted_without_its_folder() {
-    let (_folder, path) = database().await;
-    let elsewhere = tempfile::tempdir().unwrap();
-    let mounted = elsewhere.path().join("steadfast.db");
-    fs::write(&mounted, "").unwrap();
-    // Only root can do this.
-    if mount_bind(&path, &mounted).is_ok() {
+    use rustix::mount::{UnmountFlags, mount_bind, unmount};
+
+    use crate::mounts::in_mount_namespace;
+
+    in_mount_namespace("refused_start::a_file_that_is_mounted_without_its_folder", async {
+        let (_folder, path) = database().await;
+        let elsewhere = tempfile::tempdir().unwrap();
+        let mounted = elsewhere.path().join("steadfast.db");
+        fs::write(&mounted, "").unwrap();
+        mount_bind(&path, &mounted).unwrap();
         assert_file_refused(&mounted, &["mount the folder"]).await;
         unmount(&mounted, UnmountFlags::DETACH).unwrap();
-    }
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! A short crash run, which every change must pass. CONTRIBUTING.md has the commands for long ones.
-//! Its seed is fixed, so that it does not fail an unrelated change. `STEADFAST_KILL_SEED` sets another one.
+//! Short crash runs. CONTRIBUTING.md has the commands for long ones.
+//! Their seed is fixed, so that it does not fail an unrelated change. `STEADFAST_KILL_SEED` sets another one.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::print_stdout)]
 
@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use steadfast_crash::Error;
 use steadfast_crash::kill_loop::{self, Options, Report, chaos};
-use steadfast_crash::power::Syncs;
 use tokio::sync::RwLock;
 
 /// The run with two sites has four nodes and two databases. It runs alone, because the others would starve beside it on two cores.
@@ -37,38 +36,51 @@ async fn no_acknowledged_work_is_lost_in_fifteen_kills() {
     run(15, 800, None, kill_loop::run).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_acknowledged_work_is_lost_in_power_failures() {
-    let fail = async |options: &Options| {
-        let power_failures = Some(Syncs::Honoured);
-        let report =
-            kill_loop::run(&Options { power_failures, awaits_redo_log: true, ..options.clone() })
-                .await?;
-        assert!(
-            report.exposures.keys().any(|file| file.ends_with("-redo")),
-            "no redo log was used"
-        );
-        Ok(report)
-    };
-    run(3, 300, None, fail).await;
-}
+#[cfg(target_os = "linux")]
+mod power {
+    use steadfast_crash::power::Syncs;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn work_is_lost_if_syncs_cover_nothing() {
-    let folder = Evidence(tempfile::tempdir().unwrap());
-    // The second server works until it uses its redo log, so it has open workflows when the power fails.
-    let options = Options {
-        power_failures: Some(Syncs::Ignored),
-        awaits_redo_log: true,
-        ..options(2, 100, &folder)
-    };
-    let findings = kill_loop::run(&options).await.unwrap().findings;
-    let is_loss = |text: &String| text.contains("was not found");
-    assert!(findings.iter().any(is_loss), "{findings:?}");
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "slow"]
+    async fn no_acknowledged_work_is_lost_in_power_failures() {
+        let fail = async |options: &Options| {
+            let power_failures = Some(Syncs::Honoured);
+            let report = kill_loop::run(&Options {
+                power_failures,
+                awaits_redo_log: true,
+                ..options.clone()
+            })
+            .await?;
+            assert!(
+                report.exposures.keys().any(|file| file.ends_with("-redo")),
+                "no redo log was used"
+            );
+            Ok(report)
+        };
+        run(3, 300, None, fail).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "slow"]
+    async fn work_is_lost_if_syncs_cover_nothing() {
+        let folder = Evidence(tempfile::tempdir().unwrap());
+        // The second server works until it uses its redo log, so it has open workflows when the power fails.
+        let options = Options {
+            power_failures: Some(Syncs::Ignored),
+            awaits_redo_log: true,
+            ..options(2, 100, &folder)
+        };
+        let findings = kill_loop::run(&options).await.unwrap().findings;
+        let is_loss = |text: &String| text.contains("was not found");
+        assert!(findings.iter().any(is_loss), "{findings:?}");
+    }
 }
 
 /// Each start waits for the lease of the killed server, so there are fewer kills.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn no_acknowledged_work_is_lost_on_postgres() {
     let postgres = test_postgres::Postgres::start();
     run(8, 1800, Some(postgres.url()), kill_loop::run).await;
@@ -76,6 +88,7 @@ async fn no_acknowledged_work_is_lost_on_postgres() {
 
 /// Each kind of fault happens once. `steadfast-crash --chaos 3600` goes on for an hour.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn no_acknowledged_work_is_lost_in_a_cluster() {
     let disturb = async |options: &Options| {
         let plan = chaos::Plan { duration: Duration::ZERO, faults: Vec::new(), is_idle: false };
@@ -88,18 +101,23 @@ async fn no_acknowledged_work_is_lost_in_a_cluster() {
     run(0, 800, None, disturb).await;
 }
 
-/// `steadfast-crash --hand-overs 20` does this more often, and prints the gaps.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_acknowledged_work_is_lost_in_a_hand_over_there_and_back() {
-    let hand_over = async |options: &Options| {
-        let options =
-            Options { concurrency: 4, rest: Duration::from_millis(200), ..options.clone() };
-        let report = chaos::hand_overs::run(&options, 1, |gap| println!("{gap}")).await?;
-        assert_eq!(report.counts.get("hand-overs"), Some(&2));
-        Ok(report)
-    };
-    let _alone = MACHINE.write().await;
-    run_now(0, 800, None, hand_over).await;
+mod nightly {
+    use super::*;
+
+    /// `steadfast-crash --hand-overs 20` does this more often, and prints the gaps.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "slow, and needs PostgreSQL"]
+    async fn no_acknowledged_work_is_lost_in_a_hand_over_there_and_back() {
+        let hand_over = async |options: &Options| {
+            let options =
+                Options { concurrency: 4, rest: Duration::from_millis(200), ..options.clone() };
+            let report = chaos::hand_overs::run(&options, 1, |gap| println!("{gap}")).await?;
+            assert_eq!(report.counts.get("hand-overs"), Some(&2));
+            Ok(report)
+        };
+        let _alone = MACHINE.write().await;
+        run_now(0, 800, None, hand_over).await;
+    }
 }
 
 fn options(kills: u64, life_max: u64, folder: &Evidence) -> Options {

@@ -24,6 +24,7 @@ macro_rules! on_each_store {
                 super::$case(&super::MemoryStore::new());
             }
             #[test]
+            #[ignore = "needs PostgreSQL"]
             fn in_postgres() {
                 super::$case(&crate::postgres::new_store());
             }

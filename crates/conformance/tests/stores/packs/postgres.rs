@@ -32,6 +32,7 @@ fn init_sites(address: &PostgresAddress) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn sites_and_packs_raise_the_format_in_any_order() {
     for sites_come_first in [true, false] {
         let (schema, url, address) = place();
@@ -60,6 +61,7 @@ fn sites_and_packs_raise_the_format_in_any_order() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_format_of_streams_needs_neither_packs_nor_sites_and_takes_both() {
     let (schema, url, address) = place();
     let store = open(&url);
@@ -76,6 +78,7 @@ fn the_format_of_streams_needs_neither_packs_nor_sites_and_takes_both() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_role_that_may_not_create_tables_needs_a_migration_only_for_packs() {
     let (name, _, address) = place();
     RUNTIME.block_on(PostgresStore::migrate(&address)).unwrap();
@@ -95,6 +98,7 @@ fn a_role_that_may_not_create_tables_needs_a_migration_only_for_packs() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn cuts_work_behind_a_pooler() {
     let pooled = || open(&format!("{}&pool_mode=transaction", place().1));
     a_refused_cut_harms_nothing(&pooled());
@@ -102,6 +106,7 @@ fn cuts_work_behind_a_pooler() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_answer_is_right_whenever_the_connection_is_lost() {
     let relay = Relay::to(SHARED.port());
     let store = open(&format!("{}?{PATIENT}&schema={}", relay.url(), new_schema()));
@@ -130,6 +135,7 @@ fn the_answer_is_right_whenever_the_connection_is_lost() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn only_the_owner_of_a_shard_cuts_its_runs() {
     let (schema, url, _) = place();
     let (one, other) = (open(&url), open(&url));
@@ -167,6 +173,7 @@ fn only_the_owner_of_a_shard_cuts_its_runs() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn of_two_nodes_that_change_a_row_one_is_refused() {
     let url = place().1;
     let nodes = [open(&url), open(&url)];
@@ -181,6 +188,7 @@ fn of_two_nodes_that_change_a_row_one_is_refused() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_tools_know_pointers_and_the_catalogue() {
     let (schema, url, address) = place();
     assert_eq!(RUNTIME.block_on(PostgresStore::pack_totals(&address)), Ok(vec![]));
@@ -222,6 +230,7 @@ fn the_tools_know_pointers_and_the_catalogue() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_cut_or_a_recall_on_one_site_is_no_loss() {
     let old = Postgres::start();
     let new = old.standby();
@@ -263,6 +272,7 @@ fn a_cut_or_a_recall_on_one_site_is_no_loss() {
 
 /// A snapshot of another test would keep the dead rows, so this one has its own server.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn after_a_vacuum_new_runs_take_the_room_of_cut_ones() {
     let postgres = Postgres::start();
     // Autovacuum takes snapshots, too, and may truncate the table between two measurements.

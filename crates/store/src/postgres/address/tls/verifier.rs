@@ -203,6 +203,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs openssl"]
     fn without_checks_the_database_must_still_have_the_key_of_its_certificate() {
         let (own, other) = (self_signed(), self_signed());
         let provider = Arc::new(rustls::crypto::ring::default_provider());
