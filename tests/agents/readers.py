@@ -19,6 +19,7 @@ class Site:
 
     def __init__(self, nodes, restart):
         self.restart, self.address = restart, nodes[0].address
+        self.nodes = nodes
         self._ports = itertools.cycle([node.http_address for node in nodes])
 
     def port(self):

@@ -3,12 +3,15 @@
 import asyncio
 import base64
 import uuid
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 
 import pytest
-from client import PATIENCE
+from client import eventually
 from cold import await_cold, cold_flags, store_flags
+from deadlines import responsive
+from members import RepeatingClient
 from own_server import Server
 from readers import Reader, Site
 from temporalio import workflow
@@ -18,6 +21,7 @@ from temporalio.common import RawValue, RetryPolicy
 from temporalio.contrib.workflow_streams import WorkflowStream, WorkflowStreamState
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
+from windows import Window
 
 PUBLISH = "__temporal_workflow_stream_publish"
 
@@ -90,13 +94,12 @@ class Run:
     async def read(self, **options):
         return await asyncio.to_thread(Reader(self.site, self.id, **options).to_end)
 
-    async def read_whole(self):
-        """A closed run's reader waits only some seconds for a worker. If that is too slow, the reader gets a notice and the end."""
-        async with asyncio.timeout(PATIENCE):
-            while True:
-                reader = await self.read()
-                if not any("No worker" in notice for notice in reader.notices):
-                    return reader
+    @asynccontextmanager
+    async def prompt_worker(self):
+        """A block for reads of a closed run. The server gives a worker only 1.5 s to take its query, so one must poll and not stall."""
+        await self.handle.query("__temporal_workflow_metadata")
+        with responsive(*(RepeatingClient(node.address) for node in self.site.nodes), seconds=1.2):
+            yield
 
 
 @pytest.fixture
@@ -132,8 +135,8 @@ async def test_own_messages_come_when_a_worker_is_back(site, run):
     assert alone.data == ["a"] and "No worker" in alone.notices[-1]
     offset = site.entries(run.id)[-1]["offset"]
     async with run.worker():
-        while not (rest := (await run.read(last_id=offset)).data):
-            pass
+        # The server asks for a worker again after a pause. The first answer with messages counts.
+        rest = await asyncio.to_thread(eventually, lambda: Reader(site, run.id, last_id=offset).to_end().data, every=0.2)
     assert rest == ["own", "last"] and site.written(run.id) == written
 
 
@@ -149,18 +152,17 @@ async def test_each_offset_resumes_over_truncation_continue_as_new_a_retry_and_a
         await run.publish(3, "c")
         await run.say()
         await run.end("last")
-        reader = await run.read_whole()
+        async with run.prompt_worker():
+            reader = await run.read()
+            entries = await asyncio.to_thread(site.entries, run.id)
         assert reader.data == ["a", "a", "own", "continue", "b", "more", "fail", "c", "last"]
         assert reader.marks == [{"producer": "workflow", "attempt": 2}]
-        entries = await asyncio.to_thread(site.entries, run.id)
     offsets = [entry["offset"] for entry in entries]
     assert offsets == sorted(set(offsets))
     site.restart()
-    async with run.worker():
-        while await asyncio.to_thread(site.entries, run.id) != entries:
-            pass
-        for index, offset in enumerate(offsets):
-            assert await asyncio.to_thread(site.entries, run.id, offset) == entries[index + 1 :]
+    async with run.worker(), run.prompt_worker():
+        rests = [await asyncio.to_thread(site.entries, run.id, offset) for offset in ["-1", *offsets]]
+    assert rests == [entries[index:] for index in range(len(entries) + 1)]
 
 
 async def test_more_messages_than_a_follower_keeps(run):
@@ -169,7 +171,13 @@ async def test_more_messages_than_a_follower_keeps(run):
         await run.publish(1, *sent)
         await run.say(*own)
         await run.end("last")
-        assert (await run.read_whole()).data == [*sent, *own, "last"]
+        async with run.prompt_worker():
+            window = Window(10, "the worker's answer")
+            reader = await run.read()
+        # The server waits 10 s for an answer, and this one is large.
+        if any("No worker" in notice for notice in reader.notices):
+            window.check()
+        assert reader.data == [*sent, *own, "last"], reader.notices
 
 
 async def test_an_offset_that_is_not_of_the_stream_is_refused(site, run):

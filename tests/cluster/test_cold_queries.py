@@ -1,10 +1,11 @@
-"""How often a node with a cold store talks to its database. It tries until one measurement is good, as test_queries.py does."""
+"""How often a node with a cold store talks to its database."""
 
 import time
 
 from cold import await_cold, finished
-from members import Relay, patiently
-from test_queries import SYNC
+from members import Relay
+from test_queries import SYNC, await_idleness
+from windows import no_stall
 
 
 def test_an_idle_mover_and_keeper_send_next_to_no_queries(cluster, tmp_path):
@@ -16,10 +17,10 @@ def test_an_idle_mover_and_keeper_send_next_to_no_queries(cluster, tmp_path):
     finished(node.client())
     await_cold(cluster.url, 1)
 
-    def measure():
-        trips.clear()
-        time.sleep(3.5)
-        print(len(trips), "queries in 3.5 s")
-        return 0 < len(trips) <= 3
-
-    patiently(measure)
+    await_idleness(trips)
+    # This time has four heartbeats and, because their pauses grow, at most one round of the periodic checks.
+    with no_stall(3):
+        time.sleep(14)
+        count = len(trips)
+    print(count, "queries in 14 s")
+    assert 0 < count <= 12

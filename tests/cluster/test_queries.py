@@ -1,12 +1,13 @@
-"""How often the nodes talk to their database. A busy machine causes more queries, so each test tries until one measurement is
-good. `tests/run pytest -s tests/cluster/test_queries.py` prints the figures."""
+"""How often the nodes talk to their database. With `-s`, pytest prints the figures."""
 
 import re
 import time
 import uuid
+from statistics import median
 
 import pytest
 from client import HOUR, TASK_TIMEOUT, seconds
+from deadlines import responsive
 from members import Relay, patiently
 
 # The message that ends each round trip of PostgreSQL's extended protocol.
@@ -24,22 +25,37 @@ def trips(cluster):
     return trips
 
 
-def test_an_idle_cluster_sends_at_most_one_query_a_second(trips):
-    def measure():
-        trips.clear()
-        # Each node has a heartbeat every 3.5 s. With a window that is no multiple of this, the best try would miss some.
-        time.sleep(7)
-        print(len(trips), "queries in 7 s")
-        assert 0 < len(trips) <= 7
-        return True
+def await_idleness(trips):
+    """Waits until the work after the last write has ended. Its last part is a sample of the database's size, within 10 s."""
+    last_work = time.monotonic()
 
-    patiently(measure)
+    def is_idle():
+        nonlocal last_work
+        while trips:
+            if not RENEWAL.search(trips.pop()):
+                last_work = time.monotonic()
+        return time.monotonic() - last_work > 10.5
+
+    patiently(is_idle)
+
+
+def test_an_idle_cluster_sends_at_most_one_query_a_second(cluster, trips):
+    await_idleness(trips)
+    # A node that stalls misses pings, and then the others ask the database about it.
+    with responsive(*(node.client() for node in cluster.nodes), seconds=1):
+        trips.clear()
+        # Each node has a heartbeat every 3.5 s, and this is a multiple of that.
+        time.sleep(7)
+        count = len(trips)
+    print(count, "queries in 7 s")
+    assert 0 < count <= 7
 
 
 def run_workflow(client):
+    """Returns the ids of the workflow and its run, as the database gets them."""
     id = uuid.uuid4().hex
     queue = {"name": id}
-    client("StartWorkflowExecution", workflow_id=id, workflow_type={"name": "T"}, task_queue=queue, request_id=id, workflow_task_timeout=TASK_TIMEOUT)
+    started = client("StartWorkflowExecution", workflow_id=id, workflow_type={"name": "T"}, task_queue=queue, request_id=id, workflow_task_timeout=TASK_TIMEOUT)
     activity = {"activity_id": "1", "activity_type": {"name": "A"}, "start_to_close_timeout": seconds(HOUR)}
 
     def decide(kind, attributes):
@@ -52,20 +68,20 @@ def run_workflow(client):
     client("RespondActivityTaskCompleted", task_token=task.task_token)
     decide("complete_workflow_execution", {})
     client("GetWorkflowExecutionHistory", execution={"workflow_id": id})
+    return id.encode(), uuid.UUID(started.run_id).bytes
 
 
 def test_a_workflow_with_one_activity_needs_at_most_six_round_trips(cluster, trips):
     client = cluster.nodes[0].client()
-
-    def measure():
-        counts = []
-        for _ in range(21):
-            trips.clear()
-            run_workflow(client)
-            # The nodes renew their promises at a fixed rate, however many workflows there are.
-            counts.append(sum(not RENEWAL.search(sent) for sent in list(trips)))
-        print("round trips:", sorted(counts))
-        assert 0 < sorted(counts)[10] <= 6
-        return True
-
-    patiently(measure)
+    own, totals = [], []
+    for _ in range(41):
+        trips.clear()
+        ids = run_workflow(client)
+        # The nodes renew their promises at a fixed rate, however many workflows there are.
+        others = [sent for sent in list(trips) if not RENEWAL.search(sent)]
+        own.append(sum(any(id in sent for id in ids) for sent in others))
+        totals.append(len(others))
+    print("round trips that name the workflow:", sorted(own), "all:", sorted(totals))
+    assert 0 < median(own) <= 6
+    # Periodic work adds to more totals the slower the machine is. A round trip that a workflow needs is in all of them.
+    assert min(totals) <= 6

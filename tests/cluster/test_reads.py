@@ -7,6 +7,7 @@ import signal
 
 import commands as c
 from client import eventually
+from deadlines import responsive
 from http_api import request
 from members import PATIENCE, patiently
 from scene import Scene
@@ -43,13 +44,15 @@ def test_all_nodes_know_a_worker_of_one_node(cluster):
     w, worker = Scene(nodes[0].client()), nodes[2].client()
     ids = give_activities(w, worker)
 
-    def is_there(node):
-        queue = {"name": w.queue}
-        described = node.client()("DescribeTaskQueue", task_queue=queue, task_queue_type=ACTIVITY)
+    def assert_is_there(node):
+        # If a node stalls and misses a ping, the others do without it for a moment.
+        with responsive(*(it.client() for it in nodes)):
+            described = node.client()("DescribeTaskQueue", task_queue={"name": w.queue}, task_queue_type=ACTIVITY)
+            explanations = [why(node, id) for id in ids]
+            stuck_count = stuck(node)
         assert [poller.identity for poller in described.pollers] == ["busy"]
-        assert {why(node, id)["reason"] for id in ids} == {"REASON_ACTIVITY_RUNS"}
-        assert stuck(node) == 0
-        return True
+        assert {it["reason"] for it in explanations} == {"REASON_ACTIVITY_RUNS"}
+        assert stuck_count == 0
 
     def is_gone(node):
         assert stuck(node) == COUNT
@@ -57,9 +60,8 @@ def test_all_nodes_know_a_worker_of_one_node(cluster):
         assert problems == [("REASON_ACTIVITY_WORKER_GONE", str(COUNT))]
         return True
 
-    # On a busy machine, a node may miss a ping. Then the others do without it for a moment.
     for node in nodes:
-        patiently(lambda: is_there(node))
+        assert_is_there(node)
     worker.channel.close()
     for node in nodes:
         patiently(lambda: is_gone(node))

@@ -2,8 +2,10 @@
 runs. `bench/peer-calls` has the same for more sizes."""
 
 import signal
+from functools import partial
 
 import peer_calls as load
+from leases import same_members
 from members import patiently
 from scene import Scene
 
@@ -14,18 +16,12 @@ RELEASED_INDEX = """DROP INDEX steadfast.executions_wake_slot;
 
 def test_a_workflow_needs_at_most_14_peer_calls_wherever_the_workers_are(cluster):
     nodes = cluster.start(NODES)
-
-    def measure(polled, pollers):
-        with load.workers(polled, pollers) as queue:
-            calls = load.calls_for_a_workflow(nodes, WORKFLOWS, lambda: load.run_workflows(polled, queue, WORKFLOWS, 24))
+    for polled, pollers in [(nodes[:1], 8), (nodes, 1)]:
+        with same_members(cluster), load.workers(polled, pollers) as queue:
+            calls = load.calls_for_a_workflow(nodes, WORKFLOWS, partial(load.run_workflows, polled, queue, WORKFLOWS, 24))
         print(len(polled), "nodes with", pollers, "pollers:", calls)
         assert calls["forwarded_call"] > 1
         assert sum(calls.values()) <= 14
-        return True
-
-    # On a busy machine, polls come late, and further nodes are invited.
-    patiently(lambda: measure(nodes[:1], 8))
-    patiently(lambda: measure(nodes, 1))
 
 
 def test_a_poll_finds_the_urgent_tasks_of_all_nodes_first_and_may_move(cluster):

@@ -76,9 +76,9 @@ def runs(shop, function, status, count):
     def look():
         found = shop.api("function-runs", functionId=function, status=f"FUNCTION_RUN_STATUS_{status}").get("runs", [])
         assert len(found) == count
-        return found
+        return {"runs": found}
 
-    return eventually(look, PATIENCE)
+    return eventually(look, PATIENCE)["runs"]
 
 
 @pytest.fixture

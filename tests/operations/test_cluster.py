@@ -1,15 +1,18 @@
 """What one server keeps in memory must hold for a whole cluster (docs/operate/cluster.md). A cluster is costly, so each test has
 several parts."""
 
-import traceback
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 
-import grpc
 import nexus
+import pytest
 from client import eventually, refused, value_of
 from commands import fail
+from deadlines import responsive
 from history import attributes
+from leases import same_members
 from nodes import on_duty, start_secured
 from receivers import Webhook
 from scene import Scene
@@ -17,15 +20,35 @@ from scraping import Scrape
 from secured import ADMIN_PASSWORD, Caller, Visitor, grants
 
 
-def tried(part, nodes):
-    """A node that stalls for a second misses what the others tell it, and may lose its shards. So each part makes its own
-    names, and has three tries."""
-    for _ in range(2):
-        try:
-            return part(nodes)
-        except (AssertionError, grpc.RpcError, OSError, KeyError):
-            traceback.print_exc()
-    part(nodes)
+class CheckingCaller(Caller):
+    """Checks a window between each reply over HTTP and the assertions about it."""
+
+    def __init__(self, caller, check):
+        super().__init__(caller.server, caller.secret)
+        self.check = check
+
+    def http(self, *arguments, **query):
+        reply = super().http(*arguments, **query)
+        self.check()
+        return reply
+
+    def rpc(self, *arguments, **fields):
+        reply = super().rpc(*arguments, **fields)
+        self.check()
+        return reply
+
+
+def all_responsive(nodes, seconds=1):
+    """A node that stalls for a second misses what the others tell it."""
+    return responsive(*(node.admin for node in nodes), seconds=seconds)
+
+
+def assert_over_quota(nodes, call):
+    """A call waits only 250 ms for the counts of the other nodes."""
+    with all_responsive(nodes, 0.25), ThreadPoolExecutor(1) as thread:
+        answer = thread.submit(call)
+    with refused("RESOURCE_EXHAUSTED", detail="ResourceExhaustedFailure"):
+        answer.result()
 
 
 def on_each(nodes, caller):
@@ -66,16 +89,18 @@ def a_session_and_wrong_passwords_count_everywhere(nodes):
     visitor.sign_out()
     form = {"name": uuid.uuid4().hex, "password": "wrong"}
     guess = lambda node: Visitor(node).open("/sign-in", form)
-    answers = [guess(node).text for node in [*nodes[:2] * 3, nodes[2]]]
+    with all_responsive(nodes):
+        answers = [guess(node).text for node in [*nodes[:2] * 3, nodes[2]]]
     # A slow machine gains one guess in 30 seconds.
     assert "Too many wrong passwords" in answers[-1] and "Too many" not in answers[4]
 
 
 def the_last_use_of_a_key_is_known_everywhere(nodes):
-    caller = nodes[0].admin.create_key("default:read")
-    caller("CountWorkflowExecutions")
-    nodes[1].admin.own("POST", f"principals/{caller.principal}/grant", {"grant": grants("*:read")[0]})
-    principals = nodes[2].admin.own("GET", "principals")["principals"]
+    with all_responsive(nodes):
+        caller = nodes[0].admin.create_key("default:read")
+        caller("CountWorkflowExecutions")
+        nodes[1].admin.own("POST", f"principals/{caller.principal}/grant", {"grant": grants("*:read")[0]})
+        principals = nodes[2].admin.own("GET", "principals")["principals"]
     assert [it for it in principals if it["name"] == caller.principal][0]["lastUseTime"]
 
 
@@ -85,7 +110,8 @@ def quotas_and_counts_are_those_of_all_nodes(nodes):
     callers = on_each(nodes, admin.create_key(f"{namespace}:write"))
 
     def limit(caller, **quota):
-        admin.own("POST", "quotas", {"namespace": caller.namespace, "quota": quota})
+        with all_responsive(nodes):
+            admin.own("POST", "quotas", {"namespace": caller.namespace, "quota": quota})
 
     def refusals(caller):
         return caller.rpc("ListQuotas", namespace=caller.namespace).json["quotas"][0].get("refused")
@@ -94,8 +120,7 @@ def quotas_and_counts_are_those_of_all_nodes(nodes):
         start(caller, f"open-{number}")
     limit(callers[0], openExecutions=3)
     for caller in callers:
-        with refused("RESOURCE_EXHAUSTED", detail="ResourceExhaustedFailure"):
-            start(caller)
+        assert_over_quota(nodes, partial(start, caller))
         start(caller, "open-0", "SignalWithStartWorkflowExecution", signal_name="end")
 
     callers = on_each(nodes, admin.create_key(f"{admin.create_namespace()}:read"))
@@ -105,8 +130,7 @@ def quotas_and_counts_are_those_of_all_nodes(nodes):
         callers[0]("CountWorkflowExecutions")
     # A node waits only a moment for the others, so a busy machine may need a second look.
     assert eventually(lambda: refusals(callers[1])) == "1"
-    with refused("RESOURCE_EXHAUSTED", detail="ResourceExhaustedFailure"):
-        callers[1]("CountWorkflowExecutions")
+    assert_over_quota(nodes, partial(callers[1], "CountWorkflowExecutions"))
 
     def counts():
         for node in nodes:
@@ -120,13 +144,21 @@ def quotas_and_counts_are_those_of_all_nodes(nodes):
     eventually(counts)
 
 
-def test_it_does_not_matter_which_node_a_client_reaches(cluster):
+@pytest.mark.parametrize(
+    "parts",
+    [
+        pytest.param([there_is_one_first_admin, a_nexus_result_reaches_its_workflow], id="audit"),
+        pytest.param([a_session_and_wrong_passwords_count_everywhere, the_last_use_of_a_key_is_known_everywhere], id="access"),
+        pytest.param([quotas_and_counts_are_those_of_all_nodes], id="quotas"),
+    ],
+)
+def test_it_does_not_matter_which_node_a_client_reaches(cluster, parts):
     nodes = start_secured(cluster)
-    there_is_one_first_admin(nodes)
-    tried(a_nexus_result_reaches_its_workflow, nodes)
-    tried(a_session_and_wrong_passwords_count_everywhere, nodes)
-    tried(the_last_use_of_a_key_is_known_everywhere, nodes)
-    tried(quotas_and_counts_are_those_of_all_nodes, nodes)
+    with same_members(cluster) as check:
+        for node in nodes:
+            node.admin = CheckingCaller(node.admin, check)
+        for part in parts:
+            part(nodes)
 
 
 def test_one_node_sends_each_alert_and_the_next_one_goes_on(cluster):

@@ -21,6 +21,7 @@ from client import (
     values_of,
 )
 from cold import ColdServer, finished, history_bytes
+from deadlines import responsive
 from scene import Scene, reset
 
 NO_CACHE = ["--dynamic-config-value", "history.hostLevelCacheMaxSizeBytes=0"]
@@ -76,7 +77,6 @@ def family(client):
     return parent, child
 
 
-@pytest.mark.timed(READ_TIME)
 def test_clients_get_the_same_answers_while_the_bucket_hangs(warm):
     w = Scene(warm.client)
     w.begin(c.activity(), request_id="start")
@@ -100,12 +100,14 @@ def test_clients_get_the_same_answers_while_the_bucket_hangs(warm):
     before = [outcome(call) for call in calls]
     with cooled(warm, 1, w) as server:
         hang(server)
-        reader = server.client.future("DescribeWorkflowExecution", execution=w.execution())
-        assert [outcome(call) for call in calls] == before
-        assert w.start().run_id != w.run_id
-        w.step(c.timer())
-        w.call("DeleteWorkflowExecution", workflow_execution=w.execution())
-        assert not reader.done(), "the calls above have waited for the reader"
+        with responsive(server.client, seconds=1):
+            reader = server.client.future("DescribeWorkflowExecution", execution=w.execution())
+            assert [outcome(call) for call in calls] == before
+            assert w.start().run_id != w.run_id
+            w.step(c.timer())
+            w.call("DeleteWorkflowExecution", workflow_execution=w.execution())
+            has_waited = reader.done()
+        assert not has_waited, "the calls above have waited for the reader"
         with refused("NOT_FOUND", detail="any"):
             w.describe(w.run_id)
         with refused("UNAVAILABLE", contains=server.buckets[0].name):
@@ -191,7 +193,6 @@ def test_a_lost_pack_is_named_and_blocks_nothing(warm, fault):
         assert w.describe() == described
 
 
-@pytest.mark.timed(READ_TIME)
 def test_lists_do_without_a_bucket_that_hangs(warm):
     failed, running, scheduled = Scene(warm.client), Scene(warm.client), Scene(warm.client)
     failed.begin(c.fail("boom"))
@@ -210,10 +211,12 @@ def test_lists_do_without_a_bucket_that_hangs(warm):
     assert before[0]["detail"]
     with cooled(warm, 2) as server:
         hang(server)
-        began = time.monotonic()
-        assert summaries(server) == [{}, before[1]]
-        assert "SCHEDULE_ACTION_FAILS" in str(web(server, "GET", "/api/v1/namespaces/default/schedules/s/why"))
-        assert time.monotonic() - began < READ_TIME
+        with responsive(server.client, seconds=1):
+            began = time.monotonic()
+            assert summaries(server) == [{}, before[1]]
+            assert "SCHEDULE_ACTION_FAILS" in str(web(server, "GET", "/api/v1/namespaces/default/schedules/s/why"))
+            took = time.monotonic() - began
+        assert took < READ_TIME
 
 
 def test_a_standalone_activity_becomes_cold(warm):

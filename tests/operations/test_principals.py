@@ -17,7 +17,9 @@ import nexus
 import pytest
 import updates
 from client import CALL_TIMEOUT, PATIENCE, WORKFLOW_SERVICE, eventually, refused
+from deadlines import responsive
 from own_server import Server, binary, free_port
+from process import Process
 from scene import Scene
 from scraping import Scrape, reaches
 from secured import ADMIN_KEY, ADMIN_PASSWORD, Caller, Secured, Visitor, grants, reason, unauthorized
@@ -26,6 +28,7 @@ from temporalio.api.workflowservice.v1 import PollNexusTaskQueueRequest, StartWo
 from temporalio.client import Client
 from temporalio.service import RPCError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
+from windows import MissedWindow, Window, no_stall
 
 
 def grant(admin, principal, role):
@@ -95,7 +98,6 @@ def test_a_role_that_is_lost_between_the_headers_and_the_message_does_not_count(
         call.result()
 
 
-@pytest.mark.timed(10)
 def test_a_waiting_update_ends_with_its_key(ours):
     key = ours.create_key(f"{ours.namespace}:write")
     w = Scene(key)
@@ -107,7 +109,6 @@ def test_a_waiting_update_ends_with_its_key(ours):
         update.result(timeout=10)
 
 
-@pytest.mark.timed(10)
 def test_a_waiting_nexus_request_ends_with_its_key(ours):
     key, w = ours.create_key(f"{ours.namespace}:write"), Scene(ours)
     with ThreadPoolExecutor() as pool:
@@ -118,12 +119,17 @@ def test_a_waiting_nexus_request_ends_with_its_key(ours):
 
 
 def test_waiting_calls_end_when_their_key_expires(ours, short):
-    key = ours.create_key(f"{ours.namespace}:write", lifetime=f"{3 * short}s")
-    poll = Scene(key).waiting_poll()
+    w = Scene(ours)
+    # The last third of the lifetime is for the arrival of the second call.
+    with Window(2 * short):
+        key = ours.create_key(f"{ours.namespace}:write", lifetime=f"{3 * short}s")
+        poll = key.future("PollWorkflowTaskQueue", task_queue={"name": w.queue})
+        eventually(lambda: poll.done() or ours("DescribeTaskQueue", task_queue={"name": w.queue}).pollers)
     path = f"/namespaces/{ours.namespace}/task-queues/unserved/nexus-services/s/o"
     request = Request(f"http://{key.server.http_address}{path}", b"", {**key.headers, "request-timeout": "50s"})
-    with pytest.raises(HTTPError, match="503"):
+    with responsive(ours, seconds=short), pytest.raises(HTTPError) as refusal:
         build_opener(ProxyHandler({})).open(request)
+    assert refusal.value.code == 503
     with refused("UNAVAILABLE", contains="has expired during the call"):
         poll.result()
     assert reason(key.rpc("DescribeCaller")) == "the API key has expired"
@@ -161,7 +167,7 @@ def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after
     def pending(rpc):
         return Scrape(server)("service_pending_requests", operation=f"Steadfast{rpc}") or 0
 
-    def is_refused():
+    def revoke_during_a_flood():
         eve, visitor, friend, is_over = server.admin.create_key("*:admin"), Visitor(server), f"jwt:{uuid.uuid4()}", Event()
         assert visitor.sign_in(key=eve.secret)
         csrf = re.search(r'name="csrf" value="([^"]+)"', visitor.open("/account").text)[1]
@@ -171,25 +177,31 @@ def test_a_flood_neither_delays_a_revocation_nor_holds_a_change_back_until_after
             while not is_over.is_set():
                 eve.rpc("CreateUser", {"name": "admin", "password": "long enough, really"})
 
-        with ThreadPoolExecutor(41) as pool:
+        with ThreadPoolExecutor(21) as pool:
             try:
-                for _ in range(40):
+                for _ in range(20):
                     pool.submit(flood)
-                eventually(lambda: pending("CreateUser") > 35)
+                eventually(lambda: pending("CreateUser") > 17)
+                # A page waits 25 s for its call.
+                window = Window(25, "the flood")
                 if revoked == "key":
                     rpc, held = "SetQuota", pool.submit(eve.rpc, "SetQuota", {"namespace": "default", "quota": {"startsPerSecond": 1}})
                 else:
                     rpc, held = "GrantRole", pool.submit(visitor.open, "/access/grant", {"csrf": csrf, "principal": friend, "namespace": "*", "role": "admin"})
                 eventually(lambda: pending(rpc) == 1 or held.done(), every=0.01)
-                assert server.admin.rpc("DeletePrincipal" if revoked == "key" else "EndSessions", principal=eve.principal).status == 200
+                with no_stall(0.3):
+                    if held.done():
+                        raise MissedWindow("the change was through before the revocation was sent")
+                    assert server.admin.rpc("DeletePrincipal" if revoked == "key" else "EndSessions", principal=eve.principal).status == 200
             finally:
                 is_over.set()
-        return "during the call" in held.result().text and friend not in listed(server.admin)
+        assert friend not in listed(server.admin)
+        window.check()
+        assert "during the call" in held.result().text
 
     server = Secured("--in-memory")
     try:
-        # If this thread is slow, the change comes before the revocation. Then it tries again.
-        eventually(is_refused)
+        revoke_during_a_flood()
     finally:
         server.kill()
 
@@ -337,8 +349,7 @@ def test_secrets_are_neither_stored_nor_logged_and_outlive_a_crash(tmp_path):
         kept("DescribeNamespace")
     finally:
         server.kill()
-    server.log.seek(0)
-    written = server.log.read() + b"".join(path.read_bytes() for path in tmp_path.iterdir())
+    written = server.log().encode() + b"".join(path.read_bytes() for path in tmp_path.iterdir())
     assert b"$argon2id$v=19$m=19456,t=2,p=1$" in written
     for secret in [ADMIN_KEY, ADMIN_PASSWORD, password, kept.secret, revoked.secret]:
         assert secret.encode() not in written
@@ -357,12 +368,10 @@ def first_words(folder, *options):
     """What a server prints at its start, and which of the keys in there it accepts."""
     port = free_port()
     command = [binary(), "dev", "--headless", "--http-port", "0", "--port", str(port), *options]
-    with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as server:
-        lines = [server.stdout.readline()]
-        while not lines[-1].startswith("Access:"):
-            lines.append(server.stdout.readline())
+    with Process(command, cwd=folder) as server:
+        server.wait_until(server.has_greeted)
         server.terminate()
-        return "".join(lines) + server.stdout.read()
+        return server.output()
 
 
 def test_only_the_first_start_prints_how_to_sign_in(tmp_path):

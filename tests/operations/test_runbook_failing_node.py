@@ -66,7 +66,7 @@ def a_standby_is_missing(node, hook):
     sql("SELECT pg_reload_conf()")
     shows(node, "<b>The database waits for a synchronous standby that is not there.</b>")
     assert run(node, "alone")
-    eventually(lambda: run(node, "check"))
+    eventually(lambda: run(node, "check") is not None)
 
 
 def a_transaction_holds_a_lock(node):

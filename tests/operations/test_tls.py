@@ -13,7 +13,6 @@ import subprocess
 import uuid
 from contextlib import ExitStack, contextmanager, suppress
 from datetime import timedelta
-from functools import partial
 from types import SimpleNamespace
 from urllib.parse import unquote
 
@@ -21,11 +20,13 @@ import pytest
 from certificates import authority
 from client import PATIENCE, eventually
 from own_server import binary, free_port, started
+from process import Process
 from secured import ADMIN_KEY
 from temporalio import activity, workflow
 from temporalio.client import Client, TLSConfig
 from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
+from windows import Window
 
 LOCAL = "DNS:localhost,IP:127.0.0.1"
 PAGES = {"http": "/api/v1/system-info", "ui": "/namespaces/default", "metrics": "/metrics"}
@@ -45,16 +46,20 @@ def pki(tmp_path_factory):
     )
 
 
-class Server:
+class Server(Process):
     """A server whose four ports use TLS."""
 
-    def __init__(self, folder, ca):
-        self.ca, self.output = ca, folder / f"output-{uuid.uuid4()}"
+    def __init__(self, folder, ca, flags, env):
+        self.ca = ca
         self.ports = {name: free_port() for name in ("grpc", *PAGES)}
         self.address = f"localhost:{self.ports['grpc']}"
+        command = [binary(), "dev", "--in-memory", "--log-level", "info", *flags]
+        for name, port in self.ports.items():
+            command += ["--port" if name == "grpc" else f"--{name}-port", str(port)]
+        super().__init__(command, folder / f"log-{uuid.uuid4()}", env={**os.environ, **(env or {})})
 
     def log(self):
-        return self.output.read_text()
+        return self.output() + super().log()
 
     def wait_for(self, text, times=1):
         eventually(lambda: self.log().count(text) >= times or None)
@@ -103,21 +108,9 @@ def files(certificate):
 
 @contextmanager
 def serving(folder, ca, *flags, env=None):
-    server = Server(folder, ca)
-    command = [binary(), "dev", "--in-memory", "--log-level", "info", *flags]
-    for name, port in server.ports.items():
-        command += ["--port" if name == "grpc" else f"--{name}-port", str(port)]
-    with server.output.open("ab") as output:
-        environment = {**os.environ, **(env or {})}
-        server.child = subprocess.Popen(command, stdout=output, stderr=output, env=environment)
-    try:
-        server.wait_for("Database:")
+    with Server(folder, ca, flags, env) as server:
+        server.wait_until(server.has_greeted)
         yield server
-    finally:
-        server.child.kill()
-        server.child.wait()
-        print(server.log())
-    assert "panicked" not in server.log()
 
 
 @pytest.fixture(scope="module")
@@ -213,14 +206,19 @@ def test_a_client_may_send_five_intermediates(pki, mutual):
         mutual.get("http", PAGES["http"], issuer.issue("one more", is_ca=True).issue("worker"))
 
 
-def test_a_connection_ends_with_its_certificate_or_its_ca(pki, mutual):
+def test_a_connection_ends_with_its_certificate_or_its_ca(pki, mutual, short):
     def connected(is_ca):
-        brief = pki.clients.issue("brief", days=(-1, 3 / 86400), is_ca=is_ca)
+        window = Window(short + 1)
+        brief = pki.clients.issue("brief", days=(-1, (short + 2) / 86400), is_ca=is_ca)
         connection = mutual.connection("http", brief.issue("worker") if is_ca else brief)
+        reply = None
         with suppress(OSError):
-            return mutual.get("http", "/metrics", connection=connection) and connection
+            reply = mutual.get("http", "/metrics", connection=connection)
+        window.check()
+        assert reply, "a valid certificate was refused"
+        return connection
 
-    for connection in [eventually(partial(connected, it)) for it in (False, True)]:
+    for connection in [connected(it) for it in (False, True)]:
         # Idle connections are closed, too, but later.
         connection.sock.settimeout(PATIENCE)
         assert connection.sock.recv(1) == b""
@@ -275,8 +273,8 @@ def test_a_ca_that_has_expired_is_ignored(pki, tmp_path):
 
 
 @pytest.mark.parametrize("has_another", [False, True])
-@pytest.mark.timed(14)
 def test_a_ca_is_not_trusted_after_its_end(pki, tmp_path, has_another):
+    window = Window(14)
     short = pki.strangers.issue("short", days=(-1, 15 / 86400), is_ca=True)
     cas, worker = tmp_path / "cas.pem", short.issue("worker")
     cas.write_text(short.cert.read_text() + has_another * pki.clients.cert.read_text())
@@ -286,7 +284,9 @@ def test_a_ca_is_not_trusted_after_its_end(pki, tmp_path, has_another):
             return server.get("http", "/metrics", certificate)[0] == 200
 
     with serving(tmp_path, pki.ca, *files(pki.server), "--tls-client-ca-file", cas) as server:
-        assert is_served(worker)
+        was_served = is_served(worker)
+        window.check()
+        assert was_served
         eventually(lambda: "a client CA expired at" in server.log())
         eventually(lambda: not is_served(worker))
         assert "a client CA expires at" in server.log()

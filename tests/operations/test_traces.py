@@ -10,6 +10,7 @@ import pytest
 from client import WORKFLOW_SERVICE, eventually, payloads, refused
 from collector import Collector, attributes
 from commands import activity, complete, timer
+from deadlines import call_with_deadline
 from http_api import request
 from scene import Scene
 from secured import ADMIN_KEY, Secured, unauthorized
@@ -96,13 +97,12 @@ def test_a_start_can_be_followed_to_the_worker(traced, protocol):
         assert ("commit" in collector.children(poll)) == (kind == "Activity")
 
 
-@pytest.mark.timed(1)
 def test_http_refusals_failures_timers_and_empty_polls(traced):
     server, collector = traced(kind=Secured)
     w = Scene(server.admin)
     w.begin(timer(after=0.01))
     w.step()
-    assert not server.admin("PollActivityTaskQueue", timeout=3, task_queue={"name": "q"}).task_token
+    assert not call_with_deadline(server.admin, "PollActivityTaskQueue", 3, task_queue={"name": "q"}).task_token
     path = f"/api/v1/namespaces/default/workflows/{w.id}"
     assert server.admin.http("GET", path, headers=PARENT).status == 200
     nexus = "/namespaces/default/task-queues/q/nexus-services/s/o"
@@ -152,8 +152,7 @@ def test_an_unknown_sampler_gives_a_warning_and_the_default(traced):
     Scene(server.client).start()
     stop(server)
     assert collector.calls("StartWorkflowExecution")
-    server.log.seek(0)
-    assert b"OTEL_TRACES_SAMPLER is ignored" in server.log.read()
+    assert "OTEL_TRACES_SAMPLER is ignored" in server.log()
 
 
 def test_the_standard_switch_turns_traces_off(traced):
@@ -179,8 +178,7 @@ def test_the_log_says_why_the_collector_has_rejected_spans(traced, protocol):
 
     def has_reported():
         server.answers()
-        server.log.seek(0)
-        return b"has rejected them: too old" in server.log.read() or None
+        return "has rejected them: too old" in server.log() or None
 
     eventually(has_reported)
 
@@ -199,8 +197,7 @@ def test_a_new_ca_needs_no_restart(traced, tmp_path):
 
     def has_refused():
         server.answers()
-        server.log.seek(0)
-        return b"UnknownIssuer" in server.log.read() or None
+        return "UnknownIssuer" in server.log() or None
 
     eventually(has_refused)
     old.cert.write_bytes(new.cert.read_bytes())

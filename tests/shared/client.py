@@ -6,6 +6,7 @@ May depend on the generated message types and on grpc, but not on other files of
 import json
 import os
 import time
+from collections.abc import Sized
 from contextlib import contextmanager
 
 import grpc
@@ -19,6 +20,8 @@ from temporalio.api.workflowservice.v1 import request_response_pb2 as workflow_m
 from temporalio.api.workflowservice.v1 import service_pb2 as workflow_service
 
 ADDRESS = os.environ.get("STEADFAST_ADDRESS", "127.0.0.1:7233")
+# Whether the server under test is the reference, and not Steadfast.
+IS_REFERENCE = bool(os.environ.get("WIRE_REFERENCE"))
 WORKFLOW_SERVICE = "temporal.api.workflowservice.v1.WorkflowService"
 OPERATOR_SERVICE = "temporal.api.operatorservice.v1.OperatorService"
 # The seconds that a test waits for something that must happen. A quiet machine needs a few for anything.
@@ -133,13 +136,14 @@ def refused(code, message=None, detail=None, contains=None, prefix=None):
 
 
 def eventually(check, timeout=PATIENCE, every=0.05, despite=()):
-    """Calls `check` until it returns a value other than None or False without an AssertionError. Returns this value.
-    `despite` has more types of errors that only mean "not yet"."""
+    """Calls `check` until it returns a value other than None, False or an empty one, without an AssertionError. Returns this
+    value. `despite` has more types of errors that only mean "not yet". `check` waits for a state: it never repeats an experiment."""
     deadline = time.monotonic() + timeout
     while True:
         try:
             value = check()
-            assert value is not None and value is not False, "the condition was not fulfilled in time"
+            is_empty = isinstance(value, Sized) and len(value) == 0
+            assert value is not None and value is not False and not is_empty, "the condition was not fulfilled in time"
             return value
         except (AssertionError, *despite):
             if time.monotonic() > deadline:

@@ -5,6 +5,9 @@ import uuid
 from client import PATIENCE, payload
 from commands import command
 
+# The seconds from the scheduling of an operation in which its handler must answer.
+HANDLER_TIME = 9
+
 
 def endpoint(scene, queue=None, **target):
     """Creates an endpoint, by default for the scene's queue, and returns its name."""

@@ -43,7 +43,7 @@ class SeaweedFs:
         with self._log.open("w") as log:
             self._child = subprocess.Popen(command, cwd=folder, env=self._environment, stdout=log, stderr=log)
         try:
-            eventually(lambda: self._ask(f"{self.endpoint}/status"), every=0.2, despite=(OSError,))
+            eventually(lambda: self._ask(f"{self.endpoint}/status") is not None, every=0.2, despite=(OSError,))
         except AssertionError:
             self.__exit__()
             raise

@@ -3,11 +3,15 @@
 import json
 import re
 import shlex
+import time
 from urllib.request import urlopen
 
 import pytest
-from projects import RESULT, ROOT, TUTORIALS, Project, init, until
+from projects import RESULT, ROOT, TUTORIALS, Project, init
+from windows import Window, no_stall
 
+# The seconds for which the workflow or the function of a project sleeps.
+PAUSE = 5
 FENCES = {"typescript": "ts", "python": "python"}
 BLOCK = re.compile(r"(?:`([^`\n]+)`:\n\n)?```(\w*)\n(.*?)```", re.DOTALL)
 
@@ -45,13 +49,18 @@ def interrupt(project):
         return "Hello, Ada!"
     with project.start() as script:
         script.prints("Hello, Ada!")
-        until(lambda: is_in_pause(project), "the pause")
-        assert "Goodbye" not in script.interrupt()
+        # The server and the worker must both have got the signal within the pause.
+        with no_stall(PAUSE / 3):
+            window = Window(PAUSE / 2, "the wait for the pause")
+            while not is_in_pause(project):
+                window.check()
+                time.sleep(0.05)
+            window.check()
+            output = script.interrupt()
+        assert "Goodbye" not in output
     return "Goodbye, Ada!"
 
 
-# Ctrl-C must come within the pause of the workflow or the function.
-@pytest.mark.timed(5)
 @pytest.mark.parametrize(("language", "kind"), TUTORIALS)
 def test_a_reader_gets_what_the_tutorial_says(tmp_path, language, kind):
     page = (ROOT / f"docs/start/first-{kind}.md").read_text()
@@ -74,7 +83,6 @@ def test_a_reader_gets_what_the_tutorial_says(tmp_path, language, kind):
         assert re.findall(r"\w+, Ada!", script.interrupt()) == [expected]
 
 
-@pytest.mark.timed(5)
 def test_the_project_with_steps_goes_on_after_a_restart_as_its_readme_says(tmp_path):
     project = Project.create(tmp_path, "typescript", "steps").with_packages()
     expected = interrupt(project)

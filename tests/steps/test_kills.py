@@ -8,6 +8,7 @@ from client import HOUR, eventually
 from history import event_name
 from plans import activity, halt, parallel, sequence, signal, sleep, step
 from programs import Rejected
+from windows import no_stall
 
 # The seconds in which a worker must report, or else its steps go to the other one.
 TASK_TIMEOUT = 6
@@ -92,20 +93,21 @@ def test_steps_outlast_a_kill_of_the_server_and_run_once(stage):
     assert_that_nothing_ran_twice(stage)
 
 
-@pytest.mark.timed(TASK_TIMEOUT)
 def test_long_steps_stay_with_their_workers_when_a_node_dies(stage):
     """One server comes back, and one of three nodes stays away. The workers talk to it, and it almost surely owns some of the runs."""
     stage.site.await_balance()
     workers = [stage.worker(), stage.worker()]
     plan = sequence(step("a"), step("b", gate="late"), step("c"))
-    for number in range(12):
-        workers[number % 2]("start", **stage.options(f"long{number}", plan, TASK_TIMEOUT * 1000))
-    eventually(lambda: all(stage.recorded(run, "running") for run in stage.plans), every=0.2)
-    stage.site.end(stage.site.nodes[:1])
-    if len(stage.site.nodes) == 1:
-        stage.site.revive()
-    await_new_tasks(stage, *stage.plans)
-    stage.open("late")
+    # A worker that stalls cannot report, and rightly loses its steps.
+    with no_stall(TASK_TIMEOUT / 3):
+        for number in range(12):
+            workers[number % 2]("start", **stage.options(f"long{number}", plan, TASK_TIMEOUT * 1000))
+        eventually(lambda: all(stage.recorded(run, "running") for run in stage.plans), every=0.2)
+        stage.site.end(stage.site.nodes[:1])
+        if len(stage.site.nodes) == 1:
+            stage.site.revive()
+        await_new_tasks(stage, *stage.plans)
+        stage.open("late")
     stage.check_all(workers[0])
     assert_that_nothing_ran_twice(stage)
 

@@ -4,7 +4,9 @@ import commands as c
 import history
 import pytest
 from client import HOUR, application_failure, eventually, payloads, refused, seconds, values_of
+from deadlines import before_timeout, poll_activity_within
 from test_activity import HEAD, STALE
+from windows import Window
 
 FAST = {"initial_interval": seconds(0.1), "maximum_attempts": 2}
 
@@ -168,13 +170,18 @@ def test_heartbeat_details_survive_two_retries(w):
 
 def test_heartbeats_keep_an_activity_alive(w, short):
     w.begin(c.activity("a", heartbeat_timeout=seconds(short), retry_policy={"maximum_attempts": 1}))
-    task = w.poll_activity()
+    # Two blocks in a row are shorter than the timeout.
+    with before_timeout(short / 2):
+        task = w.poll_activity()
     started = task.started_time.ToNanoseconds()
-    last = None
-    while last is None or last - started < short * 2e9:
-        w.heartbeat(task)
-        last = w.pending_activity().last_heartbeat_time.ToNanoseconds()
-    w.complete_activity(task)
+    last = started
+    while last - started < short * 2e9:
+        with before_timeout(short / 2):
+            w.heartbeat(task)
+            pending = w.pending_activity()
+        last = pending.last_heartbeat_time.ToNanoseconds()
+    with before_timeout(short / 2):
+        w.complete_activity(task)
     assert history.names(w.events())[6] == "ActivityTaskCompleted"
 
 
@@ -216,10 +223,12 @@ failure.source=Server failure.timeout_failure_info.timeout_type=START_TO_CLOSE f
 
 def test_start_to_close_is_retried(w, short):
     w.begin(c.activity("a", start_to_close=short, retry_policy=FAST))
-    first = w.poll_activity()
-    second = w.poll_activity()
-    assert second.attempt == 2
-    assert w.pending_activity().last_failure.message == "activity StartToClose timeout"
+    with Window(2 * short, "the first attempt and a look at the second"):
+        first = w.poll_activity()
+        second = w.poll_activity()
+        assert second.attempt == 2
+        pending = w.pending_activity()
+    assert pending.last_failure.message == "activity StartToClose timeout"
     with refused("NOT_FOUND", STALE, "NotFoundFailure"):
         w.complete_activity(first)
     w.wait_for("ActivityTaskTimedOut")
@@ -238,7 +247,8 @@ failure.cause.message="activity StartToClose timeout"
 
 def test_heartbeat_timeout(w, short):
     w.begin(c.activity("a", heartbeat_timeout=seconds(short), retry_policy={"maximum_attempts": 1}))
-    w.heartbeat(w.poll_activity(), "last words")
+    with before_timeout(short):
+        w.heartbeat(w.poll_activity(), "last words")
     w.wait_for("ActivityTaskTimedOut")
     w.expect(
         HEAD
@@ -256,7 +266,8 @@ failure.timeout_failure_info.last_heartbeat_details='"last words"'
 
 def test_heartbeat_timeout_is_retried(w, short):
     w.begin(c.activity("a", heartbeat_timeout=seconds(short), retry_policy=FAST))
-    w.heartbeat(w.poll_activity(), "kept")
+    with before_timeout(short):
+        w.heartbeat(w.poll_activity(), "kept")
     second = w.poll_activity()
     assert (second.attempt, values_of(second.heartbeat_details)) == (2, ["kept"])
 
@@ -268,8 +279,9 @@ NO_TIME = (
 
 
 def test_schedule_to_close_while_running(w, short):
+    window = Window(short)
     w.begin(c.activity("a", start_to_close=None, schedule_to_close_timeout=seconds(short)))
-    w.poll_activity()
+    poll_activity_within(window, w)
     w.wait_for("ActivityTaskTimedOut")
     w.expect(
         HEAD
@@ -284,14 +296,16 @@ failure.timeout_failure_info.timeout_type=SCHEDULE_TO_CLOSE
 
 
 def test_schedule_to_close_between_attempts(w, short):
-    w.begin(
-        c.activity(
-            "a",
-            schedule_to_close_timeout=seconds(2 * short),
-            retry_policy={"initial_interval": seconds(0.5), "backoff_coefficient": 1},
+    # The failure must leave time for the pause before the second attempt.
+    with before_timeout(2 * short - 0.5) as window:
+        w.begin(
+            c.activity(
+                "a",
+                schedule_to_close_timeout=seconds(2 * short),
+                retry_policy={"initial_interval": seconds(0.5), "backoff_coefficient": 1},
+            )
         )
-    )
-    w.fail_activity(w.poll_activity(), application_failure("boom"))
+        w.fail_activity(poll_activity_within(window, w), application_failure("boom"))
     w.wait_for("ActivityTaskTimedOut")  # no worker takes the second attempt
     w.expect(
         HEAD
@@ -454,7 +468,8 @@ def test_cancelled_activity_is_not_retried(w):
 
 def test_cancelled_activity_that_times_out(w, short):
     # An attempt that times out before the request would be retried.
-    start_and_cancel(w, start_to_close=3 * short)
+    with Window(3 * short):
+        start_and_cancel(w, start_to_close=3 * short)
     timed_out = history.attributes(w.wait_for("ActivityTaskTimedOut"))
     assert history.show(timed_out, "retry_state") == "CANCEL_REQUESTED"
 

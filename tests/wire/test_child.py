@@ -4,6 +4,8 @@ import commands as c
 import history
 import pytest
 from client import PATIENCE, eventually, payload, payloads, seconds
+from deadlines import before_timeout, start_with_task
+from windows import Window
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -171,8 +173,9 @@ def test_terminated_child(w, w2):
 
 
 def test_timed_out_child(w, w2, short):
-    family = Family(w, w2, workflow_run_timeout=seconds(short))
-    family.settle()
+    with Window(short):
+        family = Family(w, w2, workflow_run_timeout=seconds(short))
+        family.settle()
     w.wait_for("ChildWorkflowExecutionTimedOut")
     w.expect(
         UNTIL_CLOSE
@@ -310,8 +313,9 @@ POLICY = "PARENT_CLOSE_POLICY_"
 @pytest.mark.parametrize("how", ["complete", "fail", "cancel", "terminate", "timeout", "continue"])
 def test_child_is_terminated_with_its_parent(w, w2, how, short):
     if how == "timeout":
-        w.begin(c.child(w2.id), workflow_run_timeout=seconds(2 * short))
-        w.wait_for("ChildWorkflowExecutionStarted")
+        with before_timeout(2 * short):
+            w.complete(start_with_task(w, workflow_run_timeout=seconds(2 * short)), c.child(w2.id))
+            eventually(lambda: {"ChildWorkflowExecutionStarted", "WorkflowExecutionTimedOut"} & set(history.names(w.events())))
     else:
         Family(w, w2)
     if how == "terminate":

@@ -4,6 +4,7 @@ import commands as c
 import history
 import pytest
 from client import payload, payloads, refused, seconds
+from deadlines import before_timeout
 
 STARTED = """
     1 WorkflowExecutionStarted
@@ -538,10 +539,12 @@ def test_command_to_an_unknown_namespace(w, command):
 def test_bad_command_on_a_second_attempt(w, short):
     """The server records nothing, and the task stays started until it times out."""
     w.start(workflow_task_timeout=seconds(short))
-    w.fail_task(w.poll())
-    task = w.poll()
+    with before_timeout(short):
+        w.fail_task(w.poll())
+        report = w.client.future("RespondWorkflowTaskCompleted", task_token=w.poll().task_token, commands=[c.timer("")])
+        report.exception()
     with refused("INVALID_ARGUMENT", prefix="BadStartTimerAttributes: "):
-        w.complete(task, c.timer(""))
+        report.result()
     assert w.describe().workflow_execution_info.history_length == 4
     assert w.poll().attempt == 3
 
@@ -587,7 +590,6 @@ def test_close_with_a_buffered_event(w, command):
     assert w.status() == "COMPLETED"
 
 
-@pytest.mark.timed(3)
 def test_buffered_signal_after_a_failed_close_does_not_starve_it(w):
     """While a worker has the task after a failed close, the server refuses new signals."""
     w.start()
@@ -598,7 +600,7 @@ def test_buffered_signal_after_a_failed_close_does_not_starve_it(w):
     task = w.poll()
     message = "workflow operation can not be applied because workflow is closing"
     with refused("RESOURCE_EXHAUSTED", message, "ResourceExhaustedFailure") as error:
-        w.signal("late", timeout=3)
+        w.signal("late")
     assert history.show(error.detail, "cause") == "BUSY_WORKFLOW"
     w.complete(task, c.complete())
 

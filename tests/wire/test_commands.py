@@ -2,8 +2,10 @@
 
 
 import commands as c
+import history
 import pytest
 from client import PATIENCE, payload, payloads, seconds
+from windows import Window
 
 
 def first_four():
@@ -59,9 +61,10 @@ def test_timer_of_zero_seconds(w):
 
 
 def test_timers_fire_in_the_order_of_their_time(w, short):
-    w.begin(c.timer("late", after=4 * short), c.timer("early", after=1))
-    w.wait_for("TimerFired")
-    w.step()
+    with Window(4 * short):
+        w.begin(c.timer("late", after=4 * short), c.timer("early", after=1))
+        assert history.attributes(w.wait_for("TimerFired")).timer_id == "early"
+        w.step()
     w.wait_for("TimerFired", count=2)
     w.expect(
         first_four()

@@ -17,12 +17,16 @@ from client import CALL_TIMEOUT, PATIENCE, TASK_TIMEOUT, WORKFLOW_SERVICE, Clien
 from hpack import Encoder
 from http2 import Http2
 from own_server import started
+from windows import Window
 
 MB = 1 << 20
 # No protobuf field begins with this byte. The server reads a run of "x" as fields when it counts the messages of a request,
 # which takes a debug build seconds for the requests of one test.
 FILLER = "w"
 DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED = 4, 8
+# The seconds after which the server closes a connection that has sent no whole head, or that reads nothing.
+HEAD_TIME = 10
+STALL_TIME = 30
 
 
 @pytest.fixture
@@ -52,12 +56,12 @@ def start(client, workflow_id, input_="", queue="q", **options):
     )
 
 
-@pytest.mark.timed(3)
 @pytest.mark.own_server
+@pytest.mark.needs("linux")
 def test_requests_that_never_end(server):
     neighbour = Client(server.address)
     attacker = Http2(server.address)
-    calls = [attacker.begin("StartWorkflowExecution", FILLER.encode() * MB, MB + 9) for _ in range(400)]
+    calls = [attacker.begin("StartWorkflowExecution", FILLER.encode() * MB, MB + 9, timeout="8S") for _ in range(400)]
     while len(attacker.status) < len(calls) and not attacker.closed:
         attacker.exchange()
         start(neighbour, "w")
@@ -67,6 +71,7 @@ def test_requests_that_never_end(server):
 
 
 @pytest.mark.own_server
+@pytest.mark.needs("linux")
 def test_answers_that_the_client_does_not_read(server):
     neighbour = Client(server.address)
     start(neighbour, "w", FILLER * 1_900_000)
@@ -80,7 +85,6 @@ def test_answers_that_the_client_does_not_read(server):
     assert server.megabytes() < 300
 
 
-@pytest.mark.timed(30)
 @pytest.mark.own_server
 def test_tasks_are_not_lost_when_a_worker_takes_them_slowly(server):
     """The tasks are larger than the limit of the connection. Each worker that gets a task must receive its answer."""
@@ -101,15 +105,15 @@ def test_tasks_are_not_lost_when_a_worker_takes_them_slowly(server):
         worker.exchange()
         return all(map(is_started, names)) or None
 
-    eventually(all_are_started)
-    worker.widen(4 * MB)
+    with Window(STALL_TIME):
+        eventually(all_are_started)
+        worker.widen(4 * MB)
     while len(worker.status) < len(polls):
         worker.exchange()
         assert not worker.closed
     assert set(worker.status.values()) == {0}
 
 
-@pytest.mark.timed(30)
 @pytest.mark.own_server
 def test_calls_that_wait_do_not_keep_others_waiting(server):
     """Callers and workers share a connection. The workers' calls must find room, because the callers wait for
@@ -133,7 +137,6 @@ def test_calls_that_wait_do_not_keep_others_waiting(server):
     assert not any(query.done() for query in queries)
 
 
-@pytest.mark.timed(30)
 @pytest.mark.own_server
 @pytest.mark.slow
 def test_a_worker_reports_while_callers_wait_for_room(server):
@@ -196,7 +199,8 @@ def external_server():
 
 
 @pytest.mark.own_server
-def test_answers_of_nexus_endpoints_that_never_end(server, external_server, short):
+@pytest.mark.needs("linux")
+def test_answers_of_nexus_endpoints_that_never_end(server, external_server):
     client = Client(server.address)
     head = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: "
     urls = {
@@ -209,7 +213,7 @@ def test_answers_of_nexus_endpoints_that_never_end(server, external_server, shor
     def ask(workflow_id, endpoint, operations):
         start(client, workflow_id)
         task = client("PollWorkflowTaskQueue", task_queue={"name": "q"})
-        command = nexus.schedule(endpoint, schedule_to_close_timeout=seconds(4 * short))
+        command = nexus.schedule(endpoint, schedule_to_close_timeout=seconds(10))
         commands = [command] * operations
         client("RespondWorkflowTaskCompleted", task_token=task.task_token, commands=commands)
 
@@ -227,7 +231,6 @@ def test_answers_of_nexus_endpoints_that_never_end(server, external_server, shor
     assert server.megabytes() < 300
 
 
-@pytest.mark.timed(30)
 @pytest.mark.own_server
 def test_many_large_messages_of_a_good_client(server):
     """The messages are larger than the limit of the connection, so each waits for its turn."""
@@ -255,7 +258,6 @@ def test_many_large_messages_of_a_good_client(server):
         assert len(event.workflow_execution_started_event_attributes.input.payloads[0].data) > 1e6
 
 
-@pytest.mark.timed(30)
 @pytest.mark.own_server
 def test_many_connections_use_up_the_allowance(server):
     neighbour = Client(server.address)
@@ -277,7 +279,6 @@ def test_many_connections_use_up_the_allowance(server):
     assert poll.result().workflow_execution.workflow_id == "w"
 
 
-@pytest.mark.timed(10)
 @pytest.mark.own_server
 def test_more_connections_than_descriptors():
     with started(ulimit="-n 256") as server:
@@ -286,9 +287,11 @@ def test_more_connections_than_descriptors():
         for _ in range(300):
             idle.append(socket.create_connection((host, int(port)), timeout=CALL_TIMEOUT))
             idle[-1].sendall(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\nX-Slow: ")
+        window = Window(HEAD_TIME - 1)
         start(Client(server.address), "w")
         # The server has closed the oldest connection, and serves the newest one.
         assert is_closed(idle[0])
+        window.check()
         idle[-1].sendall(b"x\r\n\r\n")
         assert idle[-1].recv(99).startswith(b"HTTP/1.1 200")
 

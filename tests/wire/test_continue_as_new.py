@@ -6,6 +6,7 @@ import commands as c
 import history
 import pytest
 from client import HOUR, PATIENCE, payload, payloads, seconds, value_of
+from deadlines import before_timeout, start_with_task
 
 
 def successor(w):
@@ -121,7 +122,8 @@ def test_execution_timeout_spans_the_chain(w):
 
 
 def test_execution_timeout_ends_the_chain(w, short):
-    w.begin(c.continue_as_new(), workflow_execution_timeout=seconds(2 * short))
+    with before_timeout(2 * short):
+        w.complete(start_with_task(w, workflow_execution_timeout=seconds(2 * short)), c.continue_as_new())
     new = successor(w)
     w.wait_for("WorkflowExecutionTimedOut", run_id=new)
     assert w.status() == "TIMED_OUT"
@@ -139,15 +141,11 @@ def test_starts_are_a_second_apart(w):
     assert w.poll().workflow_execution.run_id == new
 
 
-@pytest.mark.quirk
 def test_signal_does_not_end_the_backoff_of_a_continued_run(w):
-    w.begin(c.continue_as_new())
+    w.begin(c.continue_as_new(backoff_start_interval=seconds(HOUR)))
     new = successor(w)
     w.signal("s")
-    assert history.names(w.events(run_id=new))[:2] == [
-        "WorkflowExecutionStarted",
-        "WorkflowExecutionSignaled",
-    ]
+    assert history.names(w.events(run_id=new)) == ["WorkflowExecutionStarted", "WorkflowExecutionSignaled"]
 
 
 def test_another_queue(w, w2):

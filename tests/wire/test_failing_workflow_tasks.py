@@ -7,6 +7,7 @@ import commands as c
 import history
 import pytest
 from client import refused, seconds
+from deadlines import before_timeout, responsive
 
 
 def leave(w, identity, **fields):
@@ -64,23 +65,26 @@ def test_a_worker_that_leaves_may_still_finish_its_task(w):
 def test_another_worker_takes_over_from_one_that_was_killed(w, newcomer, short):
     """The new worker gets the attempt of the killed worker, and need not wait for its timeout."""
     w.start(workflow_task_timeout=seconds(short))
-    w.fail_task(w.poll(identity="broken"))
+    with before_timeout(short):
+        w.fail_task(w.poll(identity="broken"))
     while (task := w.poll(identity="broken")).attempt < 4:
         pass
-    taken = w.poll(**newcomer)
+    with responsive(w.client, seconds=short):
+        taken = w.poll(**newcomer)
     assert taken.attempt == task.attempt
-    w.complete(taken, c.complete())
+    with before_timeout(short / 2):
+        w.complete(taken, c.complete())
 
 
-@pytest.mark.timed(1)
 @pytest.mark.ours
 def test_a_run_that_keeps_failing_does_not_keep_its_worker_busy(w):
     """The worker reports each failure, as some workers do. Soon the pause is longer than a poll."""
     w.start()
     failures = 0
-    while (task := w.poll_once(timeout=3)).task_token:
-        w.fail_task(task, "PAYLOADS_TOO_LARGE")
-        failures += 1
+    with responsive(w.client, seconds=1.4):
+        while (task := w.poll_once(timeout=3)).task_token:
+            w.fail_task(task, "PAYLOADS_TOO_LARGE")
+            failures += 1
     assert failures < 10
     # A worker with other code need not wait.
     task = w.poll(identity="mended")

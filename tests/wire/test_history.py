@@ -6,6 +6,7 @@ import commands as c
 import history
 import pytest
 from client import HOUR, PATIENCE, refused, seconds
+from deadlines import call_with_deadline
 
 CLOSE = "HISTORY_EVENT_FILTER_TYPE_CLOSE_EVENT"
 FOLLOWS = (("supported-features", "follows-next-run-id"),)
@@ -186,15 +187,13 @@ def test_close_event_of_a_closed_run(w):
     assert not page.next_page_token
 
 
-@pytest.mark.timed(1)
 def test_close_event_of_a_running_run(w):
     w.start()
-    page = read(w, history_event_filter_type=CLOSE, timeout=3)
+    page = call_with_deadline(w.client, "GetWorkflowExecutionHistory", 3, execution=w.execution(), history_event_filter_type=CLOSE)
     assert not page.history.events
     assert not page.next_page_token
 
 
-@pytest.mark.quirk
 def test_close_event_of_a_running_run_waits_unasked(w):
     w.start()
     waiting = w.client.future(

@@ -5,7 +5,7 @@ import json
 import urllib.parse
 
 import pytest
-from client import TASK_TIMEOUT, eventually
+from client import IS_REFERENCE, TASK_TIMEOUT, eventually
 from http_api import get, post, request
 
 BOTH_FORMS = pytest.mark.parametrize("prefix", ["/api/v1", ""])
@@ -305,8 +305,12 @@ def test_documents():
     assert "openapi: 3" in text.replace('"', "")
 
 
-@pytest.mark.quirk
-def test_ids_with_a_slash_have_no_path():
-    """Steadfast decodes each part of the path and finds the workflow."""
-    path = "/api/v1/namespaces/default/workflows/" + urllib.parse.quote("a/b", safe="")
-    assert get(path).json["message"] == "Not Found"
+def test_an_id_with_a_slash(w):
+    """Steadfast decodes each part of the path and finds the workflow. The reference has no path for it."""
+    w.id += "/b"
+    w.start()
+    answer = get("/api/v1/namespaces/default/workflows/" + urllib.parse.quote(w.id, safe="")).json
+    if IS_REFERENCE:
+        assert answer["message"] == "Not Found"
+    else:
+        assert answer["workflowExecutionInfo"]["execution"] == {"workflowId": w.id, "runId": w.run_id}

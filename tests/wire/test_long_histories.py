@@ -12,6 +12,7 @@ from cold import ColdServer
 from own_server import started
 from scene import Scene, sticky_attributes
 from test_sticky import sticky_task
+from windows import Window
 
 pytestmark = [pytest.mark.own_server, pytest.mark.ours]
 PAGE_MAX = (2 << 20) + 1000
@@ -141,13 +142,16 @@ def test_a_reader_gets_whole_events_while_a_sticky_task_runs(w, server):
     assert inputs_of(events_of(pages(w, metadata=SDK))) == inputs
 
 
-@pytest.mark.timed(3)
 def test_a_worker_without_the_run_in_its_cache_is_sent_to_the_normal_queue(w):
     converse(w)
     w.step(sticky_attributes=sticky_attributes(w.id))
-    task = sticky_task(w, w.id)
+    # The request must come within 3 s after the task. It has arrived when a later call has its answer.
+    with Window(2.5):
+        task = sticky_task(w, w.id)
+        reading = w.client.future("GetWorkflowExecutionHistory", execution=w.execution(), metadata=SDK)
+        w.describe()
     with refused("FAILED_PRECONDITION", contains="The next task brings a lean history."):
-        next(pages(w, metadata=SDK))
+        reading.result()
     w.fail_task(task)
     events = events_of_task(w, w.poll())
     assert events[0].event_id == 1 and inputs_of(events) == []

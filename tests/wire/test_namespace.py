@@ -211,7 +211,6 @@ def test_unknown_namespace_id(client):
         client("DescribeNamespace", namespace="", id=id_)
 
 
-@pytest.mark.timed(45)
 @pytest.mark.ours
 def test_a_deletion_ends_polls(client, fresh):
     # The worker then polls the next namespace of this name. Otherwise its tasks would wait until the old poll ends.

@@ -7,10 +7,8 @@ import history
 import nexus
 import pytest
 from client import eventually, refused, seconds, value_of
+from deadlines import before_timeout
 from scene import Scene
-
-# The time for a handler's answer.
-pytestmark = pytest.mark.timed(10)
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -86,14 +84,15 @@ def test_no_input_is_a_payload_of_nothing(w, ep):
 
 @pytest.mark.parametrize("kind", ["completed", "failed", "canceled", "terminated"])
 def test_the_handler_is_a_workflow(w, w2, ep, kind):
-    w.begin(nexus.schedule(ep))
-    task = nexus.poll(w)
-    request_id = task.request.start_operation.request_id
-    w2.start(completion_callbacks=[nexus.callback(task)], request_id=request_id)
-    (info,) = w2.describe().callbacks
-    assert info.callback.nexus.url == "temporal://system" and info.trigger.HasField("workflow_closed")
-    assert info.HasField("registration_time") and info.attempt == 0
-    nexus.start(w, task, w2.id)
+    with before_timeout(nexus.HANDLER_TIME):
+        w.begin(nexus.schedule(ep))
+        task = nexus.poll(w)
+        request_id = task.request.start_operation.request_id
+        w2.start(completion_callbacks=[nexus.callback(task)], request_id=request_id)
+        (info,) = w2.describe().callbacks
+        assert info.callback.nexus.url == "temporal://system" and info.trigger.HasField("workflow_closed")
+        assert info.HasField("registration_time") and info.attempt == 0
+        nexus.start(w, task, w2.id)
     started = fields(w, "NexusOperationStarted")
     assert (started.operation_token, started.operation_id) == (w2.id, w2.id)
     operation = nexus.pending(w)
@@ -128,17 +127,18 @@ def test_the_handler_is_a_workflow(w, w2, ep, kind):
 
 
 def test_the_result_overtakes_the_start(w, w2, ep):
-    w.begin(nexus.schedule(ep))
-    task = nexus.poll(w)
-    w2.start(completion_callbacks=[nexus.callback(task)])
-    w2.step(c.complete("early"))
-    w.wait_for("NexusOperationCompleted")
-    events = w.events()
-    names = history.names(events)
-    assert names.index("NexusOperationStarted") < names.index("NexusOperationCompleted")
-    (link,) = events[names.index("NexusOperationStarted")].links
-    assert link.workflow_event.workflow_id == w2.id
-    nexus.start(w, task)
+    with before_timeout(nexus.HANDLER_TIME):
+        w.begin(nexus.schedule(ep))
+        task = nexus.poll(w)
+        w2.start(completion_callbacks=[nexus.callback(task)])
+        w2.step(c.complete("early"))
+        w.wait_for("NexusOperationCompleted")
+        events = w.events()
+        names = history.names(events)
+        assert names.index("NexusOperationStarted") < names.index("NexusOperationCompleted")
+        (link,) = events[names.index("NexusOperationStarted")].links
+        assert link.workflow_event.workflow_id == w2.id
+        nexus.start(w, task)
     assert history.names(w.events()).count("NexusOperationStarted") == 1
 
 
@@ -399,11 +399,12 @@ def test_refused_answers(w, ep):
 
 
 def test_results_wait_for_the_started_task(w, ep):
-    w.begin(nexus.schedule(ep))
-    request = nexus.poll(w)
-    w.signal("a")
-    task = w.poll()
-    nexus.succeed(w, request)
+    with before_timeout(nexus.HANDLER_TIME):
+        w.begin(nexus.schedule(ep))
+        request = nexus.poll(w)
+        w.signal("a")
+        task = w.poll()
+        nexus.succeed(w, request)
     w.signal("b")
 
     def recorded():
@@ -447,14 +448,15 @@ def test_thirty_operations_at_a_time(w, ep):
 
 @pytest.mark.parametrize("excluded", [False, True])
 def test_a_reset_keeps_the_results_of_handlers(w, ep, excluded):
-    w.begin(nexus.schedule(ep), nexus.schedule(ep))
-    w.signal("s")
-    w.step()
-    first = nexus.poll(w)
-    nexus.start(w, first)
-    w.wait_for("NexusOperationStarted")
-    second = nexus.poll(w)
-    nexus.succeed(w, second)
+    with before_timeout(nexus.HANDLER_TIME):
+        w.begin(nexus.schedule(ep), nexus.schedule(ep))
+        w.signal("s")
+        w.step()
+        first = nexus.poll(w)
+        nexus.start(w, first)
+        w.wait_for("NexusOperationStarted")
+        second = nexus.poll(w)
+        nexus.succeed(w, second)
     w.wait_for("NexusOperationCompleted")
     base = w.run_id
     events = w.events()

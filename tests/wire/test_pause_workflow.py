@@ -3,6 +3,7 @@
 import commands as c
 import history
 from client import eventually, refused
+from windows import Window
 
 
 def pause(w, **fields):
@@ -101,8 +102,9 @@ def test_activities_wait_for_the_end_of_the_pause(w):
 
 
 def test_timers_fire_meanwhile(w, short):
-    w.begin(c.timer("t", short))
-    pause(w)
+    with Window(short):
+        w.begin(c.timer("t", short))
+        pause(w)
     w.wait_for("TimerFired")
     w.no_task()
     unpause(w)

@@ -5,6 +5,8 @@ import grpc
 import history
 import pytest
 from client import HOUR, eventually, payload, payloads, refused, seconds, values_of
+from deadlines import responsive
+from windows import Window
 
 REJECT = "QUERY_REJECT_CONDITION_"
 ANSWERED, FAILED = "QUERY_RESULT_TYPE_ANSWERED", "QUERY_RESULT_TYPE_FAILED"
@@ -325,8 +327,10 @@ def test_a_query_does_not_wait_for_a_task_that_keeps_failing(w):
 
 def test_answer_that_comes_too_late(w, short):
     w.begin()
-    waiting = w.query_future(timeout=2 * short)
-    task = w.poll()
+    with responsive(w.client, seconds=short):
+        waiting = w.query_future(timeout=2 * short)
+        task = w.poll_once(timeout=2 * short + 3)
+    assert task.HasField("query")
     with refused("DEADLINE_EXCEEDED", detail="any"):
         waiting.result()
     try:
@@ -358,8 +362,11 @@ def test_an_answer_that_is_too_large_fails(w):
 
 def test_query_waits_for_a_delayed_first_task(w, short):
     """The deadline of the caller must be long enough."""
-    w.start(workflow_start_delay=seconds(short))
-    waiting = w.query_future()
+    with Window(short / 2):
+        w.start(workflow_start_delay=seconds(short))
+        waiting = w.query_future()
+        # The query has arrived when a later call has its answer.
+        w.describe()
     task = w.poll()
     (query_id,) = task.queries
     result = {"result_type": ANSWERED, "answer": payloads("first")}

@@ -11,6 +11,7 @@ import history
 import pytest
 from client import ADDRESS, HOUR, PATIENCE, eventually, payloads, refused, seconds
 from scene import reset
+from windows import Window
 
 HEAD = """
     1 WorkflowExecutionStarted
@@ -86,9 +87,10 @@ def test_what_was_pending_is_pending_again(w):
 
 
 def test_a_timer_keeps_its_time(w, short):
-    w.begin(c.timer("t", 2 * short))
-    w.signal()
-    w.step()
+    with Window(2 * short):
+        w.begin(c.timer("t", 2 * short))
+        w.signal()
+        w.step()
     new = reset(w, 9)
     fired = w.wait_for("TimerFired", run_id=new)
     assert history.attributes(fired).timer_id == "t"
@@ -341,6 +343,7 @@ def cli(*arguments):
     "kind, events",
     [("LastWorkflowTask", 10), ("FirstWorkflowTask", 4), ("LastContinuedAsNew", None)],
 )
+@pytest.mark.needs("temporal")
 def test_command_line(w, kind, events):
     two_tasks(w)
     if events is None:

@@ -1,9 +1,8 @@
 """The times of schedules. The tests ask a server for the cases in the table of the engine's tests.
 
-UPDATE=1 rewrites the table with the server's answers. Use the reference for this, and review the diff.
+Run as a program, this file rewrites the table with the server's answers. Use the reference for this, and review the diff.
 """
 
-import os
 import uuid
 from datetime import datetime, timedelta
 from fractions import Fraction
@@ -12,7 +11,7 @@ from pathlib import Path
 import pytest
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from client import refused
+from client import IS_REFERENCE, Client, refused
 
 TABLE = (
     Path(__file__).parents[2] / "crates" / "engine" / "testdata" / "schedule" / "spec.txt"
@@ -123,18 +122,17 @@ def answer(client, spec, times):
         client("DeleteSchedule", schedule_id=schedule_id)
 
 
-UPDATING = bool(os.environ.get("UPDATE"))
+# The times of the reference in the cases that differ, by their zone.
+REFERENCE_TIMES = {
+    "Europe/Berlin": ["2026-10-25T01:00:00Z", "2026-10-25T02:59:00Z"],
+    "Australia/Lord_Howe": ["2026-04-03T14:15:00Z", "2026-04-04T14:15:00Z", "2026-04-04T15:15:00Z", "2026-04-05T14:45:00Z"],
+}
 
 
-def parameters():
-    for number, spec, times, expected in cases():
-        marks = [pytest.mark.quirk] if "differs" in spec else []
-        yield pytest.param(spec, times, expected, id=f"line{number}", marks=marks)
-
-
-@pytest.mark.parametrize("spec, times, expected", list(parameters()))
-@pytest.mark.skipif(UPDATING, reason="the table is being rewritten")
+@pytest.mark.parametrize("spec, times, expected", [pytest.param(*case, id=f"line{number}") for number, *case in cases()])
 def test_times(client, spec, times, expected):
+    if IS_REFERENCE and "differs" in spec:
+        expected = REFERENCE_TIMES[spec_of(spec)["timezone_name"]]
     if expected and expected[0].startswith("refused "):
         message = "Invalid schedule spec: " + expected[0].removeprefix("refused ")
         with refused("INVALID_ARGUMENT", message):
@@ -143,8 +141,7 @@ def test_times(client, spec, times, expected):
         assert answer(client, spec_of(spec), times) == expected
 
 
-@pytest.mark.skipif(not UPDATING, reason="only when asked to")
-def test_rewrite(client):
+def rewrite(client):
     import grpc
 
     lines, spec, skipping = [], None, False
@@ -220,3 +217,7 @@ def test_a_schedule_that_has_much_to_compute_is_described_listed_and_deleted(cli
     client("DeleteSchedule", schedule_id=schedule_id)
     with refused("NOT_FOUND", detail="any"):
         client("DescribeSchedule", schedule_id=schedule_id)
+
+
+if __name__ == "__main__":
+    rewrite(Client())

@@ -3,10 +3,9 @@
 import uuid
 
 import commands as c
-import grpc
 import pytest
-from client import HOUR, Client, eventually, payload, refused, value_of
-from namespaces import CUSTOM, NAMESPACE, TYPES, patient, prepare
+from client import HOUR, IS_REFERENCE, Client, eventually, payload, refused, value_of
+from namespaces import CUSTOM, NAMESPACE, TYPES, create, patient, prepare
 from scene import Scene
 
 SYSTEM = {
@@ -108,14 +107,17 @@ def test_bad_addition(client, attributes, message):
         patient(client, "AddSearchAttributes", namespace="default", search_attributes=attributes)
 
 
-@pytest.mark.quirk
-def test_columns_run_out(client, prepared):
-    message = (
-        "Unable to create search attributes: cannot have more than 3 search attribute of type Bool."
-    )
-    with refused("INVALID_ARGUMENT", message):
-        many = {f"Bool{n}": TYPES["Bool"] for n in range(4)}
-        patient(client, "AddSearchAttributes", namespace=NAMESPACE, search_attributes=many)
+def test_only_the_reference_runs_out_of_columns():
+    client = Client(namespace=f"columns-{uuid.uuid4().hex[:12]}")
+    create(client)
+    many = {f"Bool{n}": TYPES["Bool"] for n in range(4)}
+    if IS_REFERENCE:
+        message = "Unable to create search attributes: cannot have more than 3 search attribute of type Bool."
+        with refused("INVALID_ARGUMENT", message):
+            patient(client, "AddSearchAttributes", search_attributes=many)
+    else:
+        client("AddSearchAttributes", search_attributes=many)
+        assert set(client("ListSearchAttributes").custom_attributes) == set(many)
 
 
 # -- values ----------------------------------------------------------------------------------------

@@ -18,6 +18,8 @@ from client import (
     value_of,
     values_of,
 )
+from deadlines import before_timeout, call_with_deadline
+from windows import Window
 
 STATUS = activity_pb2.ActivityExecutionStatus.Name
 RETRY_STATE = workflow_pb2.RetryState.Name
@@ -130,10 +132,9 @@ def test_the_outcome_is_waited_for(job):
     assert answer.run_id == job.run_id
 
 
-@pytest.mark.timed(1)
 def test_a_wait_without_a_result_gets_an_empty_answer(job):
     job.start()
-    answer = job.call("PollActivityExecution", timeout=3, activity_id=job.id)
+    answer = call_with_deadline(job.call, "PollActivityExecution", 3, activity_id=job.id)
     assert (answer.run_id, answer.outcome.WhichOneof("value")) == ("", None)
 
 
@@ -359,7 +360,6 @@ def common_pb2_state(name):
     return workflow_pb2.PendingActivityState.Value(f"PENDING_ACTIVITY_STATE_{name}")
 
 
-@pytest.mark.timed(1)
 def test_a_description_can_be_waited_for(job):
     job.start()
     seen = job.describe()
@@ -376,9 +376,8 @@ def test_a_description_can_be_waited_for(job):
     job.poll_task()
     changed = waiting.result()
     assert changed.info.run_state == common_pb2_state("STARTED")
-    quiet = job.describe(
-        timeout=3, run_id=job.run_id, long_poll_token=changed.long_poll_token
-    )
+    asked = {"activity_id": job.id, "run_id": job.run_id, "long_poll_token": changed.long_poll_token}
+    quiet = call_with_deadline(job.call, "DescribeActivityExecution", 3, **asked)
     assert (quiet.run_id, quiet.HasField("info")) == ("", False)
 
 
@@ -490,16 +489,18 @@ def common_pb2_timeout(number):
 
 def test_a_timeout_is_tried_again(job, short):
     job.start(start_to_close_timeout=seconds(short), retry_policy={"initial_interval": seconds(0.1)})
-    first = job.poll_task()
-    second = job.poll_task()
-    assert (first.attempt, second.attempt) == (1, 2)
-    job.complete(second)
+    with before_timeout(2 * short):
+        first = job.poll_task()
+        second = job.poll_task()
+        assert (first.attempt, second.attempt) == (1, 2)
+        job.complete(second)
     assert job.outcome().HasField("result")
 
 
 def test_a_start_delay(job, short):
-    job.start(start_delay=seconds(short))
-    info = job.info()
+    with Window(short):
+        job.start(start_delay=seconds(short))
+        info = job.info()
     assert info.start_delay.seconds == short
     delay = info.execution_time.ToNanoseconds() - info.schedule_time.ToNanoseconds()
     assert delay == short * 1_000_000_000

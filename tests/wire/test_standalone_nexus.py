@@ -9,9 +9,8 @@ from temporalio.api.enums.v1 import common_pb2, nexus_pb2
 import commands as c
 import nexus
 from client import eventually, payload, refused, seconds, value_of
-
-# The time for a handler's answer.
-pytestmark = pytest.mark.timed(10)
+from deadlines import call_with_deadline
+from windows import Window, no_stall
 
 STATUS = nexus_pb2.NexusOperationExecutionStatus.Name
 STAGE = nexus_pb2.NexusOperationWaitStage.Name
@@ -228,14 +227,17 @@ def test_a_cancelled_start(op):
 
 def test_a_failed_request_is_retried(op):
     op.start()
-    nexus.refuse(op.scene, op.task(), "INTERNAL", "not now")
+    task = op.task()
 
-    def backing_off():
+    def has_failed():
         info = op.info()
-        assert info.HasField("next_attempt_schedule_time"), info
-        return info
+        return info if info.HasField("last_attempt_failure") else None
 
-    info = eventually(backing_off)
+    # The backoff is a second, less its jitter.
+    with Window(0.8, "a look at the backoff"):
+        nexus.refuse(op.scene, task, "INTERNAL", "not now")
+        info = eventually(has_failed)
+    assert info.HasField("next_attempt_schedule_time")
     assert STATE(info.state) == "PENDING_NEXUS_OPERATION_STATE_BACKING_OFF"
     assert info.attempt == 1 and info.HasField("last_attempt_complete_time")
     assert info.last_attempt_failure.nexus_handler_failure_info.type == "INTERNAL"
@@ -267,10 +269,11 @@ def test_timeouts(op, which):
     op.status("TIMED_OUT")
 
 
-@pytest.mark.timed(0.9)
 def test_no_time_for_a_request(op):
-    op.start(schedule_to_close_timeout=seconds(1))
-    failure = op.poll().failure
+    with Window(0.4, "the start"):
+        op.start(schedule_to_close_timeout=seconds(1))
+    with no_stall(0.5, op.info):
+        failure = op.poll().failure
     assert failure.message == "operation timed out"
     info = op.status("TIMED_OUT")
     assert info.last_attempt_failure == failure
@@ -389,7 +392,6 @@ def test_ids(op):
     assert op.start().started
 
 
-@pytest.mark.timed(1)
 def test_poll_waits_for_a_change(op):
     op.start()
     described = op.describe()
@@ -411,14 +413,14 @@ def test_poll_waits_for_a_change(op):
     count = described.info.state_transition_count
     assert news.info.state_transition_count > count and news.failure.message == "news"
     token = news.long_poll_token
-    silent = op.describe(long_poll_token=token, run_id=op.run_id, timeout=3)
+    asked = {"operation_id": op.id, "run_id": op.run_id, "long_poll_token": token}
+    silent = call_with_deadline(op.call, "DescribeNexusOperationExecution", 3, **asked)
     assert not silent.run_id and not silent.HasField("info")
 
 
-@pytest.mark.timed(1)
 def test_a_poll_ends_without_an_answer(op):
     op.start()
-    polled = op.poll(timeout=3)
+    polled = call_with_deadline(op.call, "PollNexusOperationExecution", 3, operation_id=op.id, wait_stage=CLOSED)
     assert not polled.run_id and polled.wait_stage == 0
 
 
@@ -607,8 +609,9 @@ def test_an_unknown_endpoint(op):
 def test_the_endpoint_goes_away(op):
     op.start()
     endpoint = op.scene.endpoints.pop(op.endpoint)
-    nexus.refuse(op.scene, op.task(), "INTERNAL", "later")
+    task = op.task()
     op.call("DeleteNexusEndpoint", id=endpoint.id, version=endpoint.version)
+    nexus.refuse(op.scene, task, "INTERNAL", "later")
     failure = op.poll().failure
     assert failure.nexus_handler_failure_info.type == "NOT_FOUND"
     assert failure.message == "endpoint not registered"

@@ -7,6 +7,7 @@ import history
 import pytest
 from client import HOUR, payload, payloads, refused, seconds, values_of
 from scene import reset
+from windows import Window
 
 
 def test_first_events(w):
@@ -406,8 +407,10 @@ def test_start_delay(w):
 
 
 def test_start_delay_ends(w, short):
-    w.start(workflow_start_delay=seconds(short))
-    w.expect("1 WorkflowExecutionStarted")
+    with Window(short):
+        w.start(workflow_start_delay=seconds(short))
+        events = w.events()
+    history.check("1 WorkflowExecutionStarted", events)
     assert w.poll().attempt == 1
 
 

@@ -4,8 +4,10 @@ import commands as c
 import history
 import pytest
 from client import HOUR, payloads, refused, seconds, values_of
+from deadlines import before_timeout
 from scene import sticky_attributes
 from test_query import answer
+from windows import Window
 
 
 def stick(w, *commands, schedule_to_start=HOUR):
@@ -53,11 +55,11 @@ def test_completion_without_attributes_ends_stickiness(w):
     assert (scheduled.task_queue.name, scheduled.task_queue.kind) == (w.queue, 1)
 
 
-@pytest.mark.timed(10)
 def test_schedule_to_start_timeout_falls_back_to_the_normal_queue(w):
     name = stick(w, schedule_to_start=1)
-    w.poll_once(w.sticky(name), timeout=3)  # the queue had a poller recently, so the task waits for it
-    w.signal("s")
+    with Window(10):
+        w.poll_once(w.sticky(name), timeout=3)  # the queue had a poller recently, so the task waits for it
+        w.signal("s")
     w.wait_for("WorkflowTaskTimedOut")
     w.expect(f"""
         1 WorkflowExecutionStarted
@@ -92,7 +94,8 @@ def test_failed_sticky_task_goes_to_the_normal_queue(w):
 def test_sticky_task_that_times_out_goes_to_the_normal_queue(w, short):
     name = w.queue + "-sticky"
     w.start(workflow_task_timeout=seconds(short))
-    w.complete(w.poll(), sticky_attributes=sticky_attributes(name))
+    with before_timeout(short):
+        w.complete(w.poll(), sticky_attributes=sticky_attributes(name))
     sticky_task(w, name)
     task = w.poll()
     assert task.history.events[0].event_id == 1

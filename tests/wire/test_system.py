@@ -4,7 +4,7 @@ import uuid
 
 import grpc
 import pytest
-from client import OPERATOR_SERVICE, PATIENCE, WORKFLOW_SERVICE, refused
+from client import IS_REFERENCE, OPERATOR_SERVICE, PATIENCE, WORKFLOW_SERVICE, refused
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
@@ -33,9 +33,12 @@ def test_schedules_and_versioning_are_capabilities(client):
     assert capabilities.build_id_based_versioning
 
 
-@pytest.mark.quirk
 def test_server_version(client):
-    assert client("GetSystemInfo").server_version == "1.32.0"
+    version = client("GetSystemInfo").server_version
+    if IS_REFERENCE:
+        assert version.startswith(("1.31.", "1.32."))
+    else:
+        assert version == "1.32.0"
 
 
 def test_cluster_info(client):
@@ -52,7 +55,6 @@ def test_cluster_info(client):
     assert info.persistence_store and info.visibility_store
 
 
-@pytest.mark.quirk
 def test_cluster_info_of_the_dev_server(client):
     info = client("GetClusterInfo")
     assert (info.cluster_name, info.history_shard_count) == ("active", 1)

@@ -6,10 +6,10 @@ import history
 import pytest
 import updates as u
 from client import eventually, refused, seconds, values_of
+from windows import Window
 
-# The time for a worker to take the task of an update.
-pytestmark = pytest.mark.timed(5)
-
+# The seconds in which a worker must take a speculative task. Most tests poll at once.
+SPECULATIVE_TIMEOUT = 5
 FAILED_BY_CLOSE = (
     "Workflow Update failed because the Workflow completed before the Update completed."
 )
@@ -274,10 +274,11 @@ def test_a_signal_makes_the_task_a_real_one(w):
 
 def test_a_signal_comes_after_the_schedule_of_a_waiting_speculative_task(w):
     w.begin()
-    waiting = u.send(w, "u1")
-    _until_task_pending(w)
-    w.signal("s")
-    task = sent(w, "u1")
+    with Window(SPECULATIVE_TIMEOUT):
+        waiting = u.send(w, "u1")
+        _until_task_pending(w)
+        w.signal("s")
+        task = sent(w, "u1")
     u.complete(w, task, u.accept(task, "u1"), u.respond("u1", 1))
     waiting.result()
     tail(

@@ -8,8 +8,7 @@ import pytest
 import updates as u
 from client import eventually, refused, value_of
 
-# The time for a worker to take the task of an update.
-pytestmark = [pytest.mark.ours, pytest.mark.timed(5)]
+pytestmark = pytest.mark.ours
 
 
 @pytest.fixture

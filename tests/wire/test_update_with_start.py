@@ -7,9 +7,6 @@ import pytest
 import updates as u
 from client import HOUR, PATIENCE, refused, seconds, values_of
 
-# The time for a worker to take the task of an update.
-pytestmark = pytest.mark.timed(5)
-
 ABORTED = (10, "Operation was aborted.", "MultiOperationExecutionAborted")
 
 

@@ -3,7 +3,7 @@
 import commands as c
 import history
 import pytest
-from client import HOUR, eventually, payload, refused, seconds, value_of
+from client import HOUR, IS_REFERENCE, eventually, payload, refused, seconds, value_of
 from scene import Scene
 from test_search_attributes import indexed, prepared, s  # noqa: F401  (fixtures)
 
@@ -539,24 +539,23 @@ def test_quotes_in_values(w):
     shows(w, f"WorkflowId = '{odd}'", [odd.replace("''", "'")])
 
 
-@pytest.mark.quirk
-@pytest.mark.quirk
 @pytest.mark.parametrize(
-    "clause, message",
+    "fields, values, message",
     [
-        (
-            "GROUP BY WorkflowType",
-            "'GROUP BY' clause is not supported for search attribute WorkflowType",
-        ),
-        (
-            "GROUP BY ExecutionStatus, WorkflowType",
-            "'GROUP BY' clause supports only a single field",
-        ),
+        # The rest of this message depends on the version.
+        ("WorkflowType", ["T"], "'GROUP BY' clause is "),
+        ("ExecutionStatus, WorkflowType", ["Running", "T"], "'GROUP BY' clause supports only a single field"),
     ],
 )
-def test_bad_groups(client, clause, message):
-    with refused("INVALID_ARGUMENT", contains=message):
-        client("CountWorkflowExecutions", query="WorkflowId = 'x' " + clause)
+def test_groups_that_only_the_reference_refuses(w, fields, values, message):
+    w.start()
+    query = f"WorkflowId = '{w.id}' GROUP BY {fields}"
+    if IS_REFERENCE:
+        with refused("INVALID_ARGUMENT", contains=message):
+            w.call("CountWorkflowExecutions", query=query)
+    else:
+        (group,) = eventually(lambda: w.call("CountWorkflowExecutions", query=query).groups)
+        assert ([value_of(it) for it in group.group_values], group.count) == (values, 1)
 
 
 def test_values_cannot_inject_sql(client):

@@ -5,7 +5,9 @@ import json
 import commands as c
 import history
 from client import eventually, payload, payloads, refused, seconds, value_of
+from deadlines import before_timeout, start_with_task
 from google.protobuf import timestamp_pb2
+from windows import Window, no_stall
 
 TERMINAL = {"metadata": (("client-name", "temporal-cli"), ("client-version", "1.0.0"))}
 
@@ -301,8 +303,9 @@ def test_start_to_close_timeout(w):
 
 def test_events_buffered_before_a_timeout(w, short):
     w.start(workflow_task_timeout=seconds(short))
-    w.poll()
-    w.signal("s")
+    with Window(short):
+        w.poll()
+        w.signal("s")
     w.wait_for("WorkflowTaskTimedOut")
     w.expect("""
         1 WorkflowExecutionStarted
@@ -314,9 +317,8 @@ def test_events_buffered_before_a_timeout(w, short):
     """)
 
 
-def test_run_timeout_with_a_started_task(w, short):
-    w.start(workflow_run_timeout=seconds(2 * short), workflow_task_timeout=seconds(2 * short))
-    w.poll()
+def test_run_timeout_with_a_started_task(w):
+    start_with_task(w, workflow_run_timeout=seconds(2), workflow_task_timeout=seconds(2))
     w.wait_for("WorkflowExecutionTimedOut")
     names = history.names(w.events())
     assert names[:3] == ["WorkflowExecutionStarted", "WorkflowTaskScheduled", "WorkflowTaskStarted"]
@@ -336,7 +338,8 @@ def test_run_timeout(w):
 
 
 def test_run_timeout_after_a_completed_task(w, short):
-    w.begin(c.timer(), workflow_run_timeout=seconds(short))
+    with before_timeout(short):
+        w.complete(start_with_task(w, workflow_run_timeout=seconds(short)), c.timer())
     w.wait_for("WorkflowExecutionTimedOut")
     w.expect("""
         1 WorkflowExecutionStarted
@@ -497,7 +500,8 @@ def test_signals_keep_their_place_in_front_of_the_next_task(w):
 def test_fourth_attempt_has_a_longer_timeout(w, short):
     w.start(workflow_task_timeout=seconds(short))
     for _ in range(3):
-        w.fail_task(w.poll())
+        with before_timeout(short):
+            w.fail_task(w.poll())
     task = w.poll()
     assert task.attempt == 4
     started = timestamp_pb2.Timestamp()
@@ -507,7 +511,8 @@ def test_fourth_attempt_has_a_longer_timeout(w, short):
         pending = w.describe().pending_workflow_task
         return pending if pending.attempt == 5 else None
 
-    pending = eventually(attempt_five)
+    with no_stall(1.5, w.describe):
+        pending = eventually(attempt_five)
     waited = (pending.scheduled_time.ToNanoseconds() - started.ToNanoseconds()) / 1e9
     assert 3 < waited - short < 7  # 5 s with jitter
 

@@ -77,8 +77,10 @@ async def eventually(look):
     return found
 
 
-async def until_event(handle, name):
+async def until_event(handle, *names):
+    """Waits for an event of one of these types."""
+
     async def look():
-        return name in await event_names(handle)
+        return set(names) & set(await event_names(handle))
 
     await eventually(look)

@@ -217,11 +217,12 @@ async def test_heartbeat_details_on_the_next_attempt(s):
     [
         ({"start_to_close_timeout": 1}, TimeoutType.START_TO_CLOSE),
         ({"start_to_close_timeout": 3600, "heartbeat_timeout": 1}, TimeoutType.HEARTBEAT),
-        ({"schedule_to_close_timeout": 1}, TimeoutType.SCHEDULE_TO_CLOSE),
+        # A worker must take the activity in this time.
+        ({"schedule_to_close_timeout": 6}, TimeoutType.SCHEDULE_TO_CLOSE),
     ],
 )
-async def test_timeouts(s, timeouts, expected, short):
-    options = {"retry": "once", "timeouts": {name: value * short for name, value in timeouts.items()}}
+async def test_timeouts(s, timeouts, expected):
+    options = {"retry": "once", "timeouts": timeouts}
     async with worker(s):
         cause = await cause_of(s.run(OneActivity.run, "sleep_long", [], options))
     assert isinstance(cause, TimeoutError)

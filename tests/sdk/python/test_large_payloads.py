@@ -1,6 +1,5 @@
 """Long agents and large results. These tests are only for Steadfast: they need its settings, and the reference counts whole events."""
 
-import asyncio
 import json
 import subprocess
 import urllib.request
@@ -9,6 +8,8 @@ from contextlib import ExitStack
 import pytest
 import sdk
 import why
+from client import Client as RawClient
+from deadlines import responsive
 from long_agent import HOUR, Agent, call_model, call_tool, checksum, expected, text
 from members import Cluster
 from own_server import Server, binary, free_port, started
@@ -93,12 +94,15 @@ async def test_a_new_worker_and_a_replayer_replay_a_long_agent(small):
     await Replayer(workflows=[Agent], workflow_runner=UnsandboxedWorkflowRunner(), debug_mode=True).replay_workflow(history)
 
 
-async def after_evictions(s):
+async def after_evictions(server):
+    s = await connect(server)
     async with s.worker(Agent, Waits, activities=ACTIVITIES, max_cached_workflows=2):
         handle = await waiting_agent(s)
         await evict_all(s)
-        await handle.signal(Agent.finish)
-        assert await handle.result() == expected(*AGENT)
+        # The worker must ask for the history within 3 s after it has got the task.
+        with responsive(RawClient(server.address), seconds=1.5):
+            await handle.signal(Agent.finish)
+            assert await handle.result() == expected(*AGENT)
         failures = [e.workflow_task_failed_event_attributes.failure.message async for e in handle.fetch_history_events()]
         assert ["brings a lean history" in message for message in failures if message] == [True]
 
@@ -107,15 +111,15 @@ async def after_evictions(s):
         assert await handle.query(Agent.calls_made) == 20
 
 
-@pytest.mark.timed(3)
 async def test_a_worker_that_has_evicted_a_long_agent_gets_a_lean_history(small):
-    await after_evictions(await connect(small))
+    await after_evictions(small)
 
 
-@pytest.mark.timed(3)
+@pytest.mark.needs("postgres")
 async def test_the_same_through_any_of_three_nodes(three_nodes):
     nodes = three_nodes.start(3, {"--dynamic-config-value": SMALL_HISTORIES})
-    await asyncio.gather(*[after_evictions(await connect(node)) for node in nodes[:2]])
+    for node in nodes[:2]:
+        await after_evictions(node)
 
 
 async def large_result(s, reader):
@@ -149,6 +153,7 @@ async def test_a_result_of_20_megabytes_needs_one_setting(tmp_path):
         assert_shown(server, port, handle)
 
 
+@pytest.mark.needs("postgres")
 async def test_a_result_of_20_megabytes_passes_between_nodes(three_nodes):
     nodes = three_nodes.start(3, {"--dynamic-config-value": LARGE_BLOBS})
     # The run has one owner, so its worker's reports or its result are forwarded.

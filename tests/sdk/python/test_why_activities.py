@@ -79,7 +79,6 @@ async def test_a_local_activity_runs_for_long():
         await until(path, "RUNNING", "WORKFLOW_CODE_RUNS", "local activity")
 
 
-@pytest.mark.timed(3)
 async def test_a_local_activity_keeps_failing():
     s = await situation()
     async with s.process():

@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+import sdk
 import stuck
 from temporalio import workflow
 from temporalio.api.common.v1 import Payload
@@ -11,7 +12,8 @@ from temporalio.converter import (
     DefaultFailureConverterWithEncodedAttributes,
     PayloadCodec,
 )
-from why import situation, until
+from why import ask, situation, until
+from windows import Window
 
 pytestmark = [pytest.mark.asyncio, pytest.mark.ours]
 SHORT = {"task_timeout": stuck.timedelta(seconds=1)}
@@ -27,10 +29,13 @@ async def test_an_unknown_workflow_type():
 async def test_code_that_raises(short):
     s = await situation()
     async with s.worker():
-        path = await s.begin("Faulty", "raise", task_timeout=stuck.timedelta(seconds=short))
-        await until(
-            path, "RETRYING", "WORKFLOW_CODE_FAILS", "TypeError: 'NoneType'", "handle_order, line"
-        )
+        with Window(short, "the first workflow task"):
+            handle = await s.start("Faulty", "raise", task_timeout=stuck.timedelta(seconds=short))
+            await sdk.until_event(handle, "WorkflowTaskFailed", "WorkflowTaskTimedOut")
+            path = f"workflows/{handle.id}"
+            first = await ask(path)
+        assert (first.condition, first.reason) == ("RETRYING", "WORKFLOW_CODE_FAILS"), first
+        assert "TypeError: 'NoneType'" in first.text and "handle_order, line" in first.text
         # The SDK reports only the first failure. The next attempts time out, for the same cause.
         await until(
             path,
@@ -42,10 +47,12 @@ async def test_code_that_raises(short):
         )
 
 
-async def test_code_that_blocks(short):
+async def test_code_that_blocks(monkeypatch):
+    # Otherwise the SDK reports a deadlock after 2 s, in a race with the timeout.
+    monkeypatch.setenv("TEMPORAL_DEBUG", "1")
     s = await situation()
     async with s.process():
-        path = await s.begin("Faulty", "block", task_timeout=stuck.timedelta(seconds=short))
+        path = await s.begin("Faulty", "block", task_timeout=stuck.timedelta(seconds=4))
         await until(path, "RETRYING", "WORKFLOW_CODE_TIMES_OUT", "did not answer in time")
 
 

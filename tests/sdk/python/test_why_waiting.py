@@ -2,6 +2,7 @@
 
 import nexus
 import pytest
+import sdk
 import stuck
 from client import Client as RawClient
 from nexusrpc import HandlerError, HandlerErrorType
@@ -12,6 +13,7 @@ from temporalio.client import WorkflowUpdateStage
 from temporalio.common import RetryPolicy
 from temporalio.service import RPCError
 from why import situation, until
+from windows import Window
 
 pytestmark = [pytest.mark.asyncio, pytest.mark.ours]
 
@@ -157,7 +159,14 @@ async def test_it_has_ended(short):
             "FAILED",
             "reserveStock failed with card declined",
         )
-        late = await begin("Order", "hang", {}, run_timeout=stuck.timedelta(seconds=short))
+
+        async def runs_or_has_ended():
+            described = await late.describe()
+            return described.close_time or any(it.HasField("last_started_time") for it in described.raw_description.pending_activities)
+
+        with Window(short, "the start of the activity"):
+            late = await begin("Order", "hang", {}, run_timeout=stuck.timedelta(seconds=short))
+            await sdk.eventually(runs_or_has_ended)
         await until(path(late.id), "TIMED_OUT", "TIMED_OUT", "while reserveStock was running")
         handle = await begin("Decision")
         await handle.terminate(reason="test order")

@@ -24,6 +24,7 @@ from temporalio.exceptions import (
 )
 from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import Replayer, UnsandboxedWorkflowRunner
+from windows import Window
 
 
 @workflow.defn
@@ -312,8 +313,11 @@ async def test_terminate(s):
 
 
 async def test_a_failed_workflow_task_does_not_end_the_workflow(s, short):
+    Unstable.failures = 0
     async with worker(s):
-        handle = await s.start(Unstable.run, task_timeout=short * sdk.SECOND)
+        with Window(short, "the first workflow task"):
+            handle = await s.start(Unstable.run, task_timeout=short * sdk.SECOND)
+            await sdk.until_event(handle, "WorkflowTaskFailed", "WorkflowTaskTimedOut")
         assert await handle.result() == "fixed"
         names = await sdk.event_names(handle)
     assert names.count("WorkflowTaskFailed") == 1
