@@ -1,6 +1,6 @@
 """Runs areas of commands against two servers and compares the output of the command line.
 
-    tests/reference/cli/run [--area AREA,AREA] [--show]
+    tests/run --server --reference python tests/reference/cli/compare.py [--area AREA,AREA] [--show]
 """
 
 import argparse
@@ -14,8 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from differential import differences, version
-from known import reason
+from comparison import addresses, differences, reason, variable, version
 from meant import MEANT
 from play import Player, new_namespace
 from script import areas, read
@@ -52,16 +51,16 @@ def command_differences(reference, ours):
             yield from differences(theirs, mine, path)
 
 
-def compare(area, options):
+def compare(area):
     """Runs one area on both servers. Returns (commands, differences with their reasons, seconds)."""
     began = time.monotonic()
-    steps, namespace = read(area, version(options.reference)), new_namespace(area)
+    steps, namespace = read(area, version(addresses()[0])), new_namespace(area)
     with tempfile.TemporaryDirectory() as folder, concurrent.futures.ThreadPoolExecutor(2) as pool:
         plays = []
-        for side in ("reference", "ours"):
+        for side, address in zip(("reference", "ours"), addresses()):
             own = Path(folder, side)
             own.mkdir()
-            plays.append(pool.submit(play, options, getattr(options, side), namespace, own, steps))
+            plays.append(pool.submit(play, address, namespace, own, steps))
         seen = [future.result() for future in plays]
     found = []
     for (command, theirs, _), (_, mine, _) in zip(*seen, strict=True):
@@ -74,8 +73,8 @@ def in_order(names):
     return sorted(names, key=lambda name: LONG.index(name) if name in LONG else len(LONG))
 
 
-def play(options, address, namespace, folder, steps):
-    return Player(options.temporal, address, namespace, folder).play(steps)
+def play(address, namespace, folder, steps):
+    return Player(variable("TEMPORAL"), address, namespace, folder).play(steps)
 
 
 def show(area, seen):
@@ -103,28 +102,18 @@ def tell(area, seen, found, took, options):
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--temporal", required=True, help="the command line's binary")
-    parser.add_argument("--reference", required=True, help="HOST:PORT of the reference")
-    parser.add_argument("--ours", required=True, help="HOST:PORT of our server")
     parser.add_argument("--area", default=",".join(in_order(areas())), help="AREA,AREA")
     parser.add_argument("--jobs", type=int, default=4, help="areas at the same time")
     parser.add_argument("--show", action="store_true", help="print all that was printed")
     options = parser.parse_args()
 
-    commands, meant, again = 0, collections.Counter(), []
+    commands, meant, differing = 0, collections.Counter(), 0
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for area, seen, found, took in pool.map(lambda area: compare(area, options), options.area.split(",")):
+        for done in concurrent.futures.as_completed([pool.submit(compare, area) for area in options.area.split(",")]):
+            area, seen, found, took = done.result()
             commands += len(seen[0])
             meant.update(why for *_, why in found if why)
-            if tell(area, seen, found, took, options):
-                again.append(area)
-    # While other areas run, a server may be slower than a command's timeout. So a difference counts only if it
-    # remains when the area runs alone.
-    differing = 0
-    if again:
-        print(f"again, one after the other: {', '.join(again)}")
-    for area in again:
-        differing += tell(*compare(area, options), options)
+            differing += tell(area, seen, found, took, options)
     for why, count in meant.items():
         print(f"{count} differences on purpose: {why}")
     print(f"{commands} commands, {differing} differences", flush=True)

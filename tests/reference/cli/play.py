@@ -1,6 +1,6 @@
 """A player runs an area's commands against one server and records their output.
 
-May depend on the suite's client, on `script`, `printed` and `worker`.
+May depend on the suite's client, on `script`, `printed`, `settling` and `worker`.
 """
 
 import os
@@ -9,10 +9,12 @@ import subprocess
 import time
 import uuid
 
+import grpc
 import namespaces
-from client import Client
+from client import Client, eventually
 from printed import Printed
 from script import words
+from settling import Settling
 from worker import Workers
 
 COMMAND_LIMIT = 60
@@ -27,6 +29,7 @@ class Player:
         self.kept = {"dir": str(folder), "namespace": namespace, "address": address}
         self.printed = Printed(namespace, address, folder)
         self.workers = Workers(address, namespace)
+        self.settling = Settling(Client(address, namespace))
         self.environment = {
             # A command ends before garbage matters, and without its collection takes a quarter less CPU.
             "GOGC": "off",
@@ -49,8 +52,8 @@ class Player:
 
     def run(self, step):
         arguments = words(self.filled(step.text))
+        unmet = self.settle(arguments)
         deadline = time.monotonic() + UNTIL_LIMIT
-        unmet = None
         while True:
             done = self.command(arguments)
             self.last = done.stdout + done.stderr
@@ -60,6 +63,7 @@ class Player:
                 unmet = f"it never printed {step.until}"
                 break
             time.sleep(0.1)
+        self.settling.note(arguments, self.last)
         comparable = {
             "exit": done.returncode,
             "stdout": self.printed.output(done.stdout, arguments, step),
@@ -67,6 +71,14 @@ class Player:
             "unmet": unmet,
         }
         self.seen.append((step.text, comparable, self.last))
+
+    def settle(self, arguments):
+        """Waits for the effects of the earlier commands. Returns what has not happened in time."""
+        try:
+            eventually(lambda: self.settling.is_ready_for(arguments, bool(self.workers.stops)), UNTIL_LIMIT, 0.1, [grpc.RpcError])
+        except (AssertionError, grpc.RpcError) as error:
+            return str(error)
+        return None
 
     def command(self, arguments):
         try:

@@ -1,7 +1,7 @@
 """Makes outputs of the command line comparable: JSON becomes values, and tables become lines without column widths.
 
-Ids become `#1`, `#2` in the order of their appearance. Times, addresses and sizes are removed. May depend on the
-differential suite's `normal`.
+Ids become `#1`, `#2` in the order of their appearance. Times, addresses and sizes are removed. May depend on
+`normal`.
 """
 
 import json

@@ -15,7 +15,7 @@
 
 If an `until` or `keep` finds no match, this counts as a difference on either server.
 
-May depend on the differential suite's `known`.
+May depend on `comparison`.
 """
 
 import re
@@ -23,7 +23,7 @@ import shlex
 from dataclasses import dataclass
 from pathlib import Path
 
-from known import comparable
+from comparison import comparable
 
 AREAS = Path(__file__).parent / "areas"
 COMMAND = re.compile(r"(?:until (?P<until>.+?) )?(?:lines (?P<lines>.+?) )?(?P<sorted>sorted )?\$ (?P<command>.+)")

@@ -190,6 +190,8 @@ class Workers:
             workflows=WORKFLOWS,
             activities=[say, break_, later],
             workflow_runner=UnsandboxedWorkflowRunner(),
+            # Otherwise the SDK fails a workflow task whose thread gets no CPU for 2 s.
+            debug_mode=True,
             graceful_shutdown_timeout=timedelta(seconds=0),
             identity="worker",
             **options,

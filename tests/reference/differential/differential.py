@@ -1,9 +1,9 @@
 """Runs plans on two servers and compares the answers.
 
-    tests/reference/differential/run --seeds 1-100            with new servers
-    tests/reference/differential/run --seeds 7 --show         print all answers
+    tests/run --server --reference python tests/reference/differential/differential.py [--seeds 1-100] [--show]
 
 If the answers differ for a seed, this prints the differences in their order. The same seed gives the same plan again.
+Each difference counts. A play begins again only if it finds, before the comparison, that it has missed a time window.
 """
 
 import argparse
@@ -17,61 +17,42 @@ import time
 import grpc
 
 from client import PATIENCE, Client
+from comparison import addresses, comparable, differences, reason, version
 from jobs import rpc_of
-from known import NEWER_RPCS, comparable, reason
+from known import KNOWN, NEWER_RPCS
 from plan import plan
 from play import Player
+from windows import MissedWindow, in_its_window
 
 SHOWN = 12
 COMMON = 40
 
 
-def differences(reference, ours, path=""):
-    """Yields the differences between two comparable values: (path, reference's value, Steadfast's value)."""
-    if isinstance(reference, dict) and isinstance(ours, dict):
-        for key in sorted(reference.keys() | ours.keys()):
-            yield from differences(reference.get(key), ours.get(key), f"{path}.{key}")
-    elif isinstance(reference, list | tuple) and isinstance(ours, list | tuple):
-        for index in range(max(len(reference), len(ours))):
-            pair = (side[index] if index < len(side) else None for side in (reference, ours))
-            yield from differences(*pair, f"{path}.{index}")
-    elif reference != ours:
-        yield path, reference, ours
+def play(seed, side, address, operations):
+    try:
+        return in_its_window(f"differential, seed {seed} on {side}", lambda: Player(address, seed).play(operations))
+    except (AssertionError, MissedWindow) as error:
+        # The other side has no answer of this name, so this is a difference.
+        return [(f"the play on {side}", repr(error))]
 
 
-def version(address):
-    return comparable(Client(address)("GetSystemInfo").server_version)
-
-
-def compare(seed, reference, ours, without):
+def compare(seed, without):
     """Runs the plan of one seed on both servers. Returns the answers and the differences with their reasons."""
     operations = [(verb, fields) for verb, fields in plan(seed) if without.isdisjoint({verb, rpc_of(verb, fields)})]
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        plays = [pool.submit(Player(address, seed).play, operations) for address in (reference, ours)]
-    seen = [dict(play.result()) for play in plays]
+        plays = [pool.submit(play, seed, *side, operations) for side in zip(("the reference", "Steadfast"), addresses())]
+    seen = [dict(future.result()) for future in plays]
     names = list(dict.fromkeys([*seen[0], *seen[1]]))
+    names = [name for name in names if name.startswith("the play")] or names
     found = []
     for name in names:
         found += differences(seen[0].get(name), seen[1].get(name), name)
-    return operations, seen, [(*difference, reason(*difference)) for difference in found]
+    return seed, operations, seen, [(*difference, reason(*difference, KNOWN)) for difference in found]
 
 
 def compare_all(seeds, options, without):
-    """Yields each seed with its comparison. While other plans run, a server may be slower than a player's pauses. So a
-    difference counts only if it remains when the plan runs alone."""
-
-    def play(seed):
-        return seed, *compare(seed, options.reference, options.ours, without)
-
-    again = []
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for seed, operations, seen, found in pool.map(play, seeds):
-            if unexplained := [difference for *difference, why in found if not why]:
-                print(f"seed {seed} will run again, alone: {unexplained[0]}", flush=True)
-                again.append(seed)
-            else:
-                yield seed, operations, seen, found
-    yield from map(play, again)
+        yield from pool.map(lambda seed: compare(seed, without), seeds)
 
 
 def prepare(address):
@@ -96,20 +77,18 @@ def prepare(address):
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--reference", required=True, help="HOST:PORT of the reference")
-    parser.add_argument("--ours", required=True, help="HOST:PORT of our server")
     parser.add_argument("--seeds", default="1-20", help="FROM-TO, or one")
-    parser.add_argument("--jobs", type=int, default=8, help="seeds at the same time")
+    parser.add_argument("--jobs", type=int, default=4, help="seeds at the same time")
     parser.add_argument("--without", default="", help="VERB,VERB: operations to leave out")
     parser.add_argument("--show", action="store_true", help="print all that was seen")
     options = parser.parse_args()
     first, _, last = options.seeds.partition("-")
     seeds = range(int(first), int(last or first) + 1)
 
-    for address in (options.reference, options.ours):
+    for address in addresses():
         prepare(address)
     without = set(options.without.split(","))
-    if version(options.reference) < comparable("1.32"):
+    if version(addresses()[0]) < comparable("1.32"):
         without |= NEWER_RPCS
     verbs, differing, explained = collections.Counter(), 0, collections.Counter()
     kinds = collections.defaultdict(list)

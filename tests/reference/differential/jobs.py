@@ -5,7 +5,8 @@ May depend on the functions for commands and on the suite's client.
 
 import grpc
 
-from client import application_failure, payload, payloads, seconds
+from client import application_failure, eventually, payload, payloads, seconds
+from consistency import activity_is_listed
 
 NEVER = 600
 JOBS = ("j", "k")
@@ -133,7 +134,7 @@ class JobPlayer:
             # The job must be ready now, not after a delay.
             if shape is None or shape[1] != 1 or shape[2] != 1 or shape[4]:
                 return "none"
-            task = self.call("PollActivityTaskQueue", timeout=5, task_queue=self.queue(job), identity="worker")
+            task = self.call("PollActivityTaskQueue", task_queue=self.queue(job), identity="worker")
             if not task.task_token:
                 return "none came"
         common = {"task_token": task.task_token, "identity": "worker"}
@@ -162,6 +163,7 @@ class JobPlayer:
         return self.call("DescribeActivityExecution", activity_id=self.named(job), **include)
 
     def job_list(self, status):
+        eventually(lambda: all(activity_is_listed(self.call, self.named(job)) for job in JOBS))
         ids = ", ".join(f"'{self.named(job)}'" for job in JOBS)
         listed = self.call("ListActivityExecutions", query=f"ActivityId IN ({ids}) AND ExecutionStatus = '{status}'")
         return sorted(self.names.text(info.activity_id) for info in listed.executions)

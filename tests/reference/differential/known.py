@@ -4,8 +4,6 @@ An entry has the path of the difference, the answer of the reference, the answer
 first three are patterns. Keep the list short: any other difference is a bug of Steadfast.
 """
 
-import re
-
 # The reference is one version behind Steadfast: it is 1.31. The plans for it are without these RPCs of 1.32.
 NEWER_RPCS = {
     "PauseActivityExecution",
@@ -123,20 +121,3 @@ KNOWN = [
     ),
 ]
 KNOWN += [(*difference, "newer than the reference") for difference in NEWER]
-
-
-def comparable(version):
-    """A version without its last part: [1, 32] for `1.32.0`."""
-    return [int(number) for number in version.split(".")[:2]]
-
-
-def reason(path, reference, ours, known=KNOWN):
-    """The reason for a difference, or None if it is not on purpose."""
-    for where, theirs, mine, why in known:
-        if (
-            re.fullmatch(where, path)
-            and re.fullmatch(theirs, repr(reference), re.S)
-            and re.fullmatch(mine, repr(ours), re.S)
-        ):
-            return why
-    return None

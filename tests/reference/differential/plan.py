@@ -364,7 +364,7 @@ class Plan(JobPlan, SchedulePlan):
     # -- time and invalid requests -----------------------------------------------------------------------
 
     def make_wait(self):
-        """Waits until all short timers and timeouts have fired."""
+        """Lets time pass, in which nothing may happen."""
         return [("wait", {"seconds": SOON + 0.4})]
 
     def make_bad(self):

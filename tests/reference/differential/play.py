@@ -1,10 +1,12 @@
 """A player carries out a plan on one server and records the answers.
 
-May depend on the suite's client, on `plan` and `normal`.
+May depend on the suite's client, on `plan`, `settling` and `normal`.
 """
 
 import time
 import uuid
+from collections import defaultdict
+from contextlib import suppress
 
 import grpc
 from google.protobuf.any_pb2 import Any
@@ -12,15 +14,30 @@ from temporalio.api.update.v1 import message_pb2 as updates
 
 import commands as c
 import history
-from client import TASK_TIMEOUT, Client, Error, payloads
+from client import TASK_TIMEOUT, Client, Error, eventually, payloads
+from consistency import RUNNING, described_run, found, workflow_is_listed
+from deadlines import call_with_deadline
 from jobs import JobPlayer
 from normal import Names
-from plan import SOON, failure
+from plan import ROLES, SOON, failure
 from schedules import SchedulePlayer
+from settling import PAUSED, SCHEDULED, read_history, unfinished
+from updates import stage_of
+from windows import Window, no_stall
 
-# If nothing has changed for this many seconds, the server has finished its own work.
-QUIET = 0.4
-QUIET_MAX = 6
+# The seconds after which the workflow task of an update times out, and after which its caller gets the current stage.
+SPECULATIVE_TIMEOUT = 5
+UPDATE_WAIT = 20
+# The player takes such a task after this many further operations, so that the window is the same for all plans.
+OPERATIONS_BEFORE_POLL = 2
+
+
+def shape_of(described):
+    if described is None:
+        return None
+    info = described.workflow_execution_info
+    task = described.pending_workflow_task
+    return (info.execution.run_id, info.status, info.history_length, task.state, task.attempt)
 
 
 class Player(JobPlayer, SchedulePlayer):
@@ -34,12 +51,22 @@ class Player(JobPlayer, SchedulePlayer):
         self.activities = {}
         self.updates = []
         self.deleted = {}
+        self.run_ids = defaultdict(set)
+        self.windows = {}
+        self.waited = {}
+        # The updates of deleted workflows.
+        self.abandoned = []
 
     def play(self, operations):
         """Carries out all operations, and returns the answers in their order."""
         for number, (verb, arguments) in enumerate(operations):
+            task_window = Window(SPECULATIVE_TIMEOUT, "the poll for an update")
+            update_window = Window(UPDATE_WAIT, "the answer to an update")
             answer = self.answer(getattr(self, verb), **arguments)
-            self.settle()
+            eventually(self.is_settled)
+            self.take_overdue_tasks(number)
+            self.check_windows()
+            self.open_windows(task_window, update_window)
             self.seen.append((f"{number} {verb}", answer))
         self.finish()
         return self.seen
@@ -63,6 +90,7 @@ class Player(JobPlayer, SchedulePlayer):
 
     def gone(self, what):
         self.deleted[what] = self.deleted.get(what, 0) + 1
+        self.abandoned += [future for role, _, future in self.updates if role == what]
         self.tasks.pop(what, None)
         self.activities.pop(what, None)
 
@@ -72,25 +100,66 @@ class Player(JobPlayer, SchedulePlayer):
     def queue(self, role):
         return {"name": "queue-" + self.named(role)}
 
-    def settle(self):
-        """Waits until nothing changes."""
-        last, since, began = None, time.monotonic(), time.monotonic()
-        while time.monotonic() - began < QUIET_MAX:
-            now = [self.shape(role) for role in ("a", "b")]
-            if now != last:
-                last, since = now, time.monotonic()
-            elif time.monotonic() - since > QUIET:
-                return
-            time.sleep(0.05)
+    def is_settled(self):
+        runs = {role: described_run(self.call, self.workflow_id(role)) for role in ROLES}
+        for role, described in runs.items():
+            if described:
+                self.run_ids[self.workflow_id(role)].add(described.workflow_execution_info.execution.run_id)
+                assert not (work := list(unfinished(self.call, described))), f"{role} still waits for {work}"
+        for role, update_id, future in self.waiting_updates():
+            assert self.is_admitted(role, update_id) or self.status(role) == PAUSED, f"{update_id} has no answer, and does not wait"
+        return not any(runs.values()) or all(shape_of(runs[role]) == self.shape(role) for role in ROLES)
+
+    def waiting_updates(self):
+        return [(role, id_, future) for role, id_, future in self.updates if not future.done() and future not in self.abandoned]
+
+    def is_admitted(self, role, update_id):
+        ref = {"workflow_execution": self.execution(role), "update_id": update_id}
+        answer = found(self.call, "PollWorkflowExecutionUpdate", update_ref=ref)
+        return answer is not None and stage_of(answer) == "ADMITTED"
+
+    def open_windows(self, task_window, update_window):
+        """An update that waits has timeouts that no plan can switch off. The plan must go on before they fire."""
+        needed = {}
+        for role, _, future in self.waiting_updates():
+            needed[future] = update_window
+            if self.is_due(role) and (role in self.windows or self.has_speculative_task(role)):
+                needed[role] = task_window
+        self.windows = {key: self.windows.get(key, window) for key, window in needed.items()}
+
+    def stored_task_events(self, role):
+        return [name for name in history.names(self.events(role)) if name.startswith("WorkflowTask")]
+
+    def has_speculative_task(self, role):
+        return self.stored_task_events(role)[-1:] in ([], ["WorkflowTaskCompleted"])
+
+    def take_overdue_tasks(self, number):
+        self.waited = {role: self.waited.get(role, 0) + 1 for role in ROLES if role in self.windows}
+        for role, operations in self.waited.items():
+            # The first task of a continued run is left alone, because only Steadfast brings an update there.
+            if operations >= OPERATIONS_BEFORE_POLL and self.is_due(role) and "WorkflowTaskCompleted" in self.stored_task_events(role):
+                self.tasks.pop(role, None)
+                self.seen.append((f"{number} poll of {role}", self.answer(self.poll, role=role)))
+
+    def check_windows(self):
+        for window in self.windows.values():
+            window.check()
+
+    def await_lists(self):
+        ids = [self.workflow_id(role) for role in ROLES]
+        eventually(lambda: all(workflow_is_listed(self.call, id_, self.run_ids[id_]) for id_ in ids))
+
+    def status(self, role):
+        shape = self.shape(role)
+        return shape and shape[1]
+
+    def is_due(self, role):
+        """Whether a poll must get a workflow task."""
+        shape = self.shape(role)
+        return shape is not None and (shape[1], shape[3]) == (RUNNING, SCHEDULED)
 
     def shape(self, role):
-        try:
-            described = self.call("DescribeWorkflowExecution", execution=self.execution(role))
-        except grpc.RpcError:
-            return None
-        info = described.workflow_execution_info
-        task = described.pending_workflow_task
-        return (info.execution.run_id, info.status, info.history_length, task.state, task.attempt)
+        return shape_of(described_run(self.call, self.workflow_id(role)))
 
     # -- clients ---------------------------------------------------------------------------------
 
@@ -137,12 +206,15 @@ class Player(JobPlayer, SchedulePlayer):
         fields.pop("identity", None)
         return self.to("ResetWorkflowExecution", role, **fields)
 
-    def sent(self, future):
-        """Returns the answer if it comes within a second, which is enough on a busy machine."""
-        try:
-            return future.result(timeout=1)
-        except grpc.FutureTimeoutError:
-            return "sent"
+    def sent(self, role, update_id, future):
+        """Returns the answer, unless the update waits for a worker."""
+        if any((role, update_id) == waiting[:2] for waiting in self.waiting_updates()):
+            # Nothing shows that a second request for a waiting update has arrived.
+            with no_stall(0.5, lambda: self.shape(role)), suppress(grpc.FutureTimeoutError):
+                future.exception(timeout=1)
+        self.updates.append((role, update_id, future))
+        eventually(lambda: future.done() or self.is_admitted(role, update_id))
+        return future.result() if future.done() else "sent"
 
     def delete(self, role):
         answer = self.call("DeleteWorkflowExecution", workflow_execution=self.execution(role))
@@ -173,8 +245,7 @@ class Player(JobPlayer, SchedulePlayer):
             timeout=60,
             operations=[{"start_workflow": start}, {"update_workflow": update}],
         )
-        self.updates.append((role, update_id, future))
-        return self.sent(future)
+        return self.sent(role, update_id, future)
 
     def query(self, role):
         """Sends a query, and answers it as the worker."""
@@ -186,14 +257,18 @@ class Player(JobPlayer, SchedulePlayer):
             return "not now"
         future = self.call.future(
             "QueryWorkflow",
-            timeout=10,
             execution=self.execution(role),
             query={"query_type": "q", "query_args": payloads(1)},
         )
-        time.sleep(0.1)
-        if future.done():
+        if shape[1] == PAUSED:
             return future.result()
-        task = self.call("PollWorkflowTaskQueue", timeout=5, task_queue=self.queue(role), identity="worker")
+        poll = self.call.future("PollWorkflowTaskQueue", timeout=8, task_queue=self.queue(role), identity="worker")
+        eventually(lambda: future.done() or poll.done())
+        if future.done():
+            # A poll that is cancelled could still take a later task.
+            poll.exception()
+            return future.result()
+        task = poll.result()
         if not task.HasField("query"):
             if task.task_token:
                 self.tasks[role] = task
@@ -227,6 +302,7 @@ class Player(JobPlayer, SchedulePlayer):
         return self.to("UpdateWorkflowExecutionOptions", role, **fields)
 
     def list(self, query):
+        self.await_lists()
         ids = ", ".join(f"'{self.workflow_id(role)}'" for role in ("a", "b"))
         query = f"WorkflowId IN ({ids}) AND {query}"
         listed = self.call("ListWorkflowExecutions", query=query).executions
@@ -258,8 +334,7 @@ class Player(JobPlayer, SchedulePlayer):
                 "input": {"name": "up", "args": payloads(1)},
             },
         )
-        self.updates.append((role, update_id, future))
-        return self.sent(future)
+        return self.sent(role, update_id, future)
 
     # -- workers ---------------------------------------------------------------------------------
 
@@ -268,7 +343,11 @@ class Player(JobPlayer, SchedulePlayer):
             return "has one"
         if not self.has_task(role):
             return "none"
-        task = self.call("PollWorkflowTaskQueue", timeout=5, task_queue=self.queue(role), identity="worker")
+        fields = {"task_queue": self.queue(role), "identity": "worker"}
+        if self.is_due(role):
+            task = self.call("PollWorkflowTaskQueue", **fields)
+        else:
+            task = call_with_deadline(self.call, "PollWorkflowTaskQueue", 3, **fields)
         if not task.task_token:
             return "none came"
         self.tasks[role] = task
@@ -346,7 +425,7 @@ class Player(JobPlayer, SchedulePlayer):
             return getattr(self, "command_" + command[0])(role, *command[1:])
         attributes = command.get("schedule_activity_task_command_attributes")
         if attributes is not None:
-            attributes = {"task_queue": self.queue(role), **attributes}
+            attributes = {"task_queue": self.activity_queue(role, attributes["activity_id"]), **attributes}
             return {**command, "schedule_activity_task_command_attributes": attributes}
         return command
 
@@ -383,10 +462,26 @@ class Player(JobPlayer, SchedulePlayer):
             ready = [a for a in pending if a.state == 1 and not a.HasField("next_attempt_schedule_time")]
             if not ready:
                 return "none"
-            task = self.call("PollActivityTaskQueue", timeout=5, task_queue=self.queue(role), identity="worker")
-            if not task.task_token:
-                return "none came"
-            # If several activities are ready, both servers give out the oldest one first.
+            return self.take_activity(role, min(ready, key=lambda a: a.activity_id), how)
+        return self.report(role, task, how)
+
+    def activity_queue(self, role, activity_id):
+        """Each activity has its own, because the partitions of the reference give out tasks in any order."""
+        return {"name": f"queue-{activity_id}-{self.named(role)}"}
+
+    def take_activity(self, role, pending, how):
+        fields = {"task_queue": self.activity_queue(role, pending.activity_id), "identity": "worker"}
+        if self.status(role) == RUNNING:
+            task = self.call("PollActivityTaskQueue", **fields)
+        else:
+            task = call_with_deadline(self.call, "PollActivityTaskQueue", 3, **fields)
+        if not task.task_token:
+            return "none came"
+        age = time.time() - task.started_time.ToNanoseconds() / 1e9
+        with Window(task.start_to_close_timeout.seconds - age, "the report of an activity"):
+            return self.answer(self.report, role=role, task=task, how=how)
+
+    def report(self, role, task, how):
         common = {"task_token": task.task_token, "identity": "worker"}
         if how == "keep":
             self.activities[role] = task
@@ -403,7 +498,8 @@ class Player(JobPlayer, SchedulePlayer):
     # -- time, invalid requests, the end -----------------------------------------------------------------
 
     def wait(self, seconds):
-        time.sleep(seconds)
+        if not self.windows:
+            time.sleep(seconds)
         return None
 
     def bad(self, call, fields):
@@ -418,26 +514,15 @@ class Player(JobPlayer, SchedulePlayer):
                 base["signal_name"] = "s"
             if call.endswith("WorkflowExecution"):
                 fields = {**base, **fields}
-        return self.call(call, timeout=5, **fields)
+        return self.call(call, **fields)
 
     def events(self, role, run_id=""):
-        made, token = [], b""
-        while True:
-            page = self.call(
-                "GetWorkflowExecutionHistory",
-                execution={**self.execution(role), "run_id": run_id},
-                next_page_token=token,
-                metadata=[("client-name", "temporal-cli"), ("client-version", "1.0.0")],
-            )
-            made += page.history.events
-            token = page.next_page_token
-            if not token:
-                return made
+        return read_history(self.call, self.workflow_id(role), run_id)
 
     def finish(self):
         """Records the histories of all runs, the descriptions of the last ones, and the lists."""
         self.wait(SOON + 0.4)
-        self.settle()
+        self.await_lists()
         self.finish_jobs()
         self.finish_schedules()
         for role in ("a", "b"):
@@ -458,5 +543,6 @@ class Player(JobPlayer, SchedulePlayer):
                 self.call("TerminateWorkflowExecution", workflow_execution=self.execution(role))
             except grpc.RpcError:
                 pass  # closed, or never started
+        self.check_windows()
         for role, update_id, future in self.updates:
             self.seen.append((f"update {update_id} of {role}", self.answer(future.result)))

@@ -8,7 +8,7 @@ import time
 
 import grpc
 
-from client import payload, seconds
+from client import eventually, payload, seconds
 
 DAY = 86_400
 
@@ -114,6 +114,9 @@ class SchedulePlayer:
         return {**schedule, "action": {"start_workflow": action}}
 
     def to_schedule(self, call, **fields):
+        if call != "DescribeSchedule":
+            # The reference answers this only after it has handled the earlier calls.
+            self.schedule_shape()
         return self.call(call, schedule_id=self.named("s"), **self.own_request(fields))
 
     def schedule_create(self, schedule, **fields):
@@ -124,7 +127,8 @@ class SchedulePlayer:
 
     def schedule_patch(self, **fields):
         answer = self.to_schedule("PatchSchedule", identity="client", **fields)
-        self.schedule_settles()
+        if "trigger_immediately" in fields["patch"]:
+            self.schedule_settles()
         return answer
 
     def schedule_describe(self):
@@ -148,17 +152,15 @@ class SchedulePlayer:
         return (described.info.action_count, len(described.info.running_workflows), described.conflict_token)
 
     def schedule_settles(self):
-        """Waits until nothing changes, because the reference needs some time for a trigger."""
-        last, since, began = None, time.monotonic(), time.monotonic()
-        while time.monotonic() - began < 6:
-            now = self.schedule_shape()
-            if now is None:
-                return
-            if now != last:
-                last, since = now, time.monotonic()
-            elif time.monotonic() - since > 1:
-                return
-            time.sleep(0.1)
+        """Waits until two descriptions are the same that are a second apart. The next action then has another workflow id."""
+        shapes = [self.schedule_shape()]
+
+        def is_unchanged():
+            time.sleep(1)
+            shapes.append(self.schedule_shape())
+            return shapes[-1] == shapes[-2]
+
+        eventually(is_unchanged)
 
     def finish_schedules(self):
         described = self.answer(self.schedule_describe)

@@ -3,10 +3,13 @@
 Each is the RPC's usual request with one error. May depend on the suite's client.
 """
 
+from contextlib import nullcontext
+
 import grpc
 from google.protobuf.descriptor import FieldDescriptor as Field
 
-from client import _METHODS, Error, eventually
+from client import _METHODS, Error
+from deadlines import responsive
 from normal import Names
 
 # This is longer than any id, name or reason may be.
@@ -146,16 +149,14 @@ def cases(name, namespace):
 
 
 def ask(client, name, sent):
-    """Returns the comparable answer. Retries if the reference says that it has too many requests."""
-    return eventually(
-        lambda: None if (answer := once(client, name, sent))["code"] == "RESOURCE_EXHAUSTED" else answer
-    )
-
-
-def once(client, name, sent):
+    """Returns the comparable answer."""
     path, _ = _METHODS[name]
+    is_poll = name.startswith("Poll") and name.endswith("TaskQueue")
+    with responsive(client) if is_poll else nullcontext():
+        call = client.raw(path, sent, name, timeout=POLL if is_poll else PATIENCE)
+        call.exception()
     try:
-        client.raw(path, sent, name, timeout=POLL if name.endswith("TaskQueue") else PATIENCE).result()
+        call.result()
     except grpc.RpcError as error:
         error = Error(error)
         if error.code == "DEADLINE_EXCEEDED":
@@ -166,4 +167,4 @@ def once(client, name, sent):
             "message": names.text(error.message),
             "details": [type(detail).__name__ for detail in error.details],
         }
-    return {"code": "waits" if name.startswith("Poll") and name.endswith("TaskQueue") else "OK"}
+    return {"code": "waits" if is_poll else "OK"}

@@ -47,6 +47,12 @@ NEWER = [
 ]
 MEANT = [
     (
+        r"(SoftDeleteNamespace|RestoreNamespace|DescribeNamespaceRestore): .*",
+        r"'UNIMPLEMENTED'|'unknown method .*",
+        r"'INTERNAL'|'grpc: error unmarshalling request: .*|'.* is not served by this version of Steadfast'",
+        "neither server restores namespaces, and the reference does not know these RPCs",
+    ),
+    (
         r".*(GET|POST|PUT|PATCH|DELETE) /.*: message",
         r"'temporalproto: .*|'unexpected EOF'|\"invalid character .*",
         r".*",

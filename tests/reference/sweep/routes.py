@@ -1,6 +1,6 @@
 """Requests to every path of the HTTP API in its definition, and to some unknown paths.
 
-May depend on the suite's client and on the generated messages of the annotations.
+May depend on `normal` and on the generated messages of the annotations.
 """
 
 import itertools
@@ -14,7 +14,6 @@ from google.api import annotations_pb2
 from temporalio.api.operatorservice.v1 import service_pb2 as operator_service
 from temporalio.api.workflowservice.v1 import service_pb2 as workflow_service
 
-from client import eventually
 from normal import Names
 
 PATIENCE = 15
@@ -90,11 +89,7 @@ def cases(namespace):
 
 
 def ask(address, verb, path, body, headers):
-    """Returns the comparable answer. Retries if the reference says that it has too many requests."""
-    return eventually(lambda: None if (answer := once(address, verb, path, body, headers))["status"] == 429 else answer)
-
-
-def once(address, verb, path, body, headers):
+    """Returns the comparable answer."""
     asked = urllib.request.Request(f"http://{address}{path}", data=body, method=verb, headers=headers)
     try:
         with urllib.request.urlopen(asked, timeout=PATIENCE) as reply:

@@ -1,6 +1,6 @@
 """Sends invalid requests to two servers and compares the answers.
 
-    tests/reference/sweep/run [--only calls|routes] [--rpc RPC,RPC]
+    tests/run --server --reference python tests/reference/sweep/sweep.py [--only calls|routes] [--rpc RPC,RPC]
 """
 
 import argparse
@@ -12,10 +12,10 @@ import uuid
 import calls
 import namespaces
 import routes
-from client import Client
-from differential import differences
-from known import reason
+from client import Client, eventually
+from comparison import addresses, differences, reason, variable
 from meant import MEANT
+from windows import in_its_window
 
 SHOWN = 300
 
@@ -33,36 +33,39 @@ def all_calls(options, clients, namespace):
 
 
 def all_routes(options, namespace):
-    addresses = (options.reference_http, options.ours_http)
+    ports = variable("REFERENCE_HTTP_ADDRESS"), variable("STEADFAST_HTTP_ADDRESS")
     for what, *request in routes.cases(namespace):
         if not options.rpc or what.split()[0] in options.rpc:
-            yield what, [lambda a=address, r=request: routes.ask(a, *r) for address in addresses]
+            yield what, [lambda a=address, r=request: routes.ask(a, *r) for address in ports]
+
+
+def unthrottled(ask):
+    """Waits while the reference says that it has too many requests."""
+
+    def answer():
+        said = ask()
+        return said.get("code") != "RESOURCE_EXHAUSTED" and said.get("status") != 429 and said
+
+    return eventually(answer)
 
 
 def compare(case):
     what, (reference, ours) = case
-    # On a busy machine, a server may seem to wait when it is only late.
-    for _ in range(3):
-        theirs, mine = reference(), ours()
-        if ("waits" in theirs.values()) == ("waits" in mine.values()):
-            break
+    theirs = in_its_window(f"sweep, {what}, on the reference", lambda: unthrottled(reference))
+    mine = in_its_window(f"sweep, {what}, on Steadfast", ours)
     return what, theirs, list(differences(theirs, mine))
 
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--reference", required=True, help="HOST:PORT of the reference")
-    parser.add_argument("--reference-http", required=True, help="HOST:PORT of its HTTP API")
-    parser.add_argument("--ours", required=True, help="HOST:PORT of our server")
-    parser.add_argument("--ours-http", required=True, help="HOST:PORT of its HTTP API")
     parser.add_argument("--only", choices=["calls", "routes"], help="one half")
     parser.add_argument("--rpc", type=lambda names: names.split(","), help="RPC,RPC")
     parser.add_argument("--jobs", type=int, default=8, help="cases at the same time")
     options = parser.parse_args()
 
     namespace = f"sweep-{uuid.uuid4().hex[:8]}"
-    clients = [prepare(address, namespace) for address in (options.reference, options.ours)]
-    for address in (options.reference, options.ours):
+    clients = [prepare(address, namespace) for address in addresses()]
+    for address in addresses():
         prepare(address, f"{namespace}-other")
     cases = []
     if options.only != "routes":
