@@ -13,11 +13,10 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 import postgres
-from client import PATIENCE, eventually
+from client import eventually
 from http_api import request
 from own_server import binary, free_port
 from secured import ADMIN_KEY, grants
@@ -80,15 +79,6 @@ def shell(script, variables, is_postgres=False, fails=False):
     print(f"$ {script}{done.stdout}")
     assert bool(done.returncode) == fails, f"the commands have ended with {done.returncode}"
     return done.stdout
-
-
-async def until(check, timeout=PATIENCE):
-    """Waits until a coroutine function returns something true."""
-    deadline = time.monotonic() + timeout
-    while not (value := await check()):
-        assert time.monotonic() < deadline, "the condition was not fulfilled in time"
-        await asyncio.sleep(0.05)
-    return value
 
 
 class Trial:

@@ -4,7 +4,8 @@ import asyncio
 from collections import Counter
 from datetime import timedelta
 
-from runbook import QUEUE, until
+from client import until
+from runbook import QUEUE
 from temporalio import activity, workflow
 from temporalio.common import RetryPolicy
 from temporalio.exceptions import ApplicationError

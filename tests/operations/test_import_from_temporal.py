@@ -5,11 +5,10 @@ from datetime import timedelta
 import commands
 import grpc
 import pytest
-from client import Client as RawClient
+from client import Client as RawClient, until
 from client import eventually
 from moved import refused_start, serving, steadfast
 from own_server import Reference
-from runbook import until
 from scene import Scene
 from temporalio import activity, workflow
 from temporalio.api.enums.v1 import EventType

@@ -118,7 +118,6 @@ def test_a_socket_has_the_present_roles_of_its_key(secured, ours, theirs):
 
 
 def test_bullmq_sends_its_key(secured, ours):
-    subprocess.run([TESTS / "prepare"], check=True)
     program = """
         const queue = new (require('bullmq').Queue)('q', { connection: {} }, require('..').steadfast(JSON.parse(process.argv[1])));
         queue.on('error', () => {});

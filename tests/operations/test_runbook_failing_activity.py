@@ -4,7 +4,8 @@ import asyncio
 import re
 
 import pytest
-from runbook import QUEUE, Trial, counted, until
+from client import until
+from runbook import QUEUE, Trial, counted
 from shop import MINUTE, Bank, Payment, results, start
 from temporalio.client import WorkflowFailureError
 

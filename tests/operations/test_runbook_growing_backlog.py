@@ -1,6 +1,7 @@
 """docs/operate/runbooks/growing-backlog.md"""
 
-from runbook import QUEUE, Trial, counted, until
+from client import until
+from runbook import QUEUE, Trial, counted
 from shop import Bank, Payment, results, start
 
 

@@ -2,9 +2,10 @@
 
 import json
 
+from client import until
 from http_api import request
 from own_server import free_port
-from runbook import Trial, until
+from runbook import Trial
 
 
 async def test_stuck_functions(tmp_path):

@@ -3,7 +3,8 @@
 import re
 
 import pytest
-from runbook import QUEUE, Trial, counted, until
+from client import until
+from runbook import QUEUE, Trial, counted
 from shop import Bank, Order, Payment, results, start, waiting
 from temporalio.client import (
     Schedule,

@@ -3,6 +3,8 @@
 May depend on the generated message types and on grpc, but not on other files of the suites.
 """
 
+import asyncio
+import inspect
 import json
 import os
 import time
@@ -149,6 +151,19 @@ def eventually(check, timeout=PATIENCE, every=0.05, despite=()):
             if time.monotonic() > deadline:
                 raise
         time.sleep(every)
+
+
+async def until(check, timeout=PATIENCE):
+    """For async tests: calls `check`, which may be async, until it returns a true value. Returns this value."""
+    deadline = time.monotonic() + timeout
+    while True:
+        value = check()
+        if inspect.isawaitable(value):
+            value = await value
+        if value:
+            return value
+        assert time.monotonic() < deadline, "the condition was not fulfilled in time"
+        await asyncio.sleep(0.05)
 
 
 def payload(value, **metadata):

@@ -8,19 +8,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from bullmq import Queue, Worker
+from client import until
 
 from steadfast_bullmq import register
 
 HERE = Path(__file__).parent
 PATIENCE = 90
 PROGRAMS = {"node": ["node", HERE / "peer.js"], "python": [sys.executable, HERE / "peer.py"]}
-
-
-async def until(check):
-    """`check` may be async."""
-    async with asyncio.timeout(PATIENCE):
-        while not (await found if asyncio.iscoroutine(found := check()) else found):
-            await asyncio.sleep(0.02)
 
 
 async def echo(job, token):

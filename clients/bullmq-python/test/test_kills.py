@@ -6,7 +6,8 @@ import signal
 
 import own_server
 from bullmq import QueueEvents
-from support import record, until
+from client import until
+from support import record
 
 
 async def each_job_runs_once(scene, *faults):

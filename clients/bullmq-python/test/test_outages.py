@@ -8,8 +8,9 @@ from contextlib import suppress
 import pytest
 import redis.exceptions
 from bullmq import QueueEvents
+from client import until
 from own_server import free_port
-from support import record, until
+from support import record
 from websockets import ConnectionClosed
 from websockets.asyncio.server import ServerConnection, serve
 from websockets.frames import Opcode

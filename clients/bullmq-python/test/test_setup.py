@@ -10,8 +10,9 @@ import own_server
 import pytest
 from bullmq import FlowProducer, Queue, QueueEvents, UnrecoverableError
 from certificates import authority
+from client import until
 from secured import ADMIN_KEY, Secured
-from support import record, until
+from support import record
 
 from steadfast_bullmq import RefusedError, UnreachableError, UnsupportedError, register
 

@@ -5,8 +5,9 @@ from datetime import timedelta
 
 import pytest
 from bullmq import FlowProducer, QueueEvents, UnrecoverableError, Worker
+from client import until
 from peer import handle
-from support import record, until
+from support import record
 from temporalio import workflow
 from temporalio.client import Client
 from temporalio.common import RetryPolicy

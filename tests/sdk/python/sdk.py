@@ -1,12 +1,10 @@
 """What the SDK tests share: a connection, and a worker for a test's workflows and activities."""
 
-import asyncio
-import time
 import uuid
 from contextlib import asynccontextmanager
 from datetime import timedelta
 
-from client import ADDRESS, PATIENCE
+from client import ADDRESS, until
 from history import event_name
 from temporalio.client import Client
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
@@ -68,19 +66,10 @@ async def event_names(handle):
     return [event_name(event) async for event in handle.fetch_history_events()]
 
 
-async def eventually(look):
-    """Calls `look` until it returns a true value, and returns this value."""
-    deadline = time.monotonic() + PATIENCE
-    while not (found := await look()):
-        assert time.monotonic() < deadline, "the condition was not fulfilled in time"
-        await asyncio.sleep(0.05)
-    return found
-
-
 async def until_event(handle, *names):
     """Waits for an event of one of these types."""
 
     async def look():
         return set(names) & set(await event_names(handle))
 
-    await eventually(look)
+    await until(look)

@@ -273,7 +273,7 @@ async def until_started(handle):
         pending = (await handle.describe()).raw_description.pending_activities
         return pending and pending[0].state == 2  # STARTED
 
-    await sdk.eventually(started)
+    await sdk.until(started)
 
 
 async def test_local_activities_are_markers(s):

@@ -40,7 +40,7 @@ async def until_waiting(queue, count):
     async def look():
         return call(queue, "describe")["counts"]["waiting"] == count
 
-    await sdk.eventually(look)
+    await sdk.until(look)
 
 
 def why(path):
@@ -123,8 +123,8 @@ async def test_a_job_starts_and_signals_a_workflow():
         await work({"workflowId": started, **start}, "fail", error="starts nothing")
         await work({"workflowId": started, **start}, "complete", result=[1])
         await work({"workflowId": signaled, "signal": "done", **start}, "complete")
-        await sdk.eventually(lambda: exists(started))
-        await sdk.eventually(lambda: exists(signaled))
+        await sdk.until(lambda: exists(started))
+        await sdk.until(lambda: exists(signaled))
         await work({"workflowId": signaled, "signal": "done", "alsoOnFailure": True}, "fail", error="no")
         assert await s.client.get_workflow_handle(started).result() == {"queue": s.queue, "id": "2", "result": [1]}
         heard = await s.client.get_workflow_handle(signaled).result()
@@ -144,15 +144,15 @@ async def test_a_schedule_adds_jobs_by_its_policies():
         return wanted(found) and found
 
     await schedule.trigger()
-    await sdk.eventually(lambda: described(lambda it: it.info.running_actions))
+    await sdk.until(lambda: described(lambda it: it.info.running_actions))
     await schedule.trigger(overlap=ScheduleOverlapPolicy.SKIP)
     await schedule.trigger(overlap=ScheduleOverlapPolicy.CANCEL_OTHER)
-    info = (await sdk.eventually(lambda: described(lambda it: it.info.num_actions == 2))).info
+    info = (await sdk.until(lambda: described(lambda it: it.info.num_actions == 2))).info
     assert (info.num_actions_skipped_overlap, call(s.queue, "describe")["counts"]["waiting"]) == (1, 1)
     job = await take(s.queue)
     assert (job["name"], job["data"], job["requester"]["scheduleId"]) == ("report", {"day": 1}, schedule.id)
     call(s.queue, "fail", id=job["id"], error="no paper")
-    paused = await sdk.eventually(lambda: described(lambda it: it.schedule.state.paused))
+    paused = await sdk.until(lambda: described(lambda it: it.schedule.state.paused))
     assert "no paper" in paused.schedule.state.note
     await schedule.unpause()
     assert "failed after 1 attempt: no paper" in why(f"schedules/{schedule.id}/why")

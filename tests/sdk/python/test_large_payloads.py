@@ -54,7 +54,7 @@ async def waiting_agent(s):
     async def waits():
         return await (await handle.describe()).memo()
 
-    await sdk.eventually(waits)
+    await sdk.until(waits)
     return handle
 
 

@@ -68,7 +68,7 @@ async def test_summaries_and_details():
             shown = await handle.query("__temporal_workflow_metadata")
             return shown.current_details == "at the end"
 
-        await sdk.eventually(details)
+        await sdk.until(details)
         await handle.signal(Annotated.end)
         assert await handle.result() == "done"
     shown = {

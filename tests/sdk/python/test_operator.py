@@ -151,7 +151,7 @@ async def test_an_activity_gets_the_reason_of_its_cancellation(why):
             pending = (await described(handle)).pending_activities
             return pending and pending[0].HasField("last_heartbeat_time")
 
-        await sdk.eventually(beats)
+        await sdk.until(beats)
         service = s.client.workflow_service
         fields = {"namespace": "default", "workflow_id": handle.id, "activity_id": "a"}
         if why == "reset":
@@ -163,7 +163,7 @@ async def test_an_activity_gets_the_reason_of_its_cancellation(why):
                 pending = (await described(handle)).pending_activities[0]
                 return pending.attempt == 2 and pending.last_failure.message == "paused"
 
-            await sdk.eventually(parked)
+            await sdk.until(parked)
             await service.unpause_activity_execution(UnpauseActivityExecutionRequest(**fields))
         assert await handle.result() == "attempt 2"
 
@@ -183,14 +183,14 @@ async def batch(client, **fields):
             return False
         return True
 
-    await sdk.eventually(begun)
+    await sdk.until(begun)
 
     async def ended():
         asked = DescribeBatchOperationRequest(namespace="default", job_id=job_id)
         job = await service.describe_batch_operation(asked)
         return job if job.state == BatchOperationState.BATCH_OPERATION_STATE_COMPLETED else None
 
-    return await sdk.eventually(ended)
+    return await sdk.until(ended)
 
 
 async def test_a_batch_of_signals_and_one_of_resets():
@@ -204,7 +204,7 @@ async def test_a_batch_of_signals_and_one_of_resets():
         async def all_listed():
             return (await s.client.count_workflows(query)).count == 3
 
-        await sdk.eventually(all_listed)
+        await sdk.until(all_listed)
         signal = BatchOperationSignal(signal="stop")
         job = await batch(s.client, visibility_query=query, signal_operation=signal)
         assert job.complete_operation_count == 3

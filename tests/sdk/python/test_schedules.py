@@ -1,6 +1,5 @@
 """Schedules with the Python SDK's client, and with the command line."""
 
-import asyncio
 import json
 import os
 import subprocess
@@ -9,7 +8,7 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 import sdk
-from client import PATIENCE
+from client import PATIENCE, until
 from client import ADDRESS, Client as RawClient
 from temporalio import workflow
 from temporalio.client import (
@@ -35,17 +34,6 @@ class Count:
     async def run(self, name: str) -> int:
         before = workflow.get_last_completion_result(int) if workflow.has_last_completion_result() else 0
         return before + 1
-
-
-async def until(check, timeout=PATIENCE):
-    """Waits until `check` returns a true value."""
-    end = asyncio.get_running_loop().time() + timeout
-    while True:
-        value = await check()
-        if value:
-            return value
-        assert asyncio.get_running_loop().time() < end, "the condition was not fulfilled in time"
-        await asyncio.sleep(0.1)
 
 
 def a_schedule(s, spec=None, **more):

@@ -169,7 +169,7 @@ async def test_list_and_count(s):
         found = [one.activity_id async for one in s.client.list_activities(query)]
         return sorted(found) == sorted(handle.id for handle in handles)
 
-    await sdk.eventually(all_listed)
+    await sdk.until(all_listed)
     assert (await s.client.count_activities(query)).count == 3
 
 
@@ -188,7 +188,7 @@ async def until_heartbeat(handle):
     async def beats():
         return (await handle.describe()).last_heartbeat_time
 
-    await sdk.eventually(beats)
+    await sdk.until(beats)
 
 
 async def test_pause_and_unpause(s):
@@ -203,13 +203,13 @@ async def test_pause_and_unpause(s):
             state = (await handle.describe()).raw_info.run_state
             return state == PendingActivityState.PENDING_ACTIVITY_STATE_PAUSED
 
-        await sdk.eventually(parked)
+        await sdk.until(parked)
         await handle.unpause()
 
         async def second():
             return (await handle.describe()).attempt == 2
 
-        await sdk.eventually(second)
+        await sdk.until(second)
         await handle.terminate()
 
 

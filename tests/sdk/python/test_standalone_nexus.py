@@ -117,7 +117,7 @@ async def test_lists_and_counts(service):
     async def counted():
         return (await client.count_nexus_operations(done)).count == 3
 
-    await sdk.eventually(counted)
+    await sdk.until(counted)
     listed = {operation.operation_id async for operation in client.list_nexus_operations(query)}
     assert listed == {handle.operation_id for handle in handles}
 

@@ -98,7 +98,7 @@ class Rollout:
                 return False
             return len(shown.get("taskQueuesInfos") or []) >= 2
 
-        await sdk.eventually(described)
+        await sdk.until(described)
         version = ["--deployment-name", self.name, "--build-id", build_id]
         await self.deployment("set-current-version", *version, "--yes")
 
@@ -107,7 +107,7 @@ async def here(handle, waits):
     async def look():
         return await handle.query(waits.here)
 
-    return await sdk.eventually(look)
+    return await sdk.until(look)
 
 
 @pytest.mark.needs("temporal")
@@ -171,7 +171,7 @@ async def test_options_pin_a_run_and_unpin_it():
                 "pending_workflow_task"
             )
 
-        await sdk.eventually(idle)
+        await sdk.until(idle)
         version = {"deployment_name": r.name, "build_id": "2.0"}
         pin = {"version": version, "behavior": "PINNED_OVERRIDE_BEHAVIOR_PINNED"}
         request = UpdateWorkflowExecutionOptionsRequest(

@@ -80,7 +80,7 @@ async def test_list_and_count(s):
             found = [w async for w in s.client.list_workflows(query, page_size=2)]
             return found if len(found) == 5 else None
 
-        found = await sdk.eventually(all_listed)
+        found = await sdk.until(all_listed)
     assert {w.id for w in found} == {handle.id for handle in handles}
     assert all(w.status == WorkflowExecutionStatus.COMPLETED for w in found)
     assert (await s.client.count_workflows(query)).count == 5

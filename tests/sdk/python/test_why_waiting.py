@@ -166,7 +166,7 @@ async def test_it_has_ended(short):
 
         with Window(short, "the start of the activity"):
             late = await begin("Order", "hang", {}, run_timeout=stuck.timedelta(seconds=short))
-            await sdk.eventually(runs_or_has_ended)
+            await sdk.until(runs_or_has_ended)
         await until(path(late.id), "TIMED_OUT", "TIMED_OUT", "while reserveStock was running")
         handle = await begin("Decision")
         await handle.terminate(reason="test order")

@@ -219,6 +219,7 @@ async def test_the_current_version_has_no_workers():
 
 
 @pytest.mark.own_server
+@pytest.mark.needs("linux")
 async def test_the_disk_of_the_server_is_full(tmp_path):
     options = ["--db-filename", str(tmp_path / "steadfast.db")]
     # After 2 MiB, in blocks of 512 bytes, writes fail as on a full disk.

@@ -122,7 +122,7 @@ async def test_heartbeats():
         return [info.worker_heartbeat for info in answer.workers_info]
 
     async with s.worker(Build):
-        found = (await sdk.eventually(beats))[0]
+        found = (await sdk.until(beats))[0]
         assert found.sdk_name == "temporal-python"
         assert found.task_queue == s.queue
         assert found.worker_identity == s.client.service_client.config.identity
@@ -170,7 +170,7 @@ async def test_a_rate_limit_of_a_queue():
         Many, activities=[noted], disable_eager_activity_execution=True
     ):
         await limit(0)
-        await sdk.eventually(in_force)
+        await sdk.until(in_force)
         handle = await s.start(Many.run)
         await sdk.until_event(handle, "ActivityTaskScheduled")
         pending = (await handle.describe()).raw_description.pending_activities
