@@ -17,6 +17,10 @@ async def test_all_readers_share_the_polls_and_later_ones_need_no_worker(site):
     run = Run(site, await Client.connect(site.address))
     await run.start()
     with running(["node", "puppet.js", site.address, run.id]):
+        # The worker first bundles its code, which can take longer than a query waits.
+        async for event in run.handle.fetch_history_events(wait_new_event=True):
+            if event.HasField("workflow_task_completed_event_attributes"):
+                break
         await run.publish(1, "a")
         readers = [Reader(site, run.id, is_restless=number == 0) for number in range(10)]
         assert readers[0].until(lambda it: it.data).data == ["a"]

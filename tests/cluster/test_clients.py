@@ -49,7 +49,6 @@ def greeter(folder, worker_address, client_address, name="typescript"):
 
 
 def jobs(folder, http_address):
-    subprocess.run([TESTS / "prepare"], check=True)
     return running(folder, "jobs", "node", TESTS / "steady-load.js", f"http://{http_address}")
 
 

@@ -33,7 +33,8 @@ def test_the_images_build_gets_all_files_that_it_reads():
     needed += [link.resolve() for link in ROOT.glob("crates/**/*") if link.is_symlink()]
     assert ROOT / "docs/operate/runbooks" in needed
     training = ["bench/build-trained", "bench/jobs", "bench/servers.py", "tests/functions/measure.js", "tests/functions/package.json"]
-    training += [f"clients/bullmq/{name}" for name in ("package.json", "package-lock.json", "src", "test")]
+    training += [f"clients/bullmq/{name}" for name in ("package.json", "src", "test")]
+    training += ["package.json", "package-lock.json", "tests/prepare", "tests/shared/node", "clients/workflows/package.json"]
     needed += [ROOT / name for name in training]
     assert [path for path in needed if not any(map(path.is_relative_to, allowed))] == []
 

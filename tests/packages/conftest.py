@@ -10,6 +10,14 @@ from own_server import binary
 from user import ROOT, User, link_programs_without_rust, one, passes, xtask
 
 
+@pytest.fixture(scope="session", autouse=True)
+def remove_installs(tmp_path_factory):
+    """Each install is a copy of the program, so they are removed even if a test fails."""
+    yield
+    shutil.rmtree(tmp_path_factory.getbasetemp())
+    tmp_path_factory.getbasetemp().mkdir()
+
+
 @pytest.fixture(scope="session")
 def program(tmp_path_factory):
     """The file that each package must hold."""

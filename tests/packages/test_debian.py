@@ -3,8 +3,11 @@
 import filecmp
 import re
 
+import pytest
 from installed import does_all_work
 from user import ROOT, WITHOUT_ROOM, one, passes
+
+pytestmark = pytest.mark.needs("linux")
 
 
 def test_the_package_installs_upgrades_and_keeps_the_data(user, packages, program, app):

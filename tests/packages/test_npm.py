@@ -80,8 +80,8 @@ def test_the_launcher_passes_streams_and_the_exit_code(project, program):
 @pytest.mark.parametrize(("sent", "code"), [(signal.SIGTERM, 0), (signal.SIGINT, 0), (signal.SIGKILL, -signal.SIGKILL)])
 def test_the_server_ends_with_the_launcher(project, user, sent, code):
     with started(user, project.folder / COMMAND) as server:
-        server.process.send_signal(sent)
-        assert server.process.wait(PATIENCE) == code
+        server.child.send_signal(sent)
+        assert server.child.wait(PATIENCE) == code
         eventually(lambda: not server.is_ready())
 
 

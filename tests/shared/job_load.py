@@ -13,7 +13,6 @@ TESTS = Path(__file__).parents[2] / "clients/bullmq/test"
 @contextmanager
 def job_load(http_address, program="load.js"):
     """Yields a function that waits until the program has printed two more lines."""
-    subprocess.run([TESTS / "prepare"], check=True)
     command = ["node", TESTS / program, f"http://{http_address}"]
     load = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
 
@@ -33,7 +32,6 @@ def job_load(http_address, program="load.js"):
 @contextmanager
 def bullmq_worker(http_address, queue):
     """Runs `worker.js`. Yields a list, which has the data of all its jobs at the end."""
-    subprocess.run([TESTS / "prepare"], check=True)
     command = ["node", TESTS / "worker.js", f"http://{http_address}", queue]
     worker, ran = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE), []
     try:

@@ -10,12 +10,16 @@ import pytest
 from streams import HERE, TEXT, Program, Stream
 
 
-def test_the_conformance_suite_passes_without_forks(server, tmp_path):
+def test_the_conformance_suite_passes_without_forks(server, tmp_path, record_property):
     report = tmp_path / "report.json"
     command = ["node", "../../node_modules/vitest/vitest.mjs", "run", "--testNamePattern=^(?!Fork - )", "--no-cache"]
-    # Some of its tests must finish within a time to live of two seconds.
+    # Some of its tests must finish within a time to live of two seconds. conformance.test.js repeats only those, if they were late.
     command += ["--retry=3", "--testTimeout=60000", "--reporter=json", f"--outputFile={report}"]
-    subprocess.run(command, cwd=HERE, env={**os.environ, "STREAMS_URL": f"http://{server.http_address}/streams/default/named"}, check=False)
+    variables = {**os.environ, "STREAMS_URL": f"http://{server.http_address}/streams/default/named"}
+    output = subprocess.run(command, cwd=HERE, env=variables, stdout=subprocess.PIPE, text=True, check=False).stdout
+    for line in output.splitlines():
+        if line.startswith("REPEATED "):
+            record_property("repeated", line)
     [results] = json.loads(report.read_text())["testResults"]
     tests = results["assertionResults"]
     assert {test["fullName"]: test["failureMessages"][:1] for test in tests if test["status"] == "failed"} == {}

@@ -107,7 +107,7 @@ pub(super) const TEMPORAL: Need =
 pub(super) const MACOS_TOOLCHAIN: Need = need(
     "macos-toolchain",
     "test -d target/programs/macos-toolchain/lib/rustlib/aarch64-apple-darwin",
-    Source::Conda("rust=1.92.0 rust-std-aarch64-apple-darwin=1.92.0"),
+    Source::Conda("rust=1.93.1 rust-std-aarch64-apple-darwin=1.93.1"),
 );
 pub(super) const MICROMAMBA: Need = need(
     "micromamba",

@@ -5,7 +5,6 @@ All builds share a folder, so that the dependencies compile once. Cargo compiles
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tomllib
@@ -14,7 +13,7 @@ import pytest
 from installed import does_all_work
 from user import ROOT, one, passes
 
-pytestmark = pytest.mark.timeout(2 * 3600)
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(2 * 3600)]
 
 
 def build(*command, cwd):
@@ -24,7 +23,6 @@ def build(*command, cwd):
 
 def is_as_good_as_a_build_in_the_checkout(user, app, program):
     """Without SQLite's settings, a server would work, but sync the metadata of its log with each commit."""
-    assert shutil.which("strace"), "strace is needed: apt-get install strace"
     trace = user.home / "trace"
     does_all_work(user, app, "strace", "-f", "-y", "--seccomp-bpf", "-e", "trace=fsync,fdatasync", "-o", trace, program)
     syncs = re.findall(r"(fsync|fdatasync)\(\d+<[^>]*\.db-wal>", trace.read_text())
