@@ -30,5 +30,6 @@ jobs:
       - name: Install what the runner lacks
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+          sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
           cargo xtask setup all
       - run: cargo xtask test all

@@ -21,7 +21,6 @@ from temporalio.common import RawValue, RetryPolicy
 from temporalio.contrib.workflow_streams import WorkflowStream, WorkflowStreamState
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
-from windows import Window
 
 PUBLISH = "__temporal_workflow_stream_publish"
 
@@ -172,11 +171,7 @@ async def test_more_messages_than_a_follower_keeps(run):
         await run.say(*own)
         await run.end("last")
         async with run.prompt_worker():
-            window = Window(10, "the worker's answer")
             reader = await run.read()
-        # The server waits 10 s for an answer, and this one is large.
-        if any("No worker" in notice for notice in reader.notices):
-            window.check()
         assert reader.data == [*sent, *own, "last"], reader.notices
 
 

@@ -3,7 +3,8 @@
 
 import pytest
 from client import eventually
-from conftest import OwnShop, ReadyServer
+from conftest import OwnShop
+from own_server import Server
 from shop import PATIENCE, Shop
 
 WAITING = "waiting for the calls to apps"
@@ -31,7 +32,7 @@ def has_logged(server, words):
 
 def start_again(shop):
     assert shop.server.child.wait(PATIENCE) == 0
-    shop.server = ReadyServer(*shop.options, after=shop.server)
+    shop.server = Server(*shop.options, after=shop.server)
 
 
 @pytest.mark.parametrize("connects", [False, True])

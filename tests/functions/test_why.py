@@ -4,7 +4,8 @@ import re
 
 import pytest
 from client import eventually
-from conftest import OwnShop, ReadyServer
+from conftest import OwnShop
+from own_server import Server
 from shop import PATIENCE
 from troubled_shop import function, open_troubled, runs
 
@@ -82,7 +83,7 @@ def troubled(tmp_path_factory):
     shop = OwnShop(tmp_path_factory.mktemp("troubled"), is_guarded=False)
     shop.options += ["--dynamic-config-value", 'functions.retryInterval="1ms"']
     shop.server.kill()
-    shop.server = ReadyServer(*shop.options)
+    shop.server = Server(*shop.options)
     try:
         yield shop, make_situations(shop)
     finally:

@@ -1,6 +1,7 @@
 """The harness reports what goes wrong with a server, and leaves none behind."""
 
 import os
+import signal
 import subprocess
 from pathlib import Path
 
@@ -30,6 +31,12 @@ def test_a_panic_fails_a_command_that_has_not_noticed_it(tmp_path):
     done = with_server("true", tmp_path, STEADFAST_BINARY=str(program))
     assert done.returncode != 0
     assert "a task panicked" in done.stderr
+
+
+def test_a_crash_fails_a_test_that_has_not_noticed_it():
+    with pytest.raises(AssertionError, match="has crashed"), Server("--in-memory", ulimit="-c 0") as server:
+        server.child.send_signal(signal.SIGABRT)
+        server.child.wait()
 
 
 def test_a_refused_start_is_reported_with_its_cause():

@@ -51,10 +51,12 @@ def test_pytest_finds_each_python_file_with_tests(commands):
 def test_the_suites_that_share_a_folder_run_all_its_cases(commands):
     runs = arguments_after("pytest", commands)
     divided = {arguments[0] for arguments in runs if any(word.startswith(("-m", "-k", "--ignore", "--deselect")) for word in arguments)}
+    with_nightly = [name for name in files("*.py") if re.search(r"mark\.nightly", (ROOT / name).read_text())]
+    divided |= {folder for folder, *_ in runs if any(name.startswith(f"{folder}/") for name in with_nightly)}
     assert divided
     for folder in divided:
         parts = [collected(arguments) for arguments in runs if arguments[0] == folder]
-        assert collected([folder]).difference(*parts) == set()
+        assert collected([folder, "-m", "nightly or not nightly"]).difference(*parts) == set()
 
 
 def test_each_javascript_file_with_tests_is_run(commands):

@@ -16,7 +16,7 @@ import tempfile
 from pathlib import Path
 
 import postgres
-from client import eventually
+from client import eventually, until
 from http_api import request
 from own_server import binary, free_port
 from secured import ADMIN_KEY, grants

@@ -14,6 +14,7 @@ from client import PATIENCE, Client, eventually
 from grpc import RpcError
 from kinds import PACKAGE
 from own_server import binary, free_port
+from process import Process
 from stores import serving
 
 
@@ -73,13 +74,10 @@ def test_rpcs(server):
 
 def test_rpcs_of_the_test_server():
     port, invented = free_port(), ["temporal.api.testservice.v1.TestService/Invented"]
-    with subprocess.Popen([binary(), str(port)], stdout=subprocess.DEVNULL) as child:
-        try:
-            eventually(lambda: Client(f"127.0.0.1:{port}")("GetSystemInfo"), despite=(RpcError,))
-            channel = Client(f"127.0.0.1:{port}").channel
-            assert surface.missing_rpcs(released("test-server-rpcs") + invented, channel) == invented
-        finally:
-            child.kill()
+    with Process([binary(), str(port)]):
+        eventually(lambda: Client(f"127.0.0.1:{port}")("GetSystemInfo"), despite=(RpcError,))
+        channel = Client(f"127.0.0.1:{port}").channel
+        assert surface.missing_rpcs(released("test-server-rpcs") + invented, channel) == invented
 
 
 def test_exit_codes(tmp_path):

@@ -15,7 +15,7 @@ from stores import serving, steadfast, stop, without_new_fields
 from test_formats import LARGE, File, Schema, create_stream, served_by, start_large
 
 # The timeout leaves out the fixtures, which may have to build a program.
-pytestmark = [pytest.mark.needs("release"), pytest.mark.nightly, pytest.mark.timeout(300, func_only=True)]
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(300, func_only=True)]
 
 WORK = (Namespace, Workflows, Activities, Jobs, Streams, LargePayloads)
 

@@ -1,6 +1,6 @@
 """Time windows of gRPC calls. `windows` has the rule."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from typing import Any
@@ -48,8 +48,14 @@ def responsive(*clients: Client, seconds: float = MARGIN) -> AbstractContextMana
 
 
 def call_with_deadline(client: Client, name: str, timeout: float, **fields: Any) -> Any:
-    """Makes a call that the server must answer before a near deadline. Checks for a stall before it looks at the answer."""
+    """Makes a call that the server must answer before a near deadline. A stall can explain a late answer, but no refusal."""
+    return answer_in_time(client, lambda: client.future(name, timeout, **fields))
+
+
+def answer_in_time(client: Client, begin: Callable[[], Any]) -> Any:
+    """The same for the future that `begin` returns."""
     with responsive(client):
-        call = client.future(name, timeout, **fields)
-        call.exception()
+        call = begin()
+        if call.code() not in (grpc.StatusCode.OK, grpc.StatusCode.DEADLINE_EXCEEDED):
+            raise call.exception()
     return call.result()

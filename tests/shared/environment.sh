@@ -24,7 +24,14 @@ first_program() {
 TEMPORAL="$(first_program "${TEMPORAL:-temporal}")"
 WEED="$(first_program "${WEED:-weed}")"
 # The headless shell has the engine of the whole browser, and needs less than half of its CPU time.
-: "${CHROMIUM:=$(first_program chromium-headless-shell chromium chromium-browser google-chrome)}"
+browsers=(chromium-headless-shell chromium chromium-browser google-chrome /Applications/*Chrom*.app/Contents/MacOS/*Chrom*)
+: "${CHROMIUM:=$(first_program "${browsers[@]}")}"
+# Debian keeps PostgreSQL's programs out of the PATH. This takes its newest version.
+if [[ -z ${POSTGRES_BIN-} ]] && ! command -v initdb >/dev/null; then
+    for initdb in /usr/lib/postgresql/??/bin/initdb; do
+        if [[ -x $initdb ]]; then export POSTGRES_BIN="${initdb%/*}"; fi
+    done
+fi
 
 if [[ -z ${STEADFAST_BINARY-} ]]; then
     builds="${CARGO_TARGET_DIR:-$root/target}"

@@ -10,7 +10,7 @@ from contextlib import suppress
 import grpc
 from client import PATIENCE, Client, eventually
 from own_server import binary, free_port
-from process import Process
+from process import Process, kill_all
 
 # What a caller sees while shards move. On a busy machine, they can move at any time. A KeyError comes from the JSON of an error.
 HICCUPS = (grpc.RpcError, OSError, KeyError)
@@ -114,12 +114,7 @@ class Cluster:
         eventually(check, PATIENCE, every=0.1)
 
     def end(self):
-        """pytest shows the logs of a test that fails."""
-        for node in self.nodes:
-            node.child.kill()
-            node.child.wait()
-            print(node.path.name, node.log(), sep="\n")
-        assert not any("panicked" in node.log() for node in self.nodes)
+        kill_all(self.nodes)
 
 
 class Relay:

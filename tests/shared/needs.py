@@ -23,6 +23,13 @@ def pytest_itemcollected(item):
         item.add_marker(pytest.mark.needs("postgres"))
 
 
+def pytest_collection_modifyitems(config, items):
+    """A nightly case runs only if `-m` names its mark."""
+    if "nightly" not in config.getoption("markexpr"):
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("nightly")])
+        items[:] = [item for item in items if not item.get_closest_marker("nightly")]
+
+
 def pytest_runtest_setup(item):
     if sys.platform != "linux" and any("linux" in mark.args for mark in item.iter_markers("needs")):
         pytest.skip("it needs Linux")

@@ -30,10 +30,8 @@ wal_retrieve_retry_interval = 200ms
 
 def program(name):
     """The path of one of PostgreSQL's programs. Debian keeps them out of the PATH."""
-    folders = [os.environ.get("POSTGRES_BIN", ""), *glob("/usr/lib/postgresql/*/bin")]
-    initdb = shutil.which(
-        "initdb", path=os.pathsep.join([*folders, os.environ["PATH"]])
-    )
+    folders = [os.environ.get("POSTGRES_BIN", ""), os.environ["PATH"], *glob("/usr/lib/postgresql/*/bin")]
+    initdb = shutil.which("initdb", path=os.pathsep.join(folders))
     assert initdb, "PostgreSQL 15 or newer is needed: apt-get install postgresql"
     return str(Path(initdb).resolve().with_name(name))
 

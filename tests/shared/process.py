@@ -1,10 +1,13 @@
 """The process of a server. Every Python test starts its servers through this class."""
 
 import os
+import signal
 import subprocess
 import tempfile
 
 from client import PATIENCE, eventually
+
+_CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGSEGV)
 
 
 class Process:
@@ -57,13 +60,19 @@ class Process:
         return self.child.wait(timeout)
 
     def kill(self):
-        """Ends the server, and fails if it panicked. pytest shows the log of a test that fails."""
-        self.child.kill()
-        self.child.wait()
-        log = self.log()
-        print(log)
-        panics = [line for line in log.splitlines() if "panicked" in line]
+        kill_all([self])
+
+
+def kill_all(servers):
+    """Ends the servers, and fails if one has panicked or crashed. pytest shows the logs of a test that fails."""
+    for server in servers:
+        server.child.kill()
+        server.child.wait()
+        print(server.path or "", server.log(), sep="\n")
+    for server in servers:
+        panics = [line for line in server.log().splitlines() if "panicked" in line]
         assert not panics, panics
+        assert -server.child.returncode not in _CRASHES, f"the server has crashed with signal {-server.child.returncode}"
 
 
 def _for_appending(path):

@@ -39,6 +39,7 @@ def one_server(folder):
     flags = ["--db-filename", folder / "steadfast.db", "--ui-port", str(ui_port), "--dynamic-config-value", TIME_SKIPPING]
     with Server(*flags) as server:
         yield addresses(*server.ports, ui_port)
+        assert server.child.poll() is None, "the server has ended"
 
 
 @contextmanager
@@ -59,6 +60,7 @@ def three_nodes(folder):
         balancer = stack.enter_context(Process([BALANCER, *routes]))
         balancer.wait_until(lambda: is_ready(variables["STEADFAST_HTTP_ADDRESS"]))
         yield variables
+        assert all(node.child.poll() is None for node in nodes), "a node has ended"
 
 
 def route(protocol, port, targets):

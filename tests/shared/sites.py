@@ -9,6 +9,7 @@ from client import PATIENCE
 from members import Node, _copy
 from own_server import binary
 from postgres import Postgres
+from process import kill_all
 
 
 class Link:
@@ -142,13 +143,9 @@ class Sites:
         return self
 
     def __exit__(self, *_):
-        """pytest shows the logs of a test that fails."""
-        nodes = self.east.nodes + self.west.nodes
-        for node in nodes:
-            node.child.kill()
-            node.child.wait()
-            print(node.path.name, node.log(), sep="\n")
-        for site in (self.east, self.west):
-            site.link.close()
-            site.postgres.stop()
-        assert not any("panicked" in node.log() for node in nodes)
+        try:
+            kill_all(self.east.nodes + self.west.nodes)
+        finally:
+            for site in (self.east, self.west):
+                site.link.close()
+                site.postgres.stop()

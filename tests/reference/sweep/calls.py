@@ -3,13 +3,12 @@
 Each is the RPC's usual request with one error. May depend on the suite's client.
 """
 
-from contextlib import nullcontext
 
 import grpc
 from google.protobuf.descriptor import FieldDescriptor as Field
 
 from client import _METHODS, Error
-from deadlines import responsive
+from deadlines import answer_in_time
 from normal import Names
 
 # This is longer than any id, name or reason may be.
@@ -152,11 +151,11 @@ def ask(client, name, sent):
     """Returns the comparable answer."""
     path, _ = _METHODS[name]
     is_poll = name.startswith("Poll") and name.endswith("TaskQueue")
-    with responsive(client) if is_poll else nullcontext():
-        call = client.raw(path, sent, name, timeout=POLL if is_poll else PATIENCE)
-        call.exception()
     try:
-        call.result()
+        if is_poll:
+            answer_in_time(client, lambda: client.raw(path, sent, name, timeout=POLL))
+        else:
+            client.raw(path, sent, name, timeout=PATIENCE).result()
     except grpc.RpcError as error:
         error = Error(error)
         if error.code == "DEADLINE_EXCEEDED":

@@ -15,7 +15,7 @@ pub(super) struct Need {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Source {
-    /// The packages of Debian, and those of Homebrew.
+    /// The packages for apt, and those for Homebrew. If Debian and Ubuntu differ, `apt` has both, with " or " between them.
     System { apt: &'static str, brew: &'static str },
     /// Pinned packages of conda-forge, so that a new version cannot fail a change. They go to `target/programs/NAME`.
     Conda(&'static str),
@@ -41,10 +41,10 @@ const TOOLCHAINS: [Need; 3] = [
         Source::Manual("apt-get install build-essential, or xcode-select --install"),
     ),
     need(
-        "Node.js 20.19 or newer, with npm",
+        "Node.js 20.19, 22.13, or 24 and newer, with npm",
         r#"command -v npm && node -e '
             const [major, minor] = process.versions.node.split(".").map(Number);
-            process.exit(major * 1000 + minor < 20019 ? 1 : 0)'"#,
+            process.exit(major >= 24 || minor >= { 20: 19, 22: 13, 23: 5 }[major] ? 0 : 1)'"#,
         Source::Manual("brew install node, or see https://nodejs.org/en/download"),
     ),
     need(
@@ -58,16 +58,27 @@ const TOOLCHAINS: [Need; 3] = [
 pub(super) const LINUX: Need =
     need("linux", "[[ $OSTYPE == linux* ]]", Source::Manual("use Linux"));
 
+pub(super) const USER_NAMESPACES: Need = need(
+    "user-namespaces",
+    "unshare --user --map-root-user --mount true",
+    Source::Manual(
+        "allow them; on Ubuntu with sysctl kernel.apparmor_restrict_unprivileged_userns=0",
+    ),
+);
+
 pub(super) const POSTGRES: Need = need(
     "postgres",
-    r#"initdb=$(first_program ${POSTGRES_BIN:+"$POSTGRES_BIN/initdb"} initdb /usr/lib/postgresql/*/bin/initdb)
-       "$initdb" --version | grep -E '\) (1[5-9]|[2-9][0-9])'"#,
+    r#""${POSTGRES_BIN:+$POSTGRES_BIN/}initdb" --version | grep -E '\) (1[5-9]|[2-9][0-9])'"#,
     system("postgresql", "postgresql"),
 );
-pub(super) const CHROMIUM: Need =
-    need("chromium", r#"command -v "$CHROMIUM""#, system("chromium-headless-shell", "chromium"));
+pub(super) const CHROMIUM: Need = need(
+    "chromium",
+    r#"command -v "$CHROMIUM""#,
+    system("chromium-headless-shell or chromium", "google-chrome"),
+);
 pub(super) const CURL: Need = need("curl", "command -v curl", system("curl", "curl"));
-pub(super) const DPKG: Need = need("dpkg", "command -v dpkg-deb", system("dpkg", "dpkg"));
+pub(super) const DPKG: Need =
+    need("dpkg", "[[ $OSTYPE != linux* ]] || command -v dpkg-deb", system("dpkg", "dpkg"));
 pub(super) const GIT: Need = need("git", "command -v git", system("git", "git"));
 pub(super) const HAPROXY: Need =
     need("haproxy", "command -v haproxy", system("haproxy", "haproxy"));
@@ -152,16 +163,19 @@ pub(super) fn can_run_here(suite: &Suite) -> bool {
     cfg!(target_os = "linux") || !suite.needs.contains(&LINUX)
 }
 
-/// All that these suites need and this machine lacks.
-pub(super) fn missing(suites: &[&Suite]) -> Vec<Need> {
+/// All that these suites need, each once.
+pub(super) fn of(suites: &[&Suite]) -> Vec<Need> {
     let mut needs = TOOLCHAINS.to_vec();
     for need in suites.iter().filter(|suite| can_run_here(suite)).flat_map(|suite| suite.needs) {
         if !needs.contains(need) {
             needs.push(*need);
         }
     }
-    needs.retain(|need| !need.is_met());
     needs
+}
+
+pub(super) fn missing(suites: &[&Suite]) -> Vec<Need> {
+    of(suites).into_iter().filter(|need| !need.is_met()).collect()
 }
 
 /// Names all that is missing at once. `words` have chosen the suites.

@@ -8,7 +8,7 @@ use super::process::{self, LOGS, Process};
 use super::report::Outcome;
 use super::suite::{Kind, Suite};
 
-const HOUR: Duration = Duration::from_secs(3600);
+const TEST_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// All suites run, so that one run shows all that fail. A single suite prints its output as it goes.
 pub(super) fn run(
@@ -60,9 +60,8 @@ fn may_start(kind: Kind, running: &[Kind], slots: usize) -> bool {
 /// Ends a suite that hangs, so that the others still run and the report is printed.
 fn timeout(kind: Kind) -> Duration {
     match kind {
-        Kind::Test | Kind::CargoTest => HOUR / 2,
-        Kind::Lint => HOUR,
-        Kind::Exclusive => Duration::MAX,
+        Kind::Test | Kind::CargoTest => TEST_TIMEOUT,
+        Kind::Lint | Kind::Exclusive => Duration::MAX,
     }
 }
 

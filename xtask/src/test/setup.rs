@@ -8,8 +8,8 @@ use crate::step;
 pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     environment::enter_root()?;
     let suites = suite::choose(words)?;
-    let missing = needs::missing(&suites);
-    for need in &missing {
+    let needs = needs::of(&suites);
+    for need in needs.iter().filter(|need| !need.is_met() || lacks_pinned_version(need)) {
         // One failure must not keep the others from being installed.
         if let Err(error) = install(need) {
             eprintln!("{error}");
@@ -21,6 +21,13 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     }
     println!("This machine has all that `cargo xtask test {}` needs.", words.join(" "));
     Ok(())
+}
+
+/// Another version on the PATH meets the need, but the pinned one is installed if that is possible.
+fn lacks_pinned_version(need: &Need) -> bool {
+    let Source::Conda(packages) = need.source else { return false };
+    let installed = std::fs::read_to_string(format!("target/programs/{}/installed", need.name));
+    !installed.is_ok_and(|installed| installed.trim() == packages) && MICROMAMBA.is_met()
 }
 
 fn install(need: &Need) -> Result<(), String> {
@@ -39,11 +46,14 @@ fn install(need: &Need) -> Result<(), String> {
 
 /// The lists of packages are updated only if the installation fails without that.
 fn with_apt(packages: &str) -> String {
+    let (packages, fallback) = packages.split_once(" or ").unwrap_or((packages, ""));
+    let fallback =
+        if fallback.is_empty() { String::new() } else { format!("|| install {fallback}") };
     format!(
         r#"apt="env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300"
         if ((EUID != 0)); then apt="sudo $apt"; fi
-        install() {{ $apt install --yes --no-install-recommends {packages} >/dev/null; }}
-        install 2>/dev/null || {{ $apt update && install; }}"#
+        install() {{ $apt install --yes --no-install-recommends "$@" >/dev/null; }}
+        install {packages} 2>/dev/null || {{ $apt update && install {packages}; }} {fallback}"#
     )
 }
 
@@ -54,6 +64,7 @@ fn with_micromamba(name: &str, packages: &str) -> String {
         cd target/programs
         rm -rf {name}
         micromamba create --yes --quiet --prefix "$PWD/{name}" --channel conda-forge {packages}
+        echo {packages} >{name}/installed
         if [[ -x {name}/bin/{name} ]]; then ln -sf ../{name}/bin/{name} bin/; fi"#
     )
 }
