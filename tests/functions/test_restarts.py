@@ -1,6 +1,5 @@
 """A planned stop and a hand-over let the calls end that are under way (docs/guides/functions.md#restarts)."""
 
-
 import pytest
 from client import eventually
 from conftest import OwnShop

@@ -21,7 +21,7 @@ from client import (
     values_of,
 )
 from cold import ColdServer, finished, history_bytes
-from deadlines import responsive
+from deadlines import responsive, warm_up
 from scene import Scene, reset
 
 NO_CACHE = ["--dynamic-config-value", "history.hostLevelCacheMaxSizeBytes=0"]
@@ -211,6 +211,7 @@ def test_lists_do_without_a_bucket_that_hangs(warm):
     assert before[0]["detail"]
     with cooled(warm, 2) as server:
         hang(server)
+        warm_up(server)
         with responsive(server.client, seconds=1):
             began = time.monotonic()
             assert summaries(server) == [{}, before[1]]

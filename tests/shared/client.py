@@ -4,7 +4,6 @@ May depend on the generated message types and on grpc, but not on other files of
 """
 
 import asyncio
-import inspect
 import json
 import os
 import time
@@ -158,7 +157,7 @@ async def until(check, timeout=PATIENCE):
     deadline = time.monotonic() + timeout
     while True:
         value = check()
-        if inspect.isawaitable(value):
+        if asyncio.iscoroutine(value):
             value = await value
         if value:
             return value

@@ -40,8 +40,8 @@ ROUGH = [
     (r'("CurrentHost(?:CPU|Mem)Usage"):[\d.e-]+', r"\1:N"),
     # Values of the command line, in an order that changes.
     (r"(allowed values are:) .*", r"\1 VALUES"),
-    # At the end of --command-timeout, it is chance whether the command line first sees its own timer or its call's.
-    (r"^Error: (program interrupted|.*: context deadline exceeded)$", "Error: TIMEOUT"),
+    # At the end of --command-timeout, it is chance whether the command line first sees its own timer, its call's or the server's.
+    (r"^Error: (program interrupted|.*: context deadline exceeded|.*: stream terminated by RST_STREAM with error code: CANCEL)$", "Error: TIMEOUT"),
     # The progress of a command, which overwrites its line.
     (r"Processing HistoryEvents \(\d+/\d+\)|\x1b\[\d*[A-Z]", ""),
 ]

@@ -75,6 +75,21 @@ fn soon<T>(future: BoxFuture<T>) -> T {
     RUNTIME.block_on(async { tokio::time::timeout(MINUTE, future).await.unwrap() })
 }
 
+/// A command only sees a node that has polled its gate in the last ten seconds, so this polls as a node does.
+fn while_waiting<T>(gate: &mut SiteGate, command: impl Future<Output = T>) -> T {
+    let poll = async {
+        while gate.check().await.is_err() {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    RUNTIME.block_on(async {
+        tokio::select! {
+            result = command => result,
+            () = poll => panic!("the node waits no longer"),
+        }
+    })
+}
+
 fn note(store: &PostgresStore, value: &'static str) -> bool {
     wait(store.meta_put(vec![("k".into(), Some(value.into()))])).is_ok()
 }
@@ -142,8 +157,10 @@ fn a_hand_over_loses_nothing_and_can_be_taken_back_until_the_promotion() {
     RUNTIME.block_on(commands.guard(MINUTE, entry("Guard"))).unwrap();
     let mut waiting = west.gate(&east);
     assert_eq!(RUNTIME.block_on(waiting.check()), Err(Wait::OtherSite(east.name.clone())));
+    let mistyped = "wset".parse().unwrap();
+    let refusal = while_waiting(&mut waiting, commands.hand_over(&mistyped, entry("HandOver")));
+    assert_says(refusal, "is called \"west\"");
     let mut hand_over = |to: &SiteName| RUNTIME.block_on(commands.hand_over(to, entry("HandOver")));
-    assert_says(hand_over(&"wset".parse().unwrap()), "is called \"west\"");
     west.relay.cut(true);
     assert_says(hand_over(&west.name), "nothing was changed");
     west.relay.cut(false);
