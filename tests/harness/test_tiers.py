@@ -15,7 +15,9 @@ TEMPLATES = "crates/server/templates/"
 
 
 def output_of(*command):
-    return subprocess.check_output(command, cwd=ROOT, text=True)
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout[-2000:] + done.stderr
+    return done.stdout
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +50,9 @@ def test_pytest_finds_each_python_file_with_tests(commands):
     assert with_tests - found == set()
 
 
-def test_the_suites_that_share_a_folder_run_all_its_cases(commands):
+def test_the_suites_that_share_a_folder_run_all_its_cases(commands, monkeypatch):
+    # A file reads this when it is imported. No test runs here.
+    monkeypatch.setenv("STEADFAST_HTTP_ADDRESS", "127.0.0.1:0")
     runs = arguments_after("pytest", commands)
     divided = {arguments[0] for arguments in runs if any(word.startswith(("-m", "-k", "--ignore", "--deselect")) for word in arguments)}
     with_nightly = [name for name in files("*.py") if re.search(r"mark\.nightly", (ROOT / name).read_text())]

@@ -48,9 +48,6 @@ pub(super) const SUITES: &[Suite] = &[
         "tests/lint/run"),
     suite("lint/clippy", Ci, Lint, &[CLIPPY],
         "cargo clippy --workspace --all-targets --keep-going --quiet -- --deny warnings"),
-    suite("lint/rustdoc", Ci, Lint, &[],
-        "RUSTDOCFLAGS='--deny warnings --allow rustdoc::private_intra_doc_links' \
-         cargo doc --workspace --exclude steadfast-proto --lib --no-deps --document-private-items --quiet"),
     // These mostly wait, which leaves CPU time to the failovers of `rust-services`.
     suite("wire-services", Ci, Test, &[TEMPORAL, OPENSSL],
         "tests/run --server pytest tests/wire -n 6 --dist worksteal -m 'needs or slow'"),
@@ -101,6 +98,10 @@ pub(super) const SUITES: &[Suite] = &[
         "cargo test --workspace --no-fail-fast --tests -- --ignored nightly::"),
     suite("dependencies", Nightly, Lint, &[CARGO_DENY],
         "cargo deny check bans licenses sources"),
+    suite("lint/rustdoc", Nightly, Lint, &[],
+        "RUSTDOCFLAGS='--deny warnings --allow rustdoc::private_intra_doc_links' \
+         cargo doc --workspace --exclude steadfast-proto --lib --no-deps --document-private-items --quiet \
+         --features tokio/test-util"),
     suite("macos", Nightly, Lint, &[LINUX, MACOS_TOOLCHAIN],
         "tests/platforms/check-macos"),
     suite("embedding", Nightly, Lint, &[],
